@@ -57,18 +57,16 @@ import { AutoBackup } from '../party/backups/auto-backup.js';
 import { freezesOf } from '../party/freezes/freezes.js';
 import { type Party, type PartyOptions, withParty } from '../party/party.js';
 import { sharesSince } from '../party/share-age.js';
-import { Payments } from '../payments/payments.js';
 import { Clients } from '../service/clients/clients.js';
-import { Announcements, ClientRequests } from '../service/clients/requests.js';
 import { describeStatus, stateOfKey } from '../service/describe/describe.js';
 import { scheduleOf } from '../service/scheduled-refresh.js';
-import { Service } from '../service/service.js';
 import { AuditLog } from '../storage/audit/log.js';
 import { type AuditEvent, FORMAT_VERSION } from '../storage/audit/record.js';
 import { folderOnDisk } from '../storage/files/folder.js';
 import { growingFolderOnDisk } from '../storage/files/growing-folder.js';
 import { Journal } from '../storage/journal/journal.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
+import { assembleService } from './assemble-service.js';
 
 /**
  * The extra time for closing everything at shutdown. It comes on top of the setting `stopTimeout`, which is
@@ -334,7 +332,7 @@ class DaemonServer implements ServiceControl {
     const { daemon, context, waiting, renewal } = this.#host;
     const sessions = new ConsoleSessions(systemClock, randomBytes);
     this.#clients = new Clients(store);
-    const service = new Service({
+    const clientsContext = assembleService({
       context,
       daemon,
       approvals: waiting,
@@ -355,18 +353,13 @@ class DaemonServer implements ServiceControl {
       nodes: () => this.#nodes.health(),
       consoleLink: settings.console && ((invited) => consoleLink(settings, context, sessions, invited)),
     });
-    const { clock } = context;
-    const clientsContext = {
-      service,
-      requests: new ClientRequests(clock),
-      announcements: new Announcements(clock),
-    };
+    const { service } = clientsContext;
     const nodes = this.#nodes;
     const warn = ({ code, message, hint, stack }: MpcError): void =>
       code === 'BUG'
         ? logger.error({ reason: message, detail: stack }, 'api')
         : logger.warn({ reason: message, detail: hint }, 'api');
-    const payments = new Payments({ context: clientsContext, nodes, warn });
+    const payments = clientsContext.addPayments({ nodes, warn });
     return {
       ...{ service, clientsContext, nodes, payments, version, logger, sessions },
       identity: () => loadIdentity(this.#party.cluster, self),

@@ -14,13 +14,13 @@ import { ControlServer } from '#src/endpoints/control/server.js';
 import { describeHttpError } from '#src/endpoints/http/answers.js';
 import { validManifest } from '#src/party/backups/manifests.js';
 import { describeStatus } from '#src/service/describe/describe.js';
-import { Service } from '#src/service/service.js';
 import { exists, isTransient } from '#src/storage/files/files.js';
 import { freePort } from '../network/node.js';
 import { TestClock } from '../support/daemons/clock.js';
 import type { TestDaemon } from '../support/daemons/daemons.js';
 import { DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
 import { APPROVED, DurablePair, paramsOf } from '../support/daemons/durable.js';
+import { assembledAt } from '../support/daemons/params.js';
 import { command } from '../support/processes/command.js';
 import { until } from '../support/until.js';
 
@@ -147,7 +147,7 @@ test('`status` names a peer with a slow disk, but a released SDK does not get th
   const party = { certificateExpires: new Date(), peerFacts: () => ({ up: true }) } as never;
   const facts = { party, version: '0', since: new Date(), approval: 'auto' };
   const status = async () => ({ ...describeStatus({ ...alice, ...facts }), address: '' });
-  const service = new Service({ ...alice, approvals: alice.waiting, status });
+  const { service } = assembledAt(alice, status);
   const { folder } = alice.keystore;
   const server = await ControlServer.listen({
     path: join(folder, 'control.sock'),

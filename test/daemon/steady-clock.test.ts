@@ -5,11 +5,11 @@ import { after, test } from 'node:test';
 import { type Clock, systemClock } from '#src/core/clock.js';
 import { callAtTime } from '#src/daemon/requests/open-request.js';
 import { SteadyClock } from '#src/daemon/steady-clock.js';
-import { Service } from '#src/service/service.js';
 import type { Journal } from '#src/storage/journal/journal.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { type DaemonSettings, DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
 import { paramsOf } from '../support/daemons/durable.js';
+import { assembledAt } from '../support/daemons/params.js';
 import { settled } from '../support/settled.js';
 import { until } from '../support/until.js';
 
@@ -144,7 +144,7 @@ async function pair(bob: DaemonSettings = {}) {
   };
   const ask = (idempotencyKey: string, detach = false) => {
     const alice = daemons.at('alice');
-    const service = new Service({ ...alice, approvals: alice.waiting, status: () => assert.fail() });
+    const { service } = assembledAt(alice);
     return service.ask('sign', paramsOf('pay', { idempotencyKey, detach }), {
       ...nobody(),
       authorise: (all) => all,

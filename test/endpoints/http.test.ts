@@ -13,13 +13,11 @@ import { SignatureV4 } from '@smithy/signature-v4';
 import { COMMANDS, type Status } from '#src/api/schemas.js';
 import { OPERATION_NAMES } from '#src/config/operations.js';
 import { toHex } from '#src/core/bytes.js';
-import { systemClock } from '#src/core/clock.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { type ApiLimits, serveApplications } from '#src/endpoints/http/server.js';
+import { assembleService } from '#src/serve/assemble-service.js';
 import { type Client, Clients, secretText } from '#src/service/clients/clients.js';
 import { isForClients } from '#src/service/clients/permissions.js';
-import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
-import { Service } from '#src/service/service.js';
 import { freePort, HOST } from '../network/node.js';
 import {
   always,
@@ -62,15 +60,11 @@ async function serve(limits: Partial<ApiLimits> = {}): Promise<number> {
   const server = await serveApplications({
     address: { host: HOST, port, address: `${HOST}:${port}`, tls: true },
     identity,
-    context: {
-      service: new Service({
-        ...alice,
-        approvals: new ManualApprovals(),
-        status: async () => ({ event: 'status', party: 'alice' }) as Status,
-      }),
-      requests: new ClientRequests(systemClock),
-      announcements: new Announcements(systemClock),
-    },
+    context: assembleService({
+      ...alice,
+      approvals: new ManualApprovals(),
+      status: async () => ({ event: 'status', party: 'alice' }) as Status,
+    }),
     version: '0.0.0',
     log: () => {},
     failed: (error) => assert.fail(error),

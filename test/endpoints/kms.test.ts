@@ -13,10 +13,9 @@ import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { serveApplications } from '#src/endpoints/http/server.js';
 import { KeyDates } from '#src/party/key-dates.js';
+import { assembleService } from '#src/serve/assemble-service.js';
 import { type Client, secretText } from '#src/service/clients/clients.js';
-import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import type { ServiceParts } from '#src/service/parts.js';
-import { Service } from '#src/service/service.js';
 import { freePort, HOST } from '../network/node.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import { always, type Daemons, DaemonsWithKey, nobody } from '../support/daemons/daemons.js';
@@ -63,11 +62,7 @@ async function serve(): Promise<void> {
   port = await freePort();
   const server = await serveApplications({
     address: { host: HOST, port, address: `${HOST}:${port}`, tls: false },
-    context: {
-      service: new Service(alice),
-      requests: new ClientRequests(clock),
-      announcements: new Announcements(clock),
-    },
+    context: assembleService(alice),
     version: '0.0.0',
     log: () => {},
     failed: (error) => assert.fail(error),

@@ -23,6 +23,7 @@ import { CKR } from '#src/endpoints/pkcs11/constants.js';
 import { MAX_WAITING, MAX_WAITING_BYTES, Pkcs11Server } from '#src/endpoints/pkcs11/server.js';
 import { Pkcs11SignRequests, REPETITION_MILLIS } from '#src/endpoints/pkcs11/signing.js';
 import { MAX_FRAME_BYTES, MAX_MESSAGE_BYTES } from '#src/endpoints/pkcs11/wire.js';
+import { assembleService } from '#src/serve/assemble-service.js';
 import type { ServiceParts } from '#src/service/parts.js';
 import { Service } from '#src/service/service.js';
 import { TestClock } from '../support/daemons/clock.js';
@@ -68,7 +69,7 @@ let notices: string[];
 
 const sendLine = (line: object): Promise<object> => handleLine(parts, line, nobody());
 const listen = (place: Partial<Pkcs11Settings>): Promise<Pkcs11Server> =>
-  Pkcs11Server.listen({ socket: join(folder, 'p.sock'), ...place }, new Service(parts), (what) =>
+  Pkcs11Server.listen({ socket: join(folder, 'p.sock'), ...place }, assembleService(parts).service, (what) =>
     notices.push(what),
   );
 const connect = (name = 'p.sock'): Pkcs11Client => new Pkcs11Client(join(folder, name));

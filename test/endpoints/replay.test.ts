@@ -17,9 +17,9 @@ import type { RequestSignature } from '#src/endpoints/http/authenticate.js';
 import type { HttpServer } from '#src/endpoints/http/http-server.js';
 import { ReplayGuard } from '#src/endpoints/http/replay.js';
 import { serveApplications } from '#src/endpoints/http/server.js';
+import { assembleService } from '#src/serve/assemble-service.js';
 import { secretText } from '#src/service/clients/clients.js';
-import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
-import { Service } from '#src/service/service.js';
+import { ClientRequests } from '#src/service/clients/requests.js';
 import { freePort, HOST } from '../network/node.js';
 import { openJournal } from '../storage/journal/journals.js';
 import { TestClock } from '../support/daemons/clock.js';
@@ -49,9 +49,8 @@ async function serve(): Promise<void> {
   server = await serveApplications({
     address: { host: HOST, port, address: `${HOST}:${port}`, tls: false },
     context: {
-      service: new Service({ ...parts, status: async () => ({}) as Status }),
+      ...assembleService({ ...parts, status: async () => ({}) as Status }),
       requests: new ClientRequests(answersClock),
-      announcements: new Announcements(clock),
     },
     version: '0.0.0',
     log: () => {},

@@ -15,8 +15,8 @@ import { SocketConnections } from '#src/endpoints/ssh/connections.js';
 import { SshAgent } from '#src/endpoints/ssh-agent.js';
 import type { SignRequest } from '#src/party/operations/sign.js';
 import { inForce } from '#src/party/sharings.js';
+import { assembleService } from '#src/serve/assemble-service.js';
 import type { ServiceParts } from '#src/service/parts.js';
-import { Service } from '#src/service/service.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { DaemonsWithKey, nobody } from '../support/daemons/daemons.js';
 import { handleLine } from '../support/daemons/params.js';
@@ -42,7 +42,9 @@ before(async () => {
   )) as OperationResult;
   blob = keyBlob(inForce(alice.keystore.key(fromHex(keyId!)!)!).sharing.publicKey.toBytes());
   path = join(daemons.homes.folderOf('alice'), 'agent.sock');
-  agent = await SshAgent.listen({ socket: path }, new Service(commands), (what) => notices.push(what));
+  agent = await SshAgent.listen({ socket: path }, assembleService(commands).service, (what) =>
+    notices.push(what),
+  );
 });
 after(async () => {
   await agent.close();

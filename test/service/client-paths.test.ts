@@ -8,17 +8,15 @@ import { after, before, test } from 'node:test';
 import type { OperationResult } from '#src/api/schemas.js';
 import { signingKeyOf } from '#src/content/signing-key.js';
 import { fromHex } from '#src/core/bytes.js';
-import { systemClock } from '#src/core/clock.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { answerKms } from '#src/endpoints/http/kms.js';
 import { inForce } from '#src/party/sharings.js';
+import { assembleService } from '#src/serve/assemble-service.js';
 import { readClients } from '#src/service/clients/clients-file.js';
-import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import type { ServiceParts } from '#src/service/parts.js';
-import { Service } from '#src/service/service.js';
 import { coinAt, psbt } from '../support/corpus/bitcoin.js';
 import { ETHEREUM } from '../support/corpus/ethereum.js';
 import type { Message } from '../support/corpus/message.js';
@@ -56,11 +54,7 @@ async function clientAt(path?: string | readonly string[]): Promise<ClientSessio
   const name = `shop-${++clients}`;
   await sendLine(bob, { do: 'add-client', name, keys: ['wallets'], may: ['sign', 'approve'], path });
   const { accessKeyId } = bob.clients.describe().find((each) => each.name === name)!;
-  const parts = {
-    service: new Service(bob),
-    requests: new ClientRequests(systemClock),
-    announcements: new Announcements(systemClock),
-  };
+  const parts = assembleService(bob);
   return new ClientSession(parts, bob.clients.withId(accessKeyId)!);
 }
 

@@ -26,8 +26,8 @@ import { isOperation } from '#src/party/operations/table.js';
 import { describeSharing } from '#src/party/sharing-facts.js';
 import { fingerprint, recipientFromPem } from '#src/protocol/backup/recipient.js';
 import type { Sharing } from '#src/protocol/key-share.js';
+import { assembleService } from '#src/serve/assemble-service.js';
 import type { ServiceParts } from '#src/service/parts.js';
-import { Service } from '#src/service/service.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import { TestClock } from '../support/daemons/clock.js';
 import {
@@ -81,7 +81,7 @@ async function carryOut(
   // Call the service directly for commands, because the control socket would add its shorthand fields to some
   // results.
   const result = await (isCommand(name)
-    ? new Service(alice).run(name, params, user)
+    ? assembleService(alice).service.run(name, params, user)
     : handleLine(alice, { do: name, ...params }, user));
   const received = JSON.parse(JSON.stringify(result));
   // These tests use an incomplete stub for the status. The real status is checked against its schema in
@@ -344,7 +344,9 @@ test('requests, reject: a flood of requests from one peer gives a short list, an
   const flooded = await (await shared.make()).daemons.start('alice', { approval });
   const command = { ...flooded, approvals: manual, status };
   const run = async (name: CommandName, params: object) =>
-    JSON.parse(JSON.stringify(await new Service(command).run(name, params, { emit: () => {}, signal })));
+    JSON.parse(
+      JSON.stringify(await assembleService(command).service.run(name, params, { emit: () => {}, signal })),
+    );
   const message = new Uint8Array(16 * 1024);
   for (let count = 0; count < 15; count++)
     void flooded.daemon.receive(

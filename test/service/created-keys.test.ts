@@ -5,17 +5,15 @@ import { after, before, test } from 'node:test';
 import type { OperationResult } from '#src/api/schemas.js';
 import type { MessageTypeName } from '#src/content/content.js';
 import { fromHex, randomBytes, Secret } from '#src/core/bytes.js';
-import { systemClock } from '#src/core/clock.js';
 import { encode } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
 import type { OperationName } from '#src/party/operations/table.js';
 import { printId } from '#src/protocol/key-share.js';
+import { assembleService } from '#src/serve/assemble-service.js';
 import { type Client, Clients, kindsOf } from '#src/service/clients/clients.js';
 import { MAX_CREATED_KEYS, writeClients } from '#src/service/clients/clients-file.js';
-import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import type { ServiceParts } from '#src/service/parts.js';
-import { Service } from '#src/service/service.js';
 import { type Daemons, DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
 import { handleLine } from '../support/daemons/params.js';
 
@@ -38,11 +36,7 @@ const add = (name: string, kinds?: MessageTypeName[]): Client =>
   commands().clients.add({ name, keys: [given], may: ['sign', 'keygen'], kinds });
 
 function sessionOf({ accessKeyId }: Client): ClientSession {
-  const shared = { requests: new ClientRequests(systemClock), announcements: new Announcements(systemClock) };
-  return new ClientSession(
-    { service: new Service(commands()), ...shared },
-    commands().clients.withId(accessKeyId)!,
-  );
+  return new ClientSession(assembleService(commands()), commands().clients.withId(accessKeyId)!);
 }
 
 const ask = async (client: Client, operation: OperationName, params: object): Promise<OperationResult> =>

@@ -10,12 +10,11 @@ import { decoderRefusals } from '#src/party/signing/refusals.js';
 import { answerCommand } from '#src/service/clients/permissions.js';
 import { ClientView } from '#src/service/clients/view.js';
 import type { DryRunAnswer } from '#src/service/dry-run/dry-run-answer.js';
-import { Service } from '#src/service/service.js';
 import { PAYEE, policyFile } from '../support/approvals/approvals.js';
 import { policyWith } from '../support/approvals/people.js';
 import { COINS } from '../support/daemons/coins.js';
 import { Daemons, nobody, settled } from '../support/daemons/daemons.js';
-import { handleLine } from '../support/daemons/params.js';
+import { assembledAt, handleLine } from '../support/daemons/params.js';
 import { Homes } from '../support/storage/stores.js';
 
 const PARTIES = ['alice', 'bob'];
@@ -127,7 +126,7 @@ test('names the approver whom a rule must include', async () => {
 test('a client cannot make a dry run, which would show it the rules of other clients', async () => {
   const alice = daemons.at('alice');
   const client = alice.clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
-  const service = new Service({ ...alice, approvals: alice.waiting, status: () => assert.fail() });
+  const { service } = assembledAt(alice);
   const asked = { key: 'treasury', items: [ether('1')] };
   const answer = answerCommand(new ClientView(service, client), 'dry-run', asked, (name, params) =>
     service.run(name, params, nobody()),

@@ -6,8 +6,9 @@ import { fromHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import type { PartyEvent } from '#src/party/events.js';
 import type { Requester } from '#src/service/parts.js';
-import { Service } from '#src/service/service.js';
+import type { Service } from '#src/service/service.js';
 import { DaemonsWithKey, nobody, type TestDaemon, undecided } from '../support/daemons/daemons.js';
+import { assembledAt } from '../support/daemons/params.js';
 import { until } from '../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
@@ -16,8 +17,7 @@ after(() => shared[Symbol.dispose]());
 const ORDER = { items: [{ message: 'aGk=' }] };
 const operator = (): Requester => ({ ...nobody(), authorise: (params) => params });
 
-const serviceOf = (started: TestDaemon): Service =>
-  new Service({ ...started, approvals: started.waiting, status: () => assert.fail('not asked for') });
+const serviceOf = (started: TestDaemon): Service => assembledAt(started).service;
 
 test('an unauthorised call reaches neither the audit log nor a peer', async () => {
   const { daemons } = await shared.make();

@@ -17,11 +17,12 @@ import type { Client } from '#src/service/clients/clients.js';
 import { dryRun } from '#src/service/clients/dry-run.js';
 import { describeStatus } from '#src/service/describe/describe.js';
 import { parse } from '#src/service/parse.js';
-import { Service } from '#src/service/service.js';
+import type { Service } from '#src/service/service.js';
 import { PAYEE } from '../support/approvals/approvals.js';
 import { policyWith } from '../support/approvals/people.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { DaemonsWithKey, nobody, recordsOf, signContent } from '../support/daemons/daemons.js';
+import { assembledAt } from '../support/daemons/params.js';
 import { settled } from '../support/settled.js';
 import { until } from '../support/until.js';
 
@@ -55,7 +56,7 @@ async function start() {
       ...describeStatus({ ...parts, party, version: '0', since: new Date(), approval: 'policy' }),
       address: '',
     });
-    return new Service({ ...parts, approvals: parts.waiting, status });
+    return assembledAt(parts, status).service;
   };
   /** Returns the result as a caller receives it. */
   const run = async <N extends CommandName>(self: string, name: N, params: object = { limits: true }) =>

@@ -11,14 +11,13 @@ import { PAYMENT_COMMANDS } from '#src/api/payment-schemas.js';
 import { COMMANDS, type CommandResult, type OperationResult, type Status } from '#src/api/schemas.js';
 import type { MessageTypeName } from '#src/content/content.js';
 import { fromHex } from '#src/core/bytes.js';
-import { systemClock } from '#src/core/clock.js';
 import { MpcError } from '#src/core/errors.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { answerKms } from '#src/endpoints/http/kms.js';
 import { isOperation } from '#src/party/operations/table.js';
 import { printId } from '#src/protocol/key-share.js';
+import { assembleService } from '#src/serve/assemble-service.js';
 import { type Client, keyNamed } from '#src/service/clients/clients.js';
-import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import { describeStatus } from '#src/service/describe/describe.js';
 import { keysOf } from '#src/service/ethereum/accounts.js';
@@ -88,11 +87,7 @@ let clients = 0;
 /** Creates a client that is granted the key `quick`. */
 function clientWith(may: readonly Permission[], kinds?: MessageTypeName[], commands = bob): ClientSession {
   const client = commands.clients.add({ name: `bot-${++clients}`, keys: ['quick'], may: [...may], kinds });
-  const requests = new ClientRequests(systemClock);
-  return new ClientSession(
-    { service: new Service(commands), requests, announcements: new Announcements(systemClock) },
-    client,
-  );
+  return new ClientSession(assembleService(commands), client);
 }
 
 /**
@@ -318,11 +313,7 @@ test('the reason of a rejection names no other key', async () => {
   const started = await others.start('alice');
   const commands = { ...alice, ...started };
   const client = started.clients.add({ name: 'shop', keys: [printId(sharing.keyId)], may: ['sign'] });
-  const context = {
-    service: new Service(commands),
-    requests: new ClientRequests(systemClock),
-    announcements: new Announcements(systemClock),
-  };
+  const context = assembleService(commands);
   const asked = { items: [{ message: 'aGk=' }] };
   assert.doesNotMatch(
     (await failure(sendLine(commands, { do: 'sign', ...asked }))).message,

@@ -7,7 +7,6 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { HDKey } from '@scure/bip32';
 import { COMMANDS } from '#src/api/schemas.js';
-import { systemClock } from '#src/core/clock.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
@@ -15,11 +14,10 @@ import { KEYS, type KeysView } from '#src/endpoints/console/sections/keys.js';
 import { jwksOf } from '#src/endpoints/http/jwks.js';
 import { answerKms } from '#src/endpoints/http/kms.js';
 import { Pkcs11Token } from '#src/endpoints/pkcs11/token.js';
-import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
+import { assembleService } from '#src/serve/assemble-service.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import { EthereumAccounts } from '#src/service/ethereum/accounts.js';
 import type { ServiceParts } from '#src/service/parts.js';
-import { Service } from '#src/service/service.js';
 import { Daemons, nobody } from '../support/daemons/daemons.js';
 import { handleLine } from '../support/daemons/params.js';
 import { PAYEE, psbtOf, taproot } from '../support/input/psbts.js';
@@ -43,11 +41,7 @@ async function clientAt(path?: readonly string[]): Promise<ClientSession> {
   const name = `shop-${++clients}`;
   await handleLine(bob, { do: 'add-client', name, keys: ['vault'], may: ['sign'], path }, nobody());
   const { accessKeyId } = bob.clients.describe().find((each) => each.name === name)!;
-  const parts = {
-    service: new Service(bob),
-    requests: new ClientRequests(systemClock),
-    announcements: new Announcements(systemClock),
-  };
+  const parts = assembleService(bob);
   return new ClientSession(parts, bob.clients.withId(accessKeyId)!);
 }
 
@@ -90,7 +84,7 @@ test('KMS, PKCS#11, JWKS and Ethereum do not offer the key', async () => {
 });
 
 test("the key's page in the console has its address and the data for a watch-only wallet", async () => {
-  const asked = { service: new Service(bob), params: { key: 'vault' }, user: nobody() };
+  const asked = { service: assembleService(bob).service, params: { key: 'vault' }, user: nobody() };
   const { keys, wallet } = (await KEYS.routes['GET /keys/:key']![1](asked as never)) as KeysView;
   const { bitcoin, internalKey, xpub, fingerprint, descriptors } = await publicKeyAt(await clientAt());
   assert.deepEqual(keys[0]!.addresses, { bitcoin });

@@ -7,8 +7,6 @@ import { encodeControl } from '#src/daemon/control-messages.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { printId } from '#src/protocol/key-share.js';
 import { dryRun } from '#src/service/clients/dry-run.js';
-import type { ServiceParts } from '#src/service/parts.js';
-import { Service } from '#src/service/service.js';
 import { approveAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {
@@ -20,6 +18,7 @@ import {
   settled,
   type TestDaemon,
 } from '../../support/daemons/daemons.js';
+import { assembledAt } from '../../support/daemons/params.js';
 
 const three = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 const five = new DaemonsWithKey(['alice', 'bob', 'charlie', 'dave', 'erin'], 2);
@@ -105,7 +104,7 @@ test("a single peer that announces a different policy delays a party's denials o
   await greet(alice, 'charlie', new Uint8Array(32));
   const key = printId(sharing.keyId);
   const client = alice.clients.add({ name: 'shop', keys: [key], may: ['sign'] });
-  const service = new Service({ ...alice } as unknown as ServiceParts);
+  const { service } = assembledAt(alice);
   await assert.rejects(dryRun(service, client, { key, items: [{ message: 'aGk=' }] }), {
     code: 'UNREACHABLE',
     message: /may have missed a policy change/,

@@ -20,7 +20,6 @@ import { commonFieldsFor } from '#src/party/request-fields.js';
 import { printId } from '#src/protocol/key-share.js';
 import { encodeFrame } from '#src/protocol/session/frames.js';
 import { scheduleOf } from '#src/service/scheduled-refresh.js';
-import { Service } from '#src/service/service.js';
 import { isInBatchOperation } from '#src/storage/audit/batch-merkle-tree.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { HistoryLineBuilder } from '#src/storage/history/line-builder.js';
@@ -36,6 +35,7 @@ import {
 import { REQUESTS } from '../../support/daemons/control-messages.js';
 import { type DaemonSettings, failure, hasRequests, nobody } from '../../support/daemons/daemons.js';
 import { HOLDERS, type Holders, HoldersOfKey } from '../../support/daemons/holders.js';
+import { assembledAt } from '../../support/daemons/params.js';
 import { until } from '../../support/until.js';
 
 const shared = new HoldersOfKey();
@@ -237,7 +237,7 @@ test('a batch operation from a party without a share does not postpone the sched
   });
   void dave.daemon.run(batchOperation).catch(() => {});
   await until(() => batchOperation.isApproved, 'the approval');
-  const service = new Service({ ...alice, approvals: alice.waiting, status: () => assert.fail() });
+  const { service } = assembledAt(alice);
   const asked: object[] = [];
   service.ask = (_name, params) => {
     asked.push(params);

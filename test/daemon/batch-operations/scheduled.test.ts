@@ -7,12 +7,12 @@ import type { PartyName } from '#src/core/errors.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { printId } from '#src/protocol/key-share.js';
 import { scheduleOf } from '#src/service/scheduled-refresh.js';
-import { Service } from '#src/service/service.js';
 import { policyWith } from '../../support/approvals/people.js';
 import { epochsAt } from '../../support/daemons/batch-operations.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import { type DaemonSettings, settled } from '../../support/daemons/daemons.js';
 import { HOLDERS, HoldersOfKey } from '../../support/daemons/holders.js';
+import { assembledAt } from '../../support/daemons/params.js';
 
 const shared = new HoldersOfKey();
 after(() => shared[Symbol.dispose]());
@@ -37,7 +37,7 @@ async function start(deciders: readonly PartyName[], settings: DaemonSettings, o
   for (const self of HOLDERS)
     await holders.daemons.start(self, deciders.includes(self) ? { ...common, ...settings } : common);
   const alice = holders.at('alice');
-  const service = new Service({ ...alice, approvals: alice.waiting, status: () => assert.fail() });
+  const { service } = assembledAt(alice);
   const warnings: string[] = [];
   const schedule = scheduleOf(service, (reason) => warnings.push(reason));
   await settled();

@@ -1,11 +1,7 @@
 // Tests an operator's freeze, which stops one party from using its share at any stage of a request.
 
-import { systemClock } from '#src/core/clock.js';
 import { recoveryStateOf } from '#src/party/backups/losses.js';
-import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
-import type { ServiceParts } from '#src/service/parts.js';
-import { Service } from '#src/service/service.js';
 import { relay, signedBy } from '../../support/approvals/statements.js';
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
@@ -33,6 +29,7 @@ import {
   refreshContent,
   type TestDaemon,
 } from '../../support/daemons/daemons.js';
+import { assembledAt } from '../../support/daemons/params.js';
 import type { Intercept } from '../../support/protocol/memory-network.js';
 import { until } from '../../support/until.js';
 
@@ -115,9 +112,8 @@ test('all parties show the freeze and who can still sign, and initiators avoid t
 
 test("a client's call succeeds when repeated after the unfreeze, and a client cannot freeze or unfreeze", async () => {
   const { key, alice, bob } = await start();
-  const service = new Service({ ...alice } as unknown as ServiceParts);
   const session = new ClientSession(
-    { service, requests: new ClientRequests(systemClock), announcements: new Announcements(systemClock) },
+    assembledAt(alice),
     alice.clients.add({ name: 'shop', keys: [key], may: ['sign'] }),
   );
   const pay = async () =>

@@ -6,7 +6,6 @@ import { after, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
 import { encodeControl } from '#src/daemon/control-messages.js';
 import { printId } from '#src/protocol/key-share.js';
-import { Service } from '#src/service/service.js';
 import {
   ask,
   DaemonsWithKey,
@@ -16,6 +15,7 @@ import {
   refreshContent,
   type TestDaemon,
 } from '../../support/daemons/daemons.js';
+import { assembledAt } from '../../support/daemons/params.js';
 import { until } from '../../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
@@ -24,11 +24,7 @@ after(() => shared[Symbol.dispose]());
 const staleAt = ({ daemon }: TestDaemon) => daemon.epochs.stale(99).map(({ party, epoch }) => [party, epoch]);
 
 async function operate<N extends 'sign' | 'reshare'>(started: TestDaemon, name: N, params: object) {
-  const service = new Service({
-    ...started,
-    approvals: started.waiting,
-    status: () => assert.fail('not asked'),
-  });
+  const { service } = assembledAt(started);
   return await (await service.ask(name, params, { ...nobody(), authorise: (whole) => whole })).outcome;
 }
 

@@ -9,7 +9,6 @@ import type { RefreshSchedule } from '#src/daemon/keys/refresh-schedule.js';
 import { newNonce } from '#src/party/request-fields.js';
 import { inForce } from '#src/party/sharings.js';
 import { scheduleOf } from '#src/service/scheduled-refresh.js';
-import { Service } from '#src/service/service.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {
   always,
@@ -19,6 +18,7 @@ import {
   signContent,
   undecided,
 } from '../../support/daemons/daemons.js';
+import { assembledAt } from '../../support/daemons/params.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -47,7 +47,7 @@ async function start(scheduled: readonly PartyName[], approval: Approval = alway
       self,
       scheduled.includes(self) ? { ...settings, refreshEveryMillis: 30 * DAY } : settings,
     );
-    const service = new Service({ ...started, approvals: started.waiting, status: () => assert.fail() });
+    const { service } = assembledAt(started);
     const params = service.ask.bind(service);
     service.ask = (...asked) => {
       state.asked += 1;

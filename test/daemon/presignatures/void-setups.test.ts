@@ -12,10 +12,10 @@ import { ControlServer } from '#src/endpoints/control/server.js';
 import { CommandLog } from '#src/party/key-log.js';
 import { printId } from '#src/protocol/key-share.js';
 import { describeStatus } from '#src/service/describe/describe.js';
-import { Service } from '#src/service/service.js';
 import { AUDIT_FILE, AuditLog } from '#src/storage/audit/log.js';
 import { assertAgreement, failure, nobody, recordsOf, settled } from '../../support/daemons/daemons.js';
 import { type Holders, HoldersOfKey } from '../../support/daemons/holders.js';
+import { assembledAt } from '../../support/daemons/params.js';
 import { command } from '../../support/processes/command.js';
 import { garbled } from '../../support/protocol/memory-network.js';
 import { until } from '../../support/until.js';
@@ -237,7 +237,7 @@ test('status names a peer that has failed a check, and the remedy', async (conte
   const party = { certificateExpires: new Date(), peerFacts: () => ({ up: true }) } as never;
   const facts = { party, version: '0', since: new Date(), approval: 'auto' };
   const status = async (): Promise<Status> => ({ ...describeStatus({ ...alice, ...facts }), address: '' });
-  const service = new Service({ ...alice, approvals: alice.waiting, status });
+  const { service } = assembledAt(alice, status);
   const { folder } = alice.keystore;
   const server = await ControlServer.listen({
     path: join(folder, 'control.sock'),

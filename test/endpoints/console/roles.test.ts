@@ -13,11 +13,11 @@ import { appOf } from '#src/endpoints/console/server.js';
 import { ConsoleSessions } from '#src/endpoints/console/sessions.js';
 import { Payer } from '#src/payments/payer.js';
 import { printId } from '#src/protocol/key-share.js';
-import { Service } from '#src/service/service.js';
 import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
 import { Authenticator, CONSOLES, PAYEE, PEOPLE, policyFile } from '../../support/approvals/approvals.js';
 import { isFrozen } from '../../support/approvals/freezes.js';
 import { DaemonsWithKey, nobody } from '../../support/daemons/daemons.js';
+import { assembledAt } from '../../support/daemons/params.js';
 import { until } from '../../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
@@ -41,7 +41,7 @@ async function start() {
     kinds: ['ethereum'],
   });
   Object.assign(alice.context.settings, { consoleSend: ['treasury'] });
-  const service = new Service({ ...alice, approvals: alice.waiting, status: () => ({ links: [] }) as never });
+  const { service } = assembledAt(alice, () => ({ links: [] }) as never);
   const paid: (string | undefined)[] = [];
   service.usePayments({
     async run(name, _, { by }) {

@@ -14,7 +14,6 @@ import { MAX_CHALLENGES, type NonceChallenge } from '#src/endpoints/console/sect
 import { MAX_HOURLY, MAX_OPEN, type ProposalPreview } from '#src/endpoints/console/sections/proposals.js';
 import { ConsoleSnapshot, type ConsoleState } from '#src/endpoints/console/state.js';
 import { printId } from '#src/protocol/key-share.js';
-import { Service } from '#src/service/service.js';
 import { OUTDATED } from '#src/storage/audit/proposal.js';
 import type { StoredHistoryEntry } from '#src/storage/history/entry.js';
 import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
@@ -29,6 +28,7 @@ import { freezeAt, isFrozen } from '../../support/approvals/freezes.js';
 import { approveAt, decisionAt, firstUseAt } from '../../support/approvals/people.js';
 import { giveFreeze } from '../../support/approvals/statements.js';
 import { type DaemonSettings, DaemonsWithKey, nobody, recordsOf } from '../../support/daemons/daemons.js';
+import { assembledAt } from '../../support/daemons/params.js';
 import { testKey } from '../../support/storage/stored-keys.js';
 import { until } from '../../support/until.js';
 
@@ -44,7 +44,7 @@ async function start(change: (file: PolicyFile) => unknown = () => {}, settings:
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy: JSON.stringify(file), facts: true, ...settings });
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
-  const service = new Service({ ...alice, approvals: alice.waiting, status: () => ({ links: [] }) as never });
+  const { service } = assembledAt(alice, () => ({ links: [] }) as never);
   /** Calls a route of alice's console. */
   const call = async <T>(route: string, person?: string, input: object = {}, params = {}): Promise<T> =>
     (await ROUTES.get(route)![1]({

@@ -10,13 +10,13 @@ import { SECTIONS } from '#src/endpoints/console/sections/all.js';
 import type { NonceChallenge } from '#src/endpoints/console/sections/nonces.js';
 import { BALANCES_MILLIS, type PaymentsView } from '#src/endpoints/console/sections/payments.js';
 import { printId } from '#src/protocol/key-share.js';
-import { Service } from '#src/service/service.js';
 import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
 import { CONSOLES, PAYEE, PEOPLE, type PolicyFile, policyFile } from '../../support/approvals/approvals.js';
 import { freezeAt } from '../../support/approvals/freezes.js';
 import { giveFreeze } from '../../support/approvals/statements.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import { DaemonsWithKey, nobody } from '../../support/daemons/daemons.js';
+import { assembledAt } from '../../support/daemons/params.js';
 import { testKey } from '../../support/storage/stored-keys.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
@@ -41,7 +41,7 @@ async function start(change: (file: PolicyFile) => unknown = () => {}) {
   });
   const allow = (consoleSend: string[] | undefined) => Object.assign(alice.context.settings, { consoleSend });
   allow(['treasury']);
-  const service = new Service({ ...alice, approvals: alice.waiting, status: () => ({ links: [] }) as never });
+  const { service } = assembledAt(alice, () => ({ links: [] }) as never);
   const commands: { name: string; params: object; by: string | undefined; client: string | undefined }[] = [];
   const chain = { payments: [] as object[], isDown: false };
   service.usePayments({

@@ -26,12 +26,11 @@ import type { RefreshSchedule } from '#src/daemon/keys/refresh-schedule.js';
 import { readConfigurationText, sha256Of } from '#src/party/backups/configuration-copies.js';
 import { NO_LOG } from '#src/party/key-log.js';
 import { fingerprint, privateKeyFromPem, type RecipientPrivateKey } from '#src/protocol/backup/recipient.js';
+import { type AssembledService, assembleService } from '#src/serve/assemble-service.js';
 import { Clients } from '#src/service/clients/clients.js';
-import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import { describeStatus } from '#src/service/describe/describe.js';
 import { scheduleOf } from '#src/service/scheduled-refresh.js';
-import { Service } from '#src/service/service.js';
 import { Authority } from '../certificates.js';
 import { type Deployment, type Disk, type Life, Machine } from '../machine.js';
 import { openMultiplication, withoutBackupProofs } from '../stand-ins.js';
@@ -43,10 +42,7 @@ import { Observer } from './observer.js';
 import { DAY, SECOND } from './plan.js';
 
 /** A running daemon, with the components that `serve` adds to it. */
-export interface Running extends Life {
-  readonly requests: ClientRequests;
-  readonly announcements: Announcements;
-  readonly service: Service;
+export interface Running extends Life, AssembledService {
   readonly schedule: RefreshSchedule;
   /**
    * Returns the session of an API client that may sign with the treasury key, or undefined if the party does
@@ -449,15 +445,16 @@ export class Site {
       since: clock.now(),
       approval: this.#deployment.settings.approval.by,
     };
-    const service: Service = new Service({
+    const shared: AssembledService = assembleService({
       context,
       daemon,
       approvals: waiting,
       clients,
       status: async () => describeStatus({ ...about, schedule }),
     });
-    const schedule = scheduleOf(service, (reason) => this.#cluster.world.log(this.name, `warns: ${reason}`));
-    const shared = { service, requests: new ClientRequests(clock), announcements: new Announcements(clock) };
+    const schedule = scheduleOf(shared.service, (reason) =>
+      this.#cluster.world.log(this.name, `warns: ${reason}`),
+    );
     const client = (): ClientSession | undefined => {
       const [first] = clients.describe();
       return first && new ClientSession(shared, clients.withId(first.accessKeyId)!);

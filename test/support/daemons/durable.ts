@@ -12,11 +12,11 @@ import { Condition } from '#src/core/condition.js';
 import type { Decision } from '#src/daemon/approvals/approval-request.js';
 import type { OperationName } from '#src/party/operations/table.js';
 import { printId } from '#src/protocol/key-share.js';
+import type { AssembledService } from '#src/serve/assemble-service.js';
 import type { CallParams, Client } from '#src/service/clients/clients.js';
-import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
-import { ClientSession, type ClientsContext } from '#src/service/clients/session.js';
+import { ClientSession } from '#src/service/clients/session.js';
 import type { SubmittedRequest } from '#src/service/parts.js';
-import { Service } from '#src/service/service.js';
+import type { Service } from '#src/service/service.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import {
@@ -26,6 +26,7 @@ import {
   nobody,
   type TestDaemon,
 } from './daemons.js';
+import { assembledAt } from './params.js';
 
 export const APPROVED: Decision = { decision: 'approved', by: 'user' };
 
@@ -44,7 +45,7 @@ export class DurablePair {
   isImpatient = false;
   #decision: Decision | undefined;
   readonly #decided = new Condition();
-  #clients!: ClientsContext;
+  #clients!: AssembledService;
   readonly #clock: Clock = {
     ...systemClock,
     now: () => new Date(Date.now() + this.ahead),
@@ -77,7 +78,7 @@ export class DurablePair {
   }
 
   /** The context that client endpoints need, for alice's current daemon. */
-  get context(): ClientsContext {
+  get context(): AssembledService {
     return this.#clients;
   }
 
@@ -100,12 +101,7 @@ export class DurablePair {
   async start(more: DaemonSettings = {}): Promise<void> {
     const clock = this.#clock;
     const alice = await this.daemons.start('alice', { resumes: true, ...this.settings, ...more, clock });
-    const service = new Service({
-      ...alice,
-      approvals: alice.waiting,
-      status: () => assert.fail('not asked for'),
-    });
-    this.#clients = { service, requests: new ClientRequests(clock), announcements: new Announcements(clock) };
+    this.#clients = assembledAt(alice);
   }
 
   /**

@@ -13,7 +13,6 @@ import type { Decision } from '#src/daemon/approvals/approval-request.js';
 import { Nodes } from '#src/endpoints/http/ethereum/nodes.js';
 import type { HttpServer } from '#src/endpoints/http/http-server.js';
 import { type ApiLimits, serveApplications } from '#src/endpoints/http/server.js';
-import { Payments } from '#src/payments/payments.js';
 import { type Client, secretText } from '#src/service/clients/clients.js';
 import { Transactions } from '#src/service/ethereum/transactions.js';
 import { TestAuthority } from '../network/certs.js';
@@ -102,7 +101,7 @@ export class JsonRpcEndpoint {
       if (error.code === 'BUG') assert.fail(error);
       this.logged.push(error.message);
     };
-    const payments = new Payments({ context, nodes, most, warn });
+    const payments = context.addPayments({ nodes, most, warn });
     payments.resume();
     this.#server = await serveApplications({
       address: {

@@ -1,7 +1,14 @@
 /** Passes API calls to in-memory daemons, in the format of the control socket. */
+import assert from 'node:assert/strict';
 import { handleCall } from '#src/endpoints/control/calls.js';
+import { type AssembledService, assembleService } from '#src/serve/assemble-service.js';
 import type { ServiceParts, User } from '#src/service/parts.js';
-import { Service } from '#src/service/service.js';
+import type { TestDaemon } from './daemons.js';
 
 export const handleLine = (parts: ServiceParts, line: unknown, user: User): Promise<object> =>
-  handleCall(new Service(parts), line, user);
+  handleCall(assembleService(parts).service, line, user);
+
+export const assembledAt = (
+  started: TestDaemon,
+  status: ServiceParts['status'] = () => assert.fail('the status is not asked for'),
+): AssembledService => assembleService({ ...started, approvals: started.waiting, status });

@@ -6,20 +6,19 @@ import { systemClock } from '#src/core/clock.js';
 import type { MpcError, PartyName } from '#src/core/errors.js';
 import type { Payment, PaymentState } from '#src/core/payment.js';
 import { reshare } from '#src/party/operations/reshare.js';
-import { Payments } from '#src/payments/payments.js';
+import type { Payments } from '#src/payments/payments.js';
 import { printId } from '#src/protocol/key-share.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
-import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession, type ClientsContext } from '#src/service/clients/session.js';
 import type { TransactionParams } from '#src/service/ethereum/fill.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import type { User } from '#src/service/parts.js';
-import { Service } from '#src/service/service.js';
 import { policyFile } from '../approvals/approvals.js';
 import { decisionAt } from '../approvals/people.js';
 import { ETHER, Ledger, TOKEN } from '../network/ledger.js';
 import { TestClock } from './clock.js';
 import { type DaemonSettings, type Daemons, type DaemonsWithKey, nobody, settled } from './daemons.js';
+import { assembledAt } from './params.js';
 import type { Sent } from './stored-partials.js';
 
 export const ACME = `0x${'35'.repeat(20)}`;
@@ -106,17 +105,12 @@ export class PayingDaemons {
   async up(self: PartyName, more: DaemonSettings = {}): Promise<void> {
     const { clock, ledger } = this;
     const started = await this.daemons.start(self, { ...this.settings, clock, resumes: true, ...more });
-    const service = new Service({
-      ...started,
-      approvals: started.waiting,
-      status: () => assert.fail('not asked for'),
-    });
-    const context = { service, requests: new ClientRequests(clock), announcements: new Announcements(clock) };
+    const context = assembledAt(started);
     const nodes = {
       chains: [1],
       of: (chain: number) => (chain === 1 && !this.withoutNode.has(self) ? ledger : undefined),
     };
-    const payments = new Payments({ context, nodes, warn: (error) => this.warnings.push(error) });
+    const payments = context.addPayments({ nodes, warn: (error) => this.warnings.push(error) });
     payments.onEnd(({ id, state }) => this.ends.push(`${self} ${id} ${state}`));
     payments.resume();
     this.#running.set(self, { context, payments });

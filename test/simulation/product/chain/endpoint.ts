@@ -10,7 +10,6 @@ import type { SentTransaction } from '#src/core/sent-transaction.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { Nodes } from '#src/endpoints/http/ethereum/nodes.js';
 import { EthereumEndpoint, type EthereumHttpRequest } from '#src/endpoints/http/ethereum.js';
-import { Payments } from '#src/payments/payments.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
 import { approveByTwo } from '../approvers.js';
 import type { Cluster } from '../cluster.js';
@@ -145,17 +144,21 @@ export class Endpoint {
   #open(running: Running): void {
     const { party } = this;
     const { world } = this.#cluster;
-    const { service, requests, announcements, end } = running;
+    const { service, end } = running;
     try {
-      const context = { service, requests, announcements };
       const url = urlOf(this.node.serverFor(party), end.signal);
       const nodes = new Nodes([{ chain: 1, url }], service.context);
       const failed = (error: Error): void => this.#failed(running, error);
       const warn = (error: MpcError): void =>
         error.code === 'BUG' ? failed(error) : world.log(party, `warns: ${error.message}`);
-      const payments = new Payments({ context, nodes, warn });
+      const payments = running.addPayments({ nodes, warn });
       payments.resume();
-      const endpoint = new EthereumEndpoint({ context, nodes, transactions: payments.transactions, failed });
+      const endpoint = new EthereumEndpoint({
+        context: running,
+        nodes,
+        transactions: payments.transactions,
+        failed,
+      });
       this.#served.set(running, endpoint);
     } catch (error) {
       if (!end.signal.aborted) this.site.exit('does not start', error);

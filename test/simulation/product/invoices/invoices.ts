@@ -6,7 +6,7 @@ import { asMpcError, type MpcError } from '#src/core/errors.js';
 import { hasEnded, type Payment } from '#src/core/payment.js';
 import { Nodes } from '#src/endpoints/http/ethereum/nodes.js';
 import { STOPPED_TEXT } from '#src/payments/describe.js';
-import { Payments } from '#src/payments/payments.js';
+import type { Payments } from '#src/payments/payments.js';
 import type { TransactionParams } from '#src/service/ethereum/fill.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
 import { GWEI } from '../../../support/network/ledger.js';
@@ -414,7 +414,7 @@ export class Invoices {
 
   #resume(party: string, running: Running): void {
     const cluster = this.#cluster;
-    const { service, requests, announcements, end } = running;
+    const { service, end } = running;
     const warn = ({ code, message }: MpcError): void =>
       code === 'BUG'
         ? cluster.note({ type: 'broke', party, reason: `reports a bug: ${message}` })
@@ -424,7 +424,7 @@ export class Invoices {
         [{ chain: 1, url: urlOf(this.#network.serverFor(party), end.signal) }],
         service.context,
       );
-      const payments = new Payments({ context: { service, requests, announcements }, nodes, warn });
+      const payments = running.addPayments({ nodes, warn });
       payments.onEnd((payment) => void (end.signal.aborted || this.#told(party, payment)));
       payments.resume();
       this.#open.set(running, payments);

@@ -1,0 +1,21 @@
+/** Builds the layers between a daemon and its endpoints. It opens no port, so tests use the same wiring. */
+import { Payments, type PaymentsOptions } from '../payments/payments.js';
+import { Announcements, ClientRequests } from '../service/clients/requests.js';
+import type { ClientsContext } from '../service/clients/session.js';
+import type { ServiceParts } from '../service/parts.js';
+import { Service } from '../service/service.js';
+
+export interface AssembledService extends ClientsContext {
+  /** Until this is called, the service refuses the commands for payments. */
+  addPayments(options: Omit<PaymentsOptions, 'context'>): Payments;
+}
+
+export function assembleService(parts: ServiceParts): AssembledService {
+  const { clock } = parts.context;
+  const context: ClientsContext = {
+    service: new Service(parts),
+    requests: new ClientRequests(clock),
+    announcements: new Announcements(clock),
+  };
+  return { ...context, addPayments: (options) => new Payments({ ...options, context }) };
+}
