@@ -5,8 +5,8 @@ import type { Status } from '../api/schemas.js';
 import { NO_BACKUPS } from '../daemon/keys/refresh-schedule.js';
 import type { PartyEvent } from '../party/events.js';
 import { decoderRefusals } from '../party/signing/refusals.js';
+import type { Capacity } from '../service/capacity.js';
 import type { KeyState } from '../service/describe/describe.js';
-import type { Capacity } from './capacity.js';
 import type { Expiries } from './expiries.js';
 
 const PREFIX = 'ecdsa_mpc_';

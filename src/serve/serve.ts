@@ -27,7 +27,6 @@ import { Host, type HostOptions, recordedSettings, restartNeededError } from '..
 import { checkKeys } from '../daemon/keys/check-keys.js';
 import type { RefreshSchedule } from '../daemon/keys/refresh-schedule.js';
 import { SteadyClock } from '../daemon/steady-clock.js';
-import { capacityOf } from '../endpoints/capacity.js';
 import { readProxy } from '../endpoints/configured-proxy.js';
 import { consoleLink } from '../endpoints/console/invitations.js';
 import { ReportedEnds } from '../endpoints/console/reported-ends.js';
@@ -57,6 +56,7 @@ import { AutoBackup } from '../party/backups/auto-backup.js';
 import { freezesOf } from '../party/freezes/freezes.js';
 import { type Party, type PartyOptions, withParty } from '../party/party.js';
 import { sharesSince } from '../party/share-age.js';
+import { capacityOf } from '../service/capacity.js';
 import { Clients } from '../service/clients/clients.js';
 import { describeStatus, stateOfKey } from '../service/describe/describe.js';
 import { scheduleOf } from '../service/scheduled-refresh.js';

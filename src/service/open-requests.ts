@@ -15,6 +15,7 @@ import { troubleText } from '../daemon/not-now.js';
 import type { Hold } from '../daemon/requests/chooser.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import type { PeerRequest } from '../daemon/requests/peer-request.js';
+import type { PeerExclusion } from '../daemon/requests/quorum-tracker.js';
 import {
   approvalRequest,
   paymentRequestOf,
@@ -40,6 +41,8 @@ export interface ListedRequest extends Pick<RequestDescription, 'state' | 'keyTa
   readonly hold: Hold | undefined;
   /** Says which of the request's parties count as down although they are connected, and why. */
   readonly trouble: string | undefined;
+  /** Only the initiator of a request learns which peers have refused it. */
+  readonly refusals: ReadonlyMap<PartyName, PeerExclusion> | undefined;
 }
 
 /** All open requests, the oldest first. */
@@ -153,6 +156,7 @@ function ofOwn(own: OwnRequest, initiator: Daemon['initiator']): ListedRequest {
     approvalsWantedBy: isApproved ? [] : own.approvalsWantedBy,
     commitState: own.commitState,
     hold,
+    refusals: own.quorumTracker.withheld,
     trouble: initiator.troubleOf(request.id),
     keyTakenBy: state === 'approved' ? initiator.keyTakenBy(own) : undefined,
   };
@@ -173,6 +177,7 @@ function ofPeer(open: PeerRequest, self: PartyName): ListedRequest {
     approvalsWantedBy,
     commitState: open.commitState,
     hold: undefined,
+    refusals: undefined,
     trouble: open.delay && troubleText(self, open.delay),
   };
 }

@@ -82,10 +82,13 @@ function* pathsToSecrets(files: readonly string[]): Generator<string> {
 }
 
 test('no type that an endpoint imports leads to a secret of the key store', () => {
-  const files = readdirSync(`${root}src/endpoints`, { recursive: true, encoding: 'utf8' }).filter(
-    (name) => name.endsWith('.ts') && !name.startsWith('console/page/') && name !== 'serve.ts',
+  // The code that works only for the console needs no secret either.
+  const files = readdirSync(`${root}src`, { recursive: true, encoding: 'utf8' }).filter(
+    (name) =>
+      name.endsWith('.ts') &&
+      /^(endpoints\/(?!console\/page\/)|service\/approvers\/|payments\/review)/.test(name),
   );
-  assert.deepEqual([...pathsToSecrets(files.map((name) => `src/endpoints/${name}`))], []);
+  assert.deepEqual([...pathsToSecrets(files.map((name) => `src/${name}`))], []);
 });
 
 test("the search does find the key store from the service's commands, which have access to it", () => {

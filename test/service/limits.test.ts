@@ -9,10 +9,10 @@ import { limitLines } from '#src/cli/limit-lines.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { DELAY_MILLIS } from '#src/daemon/limits/limit-exchange.js';
 import { labelOf } from '#src/daemon/limits/quorum-labels.js';
-import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
 import { viewOf } from '#src/endpoints/console/sections/policy-view.js';
 import { ConsoleSnapshot, type ConsoleState } from '#src/endpoints/console/state.js';
 import { printId } from '#src/protocol/key-share.js';
+import { AwaitedApprovers } from '#src/service/approvers/awaited.js';
 import type { Client } from '#src/service/clients/clients.js';
 import { dryRun } from '#src/service/clients/dry-run.js';
 import { describeStatus } from '#src/service/describe/describe.js';
@@ -97,7 +97,7 @@ async function start() {
 }
 
 test('every party shows one figure for each limit, in `approvals show` and on its console', async () => {
-  const { daemons, clock, run, pay, isUsed, stateOf } = await start();
+  const { daemons, clock, run, pay, isUsed, stateOf, serviceOf } = await start();
   await pay('600', ['alice', 'bob']);
   await isUsed('600');
   assert.deepEqual((await stateOf('charlie')).spent, ['600', '600', '0.021']);
@@ -120,7 +120,7 @@ test('every party shows one figure for each limit, in `approvals show` and on it
     );
     assert.match(limitLines(found).join('\n'), /^ {2}100 ETH by bob \+ charlie, as (bob|charlie) reports$/m);
     const { context } = daemons.at(self);
-    const { limits } = viewOf(context.policyApprovals.file.policy!, context).rules.find(
+    const { limits } = viewOf(context.policyApprovals.file.policy!, serviceOf(self)).rules.find(
       ({ name }) => name === 'shop',
     )!;
     assert.deepEqual(

@@ -14,9 +14,10 @@ import { userOf, usersOf } from '../../approvals/people/users.js';
 import type { ApprovalPolicy, Passkey, PasskeySite } from '../../approvals/policy.js';
 import type { Settings } from '../../config/settings.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { enrol } from '../../service/approvals/approvals.js';
+import { challengeFor, checkOwnName, policyOf } from '../../service/approvers/challenge.js';
 import { parse } from '../../service/parse.js';
 import type { Service } from '../../service/service.js';
-import { challengeFor, checkOwnName, policyOf } from './challenge.js';
 import type { ConsoleSessions, Invitation } from './sessions.js';
 
 /**
@@ -72,15 +73,15 @@ export interface InvitationView extends Invitation {
  * name. Otherwise the user of a sign-in link, who can type any name, could pose as an existing user.
  */
 export function enrolInSession(
-  { context: { self, policyApprovals }, daemon }: Service,
+  service: Service,
   input: unknown,
   signedInApprover: string | undefined,
 ): CommandResult<'enrol'> {
   const { person, passkey, proof } = parse(APPROVAL_COMMANDS.enrol.params, input);
   checkOwnName(person, signedInApprover);
+  const { policyApprovals } = service.context;
   const invited = !usersOf(policyOf(policyApprovals)).has(person);
-  const fingerprint = daemon.exchange.enrol({ person, passkey, proof, invited });
-  return { event: 'enrolled', party: self, person, fingerprint };
+  return enrol(service, { person, passkey, proof }, invited);
 }
 
 const stepSchema = firstUse.omit({ person: true }).partial().extend({ secret: z.string() });
@@ -92,15 +93,11 @@ const stepSchema = firstUse.omit({ person: true }).partial().extend({ secret: z.
  * - With a `passkey` too, returns the challenge that the passkey must sign.
  * - With a `passkey` and the signed challenge (`proof`), enrols the passkey and returns the updated view.
  */
-export function followInvitation(
-  { context, daemon }: Service,
-  sessions: ConsoleSessions,
-  input: unknown,
-): object {
+export function followInvitation(service: Service, sessions: ConsoleSessions, input: unknown): object {
   const { secret, passkey, proof } = parse(stepSchema, input);
   const invitation = sessions.invitation(secret);
   const { person } = invitation;
-  const { self, policyApprovals } = context;
+  const { self, policyApprovals } = service.context;
   const policy = policyOf(policyApprovals);
   const { rpId, consoles } = enrolmentSite(policy);
   if (passkey !== undefined) {
@@ -108,8 +105,8 @@ export function followInvitation(
       throw new MpcError('FORBIDDEN', 'this invitation has been used', {
         hint: 'ask an operator for a new one',
       });
-    if (proof === undefined) return { ...challengeFor(context, { person, passkey }), rpId };
-    invitation.used = daemon.exchange.enrol({ person, passkey, proof, invited: true });
+    if (proof === undefined) return { ...challengeFor(service.context, { person, passkey }), rpId };
+    invitation.used = enrol(service, { person, passkey, proof }, true).fingerprint;
   }
   const passkeys = userOf(policy, person)?.passkeys ?? [];
   return {

@@ -19,8 +19,8 @@ import type { Random } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
+import { CHALLENGE_MILLIS } from '../../service/approvers/nonces.js';
 import { parse } from '../../service/parse.js';
-import { CHALLENGE_MILLIS } from './sections/nonces.js';
 import type { SignedInApprover } from './sessions.js';
 
 /** How long a ticket is valid, and thus how long the approver has to complete the passkey prompt. */

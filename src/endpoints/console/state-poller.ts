@@ -1,7 +1,7 @@
 /** Notifies open console windows of changes in the daemon's state, by long polling. */
 import { pause } from '../../core/clock.js';
+import { AwaitedApprovers } from '../../service/approvers/awaited.js';
 import type { Service } from '../../service/service.js';
-import { AwaitedApprovers } from './awaited.js';
 import type { RequestListView } from './paging.js';
 import { ConsoleSnapshot } from './state.js';
 

@@ -7,18 +7,20 @@ import { createHash } from 'node:crypto';
 import type { CommandResult, RequestDescription, Status } from '../../api/schemas.js';
 import { isRoutine } from '../../approvals/audit/recorded-rows.js';
 import { type Role, userOf } from '../../approvals/people/users.js';
-import type { ApprovalPolicy } from '../../approvals/policy.js';
-import { type TotalKey, totalKeysOf } from '../../approvals/spending/spend-entries.js';
+import { totalKeysOf } from '../../approvals/spending/spend-entries.js';
 import { OPERATION_NAMES } from '../../config/operations.js';
-import { decimal, MAX_DECIMALS } from '../../content/amount.js';
 import { type Mark, summaryMarks } from '../../content/marks.js';
 import { riskFlagWords } from '../../content/risk-flag-words.js';
 import { asMpcError } from '../../core/errors.js';
 import { legible, legibleLines } from '../../core/untrusted.js';
 import type { PublicContext } from '../../daemon/context.js';
 import { operationOf } from '../../party/operations/table.js';
+import { headingOf, type PaymentHeading } from '../../payments/review.js';
 import { describeApprovalPolicy, explain } from '../../service/approvals/approvals.js';
+import { spentText } from '../../service/approvals/limits.js';
 import { voidedByChange } from '../../service/approvals/voided-by-change.js';
+import type { AwaitedApprovers } from '../../service/approvers/awaited.js';
+import { currentStatus } from '../../service/commands.js';
 import { describeForApprovers } from '../../service/describe/describe.js';
 import {
   absentSignersOf,
@@ -29,11 +31,9 @@ import {
 import type { Service } from '../../service/service.js';
 import { proposerIn } from '../../storage/audit/proposal.js';
 import type { AuditRecord } from '../../storage/audit/record.js';
-import type { AwaitedApprovers } from './awaited.js';
 import { withBatchTitle } from './batch-title.js';
 import { hasOwnEscapes, shownJson } from './escapes.js';
 import { pageOf, type RequestListView } from './paging.js';
-import { headingOf, type PaymentHeading } from './payment-rows.js';
 import { progressOf, type RuleProgress } from './progress.js';
 
 const WORDS = Object.fromEntries(OPERATION_NAMES.map((name) => [name, operationOf(name).words]));
@@ -133,8 +133,7 @@ export class ConsoleSnapshot {
   #people: ReturnType<AwaitedApprovers['of']> | undefined;
 
   static async of(service: Service, awaited: AwaitedApprovers): Promise<ConsoleSnapshot> {
-    await service.daemon.backups.checkFolder();
-    return new ConsoleSnapshot(service, awaited, await service.status());
+    return new ConsoleSnapshot(service, awaited, await currentStatus(service));
   }
 
   private constructor(service: Service, awaited: AwaitedApprovers, { links, ...status }: Status) {
@@ -215,7 +214,7 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
   const { policyApprovals } = service.context;
   const { policy } = policyApprovals.file;
   const explanation = explanationOf(service, described);
-  const refusals = new Map(service.daemon.initiator.find(described.id)?.quorumTracker.withheld);
+  const refusals = new Map(listed.refusals);
   // The request is not open at a party that has refused it, so nobody is sent to that party's console.
   const parties = listed.valid?.shownAt.filter((party) => !refusals.has(party));
   return {
@@ -271,18 +270,4 @@ function explanationOf(
     if (asMpcError(error).code === 'BUG') throw error;
     return undefined;
   }
-}
-
-function spentText(
-  { limits: { totals }, clock }: Service['context'],
-  policy: ApprovalPolicy,
-  key: TotalKey,
-): string {
-  const now = clock.now().getTime();
-  if (totals.used(policy, key, now) === 0n) return '0';
-  const { used, quorums } = totals.describe(policy, key, now);
-  return [
-    decimal(used, MAX_DECIMALS),
-    ...quorums.flatMap(({ contradiction }) => contradiction?.party ?? []),
-  ].join(' ');
 }

@@ -14,10 +14,11 @@ import { type ApprovalRequest, riskFlagsIn } from '../../daemon/approvals/approv
 import type { PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
 import { nameOfKey } from '../../daemon/host.js';
-import { voidedByChange } from '../../service/approvals/voided-by-change.js';
+import { remainingSuspension } from '../../service/approvals/approvals.js';
+import { voidedApprovalsOf, voidedByChange, whyVoid } from '../../service/approvals/voided-by-change.js';
 import { describeFrozen } from '../../service/describe-frozen.js';
 import { findRequest } from '../../service/open-requests.js';
-import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
+import type { AuditEvent } from '../../storage/audit/record.js';
 import { unlessFileFails } from '../../storage/files/files.js';
 import type { Notification } from './message.js';
 
@@ -107,31 +108,6 @@ export function aboutRequest(
   };
 }
 
-/** Returns the last approval of each approver who has approved the request, but does not count any more. */
-export function voidedApprovalsOf(
-  { context: { audit, statements } }: NotificationSource,
-  id: string,
-): AuditEventOf<'approval'>[] {
-  const logged = audit.unfinished().get(id)?.approvals ?? [];
-  if (logged.length === 0) return [];
-  const last = new Map(
-    logged.filter(({ decision }) => decision === 'approved').map((each) => [each.person, each]),
-  );
-  for (const { approval } of statements.decisions.approvalsOf(id)) last.delete(approval.person);
-  return [...last.values()];
-}
-
-/** Says why an approval does not count any more. */
-function whyVoid(
-  { context }: NotificationSource,
-  { person, policy, until }: AuditEventOf<'approval'>,
-): string {
-  if (policy !== context.policyApprovals.file.policy?.hash) return 'the approval policy has changed';
-  return until <= context.clock.now().getTime()
-    ? `the approval of ${person} has expired`
-    : `${person} was suspended`;
-}
-
 const unlessEmpty = <T>(list: readonly T[]): readonly T[] | undefined => (list.length > 0 ? list : undefined);
 
 export function waitingEvent(source: NotificationSource, request: ApprovalRequest): NotificationDetails {
@@ -216,20 +192,6 @@ export function unfrozenEvent(
   const frozen = freezesOfKey(source, key);
   const reason = frozen && `the key is still frozen at ${frozen.at.join(', ')}`;
   return { event: 'unfrozen', key, operator, reason };
-}
-
-/** Says where an approver is still suspended after a lifting. */
-function remainingSuspension(
-  { context: { self, statements } }: NotificationSource,
-  { person, by, lifting }: AuditEventOf<'suspension'>,
-): string | undefined {
-  const { prohibitions, reports } = statements;
-  const authors = prohibitions.authorsOf(person);
-  if (authors.length > 0) return `${person} is still suspended by ${authors.join(', ')}`;
-  if (by !== self) return undefined;
-  // An operator ends the suspensions of other parties only here. Without `lifting`, the peers hear nothing.
-  const peers = [...reports.peersWith(person, true), ...(lifting === undefined ? reports.unreached : [])];
-  return peers.length === 0 ? undefined : `${person} is still suspended at ${joined(peers)}`;
 }
 
 /**

@@ -15,17 +15,12 @@ import { legible } from '../../core/untrusted.js';
 import type { ApprovalRequest } from '../../daemon/approvals/approval-request.js';
 import { type ControlBody, MAX_REASON } from '../../daemon/control-messages.js';
 import { type EndState, NO_RECORD } from '../../daemon/requests/states.js';
+import { voidedApprovalsOf } from '../../service/approvals/voided-by-change.js';
 import { findRequest, wouldWaitForUnfreeze } from '../../service/open-requests.js';
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import { endIn, type RecordedEnd } from '../../storage/audit/request-end.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
-import {
-  aboutRequest,
-  type NotificationDetails,
-  type NotificationSource,
-  voidedApprovalsOf,
-  waitingEvent,
-} from './events.js';
+import { aboutRequest, type NotificationDetails, type NotificationSource, waitingEvent } from './events.js';
 
 /** The number of requests that are remembered: both the reported ones, and those that have just ended. */
 const MAX_REMEMBERED = 50_000;

@@ -7,6 +7,7 @@
 import type { CommandParams, CommandResult } from '../../api/schemas.js';
 import { checkPasskeyApproval } from '../../approvals/people/assertion.js';
 import type { Passkey } from '../../approvals/policy.js';
+import { joined } from '../../approvals/wording.js';
 import { partiesOf } from '../../config/cluster.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { didYouMean } from '../../core/similar.js';
@@ -17,8 +18,10 @@ import type { Daemon } from '../../daemon/daemon.js';
 import { notOpenError } from '../../daemon/statements/decisions.js';
 import { approvalRequest } from '../../daemon/validate-request.js';
 import { clampedDate } from '../../storage/audit/fields.js';
+import type { AuditEventOf } from '../../storage/audit/record.js';
 import { paymentWarningsOf } from '../ledger/warnings.js';
 import { findRequest, waitReasonOf } from '../open-requests.js';
+import type { PublicParts } from '../parts.js';
 import { budgetFiguresOf, limitFiguresOf } from './limits.js';
 import { voidedByChange } from './voided-by-change.js';
 
@@ -178,15 +181,13 @@ export function giveApproval(
   return { event: 'approval-given', party: self, id, decision };
 }
 
-/**
- * Records that an approver has used a new passkey at this party's console. Only the operator can run this
- * command, so the passkey is recorded as invited by the operator.
- */
+/** Records the use of a new passkey at this console. With `invited`, the operator vouches for its owner. */
 export function enrol(
   { context: { self }, daemon }: ApprovalCommandParts,
   params: CommandParams<'enrol'>,
+  invited: boolean,
 ): CommandResult<'enrol'> {
-  const fingerprint = daemon.exchange.enrol({ ...params, invited: true });
+  const fingerprint = daemon.exchange.enrol({ ...params, invited });
   return { event: 'enrolled', party: self, person: params.person, fingerprint };
 }
 
@@ -224,4 +225,18 @@ export function suspend(
     suspectPasskeys: unlessEmpty(suspects),
     unreached: unlessEmpty(statements.reports.unreached),
   };
+}
+
+/** Says where an approver is still suspended after a lifting. */
+export function remainingSuspension(
+  { context: { self, statements } }: Pick<PublicParts, 'context'>,
+  { person, by, lifting }: AuditEventOf<'suspension'>,
+): string | undefined {
+  const { prohibitions, reports } = statements;
+  const authors = prohibitions.authorsOf(person);
+  if (authors.length > 0) return `${person} is still suspended by ${authors.join(', ')}`;
+  if (by !== self) return undefined;
+  // An operator ends the suspensions of other parties only here. Without `lifting`, the peers hear nothing.
+  const peers = [...reports.peersWith(person, true), ...(lifting === undefined ? reports.unreached : [])];
+  return peers.length === 0 ? undefined : `${person} is still suspended at ${joined(peers)}`;
 }

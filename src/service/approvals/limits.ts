@@ -76,3 +76,15 @@ export function ignoreTotals(
   if (on) limits.ignore(peer, true);
   return { event: 'totals-ignored', party: self, peer, ignored: on };
 }
+
+/** Returns a text that changes with the used part of a limit, and with who contradicts it. */
+export function spentText(
+  { limits: { totals }, clock }: FigureContext,
+  policy: ApprovalPolicy,
+  key: TotalKey,
+): string {
+  const now = clock.now().getTime();
+  if (totals.used(policy, key, now) === 0n) return '0';
+  const { used, quorums } = totals.describe(policy, key, now);
+  return [amountOf(used), ...quorums.flatMap(({ contradiction }) => contradiction?.party ?? [])].join(' ');
+}

@@ -1,13 +1,15 @@
 /**
- * Says what a change of the approval policy would void. An approval counts only under the policy that it was
- * given under, and a proposal can replace only the policy that it names.
+ * Says which approvals are void, and what a change of the approval policy would void. An approval counts only
+ * under the policy that it was given under, and a proposal can replace only the policy that it names.
  */
 import { joinedAbridged } from '../../approvals/wording.js';
 import { countOf } from '../../content/message-type.js';
 import { legible } from '../../core/untrusted.js';
 import type { PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
+import type { AuditEventOf } from '../../storage/audit/record.js';
 import { listRequests } from '../open-requests.js';
+import type { PublicParts } from '../parts.js';
 
 const MAX_LISTED = 10;
 const MAX_SUMMARY = 120;
@@ -38,4 +40,29 @@ export function voidedByChange(
   return more === 0
     ? sentences
     : [...sentences, `this change also voids approvals or proposals in ${countOf(more, 'more request')}`];
+}
+
+/** Returns the last approval of each approver who has approved the request, but does not count any more. */
+export function voidedApprovalsOf(
+  { context: { audit, statements } }: Pick<PublicParts, 'context'>,
+  id: string,
+): AuditEventOf<'approval'>[] {
+  const logged = audit.unfinished().get(id)?.approvals ?? [];
+  if (logged.length === 0) return [];
+  const last = new Map(
+    logged.filter(({ decision }) => decision === 'approved').map((each) => [each.person, each]),
+  );
+  for (const { approval } of statements.decisions.approvalsOf(id)) last.delete(approval.person);
+  return [...last.values()];
+}
+
+/** Says why an approval does not count any more. */
+export function whyVoid(
+  { context }: Pick<PublicParts, 'context'>,
+  { person, policy, until }: AuditEventOf<'approval'>,
+): string {
+  if (policy !== context.policyApprovals.file.policy?.hash) return 'the approval policy has changed';
+  return until <= context.clock.now().getTime()
+    ? `the approval of ${person} has expired`
+    : `${person} was suspended`;
 }

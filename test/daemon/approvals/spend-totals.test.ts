@@ -13,7 +13,7 @@ import { systemClock } from '#src/core/clock.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
+import { AwaitedApprovers } from '#src/service/approvers/awaited.js';
 import { awaitsApprovers, findRequest } from '#src/service/open-requests.js';
 import { folderOnDisk } from '#src/storage/files/folder.js';
 import { PAYEE, policyFile } from '../../support/approvals/approvals.js';

@@ -10,7 +10,6 @@ import { MAX_LIFTINGS } from '#src/approvals/people/assertion.js';
 import { Enrolments, shortFingerprint } from '#src/approvals/people/enrolments.js';
 import type { UnsignedStatement } from '#src/daemon/statements/prohibition-entry.js';
 import { MAX_UNKNOWN } from '#src/daemon/statements/prohibitions.js';
-import { challengeFor } from '#src/endpoints/console/challenge.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import {
   describeApprovalPolicy,
@@ -19,6 +18,7 @@ import {
   installApprovals,
   suspend,
 } from '#src/service/approvals/approvals.js';
+import { challengeFor } from '#src/service/approvers/challenge.js';
 import { folderOnDisk } from '#src/storage/files/folder.js';
 import { Authenticator, PEOPLE, policyFile } from '../../support/approvals/approvals.js';
 import {

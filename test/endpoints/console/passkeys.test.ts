@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { decode, encode } from 'cborg';
 import { Challenges, KEEP_MILLIS } from '#src/endpoints/console/page/challenges.js';
 import { createPasskey, PROMPT_MILLIS, signAsPerson } from '#src/endpoints/console/page/passkeys.js';
-import { CHALLENGE_MILLIS } from '#src/endpoints/console/sections/nonces.js';
+import { CHALLENGE_MILLIS } from '#src/service/approvers/nonces.js';
 import { type Authenticator, PEOPLE } from '../../support/approvals/approvals.js';
 
 interface PromptOptions {

@@ -7,9 +7,9 @@ import { approvalChallenge, checkPasskeyApproval } from '#src/approvals/people/a
 import { MpcError } from '#src/core/errors.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { SECTIONS } from '#src/endpoints/console/sections/all.js';
-import type { NonceChallenge } from '#src/endpoints/console/sections/nonces.js';
 import { BALANCES_MILLIS, type PaymentsView } from '#src/endpoints/console/sections/payments.js';
 import { printId } from '#src/protocol/key-share.js';
+import type { NonceChallenge } from '#src/service/approvers/nonces.js';
 import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
 import { CONSOLES, PAYEE, PEOPLE, type PolicyFile, policyFile } from '../../support/approvals/approvals.js';
 import { freezeAt } from '../../support/approvals/freezes.js';

@@ -4,15 +4,21 @@ import type { Mutant } from '../mutant.js';
 const SIGN_IN = { file: 'endpoints/console/sign-in', test: 'endpoints/console/sign-in' };
 const SEGMENTS = { file: 'endpoints/console/page/segments', test: 'endpoints/console/segments' };
 
-const sending = (name: string, from: string, to: string, named: string, file = 'sending'): Mutant => ({
+const sending = (
+  name: string,
+  from: string,
+  to: string,
+  named: string,
+  file = 'endpoints/console/sections/sending',
+): Mutant => ({
   name,
-  file: `endpoints/console/sections/${file}`,
+  file,
   edits: [[from, to]],
   test: 'endpoints/console/sending',
   named,
 });
 const sender = (name: string, from: string, to: string, named: string): Mutant =>
-  sending(name, from, to, named, 'sender');
+  sending(name, from, to, named, 'service/approvers/sender');
 const roles = (name: string, file: string, from: string, to: string, named: string): Mutant => ({
   name,
   file,
@@ -30,7 +36,13 @@ export const mutants: readonly Mutant[] = [
   sender('a frozen key can send', 'freezesOf(store).isFrozen(id)', 'false', 'a frozen key'),
   sender('an operator can approve their own payment', 'asks.length > 0', 'false', 'cannot bypass `asks`'),
   sender('a payment’s nonce is not checked', '!useNonce(', 'false && !useNonce(', ONCE),
-  sending('a nonce never expires', 'context.clock.millis() < end', 'end > 0', ONCE, 'nonces'),
+  sending(
+    'a nonce never expires',
+    'context.clock.millis() < end',
+    'end > 0',
+    ONCE,
+    'service/approvers/nonces',
+  ),
   sending('a payment’s challenge has no nonce', 'policy.hash, nonce,', 'policy.hash,', ONCE),
   sender('a payment can be confirmed at another console', '!== context.self)', '=== undefined)', ONCE),
   sender('a payment can be confirmed by somebody else', 'signed.person !== sender.person', 'false', ONCE),
@@ -67,7 +79,7 @@ export const mutants: readonly Mutant[] = [
   ),
   roles(
     'a viewer is offered Send',
-    'endpoints/console/sections/sender',
+    'service/approvers/sender',
     "role === 'viewer'",
     'false',
     'a clerk sends',

@@ -5,7 +5,7 @@ const of =
   (file: string) =>
   (name: string, from: string, to: string, named: string): Mutant => ({
     name,
-    file: `endpoints/console/sections/${file}`,
+    file: `service/approvers/${file}`,
     edits: [[from, to]],
     test: 'endpoints/console/sections',
     named,

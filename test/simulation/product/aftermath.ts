@@ -5,7 +5,7 @@
  */
 
 import type { RequestDescription } from '#src/api/schemas.js';
-import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
+import { AwaitedApprovers } from '#src/service/approvers/awaited.js';
 import { listRequests } from '#src/service/open-requests.js';
 import { invent } from './adversary.js';
 import { approve, approveByTwo, lift, succeeds } from './approvers.js';

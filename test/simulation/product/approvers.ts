@@ -3,11 +3,8 @@
  * reject, suspend, freeze and lift.
  */
 import { asMpcError } from '#src/core/errors.js';
-import { challengeFor, freezeChallengeFor } from '#src/endpoints/console/challenge.js';
-import {
-  suspend as suspendByPasskey,
-  suspensionChallenge,
-} from '#src/endpoints/console/sections/suspending.js';
+import { challengeFor, freezeChallengeFor } from '#src/service/approvers/challenge.js';
+import { suspend as suspendByPasskey, suspensionChallenge } from '#src/service/approvers/suspending.js';
 import { awaitsApprovers, findRequest } from '#src/service/open-requests.js';
 import type { Authenticator } from '../../support/approvals/approvals.js';
 import type { Cluster } from './cluster.js';

@@ -1,12 +1,12 @@
 /** Paying daemons as approvers see them: in the consoles, and in a chat that all parties post to. */
 import type { Settings } from '#src/config/settings.js';
 import type { PartyName } from '#src/core/errors.js';
-import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
-import { challengeFor } from '#src/endpoints/console/challenge.js';
 import { ConsoleSnapshot, type ConsoleState } from '#src/endpoints/console/state.js';
 import type { Notification } from '#src/endpoints/notifications/message.js';
 import { Notifications } from '#src/endpoints/notifications/notifications.js';
 import type { ChatWebhook } from '#src/endpoints/notifications/receiver.js';
+import { AwaitedApprovers } from '#src/service/approvers/awaited.js';
+import { challengeFor } from '#src/service/approvers/challenge.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
 import type { DaemonSettings, DaemonsWithKey } from '../daemons/daemons.js';
 import { PayingDaemons } from '../daemons/payments.js';

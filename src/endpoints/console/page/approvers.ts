@@ -4,8 +4,8 @@
  */
 
 import type { Role } from '../../../approvals/people/users.js';
+import type { NonceChallenge } from '../../../service/approvers/nonces.js';
 import type { ApproversView } from '../sections/approvers.js';
-import type { NonceChallenge } from '../sections/nonces.js';
 import type { PolicyView } from '../sections/policy-view.js';
 import type { ConsoleState } from '../state.js';
 import { Challenges } from './challenges.js';

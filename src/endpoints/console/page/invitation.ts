@@ -2,7 +2,7 @@
  * The invitation page. It guides an approver through creating a passkey at one console and confirming it at
  * another.
  */
-import type { Challenge } from '../challenge.js';
+import type { Challenge } from '../../../service/approvers/challenge.js';
 import type { InvitationView } from '../invitations.js';
 import { Challenges } from './challenges.js';
 import { ask, ResponseError } from './client.js';

@@ -3,7 +3,7 @@
  * approvers.
  */
 import type { CommandResult } from '../../../api/schemas.js';
-import type { Challenge, FreezeChallenge, freezableKeys } from '../challenge.js';
+import type { Challenge, FreezeChallenge, freezableKeys } from '../../../service/approvers/challenge.js';
 import type { SignInChallenge } from '../sign-in.js';
 import type { ConsoleState } from '../state.js';
 import { ALGORITHMS, publicKeyIn, textOf } from './attestation.js';

@@ -2,7 +2,7 @@
  * Shows the payments of a request or of an uploaded file, one row each. A row opens to its full address. A
  * long list has a search, which works in a dialog too, so this file has its own listeners.
  */
-import type { PaymentRow, Remark } from '../payment-rows.js';
+import type { PaymentRow, Remark } from '../../../payments/review.js';
 import { address, badge, field, PLAIN, type Tone } from './components.js';
 import { type DomContent, element, update } from './elements.js';
 import { feeCeiling, money } from './money.js';

@@ -4,8 +4,8 @@
  */
 
 import type { Role } from '../../../approvals/people/users.js';
+import type { PolicyEdit, ProposalPreview } from '../../../service/approvers/proposals.js';
 import type { PolicyView } from '../sections/policy-view.js';
-import type { PolicyEdit, ProposalPreview } from '../sections/proposals.js';
 import { changeList } from './changes.js';
 import { ask } from './client.js';
 import { field, notice, PLAIN } from './components.js';

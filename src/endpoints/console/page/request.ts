@@ -1,5 +1,5 @@
 /** Renders an open request for approvers. */
-import type { PaymentRow } from '../payment-rows.js';
+import type { PaymentRow } from '../../../payments/review.js';
 import type { RuleProgress } from '../progress.js';
 import type { RequestDetails } from '../sections/requests.js';
 import type { ConsoleState } from '../state.js';

@@ -2,7 +2,7 @@
 
 import type { PaymentResult } from '../../../api/payment-schemas.js';
 import type { Payment } from '../../../core/payment.js';
-import type { NonceChallenge } from '../sections/nonces.js';
+import type { NonceChallenge } from '../../../service/approvers/nonces.js';
 import type { AccountView, Balances } from '../sections/payments.js';
 import type { PaymentAction } from '../sections/sending.js';
 import { Challenges } from './challenges.js';

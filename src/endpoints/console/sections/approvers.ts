@@ -1,9 +1,10 @@
 /** The routes and CSS of the "Approvers and rules" page. */
 import { MpcError } from '../../../core/errors.js';
+import type { ConsoleCall } from '../../../service/approvers/call.js';
+import { preview, proposeChange, proposeLifting, proposerOf } from '../../../service/approvers/proposals.js';
+import { suspend, suspensionChallenge } from '../../../service/approvers/suspending.js';
 import { type PolicyView, viewOf } from './policy-view.js';
-import { preview, proposeChange, proposeLifting, proposerOf } from './proposals.js';
-import { type ConsoleCall, type ConsoleSection, DECIDERS, EVERYBODY, PROPOSERS } from './section.js';
-import { suspend, suspensionChallenge } from './suspending.js';
+import { type ConsoleSection, DECIDERS, EVERYBODY, PROPOSERS } from './section.js';
 
 export interface ApproversView {
   readonly policy: PolicyView | undefined;
@@ -27,10 +28,9 @@ export function whyNoProposals(asked: ConsoleCall): string | undefined {
 }
 
 function describe(asked: ConsoleCall): ApproversView {
-  const { context } = asked.service;
-  const { file, isInForce } = context.policyApprovals;
+  const { file, isInForce } = asked.service.context.policyApprovals;
   return {
-    policy: file.policy && viewOf(file.policy, context),
+    policy: file.policy && viewOf(file.policy, asked.service),
     isInForce,
     noProposals: whyNoProposals(asked),
   };

@@ -5,10 +5,11 @@
 import { z } from 'zod';
 import { memoized } from '../../../core/memoized.js';
 import type { PublicContext } from '../../../daemon/context.js';
+import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { parse } from '../../../service/parse.js';
 import type { StoredHistoryEntry } from '../../../storage/history/entry.js';
 import { search } from '../../../storage/history/search.js';
-import { type ConsoleCall, type ConsoleSection, EVERYBODY } from './section.js';
+import { type ConsoleSection, EVERYBODY } from './section.js';
 
 const MINUTE = 60_000;
 const SPANS = {

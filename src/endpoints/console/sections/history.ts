@@ -1,12 +1,13 @@
 /** The routes and CSS of the History page. */
 import { z } from 'zod';
 import { MpcError } from '../../../core/errors.js';
+import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { parse } from '../../../service/parse.js';
 import { CSV_HEAD, csvRows } from '../../../storage/history/csv.js';
 import type { StoredHistoryEntry } from '../../../storage/history/entry.js';
 import { entriesOf, searchSchema } from './history-search.js';
 import { type HistoryDetails, type HistoryRow, historyDetailsOf, rowOf } from './history-story.js';
-import { type ConsoleCall, type ConsoleSection, DECIDERS, Download, EVERYBODY } from './section.js';
+import { type ConsoleSection, DECIDERS, Download, EVERYBODY } from './section.js';
 
 const PAGE_SIZE = 25;
 /** The CSV is sent in chunks of about this many characters. */

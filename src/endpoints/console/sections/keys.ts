@@ -14,12 +14,13 @@ import { freezesOf } from '../../../party/freezes/freezes.js';
 import { networkOfSharing } from '../../../party/key-network.js';
 import { inForce, isPending } from '../../../party/sharings.js';
 import { printId } from '../../../protocol/key-share.js';
+import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { describePublicKey, describeWithFreezes } from '../../../service/describe/describe.js';
 import { parse } from '../../../service/parse.js';
 import type { Service } from '../../../service/service.js';
 import type { ListedKey, PublicStore } from '../../../storage/keystore/keystore.js';
 import { whyNoProposals } from './approvers.js';
-import { type ConsoleCall, type ConsoleSection, EVERYBODY } from './section.js';
+import { type ConsoleSection, EVERYBODY } from './section.js';
 
 const KEYS_ON_PAGE = 20;
 

@@ -11,14 +11,15 @@ import { type FileProgress, hasEnded, type Payment } from '../../../core/payment
 import { chooseKey } from '../../../party/choose-key.js';
 import { inForce, isPending } from '../../../party/sharings.js';
 import { printId } from '../../../protocol/key-share.js';
+import type { ConsoleCall } from '../../../service/approvers/call.js';
+import { hasSend, senderOf } from '../../../service/approvers/sender.js';
 import { ledgerCsv } from '../../../service/ledger/csv.js';
 import { parse } from '../../../service/parse.js';
 import type { Service } from '../../../service/service.js';
 import { nameOf } from '../../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../../storage/keystore/keystore.js';
 import { addressesIn } from './keys.js';
-import { type ConsoleCall, type ConsoleSection, Download, EVERYBODY, SENDERS } from './section.js';
-import { hasSend, senderOf } from './sender.js';
+import { type ConsoleSection, Download, EVERYBODY, SENDERS } from './section.js';
 import { paymentChallenge, perform, review, withLabel } from './sending.js';
 import { preview } from './uploads.js';
 

@@ -17,8 +17,8 @@ import { unitsOf } from '../../../content/amount.js';
 import { chainText } from '../../../content/ethereum/assets.js';
 import { memoized } from '../../../core/memoized.js';
 import { visible } from '../../../core/untrusted.js';
-import type { PublicContext } from '../../../daemon/context.js';
-import { budgetFiguresOf, limitFiguresOf } from '../../../service/approvals/limits.js';
+import { describeApprovalPolicy } from '../../../service/approvals/approvals.js';
+import type { Service } from '../../../service/service.js';
 
 /**
  * The cluster's figure for a limit, for display. All amounts have thousands separators. `most` and `spent`
@@ -92,27 +92,28 @@ const warningsIn = memoized((policy: ApprovalPolicy, ...parties: string[]) => {
   return [...warningsOf(policy, { parties })].filter((warning) => !fromDaemon.has(warning));
 });
 
-export const viewOf = (policy: ApprovalPolicy, context: PublicContext): PolicyView => ({
-  ...partsOf(policy),
-  warnings: [
-    ...new Set([
-      ...context.policyApprovals.warnings.all,
-      ...warningsIn(policy, ...partiesOf(context.cluster)),
-    ]),
-  ],
-  rules: policy.rules.map((rule) => ({
-    name: rule.name,
-    approvals: rule.approvals,
-    ...wordsOfRule(rule, policy),
-    limits: limitFiguresOf(context, policy, rule).map(({ rule: _, ...figure }) => limitViewOf(figure)),
-  })),
-  budgets: policy.budgets.map((budget) => ({
-    name: budget.name,
-    sentence: textOfBudget(budget, policy),
-    limits: budgetFiguresOf(context, policy, budget).map(({ budget: _, ...figure }) => limitViewOf(figure)),
-  })),
-  ignoredTotals: context.limits.ignored,
-});
+export function viewOf(policy: ApprovalPolicy, service: Service): PolicyView {
+  const described = describeApprovalPolicy(service, { limits: true });
+  const { warnings = [], limits = [], budgets = [], ignoredTotals = [] } = described;
+  return {
+    ...partsOf(policy),
+    warnings: [...new Set([...warnings, ...warningsIn(policy, ...partiesOf(service.context.cluster))])],
+    rules: policy.rules.map((rule) => ({
+      name: rule.name,
+      approvals: rule.approvals,
+      ...wordsOfRule(rule, policy),
+      limits: limits.flatMap(({ rule: name, ...figure }) => (name === rule.name ? limitViewOf(figure) : [])),
+    })),
+    budgets: policy.budgets.map((budget) => ({
+      name: budget.name,
+      sentence: textOfBudget(budget, policy),
+      limits: budgets.flatMap(({ budget: name, ...figure }) =>
+        name === budget.name ? limitViewOf(figure) : [],
+      ),
+    })),
+    ignoredTotals,
+  };
+}
 
 function limitViewOf({ limit, used, left, next, quorums, ...rest }: TotalFigure): LimitView {
   const grouped = <T extends { readonly used: string }>(figure: T): T => ({

@@ -1,9 +1,10 @@
 /** The routes and CSS of the Requests page. The History page uses the same CSS for messages. */
 
 import type { CommandResult } from '../../../api/schemas.js';
+import { type PaymentRow, rowsOfRequest } from '../../../payments/review.js';
+import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { findRequest } from '../../../service/open-requests.js';
-import { type PaymentRow, rowsOfRequest } from '../payment-rows.js';
-import { type ConsoleCall, type ConsoleSection, EVERYBODY } from './section.js';
+import { type ConsoleSection, EVERYBODY } from './section.js';
 
 export interface RequestDetails extends CommandResult<'request'> {
   /** Set if the request has only plain payments. */

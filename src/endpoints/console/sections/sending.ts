@@ -12,11 +12,11 @@ import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { decimal, MAX_DECIMALS, roundedUp, unitsOf } from '../../../content/amount.js';
 import type { Payment } from '../../../core/payment.js';
 import { hash } from '../../../core/transcript.js';
+import type { ConsoleCall } from '../../../service/approvers/call.js';
+import { type NonceChallenge, newNonce, signedNonceSchema } from '../../../service/approvers/nonces.js';
+import { checkConfirmation, type Sender, senderOf } from '../../../service/approvers/sender.js';
 import { parse } from '../../../service/parse.js';
 import { attemptsOf } from '../../../service/payment-attempts.js';
-import { type NonceChallenge, newNonce, signedNonceSchema } from './nonces.js';
-import type { ConsoleCall } from './section.js';
-import { checkConfirmation, type Sender, senderOf } from './sender.js';
 import { checkedFile, fullKeyField as key } from './uploads.js';
 
 /** The console offers no choice of fees, and its challenge does not cover one. */

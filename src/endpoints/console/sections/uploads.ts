@@ -10,6 +10,9 @@ import { memoized } from '../../../core/memoized.js';
 import type { Payment, PaymentTotal } from '../../../core/payment.js';
 import { hash } from '../../../core/transcript.js';
 import { legibleLines } from '../../../core/untrusted.js';
+import { type PaymentRow, rowsOf } from '../../../payments/review.js';
+import type { ConsoleCall } from '../../../service/approvers/call.js';
+import { senderOf } from '../../../service/approvers/sender.js';
 import { totalsOf } from '../../../service/ledger/totals.js';
 import { parse } from '../../../service/parse.js';
 import {
@@ -21,9 +24,6 @@ import {
 } from '../../../service/payment-file/checks.js';
 import type { RowProblem } from '../../../service/payment-file/reader.js';
 import type { Service } from '../../../service/service.js';
-import { type PaymentRow, rowsOf } from '../payment-rows.js';
-import type { ConsoleCall } from './section.js';
-import { senderOf } from './sender.js';
 
 /** The file travels in base64. */
 export const MAX_UPLOAD_BYTES = Math.ceil((MAX_PAYMENT_FILE_BYTES * 4) / 3) + 4_096;

@@ -10,10 +10,10 @@ import { decimal, MAX_DECIMALS } from '../content/amount.js';
 import type { ResourceUsage } from '../core/usage.js';
 import { FREEZE_LIMITS, freezesOf } from '../party/freezes/freezes.js';
 import { MAX_INTERRUPTED_REFRESHES } from '../party/operations/refresh.js';
-import { MAX_CLIENTS, MAX_CREATED_KEYS } from '../service/clients/clients-file.js';
-import type { PublicParts } from '../service/parts.js';
 import { descriptorUsage, folderUsage } from '../storage/files/usage.js';
 import { SEALED_MAX_BYTES } from '../storage/keystore/sealed.js';
+import { MAX_CLIENTS, MAX_CREATED_KEYS } from './clients/clients-file.js';
+import type { PublicParts } from './parts.js';
 
 export type Capacity = Record<string, ResourceUsage | undefined>;
 

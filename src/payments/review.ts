@@ -1,21 +1,21 @@
 /** Describes payments as people decide on them: by payee, amount and note, and by what is unusual. */
-import { labelsAt } from '../../approvals/authoring/holds.js';
-import { decimal, larger, MAX_DECIMALS, unitsOf } from '../../content/amount.js';
-import { COIN_DECIMALS, chainName } from '../../content/ethereum/assets.js';
-import { contentOf } from '../../content/ethereum/transfer.js';
-import { riskFlagWords } from '../../content/risk-flag-words.js';
-import type { Duplicate } from '../../core/payment.js';
-import { legibleLines } from '../../core/untrusted.js';
-import { nameOf, type Order } from '../../daemon/claims/claim.js';
-import type { ValidRequest } from '../../daemon/validate-request.js';
-import type { DecodedItem } from '../../party/operation.js';
-import { termsOf } from '../../party/payment-fields.js';
-import { checksummed } from '../../payments/describe.js';
-import { assetsOf } from '../../payments/orders.js';
-import { groupsOf } from '../../payments/parts.js';
-import { indexesOf } from '../../service/ledger/indexes.js';
-import type { Service } from '../../service/service.js';
-import { unlessFileFails } from '../../storage/files/files.js';
+import { labelsAt } from '../approvals/authoring/holds.js';
+import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
+import { COIN_DECIMALS, chainName } from '../content/ethereum/assets.js';
+import { contentOf } from '../content/ethereum/transfer.js';
+import { riskFlagWords } from '../content/risk-flag-words.js';
+import type { Duplicate } from '../core/payment.js';
+import { legibleLines } from '../core/untrusted.js';
+import { nameOf, type Order } from '../daemon/claims/claim.js';
+import type { ValidRequest } from '../daemon/validate-request.js';
+import type { DecodedItem } from '../party/operation.js';
+import { termsOf } from '../party/payment-fields.js';
+import { indexesOf } from '../service/ledger/indexes.js';
+import type { Service } from '../service/service.js';
+import { unlessFileFails } from '../storage/files/files.js';
+import { checksummed } from './describe.js';
+import { assetsOf } from './orders.js';
+import { groupsOf } from './parts.js';
 
 export interface Transfer {
   readonly id: string;

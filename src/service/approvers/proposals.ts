@@ -7,21 +7,21 @@
  */
 
 import { z } from 'zod';
-import * as edits from '../../../approvals/authoring/edits.js';
-import type { ApprovalPolicy } from '../../../approvals/policy.js';
-import { declarationsIn } from '../../../config/abi-file.js';
-import { parseJson } from '../../../config/json-file.js';
-import type { DecodedMessage, DisplayField } from '../../../content/message-type.js';
-import { MpcError } from '../../../core/errors.js';
-import { memoized } from '../../../core/memoized.js';
-import { whyNot } from '../../../daemon/approvals/refusal.js';
-import type { PublicContext } from '../../../daemon/context.js';
-import { voidedByChange } from '../../../service/approvals/voided-by-change.js';
-import { parse } from '../../../service/parse.js';
-import type { Service } from '../../../service/service.js';
-import { proposalNote } from '../../../storage/audit/proposal.js';
-import { hashOfContent } from '../../../storage/audit/request-id.js';
-import type { ConsoleCall } from './section.js';
+import * as edits from '../../approvals/authoring/edits.js';
+import type { ApprovalPolicy } from '../../approvals/policy.js';
+import { declarationsIn } from '../../config/abi-file.js';
+import { parseJson } from '../../config/json-file.js';
+import type { DecodedMessage, DisplayField } from '../../content/message-type.js';
+import { MpcError } from '../../core/errors.js';
+import { memoized } from '../../core/memoized.js';
+import { whyNot } from '../../daemon/approvals/refusal.js';
+import type { PublicContext } from '../../daemon/context.js';
+import { proposalNote } from '../../storage/audit/proposal.js';
+import { hashOfContent } from '../../storage/audit/request-id.js';
+import { voidedByChange } from '../approvals/voided-by-change.js';
+import { parse } from '../parse.js';
+import type { Service } from '../service.js';
+import type { ConsoleCall } from './call.js';
 
 /**
  * The limits for one approver at one console. `MAX_OPEN` limits the proposals that have not ended yet, and

@@ -7,17 +7,17 @@
  * they accept a suspension from any party.
  */
 
-import { approversOf } from '../../../approvals/checks.js';
-import { checkAssertion } from '../../../approvals/people/assertion.js';
-import { approverField } from '../../../approvals/people/enrolments.js';
-import type { ApprovalPolicy } from '../../../approvals/policy.js';
-import { countEmpty, seatsAmong, seatsOf } from '../../../approvals/rules/including.js';
-import { MpcError } from '../../../core/errors.js';
-import { hash } from '../../../core/transcript.js';
-import type { PublicContext } from '../../../daemon/context.js';
-import { parse } from '../../../service/parse.js';
+import { approversOf } from '../../approvals/checks.js';
+import { checkAssertion } from '../../approvals/people/assertion.js';
+import { approverField } from '../../approvals/people/enrolments.js';
+import type { ApprovalPolicy } from '../../approvals/policy.js';
+import { countEmpty, seatsAmong, seatsOf } from '../../approvals/rules/including.js';
+import { MpcError } from '../../core/errors.js';
+import { hash } from '../../core/transcript.js';
+import type { PublicContext } from '../../daemon/context.js';
+import { parse } from '../parse.js';
+import type { ConsoleCall } from './call.js';
 import { type NonceChallenge, newNonce, signedNonceSchema, useNonce } from './nonces.js';
-import type { ConsoleCall } from './section.js';
 
 const challengeOf = (suspect: string, nonce: string): Uint8Array => hash('suspension', [suspect, nonce]);
 

@@ -9,8 +9,8 @@ import type { PolicyEvaluation } from '../../approvals/rules/rules.js';
 import { asMpcError } from '../../core/errors.js';
 import type { PublicContext } from '../../daemon/context.js';
 import { approvalRequest, type ValidRequest } from '../../daemon/validate-request.js';
-import type { ListedRequest } from '../../service/open-requests.js';
-import { awaitsApprovers } from '../../service/open-requests.js';
+import type { ListedRequest } from '../open-requests.js';
+import { awaitsApprovers } from '../open-requests.js';
 
 /**
  * The maximum age of a cached result. Time alone can make a result outdated, because approvals expire and the

@@ -13,8 +13,8 @@ import { escapeHidden } from '../../core/display-name.js';
 import { MpcError } from '../../core/errors.js';
 import type { PublicContext } from '../../daemon/context.js';
 import { lifetimeOf } from '../../daemon/requests/open-request.js';
-import { parse } from '../../service/parse.js';
 import { nameOf } from '../../storage/keystore/attributes.js';
+import { parse } from '../parse.js';
 
 /** The maximum length of the reason for a rejection, in characters. */
 const MAX_REASON = 200;

@@ -3,10 +3,10 @@
  * works once, so a signature over it cannot be replayed. A restart forgets all nonces.
  */
 import { z } from 'zod';
-import { toHex } from '../../../core/bytes.js';
-import { memoized } from '../../../core/memoized.js';
-import type { PublicContext } from '../../../daemon/context.js';
-import { passkeyAssertion } from '../../../storage/audit/fields.js';
+import { toHex } from '../../core/bytes.js';
+import { memoized } from '../../core/memoized.js';
+import type { PublicContext } from '../../daemon/context.js';
+import { passkeyAssertion } from '../../storage/audit/fields.js';
 
 /**
  * How long the daemon accepts a challenge. The page may have fetched it minutes before the tap, and the

@@ -1,17 +1,17 @@
 /** Decides who may send payments at this console, and verifies the passkey with which they confirm one. */
 import type { z } from 'zod';
-import { checkAssertion, InvalidAssertion } from '../../../approvals/people/assertion.js';
-import { userOf, usersOf } from '../../../approvals/people/users.js';
-import type { ApprovalPolicy } from '../../../approvals/policy.js';
-import { MpcError } from '../../../core/errors.js';
-import { chooseKey } from '../../../party/choose-key.js';
-import { freezesOf } from '../../../party/freezes/freezes.js';
-import { printId } from '../../../protocol/key-share.js';
-import type { Service } from '../../../service/service.js';
-import { nameOf } from '../../../storage/keystore/attributes.js';
-import type { ListedKey } from '../../../storage/keystore/keystore.js';
+import { checkAssertion, InvalidAssertion } from '../../approvals/people/assertion.js';
+import { userOf, usersOf } from '../../approvals/people/users.js';
+import type { ApprovalPolicy } from '../../approvals/policy.js';
+import { MpcError } from '../../core/errors.js';
+import { chooseKey } from '../../party/choose-key.js';
+import { freezesOf } from '../../party/freezes/freezes.js';
+import { printId } from '../../protocol/key-share.js';
+import { nameOf } from '../../storage/keystore/attributes.js';
+import type { ListedKey } from '../../storage/keystore/keystore.js';
+import type { Service } from '../service.js';
+import type { ConsoleCall } from './call.js';
 import { type signedNonceSchema, useNonce } from './nonces.js';
-import type { ConsoleCall } from './section.js';
 
 export interface Sender {
   readonly person: string;
