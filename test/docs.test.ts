@@ -67,7 +67,7 @@ test("docs/approvals/hooks.md lists every field of an approval hook's input", ()
 
 test('docs/operate/monitoring.md lists every metric, and the alert rules use no others', () => {
   const source = read('src/endpoints/metrics.ts');
-  const named = matches(source, /(?:name: `\$\{PREFIX\}|gauge\(\s*')([a-z_]+)/g).map(
+  const named = matches(source, /(?:name: `\$\{PREFIX\}|(?:counter|gauge|single)\(\s*')([a-z_]+)/g).map(
     (name) => `ecdsa_mpc_${name}`,
   );
   const listed = rows(read('docs/operate/monitoring.md')).slice(1);

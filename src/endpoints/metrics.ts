@@ -35,42 +35,30 @@ export class Metrics implements Disposable {
   constructor(measure: () => MetricsSnapshot | Promise<MetricsSnapshot>) {
     this.#measure = measure;
     const registers = [this.#registry];
-    this.#requests = new Counter({
-      registers,
-      name: `${PREFIX}requests_total`,
-      help: 'Requests, by operation and initiator',
-      labelNames: ['operation', 'asker'],
-    });
-    this.#decisions = new Counter({
-      registers,
-      name: `${PREFIX}decisions_total`,
-      help: 'Decisions of this party on requests of its peers',
-      labelNames: ['decision'],
-    });
-    this.#ended = new Counter({
-      registers,
-      name: `${PREFIX}requests_ended_total`,
-      help: 'Requests that have ended, by operation and result',
-      labelNames: ['operation', 'result'],
-    });
-    this.#voidSetups = new Counter({
-      registers,
-      name: `${PREFIX}void_setups_total`,
-      help: 'Pairwise setups invalidated by a failed oblivious transfer check, by the peer at fault',
-      labelNames: ['peer'],
-    });
-    this.#responses = new Counter({
-      registers,
-      name: `${PREFIX}api_responses_total`,
-      help: 'Responses of the API, by HTTP status',
-      labelNames: ['status'],
-    });
-    const refusals = new Counter({
-      registers,
-      name: `${PREFIX}decoder_refusals_total`,
-      help: 'Messages that a decoder has refused, by message type',
-      labelNames: ['kind'],
-    });
+    const counter = <L extends string>(name: string, help: string, labelNames: readonly L[]): Counter<L> =>
+      new Counter({ registers, name: `${PREFIX}${name}`, help, labelNames });
+    this.#requests = counter('requests_total', 'Requests, by operation and initiator', [
+      'operation',
+      'asker',
+    ]);
+    this.#decisions = counter('decisions_total', 'Decisions of this party on requests of its peers', [
+      'decision',
+    ]);
+    this.#ended = counter('requests_ended_total', 'Requests that have ended, by operation and result', [
+      'operation',
+      'result',
+    ]);
+    this.#voidSetups = counter(
+      'void_setups_total',
+      'Pairwise setups invalidated by a failed oblivious transfer check, by the peer at fault',
+      ['peer'],
+    );
+    this.#responses = counter('api_responses_total', 'Responses of the API, by HTTP status', ['status']);
+    const refusals = counter(
+      'decoder_refusals_total',
+      'Messages that a decoder has refused, by message type',
+      ['kind'],
+    );
     this.#refused = (kind) => refusals.inc({ kind: String(kind) });
     decoderRefusals.subscribe(this.#refused);
     this.#operationSeconds = new Histogram({
@@ -98,10 +86,10 @@ export class Metrics implements Disposable {
         },
       });
     };
+    const single = (name: string, help: string, read: (measured: MetricsSnapshot) => number): void =>
+      gauge(name, help, [], (snapshot, set) => set(read(snapshot), {}));
     gauge('info', 'The version of the program', ['version'], ({ version }, set) => set(1, { version }));
-    gauge('started_timestamp_seconds', 'When this daemon started', [], ({ since }, set) =>
-      set(seconds(since), {}),
-    );
+    single('started_timestamp_seconds', 'When this daemon started', ({ since }) => seconds(since));
     gauge('link_up', 'Whether a peer is connected', ['peer'], ({ links }, set) => {
       for (const { peer, up } of links) set(up ? 1 : 0, { peer });
     });
@@ -149,22 +137,17 @@ export class Metrics implements Disposable {
       };
     gauge('capacity_used', 'How much of a limited resource is in use', ['resource'], capacity('used'));
     gauge('capacity_limit', 'The usage at which a resource is full', ['resource'], capacity('limit'));
-    gauge('notifications_failing', 'Whether a notification is undelivered', [], (status, set) =>
-      set(status.notifications?.problem ? 1 : 0, {}),
+    single('notifications_failing', 'Whether a notification is undelivered', (status) =>
+      status.notifications?.problem ? 1 : 0,
     );
-    gauge('webhooks_pending', 'Undelivered webhooks', [], ({ webhooksPending = 0 }, set) =>
-      set(webhooksPending, {}),
-    );
-    gauge(
+    single('webhooks_pending', 'Undelivered webhooks', ({ webhooksPending = 0 }) => webhooksPending);
+    single(
       'requests_waiting_here',
       'Requests that wait for a decision of this party',
-      [],
-      ({ waitingHere }, set) => set(waitingHere, {}),
+      ({ waitingHere }) => waitingHere,
     );
-    gauge('requests_open', 'Requests that have not ended', [], ({ requests }, set) => set(requests, {}));
-    gauge('operations_running', 'Operations that run', [], ({ operations }, set) =>
-      set(operations.length, {}),
-    );
+    single('requests_open', 'Requests that have not ended', ({ requests }) => requests);
+    single('operations_running', 'Operations that run', ({ operations }) => operations.length);
     gauge(
       'presignatures_ready',
       'Presignatures ready for use',
@@ -178,45 +161,45 @@ export class Metrics implements Disposable {
         set(allKeys.filter(({ share }) => share === state).length, { state });
       set(damaged, { state: 'damaged' });
     });
-    gauge(
+    single(
       'keys_backed_up',
       'Stored keys of which every share has a backup, as their parties tell',
-      [],
-      ({ backups }, set) => set(backups.complete, {}),
+      ({ backups }) => backups.complete,
     );
-    gauge(
+    single(
       'backup_problems',
       'Reasons why backups or manifests of this party are not current, such as a missing folder',
-      [],
-      ({ backups }, set) => set(backups.problems?.length ?? 0, {}),
+      ({ backups }) => backups.problems?.length ?? 0,
     );
-    gauge(
+    single(
       'approval_policy_differences',
       'Peers with another approval policy',
-      [],
-      ({ approvalPolicy }, set) => set(approvalPolicy.otherAt.length, {}),
+      ({ approvalPolicy }) => approvalPolicy.otherAt.length,
     );
-    gauge('key_attribute_differences', 'Keys with other attributes at a peer', [], (status, set) =>
-      set(status.differentAttributes?.length ?? 0, {}),
+    single(
+      'key_attribute_differences',
+      'Keys with other attributes at a peer',
+      (status) => status.differentAttributes?.length ?? 0,
     );
-    gauge(
-      'disk_stalled',
-      'Whether the disk of the state folder is slow or hangs',
-      [],
-      ({ isDiskStalled }, set) => set(Number(isDiskStalled), {}),
+    single('disk_stalled', 'Whether the disk of the state folder is slow or hangs', ({ isDiskStalled }) =>
+      Number(isDiskStalled),
     );
-    gauge('outbox_problems', 'Ethereum accounts with a nonce gap or a stuck transaction', [], (status, set) =>
-      set(status.outboxProblems?.length ?? 0, {}),
+    single(
+      'outbox_problems',
+      'Ethereum accounts with a nonce gap or a stuck transaction',
+      (status) => status.outboxProblems?.length ?? 0,
     );
-    gauge('limit_problems', 'Reasons why the limits of the rules do not work normally', [], (status, set) =>
-      set(status.limitProblems?.length ?? 0, {}),
+    single(
+      'limit_problems',
+      'Reasons why the limits of the rules do not work normally',
+      (status) => status.limitProblems?.length ?? 0,
     );
-    gauge('payment_id_problems', 'Reasons why payment ids do not work normally', [], (status, set) =>
-      set(status.paymentIdProblems?.length ?? 0, {}),
+    single(
+      'payment_id_problems',
+      'Reasons why payment ids do not work normally',
+      (status) => status.paymentIdProblems?.length ?? 0,
     );
-    gauge('keys_frozen', 'Stored keys that are frozen at this party', [], ({ frozen }, set) =>
-      set(frozen, {}),
-    );
+    single('keys_frozen', 'Stored keys that are frozen at this party', ({ frozen }) => frozen);
     gauge('key_epoch', 'Epoch of a stored key', ['key'], ({ allKeys }, set) => {
       for (const { keyId, epoch } of allKeys) set(epoch, { key: keyId });
     });
@@ -237,17 +220,17 @@ export class Metrics implements Disposable {
         for (const { keyId, ageSeconds } of allKeys) set(ageSeconds, { key: keyId });
       },
     );
-    gauge('refresh_every_seconds', 'The setting refreshEvery; 0 for none', [], ({ refresh }, set) =>
-      set(refresh?.everySeconds ?? 0, {}),
+    single(
+      'refresh_every_seconds',
+      'The setting refreshEvery; 0 for none',
+      ({ refresh }) => refresh?.everySeconds ?? 0,
     );
-    gauge(
+    single(
       'refresh_problems',
       'Reasons why keys that are due for a scheduled refresh were skipped or have failed',
-      [],
-      ({ refresh }, set) =>
-        set(refresh?.problems.filter((problem) => problem !== NO_BACKUPS).length ?? 0, {}),
+      ({ refresh }) => refresh?.problems.filter((problem) => problem !== NO_BACKUPS).length ?? 0,
     );
-    gauge('audit_records', 'Records in the audit log', [], ({ audit }, set) => set(audit.n, {}));
+    single('audit_records', 'Records in the audit log', ({ audit }) => audit.n);
   }
 
   /** Updates the counter that corresponds to `event`, if there is one. */

@@ -28,7 +28,7 @@ import type { ProblemReporter } from './control/server.js';
 import { listenExclusively } from './control/socket.js';
 import { SessionBinding } from './ssh/binding.js';
 import { CertificateFiles } from './ssh/certificates.js';
-import { SocketConnections } from './ssh/connections.js';
+import { drained, SocketConnections } from './ssh/connections.js';
 
 const FAILURE = 5;
 const SUCCESS = 6;
@@ -268,18 +268,6 @@ const areKnownFlags = (end: Uint8Array): boolean =>
 
 const answerOf = (type: number, ...parts: readonly Uint8Array[]): Uint8Array =>
   concatBytes(Uint8Array.of(type), ...parts);
-
-/** Resolves when the socket can take the next response, or when it has closed. */
-async function drained(socket: Socket): Promise<void> {
-  if (socket.destroyed) return;
-  await new Promise<void>((resolve) => {
-    const goOn = (): void => {
-      socket.off('drain', goOn).off('close', goOn);
-      resolve();
-    };
-    socket.on('drain', goOn).on('close', goOn);
-  });
-}
 
 /**
  * Yields each message from the socket, without its length prefix. Reports to `hold` how many bytes of an

@@ -60,6 +60,7 @@ import { capacityOf } from '../service/capacity.js';
 import { Clients } from '../service/clients/clients.js';
 import { describeStatus, stateOfKey } from '../service/describe/describe.js';
 import { scheduleOf } from '../service/scheduled-refresh.js';
+import { unlessEmpty } from '../service/unless-empty.js';
 import { AuditLog } from '../storage/audit/log.js';
 import { type AuditEvent, FORMAT_VERSION } from '../storage/audit/record.js';
 import { folderOnDisk } from '../storage/files/folder.js';
@@ -347,8 +348,7 @@ class DaemonServer implements ServiceControl {
       },
       reload: async () => {
         await this.#reloadInTurn();
-        const warnings = [...this.#settingsWarnings(), ...(this.#certificateProblems() ?? [])];
-        return warnings.length > 0 ? warnings : undefined;
+        return unlessEmpty([...this.#settingsWarnings(), ...(this.#certificateProblems() ?? [])]);
       },
       nodes: () => this.#nodes.health(),
       consoleLink: settings.console && ((invited) => consoleLink(settings, context, sessions, invited)),
@@ -417,12 +417,10 @@ class DaemonServer implements ServiceControl {
       approval: settings.approval.by,
       schedule: this.#schedule,
     });
-    const webhookProblems = this.#webhooks?.problems ?? [];
-    const missingKeys = keySetProblems(context.store, settings.api?.publicJwks);
     return {
       ...status,
-      webhookProblems: webhookProblems.length > 0 ? webhookProblems : undefined,
-      keySetProblems: missingKeys.length > 0 ? missingKeys : undefined,
+      webhookProblems: unlessEmpty(this.#webhooks?.problems ?? []),
+      keySetProblems: unlessEmpty(keySetProblems(context.store, settings.api?.publicJwks)),
       notifications: settings.notifications && { problem: this.#notifications?.problem },
       certificateProblems: this.#certificateProblems(),
     };
@@ -433,7 +431,7 @@ class DaemonServer implements ServiceControl {
     const problems = this.#endpoints.flatMap((each) =>
       consoleCertificateProblems(each.expiries?.() ?? {}, now),
     );
-    return problems.length > 0 ? problems : undefined;
+    return unlessEmpty(problems);
   }
 
   #expiries(): Expiries {

@@ -25,11 +25,9 @@ import { chooseKey } from '../party/choose-key.js';
 import { printId } from '../protocol/key-share.js';
 import { REMEMBERED_MILLIS } from './clients/requests.js';
 import { transactionsOf } from './ethereum/transaction-store.js';
-import type { PublicParts, User } from './parts.js';
+import type { DaemonView, PublicParts, User } from './parts.js';
 import { withoutRulesForOtherKeys } from './stored-texts.js';
 import { cancelWithSuccessors } from './successors.js';
-
-type DurableRequestParts = Pick<PublicParts, 'context' | 'daemon'>;
 
 export interface DescribeDurableOptions {
   /**
@@ -145,7 +143,7 @@ function withNewIdempotencyKeyHint({ code, message, hint, culprits }: MpcError):
  * disconnects, or when the daemon stops.
  */
 export async function resultOfDurable(
-  { context, daemon }: DurableRequestParts,
+  { context, daemon }: DaemonView,
   id: string,
   {
     client,
@@ -173,7 +171,7 @@ export async function resultOfDurable(
  * - It was rejected recently, but not by the approval rules. The rules are evaluated again for each new call.
  */
 export function recentDurable(
-  { context, daemon }: DurableRequestParts,
+  { context, daemon }: DaemonView,
   owner: string | undefined,
   repetition: RepetitionKey | undefined,
 ): { readonly id: string } | undefined {
@@ -191,7 +189,7 @@ export const noDurableRequestError = (): MpcError =>
   });
 
 export async function requestState(
-  { context, daemon }: DurableRequestParts,
+  { context, daemon }: DaemonView,
   { id, wait = 0, messages }: CommandParams<'request-state'>,
   { client, signal }: User,
 ): Promise<CommandResult<'request-state'>> {
@@ -202,7 +200,7 @@ export async function requestState(
 }
 
 export async function cancel(
-  parts: DurableRequestParts & Pick<PublicParts, 'payments'>,
+  parts: DaemonView & Pick<PublicParts, 'payments'>,
   { id, reason }: CommandParams<'cancel'>,
   user: User,
 ): Promise<CommandResult<'cancel'>> {
@@ -230,7 +228,7 @@ export interface DurableListFilter {
  * `USAGE` if that request is unknown, or if `owner` is set and does not own it.
  */
 export function listDurable(
-  { context, daemon: { durable } }: DurableRequestParts,
+  { context, daemon: { durable } }: DaemonView,
   { owner, state, key, after, transactions = owner !== undefined }: DurableListFilter,
 ): CommandResult<'lasting-requests'> {
   const last = after === undefined ? undefined : durable.entry(after);
@@ -259,7 +257,7 @@ export function listDurable(
  * because a key's requests are kept after the key is erased.
  */
 export function listAllDurable(
-  parts: DurableRequestParts,
+  parts: DaemonView,
   { key, ...params }: CommandParams<'lasting-requests'>,
 ): CommandResult<'lasting-requests'> {
   const isId = key === undefined || /^[0-9a-f]{32}$/.test(key);

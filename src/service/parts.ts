@@ -126,3 +126,5 @@ export interface OpenCall {
    */
   makeDurable(): boolean;
 }
+
+export type DaemonView = Pick<PublicParts, 'context' | 'daemon'>;

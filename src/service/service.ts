@@ -49,8 +49,6 @@ export class Service implements PublicParts {
   readonly approvals: ServiceParts['approvals'];
   readonly clients: ServiceParts['clients'];
   readonly status: ServiceParts['status'];
-  readonly consoleLink: ServiceParts['consoleLink'];
-  readonly reload: ServiceParts['reload'];
 
   constructor(parts: ServiceParts) {
     this.#parts = parts;
@@ -59,8 +57,6 @@ export class Service implements PublicParts {
     this.approvals = parts.approvals;
     this.clients = parts.clients;
     this.status = parts.status;
-    this.consoleLink = parts.consoleLink;
-    this.reload = parts.reload;
     parts.context.policyApprovals.warnings.clients = () => [
       SSH_AGENT,
       ...parts.clients.all.map(({ name }) => name),

@@ -4,11 +4,18 @@
  * first page.
  */
 
+import { z } from 'zod';
 import { searchForm } from '../../core/search.js';
 import type { ReceivedRequest } from '../../daemon/validate-request.js';
+import { groupsOf } from '../../payments/parts.js';
 import type { ListedRequest } from '../../service/open-requests.js';
 
 export const PAGE_SIZE = 20;
+
+export const listQuerySchema = z.strictObject({
+  page: z.coerce.number().int().min(1).default(1),
+  find: z.string().max(100).default(''),
+});
 
 /** The page and search that a user has selected. */
 export interface RequestListView {
@@ -76,14 +83,9 @@ const textOf = ({ request: { id, from, facts }, valid }: ListedRequest): string 
 function interleave(requests: readonly ListedRequest[], level = 0): readonly ListedRequest[] {
   const groupOf = LEVELS[level];
   if (groupOf === undefined || requests.length < 2) return requests;
-  const groups = new Map<string | undefined, ListedRequest[]>();
-  for (const each of requests) {
-    const name = groupOf(each.request);
-    const group = groups.get(name);
-    if (group === undefined) groups.set(name, [each]);
-    else group.push(each);
-  }
-  let queues = Array.from(groups.values(), (group) => interleave(group, level + 1));
+  let queues = groupsOf(requests, ({ request }) => groupOf(request)).map((group) =>
+    interleave(group, level + 1),
+  );
   const ordered: ListedRequest[] = [];
   let turn = 0;
   while (queues.length > 1) {

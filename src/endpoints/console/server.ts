@@ -21,7 +21,6 @@ import type { HttpBindings } from '@hono/node-server';
 import { type Context, Hono } from 'hono';
 import { bodyLimit } from 'hono/body-limit';
 import { secureHeaders } from 'hono/secure-headers';
-import { z } from 'zod';
 import { COMMANDS, isCommand } from '../../api/schemas.js';
 import { userOf } from '../../approvals/people/users.js';
 import type { ConsoleAddress } from '../../config/settings.js';
@@ -38,6 +37,7 @@ import { streamOf } from '../http/text-stream.js';
 import { DOCUMENT, ICON } from './document.js';
 import { shownJson } from './escapes.js';
 import { enrolInSession, followInvitation } from './invitations.js';
+import { listQuerySchema } from './paging.js';
 import { SECTIONS } from './sections/all.js';
 import { DECIDERS, Download, EVERYBODY, type RouteName, type SessionRole } from './sections/section.js';
 import { MAX_UPLOAD_BYTES } from './sections/uploads.js';
@@ -58,11 +58,6 @@ const MAX_PROPOSAL_BYTES = 1024 * 1024;
  */
 const MAX_UNAUTHENTICATED = 256;
 const UNAUTHENTICATED_MILLIS = 30_000;
-
-const querySchema = z.strictObject({
-  page: z.coerce.number().int().min(1).default(1),
-  find: z.string().max(100).default(''),
-});
 
 export interface ConsoleOptions {
   /** The name of the setting that holds the address. */
@@ -230,7 +225,7 @@ export function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedC
     // Validate only the known query parameters, and ignore the rest. A tool may add parameters of its own,
     // for example to bypass a cache.
     const { seen, page, find } = call.req.query();
-    const asked = parse(querySchema, { page, find });
+    const asked = parse(listQuerySchema, { page, find });
     const view = { ...asked, person: checkSession(call) };
     const state = await statePoller.after(Number(seen), view, call.req.raw.signal, () => checkSession(call));
     return call.body(state, 200, JSON_TYPE);

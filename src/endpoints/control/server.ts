@@ -110,10 +110,7 @@ export interface ControlOptions {
 }
 
 /** The state and options that all connections of a server share. */
-interface ControlServerContext extends Pick<ControlOptions, 'isEmergency'> {
-  readonly party: PartyName;
-  readonly handle: ControlHandler;
-  readonly mayWait: MayWaitPredicate;
+interface ControlServerContext extends Omit<ControlOptions, 'path'> {
   readonly notice: ProblemReporter;
   readonly limits: ControlLimits;
   /** How much of each limit is in use. The field names are those of {@link ControlLimits}. */
@@ -138,17 +135,10 @@ export class ControlServer {
    * start at once. Throws `FILE` if a daemon is already listening there, if the path exists and is not a
    * socket, or if other users could access the socket.
    */
-  static async listen({
-    path,
-    limits,
-    notice = () => {},
-    mayWait = () => false,
-    ...rest
-  }: ControlOptions): Promise<ControlServer> {
+  static async listen({ path, limits, notice = () => {}, ...rest }: ControlOptions): Promise<ControlServer> {
     const control = new ControlServer({
       ...rest,
       notice,
-      mayWait,
       limits: { ...DEFAULT_LIMITS, ...limits },
       served: { waiting: 0, waitingBytes: 0, connections: 0 },
       turn: new Semaphore(REQUESTS_PER_TURN),
@@ -217,7 +207,7 @@ class ControlConnectionHandler {
     const { signal } = this.#abortController;
     try {
       const request = await this.#read();
-      const mayWait = this.#context.mayWait(request?.value);
+      const mayWait = this.#context.mayWait?.(request?.value);
       if (!this.#context.isEmergency?.(request?.value)) this.#reserve(mayWait ? 'waiting' : 'connections', 1);
       if (mayWait) this.#reserve('waitingBytes', request?.bytes ?? 0);
       this.#probeAfterHalfClose();

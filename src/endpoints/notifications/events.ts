@@ -18,6 +18,7 @@ import { remainingSuspension } from '../../service/approvals/approvals.js';
 import { voidedApprovalsOf, voidedByChange, whyVoid } from '../../service/approvals/voided-by-change.js';
 import { describeFrozen } from '../../service/describe-frozen.js';
 import { findRequest } from '../../service/open-requests.js';
+import { unlessEmpty } from '../../service/unless-empty.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import { unlessFileFails } from '../../storage/files/files.js';
 import type { Notification } from './message.js';
@@ -107,8 +108,6 @@ export function aboutRequest(
     keyName,
   };
 }
-
-const unlessEmpty = <T>(list: readonly T[]): readonly T[] | undefined => (list.length > 0 ? list : undefined);
 
 export function waitingEvent(source: NotificationSource, request: ApprovalRequest): NotificationDetails {
   const { self, policyApprovals } = source.context;

@@ -19,7 +19,7 @@ import type { Service } from '../../service/service.js';
 import { signUntyped } from '../../service/sign-untyped.js';
 import type { ProblemReporter } from '../control/server.js';
 import { listenExclusively } from '../control/socket.js';
-import { SocketConnections } from '../ssh/connections.js';
+import { drained, SocketConnections } from '../ssh/connections.js';
 import { Pkcs11Application } from './application.js';
 import { answerCall, type FailureLogger } from './calls.js';
 import { type Pkcs11Signer, Pkcs11SignRequests } from './signing.js';
@@ -153,13 +153,3 @@ export class Pkcs11Server {
     }
   };
 }
-
-/** Resolves when the socket can take the next response, or when it has closed. */
-const drained = (socket: Socket): Promise<void> =>
-  new Promise((resolve) => {
-    const goOn = (): void => {
-      socket.off('drain', goOn).off('close', goOn);
-      resolve();
-    };
-    socket.on('drain', goOn).on('close', goOn);
-  });

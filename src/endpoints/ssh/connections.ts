@@ -103,3 +103,15 @@ export class SocketConnections {
     socket.destroy();
   }
 }
+
+/** Resolves when the socket can take the next response, or when it has closed. */
+export async function drained(socket: Socket): Promise<void> {
+  if (socket.destroyed) return;
+  await new Promise<void>((resolve) => {
+    const goOn = (): void => {
+      socket.off('drain', goOn).off('close', goOn);
+      resolve();
+    };
+    socket.on('drain', goOn).on('close', goOn);
+  });
+}

@@ -21,16 +21,10 @@ import { clampedDate } from '../../storage/audit/fields.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
 import { paymentWarningsOf } from '../ledger/warnings.js';
 import { findRequest, waitReasonOf } from '../open-requests.js';
-import type { PublicParts } from '../parts.js';
+import type { DaemonView, PublicParts } from '../parts.js';
+import { unlessEmpty } from '../unless-empty.js';
 import { budgetFiguresOf, limitFiguresOf } from './limits.js';
 import { voidedByChange } from './voided-by-change.js';
-
-interface ApprovalCommandParts {
-  readonly context: PublicContext;
-  readonly daemon: Daemon;
-}
-
-const unlessEmpty = <T>(list: T[]): T[] | undefined => (list.length > 0 ? list : undefined);
 
 const describeUser = (
   { statements }: PublicContext,
@@ -53,7 +47,7 @@ const describeViewers = (context: PublicContext): CommandResult<'approval-policy
   );
 
 export function describeApprovalPolicy(
-  { context, daemon }: ApprovalCommandParts,
+  { context, daemon }: DaemonView,
   { limits, viewers }: CommandParams<'approval-policy'> = {},
 ): CommandResult<'approval-policy'> {
   const { self, cluster, policyApprovals, statements } = context;
@@ -121,7 +115,7 @@ function openRequest(daemon: Daemon, self: PartyName, id: string): ApprovalReque
 }
 
 export function explain(
-  { context, daemon }: ApprovalCommandParts,
+  { context, daemon }: DaemonView,
   { id, limits }: CommandParams<'explain'>,
 ): CommandResult<'explain'> {
   const { self, policyApprovals, statements, earlierRejections } = context;
@@ -157,7 +151,7 @@ export function explain(
 }
 
 export function giveApproval(
-  { context: { self, policyApprovals, statements }, daemon }: ApprovalCommandParts,
+  { context: { self, policyApprovals, statements }, daemon }: DaemonView,
   { id, approval }: CommandParams<'give-approval'>,
 ): CommandResult<'give-approval'> {
   // A rejection skips the lookup, which could throw. An approver may reject a request even if this party has
@@ -183,7 +177,7 @@ export function giveApproval(
 
 /** Records the use of a new passkey at this console. With `invited`, the operator vouches for its owner. */
 export function enrol(
-  { context: { self }, daemon }: ApprovalCommandParts,
+  { context: { self }, daemon }: DaemonView,
   params: CommandParams<'enrol'>,
   invited: boolean,
 ): CommandResult<'enrol'> {
@@ -192,7 +186,7 @@ export function enrol(
 }
 
 export function installApprovals(
-  { context: { self, policyApprovals, statements } }: ApprovalCommandParts,
+  { context: { self, policyApprovals, statements } }: DaemonView,
   { text }: CommandParams<'install-approvals'>,
 ): CommandResult<'install-approvals'> {
   const previous = policyApprovals.file.policy?.hash;
@@ -202,7 +196,7 @@ export function installApprovals(
 }
 
 export function suspend(
-  { context: { self, cluster, statements } }: ApprovalCommandParts,
+  { context: { self, cluster, statements } }: DaemonView,
   { person, on, ignore = [], passkeys }: CommandParams<'suspend'>,
 ): CommandResult<'suspend'> {
   if (on && ignore.length > 0)

@@ -5,11 +5,9 @@
 import { joinedAbridged } from '../../approvals/wording.js';
 import { countOf } from '../../content/message-type.js';
 import { legible } from '../../core/untrusted.js';
-import type { PublicContext } from '../../daemon/context.js';
-import type { Daemon } from '../../daemon/daemon.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
 import { listRequests } from '../open-requests.js';
-import type { PublicParts } from '../parts.js';
+import type { DaemonView, PublicParts } from '../parts.js';
 
 const MAX_LISTED = 10;
 const MAX_SUMMARY = 120;
@@ -19,7 +17,7 @@ const MAX_SUMMARY = 120;
  * of the change itself, if it is a request already.
  */
 export function voidedByChange(
-  { context: { self, statements }, daemon }: { readonly context: PublicContext; readonly daemon: Daemon },
+  { context: { self, statements }, daemon }: DaemonView,
   proposal?: string,
 ): string[] {
   const affected = listRequests(daemon, self).flatMap(({ request, valid, commitState }) => {

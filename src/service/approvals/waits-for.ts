@@ -3,15 +3,14 @@
  */
 
 import type { CommandParams, CommandResult } from '../../api/schemas.js';
-import type { PublicContext } from '../../daemon/context.js';
-import type { Daemon } from '../../daemon/daemon.js';
 import { notOpenError } from '../../daemon/statements/decisions.js';
 import { approvalRequest } from '../../daemon/validate-request.js';
 import { findRequest, waitReasonOf } from '../open-requests.js';
+import type { DaemonView } from '../parts.js';
 
 /** Throws `USAGE` if no open request has this id. */
 export function waitsFor(
-  { context, daemon }: { readonly context: PublicContext; readonly daemon: Daemon },
+  { context, daemon }: DaemonView,
   { id, limits }: CommandParams<'waits-for'>,
 ): CommandResult<'waits-for'> {
   const { self, policyApprovals, isUp } = context;

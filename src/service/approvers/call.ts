@@ -2,6 +2,8 @@
  * This folder authorises and runs what people do at a console, as `../clients` does for applications. The
  * console itself has the sessions, routes and pages.
  */
+
+import { MpcError } from '../../core/errors.js';
 import type { User } from '../parts.js';
 import type { Service } from '../service.js';
 
@@ -18,3 +20,6 @@ export interface ConsoleCall {
   /** Throws if the session has ended. A route whose response takes a long time calls it repeatedly. */
   readonly check: () => unknown;
 }
+
+export const forbidden = (message: string, hint: string): MpcError =>
+  new MpcError('FORBIDDEN', message, { hint });

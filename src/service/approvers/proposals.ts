@@ -21,7 +21,8 @@ import { hashOfContent } from '../../storage/audit/request-id.js';
 import { voidedByChange } from '../approvals/voided-by-change.js';
 import { parse } from '../parse.js';
 import type { Service } from '../service.js';
-import type { ConsoleCall } from './call.js';
+import { type ConsoleCall, forbidden } from './call.js';
+import type { Sender } from './sender.js';
 
 /**
  * The limits for one approver at one console. `MAX_OPEN` limits the proposals that have not ended yet, and
@@ -85,16 +86,11 @@ export interface ProposalPreview {
   readonly remarks: readonly string[];
 }
 
-const forbidden = (message: string, hint: string): MpcError => new MpcError('FORBIDDEN', message, { hint });
-
 /**
  * Checks that the session's approver may make proposals at this console, and returns the approver and the
  * policy in force. Throws `FORBIDDEN` otherwise.
  */
-export function proposerOf({ service, person }: Pick<ConsoleCall, 'service' | 'person'>): {
-  readonly person: string;
-  readonly policy: ApprovalPolicy;
-} {
+export function proposerOf({ service, person }: Pick<ConsoleCall, 'service' | 'person'>): Sender {
   const { self, policyApprovals, statements } = service.context;
   const { policy } = policyApprovals.file;
   const askOperator = 'ask an operator to propose the change at the command line';

@@ -3,22 +3,20 @@ import type { z } from 'zod';
 import { checkAssertion, InvalidAssertion } from '../../approvals/people/assertion.js';
 import { userOf, usersOf } from '../../approvals/people/users.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import { MpcError } from '../../core/errors.js';
+import type { MpcError } from '../../core/errors.js';
 import { chooseKey } from '../../party/choose-key.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
 import { printId } from '../../protocol/key-share.js';
 import { nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { Service } from '../service.js';
-import type { ConsoleCall } from './call.js';
+import { type ConsoleCall, forbidden } from './call.js';
 import { type signedNonceSchema, useNonce } from './nonces.js';
 
 export interface Sender {
   readonly person: string;
   readonly policy: ApprovalPolicy;
 }
-
-const forbidden = (message: string, hint: string): MpcError => new MpcError('FORBIDDEN', message, { hint });
 
 /** Whether the operator has turned Send on for the key. */
 export function hasSend({ context }: Service, { keyId, terms }: Pick<ListedKey, 'keyId' | 'terms'>): boolean {

@@ -59,6 +59,7 @@ import {
   listRequests,
   waitReasonOf,
 } from '../open-requests.js';
+import { unlessEmpty } from '../unless-empty.js';
 import { backupHints, refreshHints } from './backup-hints.js';
 import { paymentIdProblems } from './payment-id-problems.js';
 
@@ -197,7 +198,7 @@ export function describeKeys(
   return {
     keys: rest.slice(0, MAX_DESCRIBED).map(({ keyId }) => describeWithFreezes(store, store.key(keyId)!)),
     moreKeys: rest.length > MAX_DESCRIBED ? rest.length - MAX_DESCRIBED : undefined,
-    damagedKeys: damaged.length > 0 ? damaged.map(withHint) : undefined,
+    damagedKeys: unlessEmpty(damaged.map(withHint)),
   };
 }
 
@@ -378,13 +379,9 @@ export function describeStatus({
   const { self, cluster, store, audit, running, pool, settings, locks } = context;
   const { n, hash } = audit.head;
   const listed = store.list();
-  const different = daemon.attributes.list();
   const stale = daemon.epochs.stale(Number.POSITIVE_INFINITY);
   const stuck = [...transactionsOf(context).problems.values()];
-  const recovery = daemon.recovery.problems();
-  const limitProblems = context.limits.problems();
   const idProblems = paymentIdProblems(context, daemon.claims.copies);
-  const diskProblems = context.disks.problems();
   const peerProblems = [...context.keys.caughtPeers()].flatMap(([peer, keys]) =>
     [...keys].map(
       (key) =>
@@ -430,15 +427,15 @@ export function describeStatus({
       '',
       store.damage,
     ),
-    differentAttributes: different.length > 0 ? different.slice(0, MAX_LISTED_PROBLEMS) : undefined,
-    staleShares: stale.length > 0 ? stale.slice(0, MAX_LISTED_PROBLEMS) : undefined,
+    differentAttributes: unlessEmpty(daemon.attributes.list().slice(0, MAX_LISTED_PROBLEMS)),
+    staleShares: unlessEmpty(stale.slice(0, MAX_LISTED_PROBLEMS)),
     moreStaleShares: stale.length > MAX_LISTED_PROBLEMS ? stale.length - MAX_LISTED_PROBLEMS : undefined,
-    recovery: recovery.length > 0 ? recovery : undefined,
-    outboxProblems: stuck.length > 0 ? stuck.slice(0, MAX_LISTED_PROBLEMS) : undefined,
-    diskProblems: diskProblems.length > 0 ? diskProblems : undefined,
-    peerProblems: peerProblems.length > 0 ? peerProblems.slice(0, MAX_LISTED_PROBLEMS) : undefined,
-    limitProblems: limitProblems.length > 0 ? limitProblems : undefined,
-    paymentIdProblems: idProblems.length > 0 ? idProblems.slice(0, MAX_LISTED_PROBLEMS) : undefined,
+    recovery: unlessEmpty(daemon.recovery.problems()),
+    outboxProblems: unlessEmpty(stuck.slice(0, MAX_LISTED_PROBLEMS)),
+    diskProblems: unlessEmpty(context.disks.problems()),
+    peerProblems: unlessEmpty(peerProblems.slice(0, MAX_LISTED_PROBLEMS)),
+    limitProblems: unlessEmpty(context.limits.problems()),
+    paymentIdProblems: unlessEmpty(idProblems.slice(0, MAX_LISTED_PROBLEMS)),
     refresh: schedule?.status(),
     backups: describeBackupStatus({ context, daemon }, listed),
     presignatures: pool
@@ -457,7 +454,7 @@ export function describeStale(
   isWanted?: (key: string) => boolean,
 ): Status['staleShares'] {
   const stale = epochs.stale(MAX_LISTED_PROBLEMS, isWanted);
-  return stale.length > 0 ? stale : undefined;
+  return unlessEmpty(stale);
 }
 
 /** Describes the backups of `keys` for the operator. */
@@ -494,8 +491,8 @@ export function describeBackupStatus(
   return {
     ...describeBackups(missing, keys.length),
     folder: backups.auto?.folder,
-    problems: problems.length > 0 ? problems : undefined,
-    hints: hints.length > 0 ? hints : undefined,
+    problems: unlessEmpty(problems),
+    hints: unlessEmpty(hints),
   };
 }
 

@@ -4,6 +4,7 @@ import type { PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
 import { asksToPay } from '../../daemon/history/earlier-requests.js';
 import type { ListedRequest } from '../open-requests.js';
+import { unlessEmpty } from '../unless-empty.js';
 import { indexesOf } from './indexes.js';
 
 /** The maximum number of warnings of one kind that a request shows. */
@@ -48,5 +49,5 @@ export function paymentWarningsOf(
       ? [`${context.self} has not read all earlier payments yet, so it may miss a duplicate`]
       : []),
   ];
-  return warnings.length > 0 ? warnings : undefined;
+  return unlessEmpty(warnings);
 }

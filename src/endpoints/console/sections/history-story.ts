@@ -9,12 +9,12 @@ import { type Mark, marked, summaryMarks, withMarks } from '../../../content/mar
 import { countOf, type DisplayField } from '../../../content/message-type.js';
 import { labelled, shownName } from '../../../content/names.js';
 import { riskFlagWords } from '../../../content/risk-flag-words.js';
-import { fromHex } from '../../../core/bytes.js';
 import { asMpcError } from '../../../core/errors.js';
 import { transactionLines } from '../../../core/sent-transaction.js';
 import { legible, legibleLines, printable, quoted, visible } from '../../../core/untrusted.js';
 import type { PublicContext } from '../../../daemon/context.js';
 import type { KeptRequest } from '../../../daemon/history/kept-requests.js';
+import { storedName } from '../../../party/choose-key.js';
 import { operationOf } from '../../../party/operations/table.js';
 import { transactionsOf } from '../../../service/ethereum/transaction-store.js';
 import { isOutdatedProposal, proposerIn } from '../../../storage/audit/proposal.js';
@@ -96,13 +96,8 @@ export const nameOf = ({ policyApprovals }: PublicContext, address: string): str
   policyApprovals.file.policy?.names.get(normalizedAddress(address) ?? address);
 
 /** Returns the key's name as recorded in the history entry, or otherwise its current name. */
-export function keyNameOf(
-  { store }: PublicContext,
-  { key, keyName }: StoredHistoryEntry,
-): string | undefined {
-  const keyId = key === undefined ? undefined : fromHex(key);
-  return keyName ?? (keyId && store.list([keyId])[0]?.terms.name) ?? undefined;
-}
+export const keyNameOf = ({ store }: PublicContext, entry: StoredHistoryEntry): string | undefined =>
+  entry.keyName ?? storedName(store, entry.key);
 
 /**
  * Splits a request into parts: one for each message. A message with several contract calls has one part for

@@ -3,7 +3,6 @@
  * page are loaded in full.
  */
 import { setImmediate } from 'node:timers/promises';
-import { z } from 'zod';
 import type { KeyDescription } from '../../../api/schemas.js';
 import { addressesOf } from '../../../content/addresses.js';
 import { throwIfAborted } from '../../../core/errors.js';
@@ -19,15 +18,11 @@ import { describePublicKey, describeWithFreezes } from '../../../service/describ
 import { parse } from '../../../service/parse.js';
 import type { Service } from '../../../service/service.js';
 import type { ListedKey, PublicStore } from '../../../storage/keystore/keystore.js';
+import { listQuerySchema } from '../paging.js';
 import { whyNoProposals } from './approvers.js';
 import { type ConsoleSection, EVERYBODY } from './section.js';
 
 const KEYS_ON_PAGE = 20;
-
-const querySchema = z.strictObject({
-  page: z.coerce.number().int().min(1).default(1),
-  find: z.string().max(100).default(''),
-});
 
 export interface ShownKey extends KeyDescription {
   /** The signing policy in words, such as `2 of 3 (alice, bob, charlie)`. */
@@ -102,7 +97,7 @@ async function matches(store: PublicStore, key: ListedKey, find: string): Promis
   return texts.some((text) => text.toLowerCase().includes(find));
 }
 
-const BY_NAME = new Intl.Collator('en', { numeric: true });
+export const BY_NAME = new Intl.Collator('en', { numeric: true });
 
 /**
  * Returns one page of keys. Frozen keys come first, then named keys, then unnamed keys, and archived keys
@@ -111,7 +106,7 @@ const BY_NAME = new Intl.Collator('en', { numeric: true });
 async function listKeys(call: ConsoleCall): Promise<KeysView> {
   const { service, user } = call;
   const { store } = service.context;
-  const query = parse(querySchema, call.input);
+  const query = parse(listQuerySchema, call.input);
   const find = query.find.replaceAll(/\s/g, '').toLowerCase();
   const all = store.list();
   const frozen = new Set(all.filter((key) => isFrozen(store, key)));

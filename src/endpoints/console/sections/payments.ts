@@ -18,7 +18,7 @@ import { parse } from '../../../service/parse.js';
 import type { Service } from '../../../service/service.js';
 import { nameOf } from '../../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../../storage/keystore/keystore.js';
-import { addressesIn } from './keys.js';
+import { addressesIn, BY_NAME } from './keys.js';
 import { type ConsoleSection, Download, EVERYBODY, SENDERS } from './section.js';
 import { paymentChallenge, perform, review, withLabel } from './sending.js';
 import { preview } from './uploads.js';
@@ -107,8 +107,6 @@ function actionsFor({ state, block, replacement, party }: Payment, self: string)
   // A waiting payment is asked for again by the party at which it was submitted.
   return (state === 'sent' || party === self) && !isCancelling ? ['speed-up', 'cancel'] : ['cancel'];
 }
-
-const BY_NAME = new Intl.Collator('en', { numeric: true });
 
 const payeesOf = memoized((policy: ApprovalPolicy): Payee[] => {
   const listed = payeeLists(policy).flatMap((list) => policy.lists.get(list) ?? []);
