@@ -97,12 +97,10 @@ export const APPROVAL_COMMANDS = {
        */
       unnamedSuspended: z.array(z.string()).optional(),
       unreached,
-      /** The names of the rules. */
       rules: z.array(z.string()),
       /** The cluster's figure for each limit. Sent only with `limits`, as are the next two fields. */
       limits: z.array(limitFigure).optional(),
       budgets: z.array(budgetFigure).optional(),
-      /** The parties whose spend totals are ignored at this party. */
       ignoredTotals: parties.optional(),
       /**
        * Warnings about the policy: tests in the policy file that fail, and addresses with a wrong checksum.

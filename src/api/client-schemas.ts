@@ -25,7 +25,6 @@ export const MAX_KEEP_MILLIS = MAX_KEEP_DAYS * DAY_MILLIS;
 /** The client name under which the daemon's built-in ssh-agent makes its requests. */
 export const SSH_AGENT = 'ssh-agent';
 
-/** The fields of a new client. */
 export const newClient = z.strictObject({
   name: clientNameField.refine((name) => name !== SSH_AGENT, 'is the name of the ssh-agent'),
   /** The keys to grant, each given by its name or by the first digits of its id. */

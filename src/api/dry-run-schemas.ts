@@ -77,7 +77,6 @@ export const DRY_RUN_COMMANDS = {
           description: z.string(),
           /** What the rule would wait for, or why it refuses. */
           reasons: texts,
-          /** The number of approvals that the rule needs. */
           approvals: z.int(),
         }),
       ),

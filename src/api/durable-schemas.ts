@@ -31,7 +31,6 @@ export const limitsSchema = z.strictObject({
   connectTimeout: millisField.optional(),
 });
 
-/** The fields that the call of any operation may have. */
 export const commonCallFieldsSchema = limitsSchema.extend({
   /** The requester's note for the approvers. */
   note: noteField.optional(),
@@ -164,7 +163,6 @@ export const DURABLE_COMMANDS = {
       event: z.literal('lasting-requests'),
       party,
       requests: z.array(durableRequest),
-      /** Set when further requests follow. */
       more: z.literal(true).optional(),
     }),
   },

@@ -9,7 +9,6 @@ import { keyField } from '../party/request-fields.js';
 const party = z.string();
 const parties = z.array(party);
 
-/** The freezes of a key, as far as this party knows them. */
 export const frozenDescription = z.strictObject({
   /** The parties whose operators have frozen the key. */
   operators: parties,

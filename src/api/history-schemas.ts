@@ -4,7 +4,6 @@ import { entrySchema } from '../storage/history/entry.js';
 import { filterSchema } from '../storage/history/filter.js';
 
 export const earlierRejectionSchema = z.strictObject({
-  /** The id of the request that was rejected. */
   id: z.string(),
   person: z.string(),
   /** When this party learned of the rejection. */
@@ -42,9 +41,7 @@ export const historyCommands = <M extends z.ZodType>(id: z.ZodString, message: M
         event: z.literal('history'),
         party: z.string(),
         requests: z.array(entrySchema),
-        /** Whether another page follows. */
         more: z.boolean(),
-        /** The reasons why the result may be incomplete. */
         warnings: z.array(z.string()),
       }),
     },

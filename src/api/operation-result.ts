@@ -46,6 +46,5 @@ const schemas = new Map(
   ]),
 );
 
-/** The schema of the result of the operation `name`. */
 export const resultSchemaOf = <N extends OperationName>(name: N): z.ZodType<OperationResult<N>> =>
   schemas.get(name) as z.ZodType<OperationResult<N>>;

@@ -109,7 +109,6 @@ const requestDescription = z.strictObject({
 /** A message to sign, as this party has decoded it. */
 const messageDescription = z.strictObject({
   kind: z.string(),
-  /** The path of a derived key. */
   path: z.string().optional(),
   /** The message, base64. */
   message: z.string(),
@@ -316,7 +315,6 @@ export const COMMANDS = {
           may: z.array(z.string()),
           /** The patterns of the derivation paths to which the client is restricted. */
           path: z.array(z.string()).optional(),
-          /** The URL of the client's webhook. */
           webhook: z.string().optional(),
           /** During a rotation: when the last old secret of the client, or of its webhook, expires. */
           oldSecretUntil: z.iso.datetime().optional(),
@@ -386,7 +384,6 @@ export const COMMANDS = {
       event: z.literal('approved'),
       party,
       id,
-      /** The request that was approved. */
       request: requestDescription.optional(),
     }),
   },

@@ -81,7 +81,6 @@ export type KeyDescription = z.output<typeof keyDescription>;
  */
 export const keyList = {
   keys: z.array(keyDescription),
-  /** How many more keys there are. */
   moreKeys: z.int().optional(),
   /**
    * The errors of the first few keys that are damaged and cannot be used. Each error names the key's file.
@@ -110,7 +109,6 @@ export const status = z.strictObject({
   certificateProblems: z.array(z.string()).optional(),
   approval: z.string(),
   approvalPolicy: z.strictObject({
-    /** The hash of the approval policy, if there is one. */
     hash: z.string().optional(),
     /** Peers that have another approval policy, or none. */
     otherAt: parties,
@@ -133,7 +131,6 @@ export const status = z.strictObject({
       /** How far the peer's clock is ahead, or behind if negative. Missing while the clocks agree. */
       clockAheadSeconds: z.number().optional(),
       certificateExpires: time.optional(),
-      /** The reason why the peer connection is down. */
       problem: z.string().optional(),
     }),
   ),

@@ -8,7 +8,6 @@ import { limitsParam, waitsBecause } from './limit-schemas.js';
 
 const party = z.string();
 
-/** The maximum number of ids in a result of `request-ids`. */
 export const MAX_IDS = 10;
 
 export const WAITING_COMMANDS = {

@@ -24,7 +24,6 @@ const RESPONSES = 'http.client.response.finish';
  */
 const MAX_OBSERVATION_AGE_MILLIS = 86_400_000;
 
-/** Returns the expiry times of all certificates in a PEM text. */
 export const expiryTimesIn = (pem: string): number[] =>
   (pem.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? []).flatMap((block) =>
     emptyOnError(() => [Date.parse(new X509Certificate(block).validTo)]),

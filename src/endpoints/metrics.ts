@@ -275,9 +275,7 @@ export interface MetricsSnapshot extends Status {
   readonly capacity?: Capacity;
   readonly expiries?: Expiries;
   readonly webhooksPending?: number | undefined;
-  /** How many keys cannot be read. */
   readonly damaged: number;
-  /** How many keys are frozen at this party. */
   readonly frozen: number;
   readonly isDiskStalled: boolean;
 }

@@ -59,7 +59,6 @@ const MAX_SIGNING_BYTES = 16 * 1024 * 1024;
  */
 const MAX_IDENTITIES = 1024;
 
-/** A connected client, such as an `ssh` process. */
 interface AgentClient {
   readonly socket: Socket;
   readonly binding: SessionBinding;

@@ -100,7 +100,6 @@ export interface ServeOptions extends Omit<PartyOptions, 'connectTimeoutMillis'>
   readonly becomeService: (service: ServiceControl) => void;
 }
 
-/** How the process controls its daemon. */
 export interface ServiceControl {
   /** How long the daemon may take to shut down after an interrupt. */
   readonly stopMillis: number;
@@ -174,7 +173,6 @@ function recordStart({ self, store, version, settings, logger }: ServeOptions, a
   audit.sync();
 }
 
-/** A daemon with its endpoints. */
 class DaemonServer implements ServiceControl {
   readonly #options: ServeOptions;
   readonly #party: Party;

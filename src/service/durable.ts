@@ -35,7 +35,6 @@ export interface DescribeDurableOptions {
    * other keys, or the details of bugs.
    */
   readonly isForClient: boolean;
-  /** Whether to include the messages of a signing request. */
   readonly messages?: boolean | undefined;
 }
 

@@ -34,7 +34,6 @@ export interface ServiceParts {
    * Undefined if the daemon has no files to reload.
    */
   readonly reload?: (() => Promise<string[] | undefined>) | undefined;
-  /** Checks the Ethereum nodes of the settings. */
   readonly nodes?: (() => Promise<NodeHealth[]>) | undefined;
   /** Undefined until `payments/payments.ts` has attached itself to the service. */
   readonly payments?: PaymentCommands | undefined;
@@ -64,7 +63,6 @@ export interface User extends Pick<RequestCaller, 'emit' | 'signal'> {
   readonly by?: string | undefined;
 }
 
-/** A caller who requests an operation on keys. */
 export interface Requester extends User, Pick<RequestCaller, 'maker'> {
   /**
    * Throws `FORBIDDEN` if the caller may not make this call. Otherwise returns the parameters to use. For a
@@ -95,7 +93,6 @@ export interface Requester extends User, Pick<RequestCaller, 'maker'> {
   readonly durable?: { readonly orders: readonly string[] } | undefined;
 }
 
-/** A request that has been submitted to the parties. */
 export interface SubmittedRequest<N extends OperationName> {
   readonly id: string;
   /**

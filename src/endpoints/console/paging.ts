@@ -17,13 +17,11 @@ export const listQuerySchema = z.strictObject({
   find: z.string().max(100).default(''),
 });
 
-/** The page and search that a user has selected. */
 export interface RequestListView {
   /** The first page is 1. */
   readonly page: number;
   /** A text to look for; empty for all requests. */
   readonly find: string;
-  /** The approver who has signed in. */
   readonly person?: string | undefined;
 }
 

@@ -2,12 +2,6 @@
  * This folder implements the console, the web interface in which approvers see a daemon's state and requests,
  * and decide on requests with their passkeys.
  *
- * - This file is the HTTP server.
- * - `sessions.ts`, `sign-in.ts` and `invitations.ts` control access. `challenge.ts` builds the challenges
- *   that passkeys sign.
- * - `state.ts` builds the state that every window shows, and `state-poller.ts` delivers its changes.
- * - `sections/` has the routes of each page, and `page/` has the scripts that run in the browser.
- *
  * The static page and its scripts contain no data of the daemon. Reading data needs a session. The page sends
  * the session's secret in the `Authorization` header, and not in a cookie, because servers at other ports of
  * the same host would receive a cookie too.

@@ -22,7 +22,6 @@ const SESSION_MILLIS = 12 * 60 * 60_000;
  * opened by sign-in links.
  */
 const MAX_LINKS = 256;
-/** The maximum number of sessions of one approver. */
 const MAX_SESSIONS_PER_APPROVER = 16;
 
 /** The approver, viewer or clerk who has signed in, and the passkey that they used. */

@@ -50,7 +50,6 @@ export interface SignInChallenge {
 
 export interface SignInContext {
   readonly self: PartyName;
-  /** The origin of this console. */
   readonly origin: string;
   readonly clock: Pick<Clock, 'now' | 'millis'>;
   readonly random: Random;

@@ -74,7 +74,6 @@ export interface ShownRequest extends RequestDescription {
 }
 
 export interface ConsoleState extends RequestListView {
-  /** The role of `person`. */
   readonly role: Role | undefined;
   readonly status: Status;
   /** The list of requests is split into pages. These are the requests on the current page, oldest first. */
@@ -90,7 +89,6 @@ export interface ConsoleState extends RequestListView {
    */
   readonly forMe: readonly string[];
   readonly waitingForMe: number;
-  /** The approval policy, without its text. */
   readonly approvals: Omit<CommandResult<'approval-policy'>, 'text'>;
   /**
    * The used part of each limit and budget, and who contradicts it. A report of another party changes nothing
@@ -112,7 +110,6 @@ type WindowFields = Pick<
   keyof RequestListView | 'role' | 'pages' | 'moreRequests' | 'forMe' | 'waitingForMe'
 >;
 
-/** A fragment of JSON text, with its hash. */
 interface JsonFragment {
   readonly json: string;
   readonly hash: string;

@@ -15,13 +15,10 @@ import { LineSplitter } from './lines.js';
 import { classifyConnectError, isListening, MAX_REQUEST_BYTES, socketOf } from './socket.js';
 import { parseKnownFields } from './unknown-fields.js';
 
-/** The maximum size of one event from the daemon. */
 const MAX_EVENT_BYTES = 64 * 1024 * 1024;
 
 export interface ControlClientOptions {
-  /** Path of the control socket. */
   readonly socket: string;
-  /** Receives the progress events. */
   readonly emit?: EventSink | undefined;
   /**
    * Aborting this signal closes the connection. The daemon then knows that the client has stopped waiting.
@@ -107,7 +104,6 @@ function connected(path: string, socket: Socket, signal: AbortSignal | undefined
     .finally(() => stopListening());
 }
 
-/** Sends the request and reads the response up to its last line. */
 function sendAndReadResponse(
   socket: Socket,
   request: Uint8Array,

@@ -8,7 +8,6 @@ export class LineSplitter {
   readonly #maxBytes: number;
   readonly #line = new CollectedBytes();
 
-  /** `maxBytes` is the maximum length of a line. */
   constructor(maxBytes: number) {
     this.#maxBytes = maxBytes;
   }

@@ -36,7 +36,6 @@ export async function schemasOf(name: OperationName): Promise<Record<'params' | 
   return { params: operationOf(name).params, result: resultSchemaOf(name) };
 }
 
-/** Requests a key operation and waits for its result. */
 export async function requestOperation<N extends OperationName>(
   options: ControlClientOptions,
   name: N,

@@ -2,9 +2,7 @@
  * The server side of the control socket: a Unix socket on which a daemon accepts commands from its own system
  * user only.
  *
- * This folder contains both sides of that socket. `calls.ts` executes the commands. `client.ts`,
- * `operations.ts` and `durable.ts` are the client side. `socket.ts` and `location.ts` create, check and find
- * the socket file.
+ * This folder contains both sides of that socket.
  *
  * A client sends its command, the "request", as one line of JSON. The daemon responds with lines of JSON:
  * progress events, the result, and `{"event":"end"}`. If the command fails, the response ends with an `error`
@@ -71,7 +69,6 @@ export const DEFAULT_LIMITS: ControlLimits = {
  */
 const REQUESTS_PER_TURN = 8;
 
-/** The connection to the client that sent a request. */
 export interface ControlConnection {
   /**
    * Sends an event to the client. It must not be `end` or `error`, because those end the response. Does
@@ -82,7 +79,6 @@ export interface ControlConnection {
   readonly signal: AbortSignal;
 }
 
-/** Whether a request may have to wait for approval. */
 export type MayWaitPredicate = (request: unknown) => boolean;
 
 /**
@@ -181,13 +177,11 @@ const tooMany = (): MpcError =>
 const badRequest = (what: string): MpcError =>
   new MpcError('USAGE', `the request ${what}`, { hint: 'send one object of JSON in one line' });
 
-/** A client's parsed request line, and the size of that line. */
 interface RequestLine {
   readonly value: unknown;
   readonly bytes: number;
 }
 
-/** Reads, handles and answers the request of one client. */
 class ControlConnectionHandler {
   readonly #socket: Socket;
   readonly #context: ControlServerContext;

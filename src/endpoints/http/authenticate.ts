@@ -41,7 +41,6 @@ export interface HttpRequest {
   readonly body: Uint8Array;
 }
 
-/** A verified request signature and its timestamp. */
 export interface RequestSignature {
   readonly signature: string;
   readonly time: Date;

@@ -43,7 +43,6 @@ export interface EthereumOptions {
   readonly failed: (error: Error) => void;
 }
 
-/** An HTTP request from an authenticated client. */
 export interface EthereumHttpRequest extends HttpBindings {
   readonly session: ClientSession;
   /** The last segment of the URL path, which should be the chain id. */

@@ -15,7 +15,6 @@ export interface Jwks {
   readonly keys: readonly Jwk[];
 }
 
-/** Converts the result of the `public-key` command to a key set. */
 export function jwksOf(answer: object): Jwks {
   const { curve, publicKey } = COMMANDS['public-key'].result.parse(answer);
   return { keys: [jwkOf(curve as CurveName, fromHex(publicKey)!)] };

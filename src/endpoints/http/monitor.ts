@@ -42,7 +42,6 @@ export interface MonitorOptions {
    * configured.
    */
   readonly token: () => TokenHash | undefined;
-  /** The page handlers, by URL path. */
   readonly pages: Readonly<Record<string, () => MonitorPage | Promise<MonitorPage>>>;
   /** Called with an internal error (a bug). */
   readonly failed: (error: Error) => void;

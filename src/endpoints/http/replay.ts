@@ -55,9 +55,7 @@ interface IdentifiedRequest {
  * who can replay such a request knows the client's secret anyway.
  */
 export interface RequestReplayGuard {
-  /** See {@link ReplayGuard.use}. */
   readonly use: () => void;
-  /** See {@link ReplayGuard.once}. */
   readonly once: (ask: () => Promise<ClientRequest>) => Promise<ClientRequest>;
 }
 

@@ -3,10 +3,7 @@
  * Ethereum JSON-RPC (`ethereum.ts`). Every client is authenticated (`authenticate.ts`) and limited to its
  * permissions (`service/clients`).
  *
- * This folder contains that endpoint and the monitoring endpoint (`monitor.ts`), which both use
- * `http-server.ts`. For the REST API, `call.ts` parses calls, `answers.ts` builds responses, `replay.ts`
- * rejects replayed calls, `jwks.ts` serves key sets, `payments.ts` has the routes for payments, and
- * `openapi.ts` describes the API.
+ * This folder contains that endpoint and the monitoring endpoint.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -115,7 +112,6 @@ export interface ApiOptions {
   /** The TLS certificate and key. Undefined if the settings turn TLS off. */
   readonly identity?: TlsIdentity | undefined;
   readonly context: ClientsContext;
-  /** The version of ecdsa-mpc. */
   readonly version: string;
   readonly log: (access: AccessLogEntry) => void;
   /** Called with an internal error (a bug). */

@@ -54,7 +54,6 @@ const PAGES: Readonly<Record<NotificationEvent, string>> = {
   'payment-undecided': 'payments',
 };
 
-/** A message lists at most this many of a request's payments. */
 const MAX_LISTED_PAYMENTS = 5;
 const MAX_LISTED_WARNINGS = 5;
 
@@ -144,7 +143,6 @@ const warningsOfChange = (source: NotificationSource, { id, messages }: Approval
   ...voidedByChange(source, id),
 ];
 
-/** Returns the event for a payment that has ended. */
 export function paymentEvent(payment: Payment): NotificationDetails {
   const { state, party: from, client, note, key, keyName, reason } = payment;
   const event = state === 'paid' ? 'paid' : state === 'failed' ? 'payment-failed' : 'payment-undecided';

@@ -40,7 +40,6 @@ export interface Notification {
   /** The first few of the payments whose transactions the request signs, and the number of the others. */
   readonly payments?: readonly (DecodedPayment & { readonly summary: string })[] | undefined;
   readonly morePayments?: number | undefined;
-  /** The payment that has ended. */
   readonly payment?: Payment | undefined;
   /** The file whose payments have all ended, with the person who has sent it. */
   readonly paymentFile?: (FileProgress & Pick<Payment, 'by'>) | undefined;

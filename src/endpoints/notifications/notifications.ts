@@ -3,10 +3,7 @@
  * setting `notify` names. The daemon never waits for either receiver. If one fails, the daemon only reports
  * the failure.
  *
- * This folder implements notifications for approvers and operators. `events.ts` derives the events,
- * `reported-requests.ts` follows requests to their ends, `message.ts` words the events, `queue.ts` holds
- * them until they are delivered, `formats.ts` builds the body for each chat service, and `receiver.ts` posts
- * it.
+ * This folder implements notifications for approvers and operators.
  */
 import { randomUUID } from 'node:crypto';
 import { z } from 'zod';

@@ -44,7 +44,6 @@ export class ChatWebhook implements Disposable {
     return new ChatWebhook(readText(urlFile), displayPath(urlFile), ca, format);
   }
 
-  /** Posts a message in the form that the service expects. */
   post(
     id: string,
     message: ChatMessage,

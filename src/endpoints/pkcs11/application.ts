@@ -19,7 +19,6 @@ import {
   ulongs,
 } from './wire.js';
 
-/** The maximum number of sessions per application. */
 export const MAX_SESSIONS = 128;
 /** The id of the only slot. In PKCS#11, a slot is the reader that holds a token. */
 export const SLOT = 1;

@@ -20,7 +20,6 @@ import {
   ulong,
 } from './wire.js';
 
-/** The maximum number of attributes in one call. */
 export const MAX_ATTRIBUTES = 64;
 
 type AttributeName = keyof typeof CKA;

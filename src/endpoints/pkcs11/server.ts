@@ -4,10 +4,7 @@
  * forwards their calls to this socket. Each signature is an ordinary signing request. Anyone who can open the
  * socket can request signatures, but cannot change anything.
  *
- * This folder implements that token. `wire.ts` encodes p11-kit's protocol, `calls.ts` dispatches the
- * functions, and `application.ts` holds the sessions of one connection. `signing.ts` and `verifying.ts` are
- * the operations of a session. `token.ts`, `attributes.ts` and `certificates.ts` provide the token's objects:
- * keys and certificates.
+ * This folder implements that token.
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';

@@ -106,7 +106,6 @@ export class SignOperation {
     );
   }
 
-  /** Withdraws the signing request, if there is one. */
   withdraw(): void {
     this.#withdrawn.abort(
       new MpcError('INTERRUPTED', 'the PKCS#11 application has disconnected or closed its session'),

@@ -35,7 +35,6 @@ export interface Pkcs11Frame {
   readonly body: Uint8Array;
 }
 
-/** Splits the bytes from a client into frames. */
 export class Pkcs11FrameSplitter {
   readonly #collected = new CollectedBytes();
   /** The part of the stream that is being collected. `#size` is its expected size. */
@@ -90,7 +89,6 @@ export class Pkcs11FieldReader {
     this.#rest = body;
   }
 
-  /** How many bytes have not been read. */
   get left(): number {
     return this.#rest.length;
   }

@@ -5,8 +5,7 @@
  *
  * `ssh` sends this request before a login, and before it forwards the agent to a server.
  *
- * This folder contains the parts of the agent in `../ssh-agent.ts`: session binding (this file), connection
- * limits (`connections.ts`), and certificate files (`certificates.ts`).
+ * This folder contains the parts of the agent in `../ssh-agent.ts`.
  */
 import { hasClaim, parseLogin, type ServerClaim, type SshLogin, withClaim } from '../../content/ssh/login.js';
 import { isSignatureOf } from '../../content/ssh/verify.js';

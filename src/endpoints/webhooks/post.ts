@@ -13,7 +13,6 @@ import type { Webhook } from '../../service/clients/webhook.js';
 
 /** The time limit of one attempt, from the DNS lookup to the end of the response. */
 export const ATTEMPT_MILLIS = 15_000;
-/** The maximum number of response bytes that are read. */
 const MAX_ANSWER_BYTES = 64 * 1024;
 
 export interface WebhookMessage {

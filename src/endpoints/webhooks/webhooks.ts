@@ -6,9 +6,7 @@
  * The journal, the daemon's store on disk, records which results are undelivered. So delivery continues after
  * a restart, although the receiver may then get a result twice.
  *
- * This folder implements that delivery. `start-webhooks.ts` connects it to the daemon's requests,
- * `delivery-queue.ts` schedules the attempts, and `post.ts` sends one signed message. The chat's
- * notifications use the last two as well.
+ * This folder implements that delivery. The chat's notifications use its queue and its posts as well.
  */
 import { z } from 'zod';
 import { anyOf, type CombinedSignal, whenAborted } from '../../core/abort-signal.js';
@@ -99,7 +97,6 @@ export class Webhooks {
     lane.queue.advance();
   }
 
-  /** The number of results that have not been delivered yet. */
   get pending(): number {
     return [...this.#lanes.values()].reduce((sum, { queue }) => sum + queue.size, 0);
   }

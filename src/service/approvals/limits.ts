@@ -45,7 +45,6 @@ function figureOf(
   };
 }
 
-/** Returns the cluster's figure for each limit of `rule`. */
 export const limitFiguresOf = (context: FigureContext, policy: ApprovalPolicy, rule: Rule): LimitFigure[] =>
   limitsOf(rule).map(({ sum, period }) => ({
     rule: rule.name,

@@ -22,7 +22,6 @@ import type { ClientView } from './view.js';
  */
 export const clientBackupField = backupField.pick({ to: true }).partial().optional();
 
-/** The input of the command `backup` when a client calls it. */
 export const clientBackupParams = z.strictObject({ key: keyField, backup: clientBackupField });
 
 /**

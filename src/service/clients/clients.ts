@@ -2,13 +2,7 @@
  * A client is an application that calls a daemon over the network. It can use only the keys that the operator
  * has granted to it and the keys that it has created.
  *
- * This folder stores the clients, enforces their permissions, and runs their calls:
- *
- * - This file and `clients-file.ts` store the clients. `rotation.ts` says which of their secrets are valid.
- * - `session.ts` has the actions that the API endpoints perform for an authenticated client.
- * - `permissions.ts` and `paths.ts` check permissions, and `view.ts` limits what a client can see.
- * - `requests.ts` recognises a call that a client sends again, so that it creates no second request.
- * - `quota.ts` limits the memory that a client can use.
+ * This folder stores the clients, enforces their permissions, and runs their calls.
  *
  * Clients are stored in the state folder, encrypted like shares. The daemon stores each client's secret, and
  * not just a hash of it. In the AWS KMS API, a client authenticates each call with an HMAC, and the daemon
@@ -311,7 +305,6 @@ const newAccessKeyId = (): string =>
 const has = (ids: readonly Uint8Array[], keyId: Uint8Array): boolean =>
   ids.some((each) => equalBytes(each, keyId));
 
-/** The ids of the keys that `client` was granted or has created. */
 export const keyIdsOf = ({ keys, made }: Client): readonly Uint8Array[] => keys.concat(made);
 
 export const hasCreatedKey = ({ made }: Client, keyId: Uint8Array): boolean => has(made, keyId);
@@ -342,7 +335,6 @@ function idOfName(store: PublicStore, name: string): Uint8Array | undefined {
   }
 }
 
-/** The message types that `client` may sign with `key`. */
 export const kindsOf = (client: Client, { keyId, terms: attributes }: StoredKey): readonly string[] =>
   attributes.kinds.filter((kind) => isMessageTypeName(kind) && allowsKind(client, keyId, kind));
 

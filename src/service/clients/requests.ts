@@ -36,7 +36,6 @@ type ClientRequestOutcome<N extends OperationName = OperationName> =
   | { readonly result: OperationResult<N> }
   | { readonly error: ErrorDescription };
 
-/** A request of a client. */
 export interface ClientRequest<N extends OperationName = OperationName> {
   readonly id: string;
   readonly state: RequestState | undefined;

@@ -52,7 +52,6 @@ import { ClientView } from './view.js';
  */
 const ANSWER_MILLIS = 10_000;
 
-/** The state that is common to the sessions of all clients. */
 export interface ClientsContext {
   readonly service: Service;
   readonly requests: ClientRequests;

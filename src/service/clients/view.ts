@@ -62,13 +62,11 @@ export class ClientView {
     return { keys: keys.map((key) => ({ ...key, backups: [] })), moreKeys };
   }
 
-  /** The open requests that the client sees. */
   requests(): readonly RequestDescription[] {
     const seen = describeList(this.#listed());
     return seen.map((each) => (each.key === undefined ? { ...each, keyTakenBy: undefined } : each));
   }
 
-  /** The open request `id`, if the client sees it. */
   request(id: string): ListedRequest | undefined {
     const { context, daemon } = this.service;
     const listed = findRequest(daemon, context.self, id);

@@ -457,7 +457,6 @@ export function describeStale(
   return unlessEmpty(stale);
 }
 
-/** Describes the backups of `keys` for the operator. */
 export function describeBackupStatus(
   {
     context: { self, store, backups },

@@ -2,7 +2,6 @@
 import { sumOf } from '../../content/amount.js';
 import { PAYMENT_STATES, type Payment, type PaymentTotal } from '../../core/payment.js';
 
-/** Returns the total for each asset and chain. */
 export function totalsOf(payments: readonly Pick<Payment, 'chain' | 'asset' | 'amount'>[]): PaymentTotal[] {
   const groups = new Map<string, Pick<Payment, 'chain' | 'asset'> & { readonly amounts: string[] }>();
   for (const { chain, asset, amount } of payments) {

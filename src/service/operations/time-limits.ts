@@ -18,7 +18,6 @@ export class TimeLimits implements Disposable {
   readonly #timers: Disposable[] = [];
   #own: OwnRequest | undefined;
 
-  /** Starts the timers. */
   constructor(
     { timeout, connectTimeout }: z.output<typeof limitsSchema>,
     signal: AbortSignal,

@@ -1,6 +1,5 @@
 /** The HTTP client with which the page calls its daemon. */
 
-/** An error response from the daemon. */
 export class ResponseError extends Error {
   constructor(
     readonly code: string,

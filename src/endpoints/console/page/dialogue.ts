@@ -8,7 +8,6 @@ import { capital } from './words.js';
 
 export interface ConfirmationOptions {
   readonly title: string;
-  /** The details of the action to confirm. */
   readonly content: DomContent;
   /** The label of the confirmation button. */
   readonly verb: string;
@@ -69,6 +68,5 @@ export async function confirm(options: ConfirmationOptions): Promise<void> {
 export const errorText = (error: unknown): string =>
   `${capital(whatIsWrong(error))}.${error instanceof ResponseError && error.hint ? ` ${capital(error.hint)}` : ''}`;
 
-/** Returns the message of an error. */
 export const whatIsWrong = (error: unknown): string =>
   error instanceof Error ? error.message : String(error);

@@ -23,7 +23,6 @@ export function element<K extends keyof HTMLElementTagNameMap>(
   return made;
 }
 
-/** Creates an element of a picture. */
 export function svgElement(
   name: string,
   attributes: Readonly<Record<string, string | number>>,

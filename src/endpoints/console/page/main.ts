@@ -1,13 +1,6 @@
 /**
- * This folder holds the console's scripts that run in the browser.
- *
- * - This file is the entry point. It shows the page that the URL names, and keeps it up to date with the
- *   daemon's state.
- * - `page.ts` defines the interface of a page, and `pages.ts` lists the pages: `requests.ts`, `payments.ts`,
- *   `history.ts`, `keys.ts`, `approvers.ts` and `cluster.ts`.
- * - `client.ts` calls the daemon, and `passkeys.ts` uses WebAuthn, with `challenges.ts` and `attestation.ts`.
- * - `elements.ts` and `components.ts` build the DOM. `segments.ts` and `text.ts` display untrusted text.
- * - `sign-in.ts` and `invitation.ts` are the screens that need no session.
+ * This folder holds the console's scripts that run in the browser. This entry point shows the page that the
+ * URL names, and keeps it up to date with the daemon's state.
  */
 import type { ConsoleState } from '../state.js';
 import { ask, forgetSession, isSignedIn, openSession, ResponseError, session } from './client.js';
@@ -22,7 +15,6 @@ import { askToSignIn } from './sign-in.js';
 import { announce, forgetRequests, statusMessage, tell } from './status-message.js';
 import { capital } from './words.js';
 
-/** The delay between attempts to reach the daemon. */
 const RETRY_MILLIS = 2_000;
 
 const root = element('div', {});

@@ -5,7 +5,6 @@
 import type { ConsoleState } from '../state.js';
 import type { DomContent } from './elements.js';
 
-/** The context that a page gets while it is shown. */
 export interface PageContext {
   readonly state: ConsoleState;
   /** The user who has signed in with a passkey. Undefined if a sign-in link opened the session. */
@@ -18,7 +17,6 @@ export interface PageContext {
   readonly query: URLSearchParams;
   /** Shows a temporary status message, which screen readers also announce. */
   tell(text: string): void;
-  /** Loads and draws the page again. */
   refresh(): void;
 }
 
@@ -58,7 +56,6 @@ export interface ConsolePage<Data = undefined> {
 export const mayDecide = ({ person, role }: ConsoleState): boolean =>
   person === undefined || role === 'approver';
 
-/** Returns the approver, viewer or clerk with this name. */
 export const userIn = (
   { approvals: { people, viewers = [] } }: ConsoleState,
   name: string | undefined,

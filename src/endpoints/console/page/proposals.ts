@@ -78,7 +78,6 @@ async function fillIn(
   await next?.();
 }
 
-/** The values that were entered in a form. */
 class FormValues extends FormData {
   text(name: string): string {
     return String(this.get(name) ?? '').trim();

@@ -42,7 +42,6 @@ function titleSegments(request: ConsoleRequest): TextSegment[] {
   );
 }
 
-/** The request's one-line title, as plain text. */
 export const title = (request: ConsoleRequest): string => plainOf(titleSegments(request));
 
 /** Renders the key, the requester and the time, with the title below them. */

@@ -3,7 +3,6 @@ import type { ConsoleState } from '../state.js';
 import { element } from './elements.js';
 import { type ConsoleRequest, title } from './request.js';
 
-/** How long a status message stays visible. */
 const STATUS_MILLIS = 15_000;
 
 /** The element that shows the status message. Screen readers announce its changes. */

@@ -31,7 +31,6 @@ import { withBatchTitle } from '../batch-title.js';
 import { hasOwnEscapes } from '../escapes.js';
 import { reportedEndOf } from '../reported-ends.js';
 
-/** One row of the history list. */
 export interface HistoryRow
   extends Pick<
     StoredHistoryEntry,

@@ -10,15 +10,12 @@ import { type HistoryDetails, type HistoryRow, historyDetailsOf, rowOf } from '.
 import { type ConsoleSection, DECIDERS, Download, EVERYBODY } from './section.js';
 
 const PAGE_SIZE = 25;
-/** The CSV is sent in chunks of about this many characters. */
 const CSV_CHUNK_CHARS = 64 * 1024;
 
 export interface HistorySearchResult {
   /** The rows, newest first. */
   readonly rows: readonly HistoryRow[];
-  /** Whether older requests follow. */
   readonly more: boolean;
-  /** The reasons why the result may be incomplete. */
   readonly warnings: readonly string[];
 }
 

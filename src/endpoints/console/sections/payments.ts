@@ -69,7 +69,6 @@ export interface AccountView {
    */
   readonly files: readonly FileProgress[];
   readonly next: string | undefined;
-  /** Why the payments cannot be listed. */
   readonly problem: Problem | undefined;
 }
 

@@ -82,7 +82,6 @@ export interface PolicyView extends ReturnType<typeof partsOf> {
   readonly rules: readonly RuleView[];
   readonly budgets: readonly BudgetView[];
   readonly warnings: readonly string[];
-  /** The parties whose spend totals are ignored at this party. */
   readonly ignoredTotals: readonly string[];
 }
 

@@ -3,12 +3,9 @@
  * itself. It forwards the methods in `FORWARDED_METHODS` to the Ethereum node that the settings configure for
  * the chain. It rejects all other methods.
  *
- * This folder implements the JSON-RPC protocol for the endpoint in `../ethereum.ts`. `calls.ts` parses calls
- * and formats responses. `parameters.ts` validates the parameters of signing methods.
+ * This folder implements the JSON-RPC protocol for the endpoint in `../ethereum.ts`.
  *
- * The folder also has the daemon's connections to the chains, which payments use too. `node.ts` is the client
- * for one node, and `rate-limit.ts` paces its calls. `node-group.ts` tries the nodes of a chain in turn, and
- * `nodes.ts` holds the groups of all chains.
+ * The folder also has the daemon's connections to the chains, which payments use too.
  */
 
 import { signedObject } from '../../../content/ethereum/signed-object.js';
@@ -118,7 +115,6 @@ const METHODS: ReadonlyMap<string, JsonRpcMethod> = new Map<string, JsonRpcMetho
 
 export const OWN_METHODS: readonly string[] = [...METHODS.keys()];
 
-/** Executes a method and returns its result as JSON text. */
 export async function resultOf(
   method: string,
   params: readonly string[],

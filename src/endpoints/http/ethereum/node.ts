@@ -72,7 +72,6 @@ export interface ForwardingClient {
   readonly place: QuotaSlot;
 }
 
-/** One try of a call at one node. */
 export interface Attempt {
   /** Aborted when the answer is not needed any more. */
   readonly signal: AbortSignal;
@@ -123,7 +122,6 @@ export class HttpNode implements ChainNode {
   readonly #clock: Clock;
   readonly #proxy: CurrentProxy | undefined;
   #pools: Pools | undefined;
-  /** Aborted when the daemon stops. */
   readonly #signal: AbortSignal;
   readonly limit: NodeRateLimit;
   #checked: { readonly until: number; readonly done: Promise<void> } | undefined;
@@ -198,7 +196,6 @@ export class HttpNode implements ChainNode {
     return await this.#exchange(method, params, client, attempt);
   }
 
-  /** Asks the node which chain it serves. */
   async askChain(attempt?: Attempt): Promise<number> {
     const answer = await this.#exchange('eth_chainId', '[]', undefined, attempt).catch((error: unknown) => {
       throw error instanceof NodeRefusal

@@ -1,9 +1,7 @@
 /**
  * Maps keys to the ids, specs, states and metadata that AWS clients use.
  *
- * This folder implements the AWS KMS commands that `../kms.ts` dispatches. The commands are in `sign.ts`,
- * `create.ts`, `read.ts` and `labels.ts`. They share this file, `input.ts` (parameters and pagination),
- * `errors.ts` and `retries.ts`.
+ * This folder implements the AWS KMS commands that `../kms.ts` dispatches.
  */
 import { z } from 'zod';
 import type { CurveName } from '../../../crypto/curve/curve.js';

@@ -35,7 +35,6 @@ import { KmsError } from './errors.js';
 export interface KmsAttempt {
   /** The hash of the invocation id, which an AWS SDK sends with all attempts of one call. */
   readonly invocation: string | undefined;
-  /** Whether the client has disconnected. */
   readonly isGone: () => boolean;
   /** Throws if this HTTP request may be a replay: its AWS signature may have been used before. */
   readonly checkFresh: () => Promise<void>;
