@@ -74,7 +74,6 @@ function withManifest(content: string | Uint8Array): string {
 
 async function recover(folder: string, store = Keystore.inMemory('alice')) {
   const job = {
-    folder,
     found: readBackupFolder(folder, 'alice'),
     key: privateKey,
     signal: context.signal,

@@ -79,12 +79,6 @@ interface ConfigurationResult {
   readonly reason?: string;
 }
 
-export interface DrillOptions {
-  readonly json?: boolean | undefined;
-  /** Limits the drill to one key. The drill fails if the folders have no backup of that key. */
-  readonly isWanted?: ((sharing: Sharing) => boolean) | undefined;
-}
-
 /** A sharing of which the folders have verified backups of a quorum. */
 export interface RebuiltKey {
   readonly sharing: Sharing;
@@ -92,7 +86,9 @@ export interface RebuiltKey {
   readonly behind: readonly PartyName[];
 }
 
-export interface DrillJob extends Pick<DrillOptions, 'isWanted'> {
+export interface DrillJob {
+  /** Limits the drill to one key. The drill fails if the folders have no backup of that key. */
+  readonly isWanted?: ((sharing: Sharing) => boolean) | undefined;
   /** Runs the computations that verify backups. */
   readonly compute?: Compute | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -125,7 +121,7 @@ interface DrillRun extends DrillJob {
 /** Runs the restore drill and prints its results. Throws `BACKUP` if it fails. */
 export async function verifyFolders(
   folders: readonly string[],
-  { json, isWanted }: DrillOptions,
+  { json, isWanted }: Pick<DrillJob, 'isWanted'> & { readonly json?: boolean | undefined },
 ): Promise<void> {
   const say = (line: string): void => (json ? undefined : printLine(terminalSafe(line)));
   const onKey = (verdict: DrillResult): void => {

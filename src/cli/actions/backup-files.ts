@@ -1,7 +1,6 @@
 /** Options and helpers that are shared by the commands that read backup files. */
 
 import { spawnSync } from 'node:child_process';
-import { statSync } from 'node:fs';
 import { MpcError } from '../../core/errors.js';
 import { isConfigurationName } from '../../party/backups/configuration-copies.js';
 import { isManifestName } from '../../party/backups/manifest-file.js';
@@ -12,7 +11,7 @@ import {
   recipientFromPem,
   recoveryKeyOf,
 } from '../../protocol/backup/recipient.js';
-import { isPlainFile, readBytes, readText } from '../../storage/files/files.js';
+import { isFolder, isPlainFile, readBytes, readText } from '../../storage/files/files.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
 
@@ -32,14 +31,6 @@ export interface RecoverOptions extends SharedOptions {
   readonly yes?: boolean;
   /** The epochs to recover instead of the newest ones, by the first digits of a key id. */
   readonly epoch?: ReadonlyMap<string, number>;
-}
-
-export function isFolder(path: string): boolean {
-  try {
-    return statSync(path).isDirectory();
-  } catch {
-    return false;
-  }
 }
 
 /**

@@ -7,8 +7,7 @@ import type { PartyName } from '../../core/errors.js';
 import { isPartyName } from '../../crypto/access/policy.js';
 import { type BackupManifest, confirmedEpoch } from '../../party/backups/manifest-file.js';
 import { printId } from '../../protocol/key-share.js';
-import { listFolder } from '../../storage/files/files.js';
-import { isFolder } from './backup-files.js';
+import { isFolder, listFolder } from '../../storage/files/files.js';
 
 /**
  * The number of superseded backups of each key that are read anyway. They show whether the party has recently

@@ -24,9 +24,10 @@ import {
   trusteeOf,
 } from '../../protocol/backup/opening.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';
+import { isFolder } from '../../storage/files/files.js';
 import { Answers } from '../answers.js';
 import { printJson, printLine } from '../ui.js';
-import { type BackupOpenOptions, isFolder, readBackup, readRecoveryKey } from './backup-files.js';
+import { type BackupOpenOptions, readBackup, readRecoveryKey } from './backup-files.js';
 import { answerFolder } from './backup-trustees.js';
 
 export async function answer(file: string, options: BackupOpenOptions, signal: AbortSignal): Promise<void> {

@@ -6,7 +6,6 @@
  * daemon never writes or reads, and it changes no other file. So it is safe beside a running daemon, and can
  * be interrupted at any point.
  */
-import { rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
@@ -17,7 +16,14 @@ import { lacksChainCodeOf } from '../../party/backups/manifest-rank.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
-import { displayPath, folderIdentity, syncFolder, withFile } from '../../storage/files/files.js';
+import {
+  displayPath,
+  folderIdentity,
+  isFolder,
+  removeUnsynced,
+  syncFolder,
+  withFile,
+} from '../../storage/files/files.js';
 import { isDeletionDue } from '../../storage/keystore/attributes.js';
 import { keyLabel } from '../brief.js';
 import type { CommandContext, SharedOptions } from '../options.js';
@@ -26,7 +32,7 @@ import { readFiles } from '../party-files.js';
 import { printJson, printLine } from '../ui.js';
 import { type RebuiltKey, runDrill } from './backup-drill.js';
 import { verified } from './backup-epochs.js';
-import { isFolder, listed, readIfBackup } from './backup-files.js';
+import { listed, readIfBackup } from './backup-files.js';
 import { type BackupFolder, type ManifestFile, noBackups, readBackupFolder } from './backup-folder.js';
 import { filesIn } from './backup-listing.js';
 import { onlyParty } from './backup-trustees.js';
@@ -141,7 +147,7 @@ export async function pruneFolder(job: PruneJob): Promise<PrunedKey[]> {
     }
     key.deleted += 1;
     if (job.dryRun) continue;
-    withFile(file, DELETE_HINT, () => rmSync(file, { force: true }));
+    removeUnsynced(file, DELETE_HINT);
     changed.add(dirname(file));
   }
   for (const each of changed) withFile(each, DELETE_HINT, () => syncFolder(each));

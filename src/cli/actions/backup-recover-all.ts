@@ -27,7 +27,7 @@ import { CommandLog, type KeyLog, NO_LOG } from '../../party/key-log.js';
 import { KeyRing } from '../../party/key-ring.js';
 import { recoverShare } from '../../protocol/backup/backup.js';
 import type { Backup } from '../../protocol/backup/backup-file.js';
-import { isTrusteeBackup } from '../../protocol/backup/opening.js';
+import { isTrusteeBackup, type TrusteeBackup } from '../../protocol/backup/opening.js';
 import { fingerprint, type RecipientPrivateKey } from '../../protocol/backup/recipient.js';
 import type { Compute } from '../../protocol/session/run.js';
 import { isSameSharing, recordOf } from '../../protocol/stored-sharing.js';
@@ -36,7 +36,7 @@ import type { Keystore } from '../../storage/keystore/keystore.js';
 import { Answers } from '../answers.js';
 import { warn } from '../backup-warnings.js';
 import { findDaemon } from '../daemon.js';
-import type { CommandContext } from '../options.js';
+import { type CommandContext, stateFolder } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { hasStateFolder } from '../party-files.js';
 import { replacedKeyOfSettings } from '../replaced-key.js';
@@ -62,7 +62,7 @@ import {
   noBackups,
   readBackupFolder,
 } from './backup-folder.js';
-import { FileRestorer, showConfiguration } from './backup-restore-files.js';
+import { confirmConfiguration, FileRestorer, showConfiguration } from './backup-restore-files.js';
 import { onlyParty, openAllWithTrustees } from './backup-trustees.js';
 
 /** The store that receives the recovered shares. */
@@ -80,10 +80,14 @@ interface ShareDestination {
 }
 
 interface RecoveryJob {
-  readonly folder: string;
   readonly found: BackupFolder;
   /** The private recovery key, or undefined if trustees open the backups. */
   readonly key: RecipientPrivateKey | undefined;
+  /** Called if there is no `key`. It passes each share that the trustees open to `take`. */
+  readonly askTrustees?: (
+    backups: readonly TrusteeBackup[],
+    take: (backup: Backup, share: Secret) => void,
+  ) => Promise<void>;
   readonly signal: AbortSignal;
   /** Runs the computations that verify backups without decrypting them. */
   readonly compute?: Compute;
@@ -119,15 +123,7 @@ export async function recoverFolder(
   const key = recoveryKey === undefined ? undefined : readRecoveryKey(recoveryKey, decryptWith);
   // If no backup can be opened, fail now, before the command asks for a passphrase and creates a state
   // folder.
-  const reasons = found.keys.flatMap(allOf).map(({ backup }) => reasonCannotOpen(backup, key));
-  if (!reasons.includes(undefined))
-    throw new MpcError(
-      key === undefined ? 'USAGE' : 'BACKUP',
-      `no backup of ${party} opens: ${found.keys[0]!.newest[0]!.file}: ${reasons[0]}`,
-      {
-        hint: '`ecdsa-mpc backup inspect FILE` shows the recovery key or the trustees of a backup',
-      },
-    );
+  const used = recoveryKeysUsed(party, found, key);
   const report: RecoveryJob['tell'] = ({ keyId, manifest }, opened, done, total) => {
     const [epoch, { file }] = [epochOf(opened), opened];
     if (json)
@@ -148,17 +144,20 @@ export async function recoverFolder(
       `✓ ${done}/${total} key ${keyId.slice(0, 8)}${options.verbose ? `, epoch ${epoch}` : ''}, ${about}`,
     );
   };
-  const job = { folder, found, key, signal: context.signal, tell: report };
-  const used = recoveryKeysUsed(found, key);
+  const askTrustees: RecoveryJob['askTrustees'] = async (backups, take) => {
+    using answers = new Answers(context.signal);
+    await openAllWithTrustees(folder, backups, answers, take);
+  };
+  const job = { found, key, askTrustees, signal: context.signal, tell: report };
   if (saved.state !== 'valid') reportUnusable(saved, options, hasCluster || check);
   else if (saved.warning !== undefined) warn(saved.warning);
   if (check) {
     const configuration = saved.state === 'valid' ? saved.facts : undefined;
     if (configuration !== undefined) showConfiguration(configuration, used);
-    const outcome = await recoverAll(job, { has: () => false, store() {}, restore: () => undefined });
-    return finish(party, outcome, found, options, { configuration });
+    return finish(party, await checkRecovery(job), found, options, { configuration });
   }
-  const files = saved.state === 'valid' ? new FileRestorer(saved, options) : undefined;
+  const files =
+    saved.state === 'valid' ? new FileRestorer(saved, stateFolder(options, party), options) : undefined;
   const cluster = files?.cluster ?? loadCluster(options.config, options);
   clusterParty(cluster, party);
   checkTrusted(cluster, party, options.trust);
@@ -167,10 +166,10 @@ export async function recoverFolder(
     throw new MpcError('FILE', `the daemon of ${party} is running, and has locked the state folder`, {
       hint: 'stop the daemon, recover, and start it again',
     });
-  await files?.confirm(used, context.signal);
+  if (files !== undefined) await confirmConfiguration(files, used, options, context.signal);
   const beforeOpen = async (): Promise<void> => files?.restoreCluster();
   await withStore(options, { self: party, create: true, cluster, beforeOpen, ...context }, async (store) => {
-    checkEpochsUsable(store, found, options);
+    checkEpochsUsable(store, found, options.epoch);
     using log = new CommandLog(store, programVersion(), () => {});
     files?.restoreState(store, log);
     const outcome = await recoverInto(store, cluster, job, options.trust, log);
@@ -185,9 +184,25 @@ export async function recoverFolder(
   });
 }
 
-/** Returns the fingerprints of the recovery keys, or of the trustees, that open the backups. */
-function recoveryKeysUsed({ keys }: BackupFolder, key: RecipientPrivateKey | undefined): string[] {
-  const opened = keys.flatMap(allOf).filter(({ backup }) => reasonCannotOpen(backup, key) === undefined);
+/**
+ * Returns the fingerprints of the recovery keys, or of the trustees, that open the backups. Throws `USAGE` or
+ * `BACKUP` if no backup opens.
+ */
+function recoveryKeysUsed(
+  party: PartyName,
+  found: BackupFolder,
+  key: RecipientPrivateKey | undefined,
+): string[] {
+  const reasons = found.keys.flatMap(allOf).map(({ backup }) => reasonCannotOpen(backup, key));
+  if (!reasons.includes(undefined))
+    throw new MpcError(
+      key === undefined ? 'USAGE' : 'BACKUP',
+      `no backup of ${party} opens: ${found.keys[0]!.newest[0]!.file}: ${reasons[0]}`,
+      {
+        hint: '`ecdsa-mpc backup inspect FILE` shows the recovery key or the trustees of a backup',
+      },
+    );
+  const opened = found.keys.flatMap(allOf).filter((_, at) => reasons[at] === undefined);
   return [...new Set(opened.map(({ backup }) => fingerprint(backup.recipient)))];
 }
 
@@ -211,8 +226,12 @@ function reportUnusable(saved: UnusableConfiguration, { config }: RecoverOptions
 }
 
 /** Throws `BACKUP` if the state folder has a share that supersedes an epoch which --epoch names. */
-function checkEpochsUsable(store: Keystore, { keys }: BackupFolder, { epoch }: RecoverOptions): void {
-  for (const [digits, wanted] of epoch ?? []) {
+function checkEpochsUsable(
+  store: Keystore,
+  { keys }: BackupFolder,
+  epochs?: ReadonlyMap<string, number>,
+): void {
+  for (const [digits, wanted] of epochs ?? []) {
     const key = keys.find(({ keyId }) => keyId.startsWith(digits));
     if (key === undefined) continue;
     const { keyId, newest } = key;
@@ -296,7 +315,7 @@ function reasonCannotOpen(backup: Backup, key: RecipientPrivateKey | undefined):
 }
 
 async function recoverAll(
-  { folder, found, key, signal, compute, tell: report }: RecoveryJob,
+  { found, key, askTrustees, signal, compute, tell: report }: RecoveryJob,
   destination: ShareDestination,
 ): Promise<RecoveryOutcome> {
   const errors = new Map<Backup, MpcError>();
@@ -363,15 +382,10 @@ async function recoverAll(
         take(backup, share);
       });
     }
-  else if (openable.size > 0) {
-    using answers = new Answers(signal);
-    await openAllWithTrustees(
-      folder,
-      [...openable.keys()].filter(isTrusteeBackup),
-      answers,
-      (backup, share) => attempt(backup, () => take(backup, share)),
+  else if (openable.size > 0)
+    await askTrustees?.([...openable.keys()].filter(isTrusteeBackup), (backup, share) =>
+      attempt(backup, () => take(backup, share)),
     );
-  }
 
   const [left, skipped] = [[...found.damaged], [...found.skipped]];
   const present: string[] = [];
@@ -485,3 +499,7 @@ function finish(
     },
   );
 }
+
+/** Opens the backups as {@link recoverInto} would, and stores nothing. */
+const checkRecovery = (job: RecoveryJob): Promise<RecoveryOutcome> =>
+  recoverAll(job, { has: () => false, store() {}, restore: () => undefined });

@@ -6,23 +6,29 @@
  */
 
 import { dirname, join } from 'node:path';
-import { loadCluster } from '../../config/cluster.js';
+import { type ClusterConfig, loadCluster } from '../../config/cluster.js';
 import { equalBytes, type Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
 import { hasLeft, manifestName, readManifest } from '../../party/backups/manifest-file.js';
 import { trustedManifest } from '../../party/backups/manifest-rank.js';
 import { newerBackupOf, noteLaterKeys } from '../../party/backups/replaced-key.js';
-import { type BackupFile, restoreManifest, restoreShare } from '../../party/backups/restore.js';
+import {
+  type BackupFile,
+  type DecryptedBackup,
+  restoreManifest,
+  restoreShare,
+} from '../../party/backups/restore.js';
 import { checkOwner } from '../../party/backups/stored-backup.js';
-import { CommandLog } from '../../party/key-log.js';
+import { CommandLog, type KeyLog } from '../../party/key-log.js';
 import { KeyRing } from '../../party/key-ring.js';
 import { recoverShare } from '../../protocol/backup/backup.js';
 import type { Backup } from '../../protocol/backup/backup-file.js';
 import { isTrusteeBackup } from '../../protocol/backup/opening.js';
 import { printId } from '../../protocol/key-share.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
-import { displayPath, isPlainFile, SECRET, writeNewFile } from '../../storage/files/files.js';
+import { displayPath, isFolder, isPlainFile, SECRET, writeNewFile } from '../../storage/files/files.js';
+import type { Keystore } from '../../storage/keystore/keystore.js';
 import { Answers } from '../answers.js';
 import { warn } from '../backup-warnings.js';
 import { hexLine } from '../exported-key.js';
@@ -31,14 +37,7 @@ import { requireSelf } from '../party-command.js';
 import { withStore } from '../store.js';
 import { printLine } from '../ui.js';
 import { programVersion } from '../version.js';
-import {
-  inFile,
-  isFolder,
-  printOutcome,
-  type RecoverOptions,
-  readBackup,
-  readRecoveryKey,
-} from './backup-files.js';
+import { inFile, printOutcome, type RecoverOptions, readBackup, readRecoveryKey } from './backup-files.js';
 import {
   allOf,
   describeManifest,
@@ -104,37 +103,17 @@ async function recoverIntoStore(
   options: RecoverOptions,
   context: CommandContext,
 ): Promise<void> {
-  const { manifest: foundManifest, others } = await readRelatedFiles({ file, backup });
+  const { manifest: foundManifest, others } = await readRelatedFiles({ file, backup }, warn);
   const newer = await newerBackupOf(backup, others);
   await withStore(options, { self, create: true, ...context }, async (keystore, cluster) => {
     using log = new CommandLog(keystore, programVersion(), () => {});
-    const { trust } = options;
-    // The operator may run the command again just to add --trust, which names the peers to rely on for key
-    // attributes, freezes and spend totals. The share is then already stored, and that is not an error.
-    const isRepeated = keystore
-      .key(backup.subject.keyId)
-      ?.sharings.some(({ sharing }) => isSameSharing(sharing, backup.subject));
-    await noteLaterKeys(keystore, [{ file, backup }, ...others]);
     let warning: string | undefined;
-    try {
-      if (!(trust && isRepeated))
-        restoreShare(keystore, cluster, {
-          file,
-          backup,
-          share,
-          manifest: foundManifest,
-          isSingle: true,
-          newer,
-        });
-    } finally {
-      // Warn if the backups use another recovery key than the one in the settings. The warning is useful even
-      // if `restoreShare` throws, for example because the share is already stored.
+    const checkRecoveryKey = (): void => {
       warning = warnOfReplacedKey(keystore, options, self);
-    }
-    const overruled = foundManifest && restoreManifest(new KeyRing(keystore, log), foundManifest);
-    if (overruled !== undefined) warn(`${foundManifest!.file} is skipped: ${overruled}`);
-    const manifest = overruled === undefined ? foundManifest : undefined;
-    if (trust !== undefined) recoveryStateOf(keystore).trust(trust);
+    };
+    const opened = { file, backup, share, manifest: foundManifest, isSingle: true, newer };
+    const job = { opened, others, trust: options.trust, warn, checkRecoveryKey };
+    const manifest = await recoverOne(keystore, cluster, job, log);
     const keyId = printId(backup.subject.keyId);
     const state = displayPath(keystore.folder);
     const next = `stored in ${state}; next, refresh the key: ecdsa-mpc refresh --key ${keyId.slice(0, 8)} --self ${self}`;
@@ -163,7 +142,10 @@ interface RelatedFiles {
  * folder has no manifest of the key, returns no other backups either. Throws `BACKUP` if the manifest is
  * damaged.
  */
-async function readRelatedFiles({ file, backup }: BackupFile): Promise<RelatedFiles> {
+async function readRelatedFiles(
+  { file, backup }: BackupFile,
+  warn: (warning: string) => void,
+): Promise<RelatedFiles> {
   const { party, keyId } = backup.subject;
   const path = join(dirname(file), manifestName(party, keyId));
   if (!isPlainFile(path)) return { manifest: undefined, others: [] };
@@ -186,4 +168,39 @@ async function readRelatedFiles({ file, backup }: BackupFile): Promise<RelatedFi
 function writeShare(file: string, share: Secret): void {
   using text = hexLine(share);
   writeNewFile(file, text.bytes, SECRET);
+}
+
+interface OneBackupJob {
+  readonly opened: DecryptedBackup & Pick<RelatedFiles, 'manifest'>;
+  readonly others: readonly BackupFile[];
+  readonly trust: readonly PartyName[] | undefined;
+  readonly warn: (warning: string) => void;
+  /** Warns if the backups use another recovery key than the one in the settings. */
+  readonly checkRecoveryKey: () => void;
+}
+
+/** Stores the share, and applies its manifest. Returns that manifest, unless the store overrules it. */
+async function recoverOne(
+  store: Keystore,
+  cluster: ClusterConfig,
+  { opened, others, trust, warn, checkRecoveryKey }: OneBackupJob,
+  log: KeyLog,
+): Promise<ManifestFile | undefined> {
+  const { file, backup, manifest } = opened;
+  // The operator may run the command again just to add --trust, which names the peers to rely on for key
+  // attributes, freezes and spend totals. The share is then already stored, and that is not an error.
+  const isRepeated = store
+    .key(backup.subject.keyId)
+    ?.sharings.some(({ sharing }) => isSameSharing(sharing, backup.subject));
+  await noteLaterKeys(store, [{ file, backup }, ...others]);
+  try {
+    if (!(trust && isRepeated)) restoreShare(store, cluster, opened);
+  } finally {
+    // The warning is useful even if `restoreShare` throws, for example because the share is already stored.
+    checkRecoveryKey();
+  }
+  const overruled = manifest && restoreManifest(new KeyRing(store, log), manifest);
+  if (overruled !== undefined) warn(`${manifest!.file} is skipped: ${overruled}`);
+  if (trust !== undefined) recoveryStateOf(store).trust(trust);
+  return overruled === undefined ? manifest : undefined;
 }

@@ -6,7 +6,13 @@ import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
 import { markRestored } from '../../certificates/restored.js';
-import { type ClusterConfig, hostsCopyOf, loadCluster, parseCluster } from '../../config/cluster.js';
+import {
+  type ClusterConfig,
+  type ClusterOverrides,
+  hostsCopyOf,
+  loadCluster,
+  parseCluster,
+} from '../../config/cluster.js';
 import { parseJson } from '../../config/json-file.js';
 import { parseKnownHosts } from '../../config/known-hosts.js';
 import { savedSettings } from '../../config/saved-settings.js';
@@ -31,11 +37,16 @@ import {
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import { Answers } from '../answers.js';
 import { warn } from '../backup-warnings.js';
-import { stateFolder } from '../options.js';
 import { openJournal } from '../save-configuration.js';
 import { type ConfigurationFacts, policyHashOf, type ValidConfiguration } from './backup-configuration.js';
 import type { RecoverOptions } from './backup-files.js';
 import { copyRecoveryKey } from './backup-settings.js';
+
+interface RestoreOptions extends ClusterOverrides {
+  /** The paths of the cluster file and the settings. By default, the settings are in the state folder. */
+  readonly config: string;
+  readonly settings?: string | undefined;
+}
 
 export class FileRestorer {
   /** The files that have been written. */
@@ -44,17 +55,14 @@ export class FileRestorer {
   /** The cluster file that is there already, or the one that will be written. */
   readonly cluster: ClusterConfig;
   readonly #configuration: Configuration;
-  readonly #options: RecoverOptions;
   readonly #paths: Readonly<
     Record<'cluster' | 'settings' | 'policy', string> & { hosts: string | undefined }
   >;
   /** What the operator must set again, because the backup folder does not have it. */
-  readonly #missing: string[] = [];
+  readonly toSetAgain: string[] = [];
 
-  constructor({ configuration, facts }: ValidConfiguration, options: RecoverOptions) {
-    const state = stateFolder(options, configuration.party);
+  constructor({ configuration, facts }: ValidConfiguration, state: string, options: RestoreOptions) {
     this.#configuration = configuration;
-    this.#options = options;
     this.#paths = {
       cluster: resolve(options.config),
       settings: resolve(options.settings ?? join(state, SETTINGS_FILE)),
@@ -71,28 +79,11 @@ export class FileRestorer {
       : parseCluster(configuration.cluster, options.config, overrides);
   }
 
-  get toSetAgain(): readonly string[] {
-    return this.#missing;
-  }
-
-  /**
-   * Shows the configuration, and asks for a confirmation if a file would be restored. Throws `USAGE` unless
-   * it is confirmed. `used` are the fingerprints of the recovery keys that open the backups.
-   */
-  async confirm(used: readonly string[], signal: AbortSignal): Promise<void> {
+  /** Whether the cluster file, the settings or the approval policy would be restored. */
+  get lacksFiles(): boolean {
     const { cluster, settings, policy } = this.#paths;
     const lacksPolicy = this.#configuration.approvalPolicy !== null && !exists(policy);
-    this.#warnOfDifferences();
-    if (exists(cluster) && exists(settings) && !lacksPolicy) return;
-    showConfiguration(this.facts, used);
-    // A script that provides the cluster file itself expects no question.
-    if (this.#options.yes || (exists(cluster) && !process.stdin.isTTY)) return;
-    using answers = new Answers(signal);
-    if ((await answers.ask('Compare these with another party. Type "yes" to restore them: ')) === 'yes')
-      return;
-    throw new MpcError('USAGE', 'the configuration is not confirmed; nothing was written', {
-      hint: 'type "yes", or add --yes in a script',
-    });
+    return !exists(cluster) || !exists(settings) || lacksPolicy;
   }
 
   /** Writes the cluster file and the `known_hosts` file that it names, if they are missing. */
@@ -139,15 +130,15 @@ export class FileRestorer {
     const { settings, omitted, recoveryKey } = this.#configuration;
     const { folder }: { folder?: string } = Object(settings.backup);
     for (const [name, value] of Object.entries(omitted))
-      this.#missing.push(
+      this.toSetAgain.push(
         value === null
           ? (HOW_TO_SET.get(name) ?? `the setting ${name}`)
           : `the setting "${name}": ${JSON.stringify(value)}, and the files that it names`,
       );
-    if (recoveryKey === null) this.#missing.push('automatic backups: ecdsa-mpc backup setup PUBLIC-KEY');
+    if (recoveryKey === null) this.toSetAgain.push('automatic backups: ecdsa-mpc backup setup PUBLIC-KEY');
     else if (folder !== undefined && !exists(resolve(dirname(this.#paths.settings), folder)))
-      this.#missing.push(`the backup folder ${folder}: mount or create it`);
-    this.#missing.push('API clients, if there were any, with new secrets: ecdsa-mpc clients add');
+      this.toSetAgain.push(`the backup folder ${folder}: mount or create it`);
+    this.toSetAgain.push('API clients, if there were any, with new secrets: ecdsa-mpc clients add');
   }
 
   #write(path: string, text: string, mode: number): void {
@@ -156,8 +147,8 @@ export class FileRestorer {
     this.restored.push(displayPath(path));
   }
 
-  /** Warns about each existing file that differs from its backup. Either of the two may be the older one. */
-  #warnOfDifferences(): void {
+  /** Yields each existing file that differs from its backup. Either of the two may be the older one. */
+  *differingFiles(): Generator<string> {
     const { cluster, settings, knownHosts } = this.#configuration;
     const jsonOf = (text: string): Record<string, unknown> => Object(parseJson(text, 'the file'));
     // The copy of the recovery key may have another name. A different key gets a warning of its own.
@@ -177,9 +168,7 @@ export class FileRestorer {
       } catch (error) {
         if (!(error instanceof MpcError)) throw error;
       }
-      warn(
-        `${displayPath(path)} stays, and differs from its backup: to restore that instead, move the file away and repeat the command`,
-      );
+      yield path;
     }
   }
 }
@@ -220,4 +209,29 @@ export function showConfiguration(facts: ConfigurationFacts, used: readonly stri
     warn(
       `that is not the recovery key that you have just used (SHA-256 ${used.join(', ')}): whoever has it can open all new backups`,
     );
+}
+
+/**
+ * Shows the configuration, and asks for a confirmation if a file would be restored. Throws `USAGE` unless it
+ * is confirmed. `used` are the fingerprints of the recovery keys that open the backups.
+ */
+export async function confirmConfiguration(
+  files: FileRestorer,
+  used: readonly string[],
+  options: RecoverOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const path of files.differingFiles())
+    warn(
+      `${displayPath(path)} stays, and differs from its backup: to restore that instead, move the file away and repeat the command`,
+    );
+  if (!files.lacksFiles) return;
+  showConfiguration(files.facts, used);
+  // A script that provides the cluster file itself expects no question.
+  if (options.yes || (exists(resolve(options.config)) && !process.stdin.isTTY)) return;
+  using answers = new Answers(signal);
+  if ((await answers.ask('Compare these with another party. Type "yes" to restore them: ')) === 'yes') return;
+  throw new MpcError('USAGE', 'the configuration is not confirmed; nothing was written', {
+    hint: 'type "yes", or add --yes in a script',
+  });
 }

@@ -117,7 +117,7 @@ export function writeBackupSettings(plan: BackupPlan, created: (path: string) =>
  * the paths of the files that are new.
  */
 export function copyRecoveryKey(text: string, folder: string): { to: string; added: string[] } {
-  const { to, files } = copiesOf({ text, recipient: fingerprint(recipientFromText(text)) });
+  const { to, files } = copiesOf(text);
   const added = files.map(([name]) => join(folder, name)).filter((path) => !exists(path));
   for (const [name, content] of files) putInPlace(join(folder, name), content, PUBLIC);
   return { to, added };
@@ -150,11 +150,11 @@ async function readPublicKey(file: string): Promise<RecoveryKey> {
  * `backup.to` setting (`to`). The file names contain the fingerprint, so that a new recovery key does not
  * overwrite the one in use.
  */
-function copiesOf({ text, recipient }: RecoveryKey): {
+function copiesOf(text: string): {
   to: string;
   files: (readonly [name: string, text: string])[];
 } {
-  const stem = `recovery-${recipient.slice(0, 16)}`;
+  const stem = `recovery-${fingerprint(recipientFromText(text)).slice(0, 16)}`;
   if (!isTrusteesText(text)) return { to: `${stem}.pub.pem`, files: [[`${stem}.pub.pem`, text]] };
   const { policy, keys } = parseTrusteesFile(text);
   const fileOf = (trustee: string): string => `${stem}-${trustee}.pub.pem`;

@@ -325,6 +325,10 @@ export function preserveOldFile(path: string, preservedPath: string | undefined)
   return preservedPath;
 }
 
+/** Removes the file at `path`, if there is one. Call {@link syncFolder} after the last of many files. */
+export const removeUnsynced = (path: string, hint: string): void =>
+  withFile(path, hint, () => fs.rmSync(path, { force: true }));
+
 /** Removes the file at `path`, durably. Throws `FILE` when it cannot. */
 export const removeFile = (path: string): void =>
   withFile(path, 'see that this user may delete there', () => {
@@ -347,6 +351,14 @@ export const setAside = (path: string, preservedPath: string): boolean =>
 export function isPlainFile(path: string): boolean {
   try {
     return fs.statSync(path).isFile();
+  } catch {
+    return false;
+  }
+}
+
+export function isFolder(path: string): boolean {
+  try {
+    return fs.statSync(path).isDirectory();
   } catch {
     return false;
   }

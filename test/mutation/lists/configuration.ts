@@ -91,7 +91,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a configuration is restored without a confirmation',
     file: 'cli/actions/backup-restore-files',
-    edits: [['this.#options.yes ||', 'true ||']],
+    edits: [['options.yes ||', 'true ||']],
     test,
     named: 'a recovery needs only the folder',
   },

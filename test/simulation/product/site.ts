@@ -365,7 +365,7 @@ export class Site {
     for (let number = this.newestRecoveryKey; number >= 0 && found.keys.length > 0; number -= 1) {
       using store = machine.openStore();
       const { signal } = new AbortController();
-      const job = { folder, found, key: privateKeyOf(number), signal, compute, tell: () => {} };
+      const job = { found, key: privateKeyOf(number), signal, compute, tell: () => {} };
       const outcome = await recoverInto(store, cluster, job, trusted);
       this.#cluster.world.log(party, `recovers: ${JSON.stringify(outcome)}`);
       if (outcome.recovered.length > 0)

@@ -205,7 +205,7 @@ export const recoverFolder = (
   key: RecipientPrivateKey,
 ): ReturnType<typeof recoverInto> =>
   recoverInto(store, cluster, {
-    ...{ folder, found: readBackupFolder(folder, store.party), key },
+    ...{ found: readBackupFolder(folder, store.party), key },
     ...{ signal: new AbortController().signal, tell() {} },
   });
 
