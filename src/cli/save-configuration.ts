@@ -1,39 +1,25 @@
 /** Keeps the configuration file of the backup folder up to date, for commands that run without a daemon. */
 import { dirname, join } from 'node:path';
-import { setImmediate } from 'node:timers/promises';
 import { APPROVALS_FILE } from '../approvals/policy.js';
 import { loadCluster } from '../config/cluster.js';
 import { loadSettings } from '../config/settings.js';
-import { systemClock } from '../core/clock.js';
 import { MpcError } from '../core/errors.js';
 import { withHint } from '../core/with-hint.js';
-import {
-  configurationText,
-  parseConfiguration,
-  readOperatorFiles,
-} from '../daemon/keys/configuration-file.js';
-import { savedProhibitions } from '../daemon/keys/configuration-prohibitions.js';
 import { defaultBackupFolder } from '../party/backups/auto-backup.js';
 import { readConfigurationText } from '../party/backups/configuration-copies.js';
 import { recoveryStateOf } from '../party/backups/losses.js';
 import { manifestsOf } from '../party/backups/manifests.js';
+import { policyHashOf } from '../party/recovery/configuration.js';
+import {
+  configurationText,
+  parseConfiguration,
+  readOperatorFiles,
+} from '../party/recovery/configuration-file.js';
+import { openJournal, savedProhibitions } from '../party/recovery/configuration-prohibitions.js';
 import { exists } from '../storage/files/files.js';
-import { growingFolderOnDisk } from '../storage/files/growing-folder.js';
-import { Journal } from '../storage/journal/journal.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
-import { policyHashOf } from './actions/backup-configuration.js';
 import { warn } from './backup-warnings.js';
 import type { SharedOptions } from './options.js';
-
-/** Opens the journal of an open state folder for a moment. It is closed before any compaction is due. */
-export const openJournal = (store: Keystore): Journal =>
-  Journal.open({
-    folder: growingFolderOnDisk(store.folder),
-    deriveKey: (purpose) => store.deriveKey(purpose),
-    clock: systemClock,
-    pause: () => setImmediate(),
-    warn() {},
-  });
 
 /**
  * Writes the party's configuration beside its backups. A failure is only a warning, because

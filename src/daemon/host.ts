@@ -16,6 +16,7 @@ import type { PartyEvent } from '../party/events.js';
 import { ONE_SHOT } from '../party/one-shot.js';
 import { reportsNewShares } from '../party/operations/table.js';
 import type { Party } from '../party/party.js';
+import { readOperatorFiles } from '../party/recovery/configuration-file.js';
 import type { AuditLog } from '../storage/audit/log.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
 import { displayPath, probeDisk, reachFolder } from '../storage/files/files.js';
@@ -31,7 +32,6 @@ import type { Daemon } from './daemon.js';
 import { STALL_MILLIS } from './disk-watch.js';
 import { HistoryWriter } from './history/history-writer.js';
 import { Backups } from './keys/backups.js';
-import { readOperatorFiles } from './keys/configuration-file.js';
 import { Recorder } from './recorder.js';
 import { CertificateRenewal } from './renewal.js';
 

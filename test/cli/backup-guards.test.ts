@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { type BackupOpenOptions, inFile, type RecoverOptions } from '#src/cli/actions/backup-files.js';
+import type { BackupOpenOptions, RecoverOptions } from '#src/cli/actions/backup-files.js';
 import { answer, openWithTrustees } from '#src/cli/actions/backup-open.js';
 import { recover } from '#src/cli/actions/backup-recover.js';
 import { openAllWithTrustees } from '#src/cli/actions/backup-trustees.js';
@@ -18,6 +18,7 @@ import { MpcError } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { BackupMaker } from '#src/party/backups/backup-maker.js';
 import { backUpStored, newTarget, storeRecovered } from '#src/party/backups/stored-backup.js';
+import { inFile } from '#src/party/recovery/files.js';
 import { backupToText, encodeBackup, parseBackup } from '#src/protocol/backup/backup-file.js';
 import {
   answerRequest,

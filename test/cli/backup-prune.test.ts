@@ -5,13 +5,13 @@ import assert from 'node:assert/strict';
 import { readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { runDrill } from '#src/cli/actions/backup-drill.js';
-import { readBackupFolder } from '#src/cli/actions/backup-folder.js';
-import { splitByAge } from '#src/cli/actions/backup-listing.js';
-import { type PruneJob, pruneFolder } from '#src/cli/actions/backup-prune.js';
 import { randomBytes } from '#src/core/bytes.js';
 import { backupStem } from '#src/party/backups/auto-backup.js';
 import { type BackupManifest, manifestName, manifestText } from '#src/party/backups/manifest-file.js';
+import { runDrill } from '#src/party/recovery/drill.js';
+import { readBackupFolder } from '#src/party/recovery/folder.js';
+import { splitByAge } from '#src/party/recovery/listing.js';
+import { type PruneJob, pruneFolder } from '#src/party/recovery/prune.js';
 import { printId } from '#src/protocol/key-share.js';
 import { withoutBackupProofs } from '../simulation/stand-ins.js';
 import {

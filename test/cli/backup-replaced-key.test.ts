@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { verifyFolders } from '#src/cli/actions/backup-drill.js';
+import { verifyFolders } from '#src/cli/actions/backup-verify.js';
 import { loadCluster } from '#src/config/cluster.js';
 import { randomBytes } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';

@@ -8,8 +8,7 @@ import { dirname, join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { KeyDescription } from '../../api/schemas.js';
 import { loadCluster } from '../../config/cluster.js';
-import type { BackupSettings } from '../../config/settings.js';
-import { loadSetting } from '../../config/settings.js';
+import { type BackupSettings, loadSetting } from '../../config/settings.js';
 import { fromHex, randomBytes } from '../../core/bytes.js';
 import { type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
@@ -18,6 +17,7 @@ import { defaultBackupFolder, freeBackupFile } from '../../party/backups/auto-ba
 import { manifestName } from '../../party/backups/manifest-file.js';
 import { validManifest } from '../../party/backups/manifests.js';
 import { readRecipientText } from '../../party/backups/recipient-text.js';
+import { readBackup } from '../../party/recovery/files.js';
 import { verifyBackup } from '../../protocol/backup/backup.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';
 import { recipientFromText } from '../../protocol/backup/trustees-file.js';
@@ -33,7 +33,6 @@ import { settingsSource } from '../party-files.js';
 import type { PartyKeys } from '../party-keys.js';
 import { printJson, printLine, printResult } from '../ui.js';
 import { backupDestination } from './backup-destination.js';
-import { readBackup } from './backup-files.js';
 
 interface BackupCreateOptions extends SharedOptions {
   readonly key?: string;

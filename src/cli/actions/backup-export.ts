@@ -5,10 +5,9 @@
 
 import type { Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { quoted } from '../../core/untrusted.js';
-import type { BackupManifest } from '../../party/backups/manifest-file.js';
-import { trustedManifest } from '../../party/backups/manifest-rank.js';
 import type { BackupFile } from '../../party/backups/restore.js';
+import { inFile, readBackup } from '../../party/recovery/files.js';
+import { findInFolders } from '../../party/recovery/find-quorum.js';
 import { recoverShare } from '../../protocol/backup/backup.js';
 import type { Backup } from '../../protocol/backup/backup-file.js';
 import { isTrusteeBackup } from '../../protocol/backup/opening.js';
@@ -20,9 +19,7 @@ import { Answers } from '../answers.js';
 import { formOf, type KeyFormat } from '../exported-key.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
-import { BackupEpochs, isOfOtherImport } from './backup-epochs.js';
-import { areFolders, inFile, onlyBackups, readBackup, readRecoveryKey } from './backup-files.js';
-import { allOf, readBackupFolder } from './backup-folder.js';
+import { areFolders, onlyBackups, readRecoveryKey } from './backup-files.js';
 import { openWithTrustees } from './backup-open.js';
 
 interface BackupExportOptions extends SharedOptions {
@@ -81,93 +78,6 @@ async function readFiles(files: readonly string[], wanted: string | undefined): 
       hint: 'leave out --key, or name the backup folders',
     });
   return await Promise.all(files.map((file) => inFile(file, () => ({ file, backup: readBackup(file) }))));
-}
-
-/**
- * Returns a quorum's backups of the newest epoch that the recovery keys open. Every epoch gives the same key,
- * so the copies may be from different days. An earlier import of the key has other derived keys, so it is
- * left out if `needsChainCode` is set.
- */
-export async function findInFolders(
-  folders: readonly string[],
-  wanted: string | undefined,
-  keys: readonly RecipientPrivateKey[],
-  needsChainCode: boolean,
-  signal: AbortSignal,
-): Promise<BackupFile[]> {
-  const manifests = keysIn(folders);
-  const keyId = chooseKey(
-    new Map(Array.from(manifests, ([id, manifest]) => [id, manifest?.attributes?.name ?? undefined])),
-    wanted,
-  );
-  const epochs = new BackupEpochs(folders);
-  const current = needsChainCode ? manifests.get(keyId)?.sharing : undefined;
-  const quorumAmong = (isUsable: (file: BackupFile) => boolean): Promise<BackupFile[] | undefined> =>
-    epochs.newestQuorum(keyId, {
-      signal,
-      isUsable: (each) => isUsable(each) && !isOfOtherImport(each, current),
-    });
-  const given = keys.map(({ recipient }) => fingerprint(recipient));
-  const opens = ({ backup }: BackupFile): boolean => given.includes(fingerprint(backup.recipient));
-  const found =
-    (await quorumAmong(opens)) ?? (await quorumAmong((each) => opens(each) || isTrusteeBackup(each.backup)));
-  if (found !== undefined) return found;
-  if ((await quorumAmong(() => true)) !== undefined)
-    throw new MpcError('BACKUP', `the recovery keys open too few backups of the key ${keyId.slice(0, 8)}`, {
-      hint: 'name the recovery keys of a quorum with --recovery-key',
-    });
-  throw new MpcError(
-    'BACKUP',
-    `the folders have no quorum's backups of one epoch of the key ${keyId.slice(0, 8)}`,
-    {
-      hint: 'see what is missing: ecdsa-mpc backup verify FOLDER...',
-    },
-  );
-}
-
-/** Returns the trusted manifest of each key that has backups in the folders, by key id in hex. */
-function keysIn(folders: readonly string[]): Map<string, BackupManifest | undefined> {
-  const keys = new Map<string, { readonly manifests: BackupManifest[]; readonly files: BackupFile[] }>();
-  for (const folder of folders)
-    for (const party of readBackupFolder(folder, '').others)
-      for (const key of readBackupFolder(folder, party).keys) {
-        const { manifests = [], files = [] } = keys.get(key.keyId) ?? {};
-        keys.set(key.keyId, {
-          manifests: manifests.concat(key.manifest ?? []),
-          files: [...files, ...allOf(key)],
-        });
-      }
-  return new Map(
-    Array.from(keys, ([keyId, { manifests, files }]) => {
-      const newest = trustedManifest(
-        manifests,
-        files.map(({ backup }) => backup.subject),
-      );
-      return [keyId, newest];
-    }),
-  );
-}
-
-/** Returns the id of the one key that `wanted` names. Throws `USAGE` otherwise. */
-function chooseKey(keys: ReadonlyMap<string, string | undefined>, wanted: string | undefined): string {
-  if (keys.size === 0)
-    throw new MpcError('BACKUP', 'the folders hold no valid backup', {
-      hint: 'name the folders of a quorum',
-    });
-  const named = [...keys].filter(([, name]) => wanted === undefined || name === wanted);
-  const fitting = named.length > 0 ? named : [...keys].filter(([id]) => id.startsWith(wanted!.toLowerCase()));
-  if (fitting.length === 1) return fitting[0]![0];
-  const choices = (fitting.length > 0 ? fitting : [...keys])
-    .slice(0, 20)
-    .map(([id, name]) => (name === undefined ? id.slice(0, 8) : `${name} (${id.slice(0, 8)})`));
-  const what = fitting.length > 0 ? 'several keys' : 'no key';
-  throw new MpcError(
-    'USAGE',
-    `the folders hold ${what}${wanted === undefined ? '' : ` called ${quoted(wanted)}`}`,
-    {
-      hint: `give a name or id with --key: ${choices.join(', ')}`,
-    },
-  );
 }
 
 /**

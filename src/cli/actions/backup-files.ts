@@ -3,8 +3,8 @@
 import { spawnSync } from 'node:child_process';
 import { MpcError } from '../../core/errors.js';
 import { isConfigurationName } from '../../party/backups/configuration-copies.js';
-import { isManifestName } from '../../party/backups/manifest-file.js';
-import { type Backup, parseBackup } from '../../protocol/backup/backup-file.js';
+import { type BackupManifest, isManifestName } from '../../party/backups/manifest-file.js';
+import type { Backup } from '../../protocol/backup/backup-file.js';
 import {
   privateKeyFromPem,
   type RecipientPrivateKey,
@@ -52,26 +52,6 @@ export function areFolders(paths: readonly string[]): boolean {
   });
 }
 
-/** Joins the first ten items, and counts the rest. */
-export const listed = (items: readonly string[]): string =>
-  `${items.slice(0, 10).join(', ')}${items.length > 10 ? `, and ${items.length - 10} more` : ''}`;
-
-/** Reads and parses a backup file. Does not verify that the backup really contains the share. */
-export function readBackup(file: string): Backup {
-  return parseBackup(readText(file));
-}
-
-/** Like {@link readBackup}, but returns undefined if the file is damaged, or is no backup. */
-export function readIfBackup(file: string): Backup | undefined {
-  try {
-    // Read only a regular file, because reading a named pipe could block forever.
-    return isPlainFile(file) ? readBackup(file) : undefined;
-  } catch (error) {
-    if (error instanceof MpcError) return undefined;
-    throw error;
-  }
-}
-
 /** Prints the result of verifying or opening a backup. */
 export function printOutcome(backup: Backup, { json }: SharedOptions, outcome: object, note: string): void {
   const { party, publicKey, epoch, label } = backup.subject;
@@ -82,16 +62,6 @@ export function printOutcome(backup: Backup, { json }: SharedOptions, outcome: o
   }
   printLine(`✓ The backup opens to ${party}'s share of the key ${hex} (epoch ${epoch})`);
   printLine(`  ${note}`);
-}
-
-/** Runs `action`. If it throws an `MpcError`, prefixes the error's message with the file name. */
-export async function inFile<T>(file: string, action: () => T | Promise<T>): Promise<T> {
-  try {
-    return await action();
-  } catch (error) {
-    if (!(error instanceof MpcError)) throw error;
-    throw new MpcError(error.code, `${file}: ${error.message}`, { hint: error.hint, cause: error });
-  }
 }
 
 /**
@@ -129,4 +99,12 @@ function runWith(program: string, input: Uint8Array): Uint8Array {
   throw new MpcError('FILE', `the --decrypt-with command did not decrypt: ${why}`, {
     hint: 'docs/operate/recovery.md describes the input and output of that command',
   });
+}
+
+/** Returns the date and the key attributes of a manifest as human-readable text. */
+export function describeManifest({ written, attributes, pending }: BackupManifest): string {
+  const unfinished = pending === null ? '' : `; its ${pending} was not finished`;
+  if (attributes === null) return `manifest of ${written}, without attributes`;
+  const { name, kinds, state } = attributes;
+  return `manifest of ${written}: ${name ?? 'no name'}, signs ${kinds.join(', ')}, ${state}${unfinished}`;
 }

@@ -1,10 +1,10 @@
 /** `ecdsa-mpc backup inspect`: prints the metadata of a backup, without verifying it. */
 
 import { policyWords } from '../../crypto/access/policy-words.js';
+import { readBackup } from '../../party/recovery/files.js';
 import { type BackupDescription, describeBackup } from '../../protocol/backup/backup-file.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
-import { readBackup } from './backup-files.js';
 
 export async function inspect(file: string, { json }: SharedOptions): Promise<void> {
   const description = describeBackup(readBackup(file));

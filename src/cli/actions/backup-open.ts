@@ -12,6 +12,7 @@ import { MpcError } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
 import { policyWords } from '../../crypto/access/policy-words.js';
 import { checkOwner } from '../../party/backups/stored-backup.js';
+import { readBackup } from '../../party/recovery/files.js';
 import {
   answerRequest,
   areEnough,
@@ -27,7 +28,7 @@ import { fingerprint } from '../../protocol/backup/recipient.js';
 import { isFolder } from '../../storage/files/files.js';
 import { Answers } from '../answers.js';
 import { printJson, printLine } from '../ui.js';
-import { type BackupOpenOptions, readBackup, readRecoveryKey } from './backup-files.js';
+import { type BackupOpenOptions, readRecoveryKey } from './backup-files.js';
 import { answerFolder } from './backup-trustees.js';
 
 export async function answer(file: string, options: BackupOpenOptions, signal: AbortSignal): Promise<void> {

@@ -1,34 +1,21 @@
-/**
- * `ecdsa-mpc backup recover`: decrypts a backup, and stores the share.
- *
- * The command also applies the key's *manifest*, if there is one. That is a file beside the backup which
- * records the key's current sharing and its attributes: name, message types and state.
- */
+/** `ecdsa-mpc backup recover`: decrypts a backup, and stores the share. */
 
-import { dirname, join } from 'node:path';
-import { type ClusterConfig, loadCluster } from '../../config/cluster.js';
-import { equalBytes, type Secret } from '../../core/bytes.js';
+import { loadCluster } from '../../config/cluster.js';
+import type { Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { recoveryStateOf } from '../../party/backups/losses.js';
-import { hasLeft, manifestName, readManifest } from '../../party/backups/manifest-file.js';
-import { trustedManifest } from '../../party/backups/manifest-rank.js';
-import { newerBackupOf, noteLaterKeys } from '../../party/backups/replaced-key.js';
-import {
-  type BackupFile,
-  type DecryptedBackup,
-  restoreManifest,
-  restoreShare,
-} from '../../party/backups/restore.js';
+import { newerBackupOf } from '../../party/backups/replaced-key.js';
+import type { BackupFile } from '../../party/backups/restore.js';
 import { checkOwner } from '../../party/backups/stored-backup.js';
-import { CommandLog, type KeyLog } from '../../party/key-log.js';
-import { KeyRing } from '../../party/key-ring.js';
+import { CommandLog } from '../../party/key-log.js';
+import { readBackup } from '../../party/recovery/files.js';
+import { isSuperseded, manifestFacts } from '../../party/recovery/folder.js';
+import { readRelatedFiles, recoverOne } from '../../party/recovery/one-backup.js';
+import { checkTrusted } from '../../party/recovery/shares.js';
 import { recoverShare } from '../../protocol/backup/backup.js';
 import type { Backup } from '../../protocol/backup/backup-file.js';
 import { isTrusteeBackup } from '../../protocol/backup/opening.js';
 import { printId } from '../../protocol/key-share.js';
-import { isSameSharing } from '../../protocol/stored-sharing.js';
-import { displayPath, isFolder, isPlainFile, SECRET, writeNewFile } from '../../storage/files/files.js';
-import type { Keystore } from '../../storage/keystore/keystore.js';
+import { displayPath, isFolder, SECRET, writeNewFile } from '../../storage/files/files.js';
 import { Answers } from '../answers.js';
 import { warn } from '../backup-warnings.js';
 import { hexLine } from '../exported-key.js';
@@ -37,17 +24,9 @@ import { requireSelf } from '../party-command.js';
 import { withStore } from '../store.js';
 import { printLine } from '../ui.js';
 import { programVersion } from '../version.js';
-import { inFile, printOutcome, type RecoverOptions, readBackup, readRecoveryKey } from './backup-files.js';
-import {
-  allOf,
-  describeManifest,
-  isSuperseded,
-  type ManifestFile,
-  manifestFacts,
-  readBackupFolder,
-} from './backup-folder.js';
+import { describeManifest, printOutcome, type RecoverOptions, readRecoveryKey } from './backup-files.js';
 import { openWithTrustees } from './backup-open.js';
-import { checkTrusted, recoverFolder, warnOfReplacedKey } from './backup-recover-all.js';
+import { recoverFolder, warnOfReplacedKey } from './backup-recover-all.js';
 
 export async function recover(file: string, options: RecoverOptions, context: CommandContext): Promise<void> {
   if (isFolder(file)) return await recoverFolder(file, options, context);
@@ -130,77 +109,7 @@ async function recoverIntoStore(
   });
 }
 
-interface RelatedFiles {
-  /** The manifest that applies to the backup, if there is one. */
-  readonly manifest: ManifestFile | undefined;
-  /** The other backups of the same party and key. */
-  readonly others: readonly BackupFile[];
-}
-
-/**
- * Reads the key's manifest and the key's other backups from the folder that contains the backup. If the
- * folder has no manifest of the key, returns no other backups either. Throws `BACKUP` if the manifest is
- * damaged.
- */
-async function readRelatedFiles(
-  { file, backup }: BackupFile,
-  warn: (warning: string) => void,
-): Promise<RelatedFiles> {
-  const { party, keyId } = backup.subject;
-  const path = join(dirname(file), manifestName(party, keyId));
-  if (!isPlainFile(path)) return { manifest: undefined, others: [] };
-  await inFile(path, () => {
-    const read = readManifest(path);
-    if (read.party === party && equalBytes(read.sharing.keyId, keyId)) return;
-    throw new MpcError('BACKUP', 'the manifest is of another party or key', { hint: 'move the file away' });
-  });
-  const { manifests, keys } = readBackupFolder(dirname(file), party);
-  const ofKey = manifests.filter(({ sharing }) => equalBytes(sharing.keyId, keyId));
-  const manifest = trustedManifest(ofKey, [backup.subject]);
-  const others = keys.filter((key) => key.keyId === printId(keyId)).flatMap(allOf);
-  if (manifest === undefined) warn(`${path} is skipped: other files of its key contradict it`);
-  if (manifest === undefined || !hasLeft(manifest)) return { manifest, others };
-  if (isSuperseded(backup.subject, manifest))
-    warn(`this backup is superseded: its manifest says that ${party} no longer holds the key`);
-  return { manifest: undefined, others };
-}
-
 function writeShare(file: string, share: Secret): void {
   using text = hexLine(share);
   writeNewFile(file, text.bytes, SECRET);
-}
-
-interface OneBackupJob {
-  readonly opened: DecryptedBackup & Pick<RelatedFiles, 'manifest'>;
-  readonly others: readonly BackupFile[];
-  readonly trust: readonly PartyName[] | undefined;
-  readonly warn: (warning: string) => void;
-  /** Warns if the backups use another recovery key than the one in the settings. */
-  readonly checkRecoveryKey: () => void;
-}
-
-/** Stores the share, and applies its manifest. Returns that manifest, unless the store overrules it. */
-async function recoverOne(
-  store: Keystore,
-  cluster: ClusterConfig,
-  { opened, others, trust, warn, checkRecoveryKey }: OneBackupJob,
-  log: KeyLog,
-): Promise<ManifestFile | undefined> {
-  const { file, backup, manifest } = opened;
-  // The operator may run the command again just to add --trust, which names the peers to rely on for key
-  // attributes, freezes and spend totals. The share is then already stored, and that is not an error.
-  const isRepeated = store
-    .key(backup.subject.keyId)
-    ?.sharings.some(({ sharing }) => isSameSharing(sharing, backup.subject));
-  await noteLaterKeys(store, [{ file, backup }, ...others]);
-  try {
-    if (!(trust && isRepeated)) restoreShare(store, cluster, opened);
-  } finally {
-    // The warning is useful even if `restoreShare` throws, for example because the share is already stored.
-    checkRecoveryKey();
-  }
-  const overruled = manifest && restoreManifest(new KeyRing(store, log), manifest);
-  if (overruled !== undefined) warn(`${manifest!.file} is skipped: ${overruled}`);
-  if (trust !== undefined) recoveryStateOf(store).trust(trust);
-  return overruled === undefined ? manifest : undefined;
 }

@@ -5,28 +5,21 @@
  * The original may be on a removable disk, and the daemon would not start without that disk.
  */
 import { realpathSync, statSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { setAt } from '../../approvals/authoring/json-edits.js';
 import type { ClusterConfig } from '../../config/cluster.js';
 import { loadSettings, SETTINGS_FILE } from '../../config/settings.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { defaultBackupFolder } from '../../party/backups/auto-backup.js';
+import { copyRecoveryKey } from '../../party/backups/recipient-copy.js';
 import { readRecipientText } from '../../party/backups/recipient-text.js';
+import { inFile } from '../../party/recovery/files.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';
-import { isTrusteesText, parseTrusteesFile, recipientFromText } from '../../protocol/backup/trustees-file.js';
-import {
-  checkWritable,
-  displayPath,
-  exists,
-  makeFolder,
-  PUBLIC,
-  putInPlace,
-  removeFile,
-} from '../../storage/files/files.js';
+import { isTrusteesText, recipientFromText } from '../../protocol/backup/trustees-file.js';
+import { checkWritable, displayPath, exists, makeFolder, removeFile } from '../../storage/files/files.js';
 import { warn } from '../backup-warnings.js';
 import { type SharedOptions, stateFolder } from '../options.js';
 import { editSettings } from '../settings-file.js';
-import { inFile } from './backup-files.js';
 
 export interface BackupSetupOptions extends SharedOptions {
   readonly folder?: string;
@@ -113,17 +106,6 @@ export function writeBackupSettings(plan: BackupPlan, created: (path: string) =>
 }
 
 /**
- * Writes the files of a public recovery key into `folder`. Returns the value for the setting `backup.to`, and
- * the paths of the files that are new.
- */
-export function copyRecoveryKey(text: string, folder: string): { to: string; added: string[] } {
-  const { to, files } = copiesOf(text);
-  const added = files.map(([name]) => join(folder, name)).filter((path) => !exists(path));
-  for (const [name, content] of files) putInPlace(join(folder, name), content, PUBLIC);
-  return { to, added };
-}
-
-/**
  * Warns if the backup folder and the state folder are on the same file system, where one disk failure would
  * destroy both. Returns whether it warned.
  */
@@ -143,24 +125,6 @@ async function readPublicKey(file: string): Promise<RecoveryKey> {
       hint: 'give the public recovery key, PREFIX.pub.pem of `backup keygen`, and keep the private key off this machine',
     });
   return { text, recipient: fingerprint(await inFile(file, () => recipientFromText(text))) };
-}
-
-/**
- * Returns the copies of the public recovery key that must be written (`files`), and the file name for the
- * `backup.to` setting (`to`). The file names contain the fingerprint, so that a new recovery key does not
- * overwrite the one in use.
- */
-function copiesOf(text: string): {
-  to: string;
-  files: (readonly [name: string, text: string])[];
-} {
-  const stem = `recovery-${fingerprint(recipientFromText(text)).slice(0, 16)}`;
-  if (!isTrusteesText(text)) return { to: `${stem}.pub.pem`, files: [[`${stem}.pub.pem`, text]] };
-  const { policy, keys } = parseTrusteesFile(text);
-  const fileOf = (trustee: string): string => `${stem}-${trustee}.pub.pem`;
-  const list = { policy, keys: Object.fromEntries(Object.keys(keys).map((name) => [name, fileOf(name)])) };
-  const pems = Object.entries(keys).map(([name, pem]) => [fileOf(name), pem] as const);
-  return { to: `${stem}.json`, files: [...pems, [`${stem}.json`, `${JSON.stringify(list, null, 2)}\n`]] };
 }
 
 export const nearestExisting = (path: string): string =>

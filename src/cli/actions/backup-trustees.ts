@@ -10,6 +10,7 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
 import { policyWords } from '../../crypto/access/policy-words.js';
+import { allOf, noBackups, readBackupFolder } from '../../party/recovery/folder.js';
 import type { Backup } from '../../protocol/backup/backup-file.js';
 import {
   answerRequest,
@@ -25,7 +26,6 @@ import { fingerprint } from '../../protocol/backup/recipient.js';
 import { Answers } from '../answers.js';
 import { printJson, printLine } from '../ui.js';
 import { type BackupOpenOptions, readRecoveryKey } from './backup-files.js';
-import { allOf, noBackups, readBackupFolder } from './backup-folder.js';
 
 const say = (text: string): boolean => process.stderr.write(`${terminalSafe(text)}\n`);
 

@@ -6,9 +6,18 @@
 import { randomBytes } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { savedHex, unwrapped } from '../../core/saved-text.js';
+import { terminalSafe } from '../../core/untrusted.js';
 import type { Curve, Point } from '../../crypto/curve/curve.js';
 import { groupNameOf, publicKeyFromPem } from '../../crypto/curve/pem.js';
 import { compressed } from '../../crypto/curve/public-key.js';
+import {
+  type ConfigurationResult,
+  type DrillJob,
+  type DrillResult,
+  labelOf,
+  runDrill,
+} from '../../party/recovery/drill.js';
+import { inFile, listed, readBackup } from '../../party/recovery/files.js';
 import { type Expected, type VerifiedAgainst, verifyBackup } from '../../protocol/backup/backup.js';
 import { quorumOf } from '../../protocol/backup/whole-key.js';
 import { inlineCompute } from '../../protocol/compute/inline.js';
@@ -16,8 +25,7 @@ import type { Sharing } from '../../protocol/key-share.js';
 import { readPem } from '../../storage/files/files.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
-import { verifyFolders } from './backup-drill.js';
-import { areFolders, inFile, onlyBackups, printOutcome, readBackup } from './backup-files.js';
+import { areFolders, onlyBackups, printOutcome } from './backup-files.js';
 
 interface BackupVerifyOptions extends SharedOptions {
   readonly publicKey?: string;
@@ -121,4 +129,54 @@ function pointOfHex(curve: Curve, hex: string): Point | undefined {
   if (bytes.length === 33) return curve.point(bytes);
   const point = curve.point(compressed(bytes));
   return point !== undefined && bytes.equals(point.toUncompressed()) ? point : undefined;
+}
+
+/** Runs the restore drill and prints its results. Throws `BACKUP` if it fails. */
+export async function verifyFolders(
+  folders: readonly string[],
+  { json, isWanted }: Pick<DrillJob, 'isWanted'> & { readonly json?: boolean | undefined },
+): Promise<void> {
+  const say = (line: string): void => (json ? undefined : printLine(terminalSafe(line)));
+  const onKey = (verdict: DrillResult): void => {
+    const { rebuilds, needed, parties, epoch, reason, warnings, earlier } = verdict;
+    if (rebuilds)
+      say(`✓ ${labelOf(verdict)}: the backups of ${parties!.join(', ')} rebuild it (epoch ${epoch})`);
+    else say(needed ? `✗ ${labelOf(verdict)}: ${reason}` : `- ${labelOf(verdict)}: skipped, ${reason}`);
+    if (earlier !== undefined)
+      say(`  the newest epoch that a quorum has is epoch ${earlier.epoch}, of ${earlier.parties.join(', ')}`);
+    for (const warning of warnings) say(`  warning: ${warning}`);
+  };
+  const { keys, damaged, configurations, commands, rebuilt, error } = await runDrill(folders, {
+    isWanted,
+    onKey,
+  });
+  const needed = keys.filter((key) => key.needed);
+  for (const line of configurationLines(configurations)) say(line);
+  if (commands.length > 0)
+    say('If you have no newer copies, recover the earlier epochs, one party on each machine:');
+  for (const command of commands) say(`  ${command}`);
+  for (const { file, reason } of damaged) say(`✗ ${file}: ${reason}`);
+  say(`These folders rebuild ${rebuilt.size} of ${needed.length} ${needed.length === 1 ? 'key' : 'keys'}`);
+  if (json) printJson({ verified: error === undefined, keys, damaged, configurations, commands });
+  if (error !== undefined) throw error;
+}
+
+function configurationLines(configurations: readonly ConfigurationResult[]): string[] {
+  const lines = configurations.flatMap((each) => {
+    const { party, restores, approval, policyHash, frozen = [], suspended = [], warning, reason } = each;
+    if (!restores)
+      return `warning: the configuration of ${party} is missing, so a recovery needs other files: ${reason}`;
+    return [
+      `✓ the configuration of ${party} is there (approval mode ${approval}, approval policy ${policyHash?.slice(0, 8) ?? 'none'})`,
+      ...(frozen.length > 0 ? [`  frozen keys: ${listed(frozen.map((key) => key.slice(0, 8)))}`] : []),
+      ...(suspended.length > 0 ? [`  suspended: ${listed(suspended)}`] : []),
+      ...(warning === undefined ? [] : [`  warning: ${warning}`]),
+    ];
+  });
+  const policies = new Set(
+    configurations.flatMap(({ restores, policyHash }) => (restores ? [policyHash] : [])),
+  );
+  return policies.size > 1
+    ? [...lines, 'warning: the folders have different approval policies, so a copy may be old']
+    : lines;
 }

@@ -7,6 +7,7 @@ import { MpcError } from '../../core/errors.js';
 import type { CurveName } from '../../crypto/curve/curve.js';
 import { groupNameOf } from '../../crypto/curve/pem.js';
 import { reducedScalar, scalarOfSeed } from '../../crypto/schnorr/seed.js';
+import { inFile } from '../../party/recovery/files.js';
 import { parseNetwork } from '../../party/request-fields.js';
 import { requireDaemon } from '../daemon.js';
 import { runOperation } from '../daemon-or-store.js';
@@ -15,7 +16,6 @@ import { asParty, requireSelf } from '../party-command.js';
 import { type PrivateKeyFile, readPrivateKey, SEED_WARNING } from '../private-key-file.js';
 import { terminalPrompt } from '../prompt.js';
 import { printResult } from '../ui.js';
-import { inFile } from './backup-files.js';
 
 interface ImportOptions extends SharedOptions {
   readonly name?: string;

@@ -10,11 +10,11 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { AutoBackup } from '../../party/backups/auto-backup.js';
 import { checkNotReplaced } from '../../party/backups/replaced-key.js';
 import type { BackupTarget } from '../../party/backups/stored-backup.js';
+import type { OperatorFiles } from '../../party/recovery/configuration-file.js';
 import { fingerprint, type Recipient } from '../../protocol/backup/recipient.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import type { PublicStore } from '../../storage/keystore/keystore.js';
 import type { Recording } from '../recorder.js';
-import type { OperatorFiles } from './configuration-file.js';
 
 export class Backups {
   /** Writes the automatic backups. Undefined if the settings name no recovery key. */

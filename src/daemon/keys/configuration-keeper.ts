@@ -8,9 +8,9 @@ import { withHint } from '../../core/with-hint.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
 import { manifestsOf } from '../../party/backups/manifests.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
+import { configurationText } from '../../party/recovery/configuration-file.js';
+import { savedProhibitions } from '../../party/recovery/configuration-prohibitions.js';
 import type { DaemonContext } from '../context.js';
-import { configurationText } from './configuration-file.js';
-import { savedProhibitions } from './configuration-prohibitions.js';
 
 /** The daemon does other work after this many manifests, or on a slow disk after this time. */
 const AT_ONCE = { manifests: 8, millis: 10 } as const;

@@ -36,8 +36,6 @@ import { quoted } from '../../core/untrusted.js';
 import type { SignatureStatus } from '../../network/party-signature.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
-import type { JournalTable } from '../../storage/journal/journal.js';
-import { holdersOfKey, policyOf, type StatementsContext } from './context.js';
 import {
   covers,
   digestOf,
@@ -53,7 +51,9 @@ import {
   prohibitionsIn,
   type RelayedProhibition,
   type UnsignedStatement,
-} from './prohibition-entry.js';
+} from '../../party/freezes/prohibition-entry.js';
+import type { JournalTable } from '../../storage/journal/journal.js';
+import { holdersOfKey, policyOf, type StatementsContext } from './context.js';
 import type { Statement, StatementOf, StatementRules } from './statement.js';
 
 type SignedStatement = Prohibition | Lifting;

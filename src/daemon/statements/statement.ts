@@ -13,9 +13,8 @@ import { receivedApprovalSchema, receivedDecisionSchema } from '../../approvals/
 import { approverField } from '../../approvals/people/enrolments.js';
 import { approverFreezeSchema, liftingSchema } from '../../approvals/people/freeze.js';
 import type { PartyName } from '../../core/errors.js';
-import { MAX_TIME } from '../../core/time-fields.js';
-import { partySignatureSchema } from '../../network/party-signature.js';
-import { digest, request, shortId } from '../../storage/audit/fields.js';
+import { byParty, partyLiftingSchema, prohibitionSchema } from '../../party/freezes/prohibition-entry.js';
+import { digest, request } from '../../storage/audit/fields.js';
 
 /** The fields from which a request id is computed, in the format of the audit log. */
 export const identitySchema = z
@@ -25,31 +24,6 @@ export const identitySchema = z
     ...{ receiver: true, quorum: true, receivers: true, noteHash: true, details: true },
   })
   .required({ nonce: true });
-
-/**
- * The fields of every statement that a party signs. `number` increases with each prohibition that the author
- * issues for the same subject.
- */
-const byParty = { author: request.from, number: z.int().min(1).max(MAX_TIME), signed: partySignatureSchema };
-
-export const prohibitionSchema = z.discriminatedUnion('type', [
-  z.strictObject({ type: z.literal('suspension'), subject: approverField, ...byParty }),
-  z.strictObject({ type: z.literal('operator-freeze'), subject: shortId, ...byParty }),
-]);
-
-/**
- * A *lifting* ends the prohibitions that its author has issued for the subject, up to and including `number`.
- *
- * After a suspension is lifted, the approver's approvals count only if they include the id of the lifting.
- * The random `nonce` makes that id unpredictable. So approvals from before the lifting cannot count.
- */
-export const partyLiftingSchema = z.strictObject({
-  type: z.literal('lifting'),
-  of: z.enum(['suspension', 'operator-freeze']),
-  subject: z.union([approverField, shortId]),
-  nonce: shortId,
-  ...byParty,
-});
 
 export const statementSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('approval'), id: digest, approval: receivedApprovalSchema }),

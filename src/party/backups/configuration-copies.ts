@@ -1,5 +1,5 @@
 /**
- * Writes the party's configuration file into its backup folders. daemon/keys/configuration-file.ts defines
+ * Writes the party's configuration file into its backup folders. party/recovery/configuration-file.ts defines
  * the content.
  *
  * The file counts only if the manifest of every key vouches for it, by naming its hash. A machine can be lost

@@ -8,8 +8,8 @@ import { after, test } from 'node:test';
 import { RecordedApprovals } from '#src/approvals/audit/recorded-approvals.js';
 import { MAX_LIFTINGS } from '#src/approvals/people/assertion.js';
 import { Enrolments, shortFingerprint } from '#src/approvals/people/enrolments.js';
-import type { UnsignedStatement } from '#src/daemon/statements/prohibition-entry.js';
 import { MAX_UNKNOWN } from '#src/daemon/statements/prohibitions.js';
+import type { UnsignedStatement } from '#src/party/freezes/prohibition-entry.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import {
   describeApprovalPolicy,

@@ -10,6 +10,9 @@ import { type Generated, generate } from './generate.js';
 const SOURCES = [
   'protocol/',
   'party/backups/',
+  'party/recovery/files',
+  'party/recovery/one-backup',
+  'party/recovery/shares',
   'daemon/keys/recovery',
   'cli/actions/backup-files',
   'cli/actions/backup-open',

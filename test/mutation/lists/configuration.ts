@@ -6,14 +6,14 @@ const test = 'cli/backup-configuration';
 export const mutants: readonly Mutant[] = [
   {
     name: 'one key is enough to vouch for a configuration',
-    file: 'cli/actions/backup-configuration',
+    file: 'party/recovery/configuration',
     edits: [['|| needed.length > 0', '']],
     test,
     named: 'an invented key cannot vouch',
   },
   {
     name: 'a key that does not vouch is recovered with the configuration',
-    file: 'cli/actions/backup-configuration',
+    file: 'party/recovery/configuration',
     edits: [['!others.includes(key)', 'true']],
     test,
     named: 'a deleted or unfinished key need not vouch',
@@ -27,7 +27,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'manifests of old shares vouch for a configuration without a warning',
-    file: 'cli/actions/backup-configuration',
+    file: 'party/recovery/configuration',
     edits: [['ahead.length === 0', 'true']],
     test,
     named: 'older than the backups gets a warning',
@@ -62,7 +62,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a key that cannot vouch for the configuration passes the drill',
-    file: 'cli/actions/backup-drill',
+    file: 'party/recovery/drill',
     edits: [["|| saved.state === 'unvouched'", '']],
     test,
     named: 'the drill fails if a key does not vouch',
@@ -90,14 +90,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a configuration is restored without a confirmation',
-    file: 'cli/actions/backup-restore-files',
+    file: 'cli/actions/backup-recover-all',
     edits: [['options.yes ||', 'true ||']],
     test,
     named: 'a recovery needs only the folder',
   },
   {
     name: 'a restored cluster file goes into bundles without a confirmation',
-    file: 'cli/actions/backup-restore-files',
+    file: 'party/recovery/restore-files',
     edits: [['markRestored(path);', '']],
     test,
     named: 'a recovery needs only the folder',

@@ -159,14 +159,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'the drill believes a deletion in the manifests of old shares',
-    file: 'cli/actions/backup-drill',
+    file: 'party/recovery/drill',
     edits: [['current.filter(isDeleted)', 'manifests.filter(isDeleted)']],
     test: forgeries,
     named: 'makes the drill skip',
   },
   {
     name: 'one manifest makes the drill treat a confirmed key as pending',
-    file: 'cli/actions/backup-drill',
+    file: 'party/recovery/drill',
     edits: [
       ['!isConfirmed(newest) && current.every(({ pending }) => pending !== null)', 'newest.pending !== null'],
     ],

@@ -1,7 +1,7 @@
 /** Which backups `backup prune` deletes, and which ones a recovery does not read. */
 import type { Mutant } from '../mutant.js';
 
-const file = 'cli/actions/backup-prune';
+const file = 'party/recovery/prune';
 const test = 'cli/backup-prune';
 const notCopied = 'keeps the backups of a key whose current shares are not in the copies';
 const onlySuperseded = 'readable backups from before the confirmed epoch';
@@ -80,7 +80,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'one manifest hides the backups of another key with a similar id',
-    file: 'cli/actions/backup-listing',
+    file: 'party/recovery/listing',
     edits: [['keys.get(id)?.epoch ?? Infinity', 'Infinity']],
     test,
     named: 'reads a backup if any manifest that fits its name may need it',

@@ -76,14 +76,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a deleted key takes the name of a key in use',
-    file: 'cli/actions/backup-recover-all',
+    file: 'party/recovery/shares',
     edits: [['Number(isRetired(a)) - Number(isRetired(b))', '0']],
     test: 'cli/backup-manifests',
     named: 'if two manifests claim the same name, a key in use gets it first, and then the key with',
   },
   {
     name: 'the drill overlooks a party whose files are all damaged',
-    file: 'cli/actions/backup-drill',
+    file: 'party/recovery/drill',
     edits: [['ownerInName(file) ?? []', '[]']],
     test: 'cli/backup-manifests',
     named: 'the drill reports the files of a party whose files are all damaged',

@@ -228,14 +228,13 @@ export const mutants: readonly Mutant[] = [
       'a party without an approval policy stores suspensions, up to a quota per author',
     ],
   ]),
-  ...of('prohibition-entry', 'approvals/suspensions', [
-    [
-      'an ignored peer suspends again',
-      'entry.overruled && !entry.isIgnored',
-      'entry.overruled',
-      'that the operator ignores',
-    ],
-  ]),
+  {
+    name: 'an ignored peer suspends again',
+    file: 'party/freezes/prohibition-entry',
+    edits: [['entry.overruled && !entry.isIgnored', 'entry.overruled']],
+    test: 'daemon/approvals/suspensions',
+    named: 'that the operator ignores',
+  },
   ...of('prohibitions', 'approvals/uncheckable-statements', [
     [
       'a peer freezes a party after its recovery',

@@ -4,9 +4,9 @@
  */
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type BackupFolder, readBackupFolder } from '#src/cli/actions/backup-folder.js';
 import { randomBytes } from '#src/core/bytes.js';
 import { manifestText } from '#src/party/backups/manifest-file.js';
+import { type BackupFolder, readBackupFolder } from '#src/party/recovery/folder.js';
 import { createBackup, recoverShare } from '#src/protocol/backup/backup.js';
 import { backupToText } from '#src/protocol/backup/backup-file.js';
 import { fingerprint, type RecipientPrivateKey } from '#src/protocol/backup/recipient.js';

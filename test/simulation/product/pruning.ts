@@ -4,11 +4,11 @@
  */
 import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { readBackup } from '#src/cli/actions/backup-files.js';
-import { pruneFolder } from '#src/cli/actions/backup-prune.js';
 import { equalBytes, randomBytes } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import { isSatisfied } from '#src/crypto/access/policy.js';
+import { readBackup } from '#src/party/recovery/files.js';
+import { pruneFolder } from '#src/party/recovery/prune.js';
 import type { BackupSubject } from '#src/protocol/backup/backup-file.js';
 import { withoutBackupProofs } from '../stand-ins.js';
 import type { Cluster } from './cluster.js';

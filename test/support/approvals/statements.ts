@@ -2,8 +2,8 @@
 import type { PasskeyApproval } from '#src/approvals/people/assertion.js';
 import type { ApproverFreeze } from '#src/approvals/people/freeze.js';
 import { encodeControl } from '#src/daemon/control-messages.js';
-import { digestOf, type UnsignedStatement } from '#src/daemon/statements/prohibition-entry.js';
 import type { Statement } from '#src/daemon/statements/statement.js';
+import { digestOf, type UnsignedStatement } from '#src/party/freezes/prohibition-entry.js';
 import type { TestDaemon } from '../daemons/daemons.js';
 
 /** Delivers statements from the peer `from`. The daemon has processed them when this function returns. */

@@ -1,19 +1,10 @@
 /**
- * `ecdsa-mpc backup verify FOLDER...`, the restore drill: reports for each key whether a recovery from these
- * folders would rebuild the key, and for each party whether it would restore the configuration. The command
- * needs no secret.
- *
- * Besides backups, the folders hold *manifests*. A manifest is a file in which one party records a key's
- * current sharing and its attributes: name, message types and state.
+ * The restore drill finds for each key whether a recovery from some backup folders would rebuild the key, and
+ * for each party whether it would restore the configuration. The drill needs no secret.
  */
 import { toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { terminalSafe } from '../../core/untrusted.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
-import { type BackupManifest, hasLeft, isConfirmed } from '../../party/backups/manifest-file.js';
-import { isNewer, trustedManifest } from '../../party/backups/manifest-rank.js';
-import type { RecoveryKeyUse } from '../../party/backups/replaced-key.js';
-import type { BackupFile } from '../../party/backups/restore.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';
 import { quorumOf } from '../../protocol/backup/whole-key.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
@@ -21,10 +12,13 @@ import type { Compute } from '../../protocol/session/run.js';
 import { isSameSharing, recordOf } from '../../protocol/stored-sharing.js';
 import { displayPath } from '../../storage/files/files.js';
 import { isDeletionDue } from '../../storage/keystore/attributes.js';
-import { printJson, printLine } from '../ui.js';
-import { findConfiguration, whyUnusable } from './backup-configuration.js';
-import { BackupEpochs, type CopiedBackup, isOfOtherImport, isQuorum, verified } from './backup-epochs.js';
-import { listed } from './backup-files.js';
+import { type BackupManifest, hasLeft, isConfirmed } from '../backups/manifest-file.js';
+import { isNewer, trustedManifest } from '../backups/manifest-rank.js';
+import type { RecoveryKeyUse } from '../backups/replaced-key.js';
+import type { BackupFile } from '../backups/restore.js';
+import { findConfiguration, whyUnusable } from './configuration.js';
+import { BackupEpochs, type CopiedBackup, isOfOtherImport, isQuorum, verified } from './epochs.js';
+import { listed } from './files.js';
 import {
   allOf,
   type BackupFolder,
@@ -34,7 +28,7 @@ import {
   manifestFacts,
   ownerInName,
   readBackupFolder,
-} from './backup-folder.js';
+} from './folder.js';
 
 /** The backups and manifests of one key that were found in the folders. */
 interface FoundKey {
@@ -45,7 +39,7 @@ interface FoundKey {
   readonly uses: Map<PartyName, readonly RecoveryKeyUse[]>;
 }
 
-interface DrillResult {
+export interface DrillResult {
   readonly keyId: string;
   readonly name: string | undefined;
   readonly publicKey: string;
@@ -67,7 +61,7 @@ interface DrillResult {
 }
 
 /** Says whether a recovery from a party's folder would restore its configuration. */
-interface ConfigurationResult {
+export interface ConfigurationResult {
   readonly party: PartyName;
   readonly file: string;
   readonly restores: boolean;
@@ -116,56 +110,6 @@ interface DrillRun extends DrillJob {
   readonly epochs: () => BackupEpochs;
   /** For each party that has a part in an earlier epoch: its folder, and its values for --epoch. */
   readonly fallbacks: Map<PartyName, { readonly folder: string; readonly epochs: Set<string> }>;
-}
-
-/** Runs the restore drill and prints its results. Throws `BACKUP` if it fails. */
-export async function verifyFolders(
-  folders: readonly string[],
-  { json, isWanted }: Pick<DrillJob, 'isWanted'> & { readonly json?: boolean | undefined },
-): Promise<void> {
-  const say = (line: string): void => (json ? undefined : printLine(terminalSafe(line)));
-  const onKey = (verdict: DrillResult): void => {
-    const { rebuilds, needed, parties, epoch, reason, warnings, earlier } = verdict;
-    if (rebuilds)
-      say(`✓ ${labelOf(verdict)}: the backups of ${parties!.join(', ')} rebuild it (epoch ${epoch})`);
-    else say(needed ? `✗ ${labelOf(verdict)}: ${reason}` : `- ${labelOf(verdict)}: skipped, ${reason}`);
-    if (earlier !== undefined)
-      say(`  the newest epoch that a quorum has is epoch ${earlier.epoch}, of ${earlier.parties.join(', ')}`);
-    for (const warning of warnings) say(`  warning: ${warning}`);
-  };
-  const { keys, damaged, configurations, commands, rebuilt, error } = await runDrill(folders, {
-    isWanted,
-    onKey,
-  });
-  const needed = keys.filter((key) => key.needed);
-  for (const line of configurationLines(configurations)) say(line);
-  if (commands.length > 0)
-    say('If you have no newer copies, recover the earlier epochs, one party on each machine:');
-  for (const command of commands) say(`  ${command}`);
-  for (const { file, reason } of damaged) say(`✗ ${file}: ${reason}`);
-  say(`These folders rebuild ${rebuilt.size} of ${needed.length} ${needed.length === 1 ? 'key' : 'keys'}`);
-  if (json) printJson({ verified: error === undefined, keys, damaged, configurations, commands });
-  if (error !== undefined) throw error;
-}
-
-function configurationLines(configurations: readonly ConfigurationResult[]): string[] {
-  const lines = configurations.flatMap((each) => {
-    const { party, restores, approval, policyHash, frozen = [], suspended = [], warning, reason } = each;
-    if (!restores)
-      return `warning: the configuration of ${party} is missing, so a recovery needs other files: ${reason}`;
-    return [
-      `✓ the configuration of ${party} is there (approval mode ${approval}, approval policy ${policyHash?.slice(0, 8) ?? 'none'})`,
-      ...(frozen.length > 0 ? [`  frozen keys: ${listed(frozen.map((key) => key.slice(0, 8)))}`] : []),
-      ...(suspended.length > 0 ? [`  suspended: ${listed(suspended)}`] : []),
-      ...(warning === undefined ? [] : [`  warning: ${warning}`]),
-    ];
-  });
-  const policies = new Set(
-    configurations.flatMap(({ restores, policyHash }) => (restores ? [policyHash] : [])),
-  );
-  return policies.size > 1
-    ? [...lines, 'warning: the folders have different approval policies, so a copy may be old']
-    : lines;
 }
 
 /** Runs the restore drill. Prints nothing. */
@@ -218,7 +162,7 @@ const commandsOf = ({ fallbacks }: DrillRun): string[] =>
     ].join(' ');
   });
 
-const labelOf = ({ name, keyId }: DrillResult): string =>
+export const labelOf = ({ name, keyId }: DrillResult): string =>
   name === undefined ? keyId.slice(0, 8) : `${name} (${keyId.slice(0, 8)})`;
 
 /**

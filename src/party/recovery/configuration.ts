@@ -7,25 +7,21 @@
 import { join } from 'node:path';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { type Configuration, parseConfiguration } from '../../daemon/keys/configuration-file.js';
+import { fingerprint } from '../../protocol/backup/recipient.js';
+import { recipientFromText } from '../../protocol/backup/trustees-file.js';
+import { printId } from '../../protocol/key-share.js';
+import { displayPath, isPlainFile } from '../../storage/files/files.js';
+import { configurationName, readConfigurationText, sha256Of } from '../backups/configuration-copies.js';
+import { isRetired } from '../backups/manifest-file.js';
 import {
   covers,
   entryKey,
   isProhibitionInForce,
   type ProhibitionEntry,
-} from '../../daemon/statements/prohibition-entry.js';
-import {
-  configurationName,
-  readConfigurationText,
-  sha256Of,
-} from '../../party/backups/configuration-copies.js';
-import { isRetired } from '../../party/backups/manifest-file.js';
-import { fingerprint } from '../../protocol/backup/recipient.js';
-import { recipientFromText } from '../../protocol/backup/trustees-file.js';
-import { printId } from '../../protocol/key-share.js';
-import { displayPath, isPlainFile } from '../../storage/files/files.js';
-import { listed } from './backup-files.js';
-import { type BackupFolder, epochOf, type KeyBackups } from './backup-folder.js';
+} from '../freezes/prohibition-entry.js';
+import { type Configuration, parseConfiguration } from './configuration-file.js';
+import { listed } from './files.js';
+import { type BackupFolder, epochOf, type KeyBackups } from './folder.js';
 
 export interface ValidConfiguration {
   readonly state: 'valid';

@@ -18,12 +18,6 @@ import { parseKnownHosts } from '../../config/known-hosts.js';
 import { savedSettings } from '../../config/saved-settings.js';
 import { SETTINGS_FILE } from '../../config/settings.js';
 import { MpcError } from '../../core/errors.js';
-import { terminalSafe } from '../../core/untrusted.js';
-import type { Configuration } from '../../daemon/keys/configuration-file.js';
-import { restoreProhibitions } from '../../daemon/keys/configuration-prohibitions.js';
-import { readConfigurationText } from '../../party/backups/configuration-copies.js';
-import { recoveryStateOf } from '../../party/backups/losses.js';
-import type { KeyLog } from '../../party/key-log.js';
 import { printId } from '../../protocol/key-share.js';
 import {
   displayPath,
@@ -35,12 +29,13 @@ import {
   writeNewFile,
 } from '../../storage/files/files.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
-import { Answers } from '../answers.js';
-import { warn } from '../backup-warnings.js';
-import { openJournal } from '../save-configuration.js';
-import { type ConfigurationFacts, policyHashOf, type ValidConfiguration } from './backup-configuration.js';
-import type { RecoverOptions } from './backup-files.js';
-import { copyRecoveryKey } from './backup-settings.js';
+import { readConfigurationText } from '../backups/configuration-copies.js';
+import { recoveryStateOf } from '../backups/losses.js';
+import { copyRecoveryKey } from '../backups/recipient-copy.js';
+import type { KeyLog } from '../key-log.js';
+import { type ConfigurationFacts, policyHashOf, type ValidConfiguration } from './configuration.js';
+import type { Configuration } from './configuration-file.js';
+import { openJournal, restoreProhibitions } from './configuration-prohibitions.js';
 
 interface RestoreOptions extends ClusterOverrides {
   /** The paths of the cluster file and the settings. By default, the settings are in the state folder. */
@@ -192,46 +187,3 @@ const HOW_TO_SET: ReadonlyMap<string, string> = new Map([
   ['nodes', 'the URLs of the nodes: ecdsa-mpc nodes add'],
   ['api.nodes', 'the URLs of the nodes in api.nodes: ecdsa-mpc nodes add'],
 ]);
-
-/** Prints the facts on standard error. `used` are the recovery keys that open the backups. */
-export function showConfiguration(facts: ConfigurationFacts, used: readonly string[]): void {
-  const { approval, policyHash, clusterHash, recoveryKey, frozen, suspended } = facts;
-  const lines = [
-    ['Approval mode', approval],
-    ['Approval policy', policyHash ?? 'none'],
-    ['Cluster', `SHA-256 ${clusterHash}`],
-    ['Recovery key', recoveryKey === undefined ? 'none' : `SHA-256 ${recoveryKey}`],
-    ['Frozen keys', frozen.map((key) => key.slice(0, 8)).join(', ') || 'none'],
-    ['Suspended', suspended.join(', ') || 'nobody'],
-  ].map(([label, value]) => `  ${`${label}:`.padEnd(16)} ${terminalSafe(value!)}\n`);
-  process.stderr.write(`The backup folder has this configuration:\n${lines.join('')}`);
-  if (recoveryKey !== undefined && !used.includes(recoveryKey))
-    warn(
-      `that is not the recovery key that you have just used (SHA-256 ${used.join(', ')}): whoever has it can open all new backups`,
-    );
-}
-
-/**
- * Shows the configuration, and asks for a confirmation if a file would be restored. Throws `USAGE` unless it
- * is confirmed. `used` are the fingerprints of the recovery keys that open the backups.
- */
-export async function confirmConfiguration(
-  files: FileRestorer,
-  used: readonly string[],
-  options: RecoverOptions,
-  signal: AbortSignal,
-): Promise<void> {
-  for (const path of files.differingFiles())
-    warn(
-      `${displayPath(path)} stays, and differs from its backup: to restore that instead, move the file away and repeat the command`,
-    );
-  if (!files.lacksFiles) return;
-  showConfiguration(files.facts, used);
-  // A script that provides the cluster file itself expects no question.
-  if (options.yes || (exists(resolve(options.config)) && !process.stdin.isTTY)) return;
-  using answers = new Answers(signal);
-  if ((await answers.ask('Compare these with another party. Type "yes" to restore them: ')) === 'yes') return;
-  throw new MpcError('USAGE', 'the configuration is not confirmed; nothing was written', {
-    hint: 'type "yes", or add --yes in a script',
-  });
-}

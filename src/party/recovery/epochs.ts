@@ -6,17 +6,17 @@ import { setImmediate } from 'node:timers/promises';
 import { randomBytes, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
-import { lacksChainCodeOf } from '../../party/backups/manifest-rank.js';
-import type { BackupFile } from '../../party/backups/restore.js';
 import { verifyBackup } from '../../protocol/backup/backup.js';
 import { inlineCompute } from '../../protocol/compute/inline.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
 import { recordOf } from '../../protocol/stored-sharing.js';
 import { displayPath } from '../../storage/files/files.js';
-import { readIfBackup } from './backup-files.js';
-import type { BackupFolder } from './backup-folder.js';
-import { filesIn, partsOfName } from './backup-listing.js';
+import { lacksChainCodeOf } from '../backups/manifest-rank.js';
+import type { BackupFile } from '../backups/restore.js';
+import { readIfBackup } from './files.js';
+import type { BackupFolder } from './folder.js';
+import { filesIn, partsOfName } from './listing.js';
 
 /** A backup, and the folder that the user has named for it. */
 export type CopiedBackup = BackupFile & { readonly folder: string };

@@ -11,14 +11,46 @@
  */
 import { z } from 'zod';
 import { LIFTING_ID_BYTES } from '../../approvals/people/assertion.js';
+import { approverField } from '../../approvals/people/enrolments.js';
 import { toHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
+import { MAX_TIME } from '../../core/time-fields.js';
 import { hash } from '../../core/transcript.js';
+import { partySignatureSchema } from '../../network/party-signature.js';
+import { request, shortId } from '../../storage/audit/fields.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
-import { partyLiftingSchema, prohibitionSchema, type StatementOf } from './statement.js';
 
-export type Prohibition = StatementOf<'suspension' | 'operator-freeze'>;
-export type Lifting = StatementOf<'lifting'>;
+/**
+ * The fields of every statement that a party signs. `number` increases with each prohibition that the author
+ * issues for the same subject.
+ */
+export const byParty = {
+  author: request.from,
+  number: z.int().min(1).max(MAX_TIME),
+  signed: partySignatureSchema,
+};
+
+export const prohibitionSchema = z.discriminatedUnion('type', [
+  z.strictObject({ type: z.literal('suspension'), subject: approverField, ...byParty }),
+  z.strictObject({ type: z.literal('operator-freeze'), subject: shortId, ...byParty }),
+]);
+
+/**
+ * A *lifting* ends the prohibitions that its author has issued for the subject, up to and including `number`.
+ *
+ * After a suspension is lifted, the approver's approvals count only if they include the id of the lifting.
+ * The random `nonce` makes that id unpredictable. So approvals from before the lifting cannot count.
+ */
+export const partyLiftingSchema = z.strictObject({
+  type: z.literal('lifting'),
+  of: z.enum(['suspension', 'operator-freeze']),
+  subject: z.union([approverField, shortId]),
+  nonce: shortId,
+  ...byParty,
+});
+
+export type Prohibition = z.output<typeof prohibitionSchema>;
+export type Lifting = z.output<typeof partyLiftingSchema>;
 export type UnsignedStatement = Omit<Prohibition, 'signed'> | Omit<Lifting, 'signed'>;
 
 /**

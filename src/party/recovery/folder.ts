@@ -1,5 +1,8 @@
 /**
- * Reads a backup folder, and finds for each key the backups that may hold the party's current share.
+ * This folder recovers a party from its backups, and checks and prunes them. It prints and asks nothing.
+ *
+ * This file reads a backup folder, and finds for each key the backups that may hold the party's current
+ * share.
  *
  * Beside the backups, the folder holds *manifests*. A manifest is a file that names the current sharing of a
  * key.
@@ -11,6 +14,9 @@
  */
 import { basename } from 'node:path';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { printId, type Sharing } from '../../protocol/key-share.js';
+import { isSameSharing } from '../../protocol/stored-sharing.js';
+import { displayPath, isPlainFile } from '../../storage/files/files.js';
 import {
   type BackupManifest,
   confirmedEpoch,
@@ -18,15 +24,12 @@ import {
   isConfirmed,
   isManifestName,
   readManifest,
-} from '../../party/backups/manifest-file.js';
-import { lacksChainCodeOf, trustedManifest } from '../../party/backups/manifest-rank.js';
-import { type RecoveryKeyUse, recoveryKeyUseOf } from '../../party/backups/replaced-key.js';
-import type { BackupFile } from '../../party/backups/restore.js';
-import { printId, type Sharing } from '../../protocol/key-share.js';
-import { isSameSharing } from '../../protocol/stored-sharing.js';
-import { displayPath, isPlainFile } from '../../storage/files/files.js';
-import { readBackup } from './backup-files.js';
-import { filesIn, partsOfName, splitByAge } from './backup-listing.js';
+} from '../backups/manifest-file.js';
+import { lacksChainCodeOf, trustedManifest } from '../backups/manifest-rank.js';
+import { type RecoveryKeyUse, recoveryKeyUseOf } from '../backups/replaced-key.js';
+import type { BackupFile } from '../backups/restore.js';
+import { readBackup } from './files.js';
+import { filesIn, partsOfName, splitByAge } from './listing.js';
 
 /** The maximum number of files that are read in a folder. Old backups that stay unread do not count. */
 const MAX_FILES = 100_000;
@@ -268,14 +271,6 @@ function keyBackups(
   if (manifest !== undefined) return { keyId, manifest, newest: [...own, ...rest.toReversed()], earlier: [] };
   const newest = rest.filter((each) => epochOf(each) === epochOf(rest[0]!));
   return { keyId, manifest, newest, earlier: rest.filter((each) => !newest.includes(each)) };
-}
-
-/** Returns the date and the key attributes of a manifest as human-readable text. */
-export function describeManifest({ written, attributes, pending }: BackupManifest): string {
-  const unfinished = pending === null ? '' : `; its ${pending} was not finished`;
-  if (attributes === null) return `manifest of ${written}, without attributes`;
-  const { name, kinds, state } = attributes;
-  return `manifest of ${written}: ${name ?? 'no name'}, signs ${kinds.join(', ')}, ${state}${unfinished}`;
 }
 
 /** Returns the date, the epoch and the key attributes of a manifest for JSON output. */

@@ -11,8 +11,8 @@ import { parseJson } from '../../config/json-file.js';
 import { savedSettings } from '../../config/saved-settings.js';
 import type { Settings } from '../../config/settings.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { readRecipientText } from '../../party/backups/recipient-text.js';
 import { displayPath, jsonIn, newerVersion, readText } from '../../storage/files/files.js';
+import { readRecipientText } from '../backups/recipient-text.js';
 import { type SavedProhibitions, savedProhibitionsSchema } from './configuration-prohibitions.js';
 
 const FORMAT = 'ecdsa-mpc backup configuration';

@@ -5,9 +5,9 @@
 import { basename, join, sep } from 'node:path';
 import type { PartyName } from '../../core/errors.js';
 import { isPartyName } from '../../crypto/access/policy.js';
-import { type BackupManifest, confirmedEpoch } from '../../party/backups/manifest-file.js';
 import { printId } from '../../protocol/key-share.js';
 import { isFolder, listFolder } from '../../storage/files/files.js';
+import { type BackupManifest, confirmedEpoch } from '../backups/manifest-file.js';
 
 /**
  * The number of superseded backups of each key that are read anyway. They show whether the party has recently

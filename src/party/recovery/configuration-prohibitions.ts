@@ -2,14 +2,16 @@
  * Copies a party's prohibitions, which are its freezes and suspensions, into the configuration file of its
  * backup folder, and back into a state folder.
  */
+import { setImmediate } from 'node:timers/promises';
 import { z } from 'zod';
 import { fromHex } from '../../core/bytes.js';
-import { recoveryStateOf } from '../../party/backups/losses.js';
-import { Freezer } from '../../party/freezes/freezer.js';
-import { freezesOf, freezesSchema } from '../../party/freezes/freezes.js';
-import type { KeyLog } from '../../party/key-log.js';
-import type { Journal } from '../../storage/journal/journal.js';
+import { systemClock } from '../../core/clock.js';
+import { growingFolderOnDisk } from '../../storage/files/growing-folder.js';
+import { Journal } from '../../storage/journal/journal.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
+import { recoveryStateOf } from '../backups/losses.js';
+import { Freezer } from '../freezes/freezer.js';
+import { freezesOf, freezesSchema } from '../freezes/freezes.js';
 import {
   covers,
   entryKey,
@@ -17,7 +19,8 @@ import {
   type ProhibitionEntry,
   prohibitionEntrySchema,
   prohibitionsIn,
-} from '../statements/prohibition-entry.js';
+} from '../freezes/prohibition-entry.js';
+import type { KeyLog } from '../key-log.js';
 
 /** Liftings are saved, too. Otherwise another party's older copy would bring back what they have ended. */
 export const savedProhibitionsSchema = z.strictObject({
@@ -81,3 +84,13 @@ function restoreFreezes(store: Keystore, saved: SavedProhibitions['freezes'], lo
     if (!freezes.isActive(freeze) && !freezes.isLifted(freeze))
       freezer.take(freeze, new Date(since), [store.party]);
 }
+
+/** Opens the journal of an open state folder for a moment. It is closed before any compaction is due. */
+export const openJournal = (store: Keystore): Journal =>
+  Journal.open({
+    folder: growingFolderOnDisk(store.folder),
+    deriveKey: (purpose) => store.deriveKey(purpose),
+    clock: systemClock,
+    pause: () => setImmediate(),
+    warn() {},
+  });

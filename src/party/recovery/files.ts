@@ -1,0 +1,34 @@
+/** Reads backup files, and names them in messages. */
+import { MpcError } from '../../core/errors.js';
+import { type Backup, parseBackup } from '../../protocol/backup/backup-file.js';
+import { isPlainFile, readText } from '../../storage/files/files.js';
+
+/** Joins the first ten items, and counts the rest. */
+export const listed = (items: readonly string[]): string =>
+  `${items.slice(0, 10).join(', ')}${items.length > 10 ? `, and ${items.length - 10} more` : ''}`;
+
+/** Reads and parses a backup file. Does not verify that the backup really contains the share. */
+export function readBackup(file: string): Backup {
+  return parseBackup(readText(file));
+}
+
+/** Like {@link readBackup}, but returns undefined if the file is damaged, or is no backup. */
+export function readIfBackup(file: string): Backup | undefined {
+  try {
+    // Read only a regular file, because reading a named pipe could block forever.
+    return isPlainFile(file) ? readBackup(file) : undefined;
+  } catch (error) {
+    if (error instanceof MpcError) return undefined;
+    throw error;
+  }
+}
+
+/** Runs `action`. If it throws an `MpcError`, prefixes the error's message with the file name. */
+export async function inFile<T>(file: string, action: () => T | Promise<T>): Promise<T> {
+  try {
+    return await action();
+  } catch (error) {
+    if (!(error instanceof MpcError)) throw error;
+    throw new MpcError(error.code, `${file}: ${error.message}`, { hint: error.hint, cause: error });
+  }
+}
