@@ -123,7 +123,7 @@ test('treats a manifest without a history as unconfirmed, because published proo
 test('all forgeries are well-formed and signed', async () => {
   for (const forged of Object.values(FORGERIES))
     assert.deepEqual(
-      readBackupFolder(folderOf(await forgedFiles(forged)), 'alice').manifests[0]?.attributes,
+      [...readBackupFolder(folderOf(await forgedFiles(forged)), 'alice').manifests.values()][0]?.attributes,
       FORGED,
     );
 });

@@ -14,10 +14,9 @@ import {
   type ConfigurationResult,
   type DrillJob,
   type DrillResult,
-  labelOf,
   runDrill,
 } from '../../party/recovery/drill.js';
-import { inFile, listed, readBackup } from '../../party/recovery/files.js';
+import { inFile, labelOf, listed, readBackup } from '../../party/recovery/files.js';
 import { type Expected, type VerifiedAgainst, verifyBackup } from '../../protocol/backup/backup.js';
 import { quorumOf } from '../../protocol/backup/whole-key.js';
 import { inlineCompute } from '../../protocol/compute/inline.js';

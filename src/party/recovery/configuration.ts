@@ -9,7 +9,6 @@ import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';
 import { recipientFromText } from '../../protocol/backup/trustees-file.js';
-import { printId } from '../../protocol/key-share.js';
 import { displayPath, isPlainFile } from '../../storage/files/files.js';
 import { configurationName, readConfigurationText, sha256Of } from '../backups/configuration-copies.js';
 import { isRetired } from '../backups/manifest-file.js';
@@ -58,8 +57,8 @@ function checkFile(file: string, party: PartyName, found: BackupFolder): FoundCo
     const text = readConfigurationText(file);
     const hash = sha256Of(text);
     // Use the newest manifest even for a key of which an earlier epoch is recovered.
-    const manifests = new Map(found.manifests.map((each) => [printId(each.sharing.keyId), each]));
-    const hashesOf = ({ keyId }: KeyBackups): readonly string[] => manifests.get(keyId)?.configurations ?? [];
+    const hashesOf = ({ keyId }: KeyBackups): readonly string[] =>
+      found.manifests.get(keyId)?.configurations ?? [];
     const others = found.keys.filter((key) => !hashesOf(key).includes(hash));
     const isVouchedFor = others.length < found.keys.length;
     if (!isVouchedFor && others.some((key) => hashesOf(key).length > 0))

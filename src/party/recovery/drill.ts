@@ -9,25 +9,23 @@ import { fingerprint } from '../../protocol/backup/recipient.js';
 import { quorumOf } from '../../protocol/backup/whole-key.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
-import { isSameSharing, recordOf } from '../../protocol/stored-sharing.js';
-import { displayPath } from '../../storage/files/files.js';
-import { isDeletionDue } from '../../storage/keystore/attributes.js';
+import { isSameSharing } from '../../protocol/stored-sharing.js';
 import { type BackupManifest, hasLeft, isConfirmed } from '../backups/manifest-file.js';
 import { isNewer, trustedManifest } from '../backups/manifest-rank.js';
 import type { RecoveryKeyUse } from '../backups/replaced-key.js';
 import type { BackupFile } from '../backups/restore.js';
 import { findConfiguration, whyUnusable } from './configuration.js';
 import { BackupEpochs, type CopiedBackup, isOfOtherImport, isQuorum, verified } from './epochs.js';
-import { listed } from './files.js';
+import { bySharing, labelOf, listed, ownersOf, subjectOf } from './files.js';
 import {
   allOf,
   type BackupFolder,
   epochOf,
   type FileProblem,
+  isDeleted,
   isSuperseded,
   manifestFacts,
-  ownerInName,
-  readBackupFolder,
+  readAllParties,
 } from './folder.js';
 
 /** The backups and manifests of one key that were found in the folders. */
@@ -162,12 +160,7 @@ const commandsOf = ({ fallbacks }: DrillRun): string[] =>
     ].join(' ');
   });
 
-export const labelOf = ({ name, keyId }: DrillResult): string =>
-  name === undefined ? keyId.slice(0, 8) : `${name} (${keyId.slice(0, 8)})`;
-
-/**
- * Reads the files of every party in each folder, in the same way as `backup recover`, and groups them by key.
- */
+/** Groups the files of all parties by key, and notes damaged files and configurations in `run`. */
 function readFolders(folders: readonly string[], run: DrillRun): FoundKey[] {
   const { problems } = run;
   const keys = new Map<string, FoundKey>();
@@ -177,21 +170,12 @@ function readFolders(folders: readonly string[], run: DrillRun): FoundKey[] {
     return keys.get(id)!;
   };
   for (const folder of folders) {
-    const { others: parties, damaged, skipped } = readBackupFolder(folder, '');
-    if (parties.length === 0)
-      for (const each of [
-        ...damaged,
-        ...skipped,
-        { file: displayPath(folder), reason: 'it holds no valid backup' },
-      ])
-        problems.set(each.file, each);
-    // `parties` lacks a party whose files are all damaged. Find such a party by its name in the names of the
-    // skipped files.
-    for (const party of new Set([...parties, ...skipped.flatMap(({ file }) => ownerInName(file) ?? [])])) {
-      const found = readBackupFolder(folder, party);
+    const all = readAllParties(folder);
+    for (const each of all.problems) problems.set(each.file, each);
+    for (const [party, found] of all.parties) {
       for (const each of found.damaged) problems.set(each.file, each);
       if (found.keys.length > 0) run.configurations.push(checkConfiguration(folder, party, found, run));
-      for (const manifest of found.manifests) keyOf(manifest.sharing).manifests.push(manifest);
+      for (const manifest of found.manifests.values()) keyOf(manifest.sharing).manifests.push(manifest);
       for (const each of found.keys.flatMap(allOf)) keyOf(each.backup.subject).files.push(each);
       for (const [id, uses] of found.uses)
         keys.get(id)?.uses.set(party, [...(keys.get(id)!.uses.get(party) ?? []), ...uses]);
@@ -221,10 +205,7 @@ function checkConfiguration(
 
 async function evaluateKey(key: FoundKey, run: DrillRun): Promise<DrillResult> {
   const { sharing, files, manifests } = key;
-  const newest = trustedManifest(
-    manifests,
-    files.map(({ backup }) => backup.subject),
-  );
+  const newest = trustedManifest(manifests, files.map(subjectOf));
   const keyId = printId(sharing.keyId);
   const whyNotNeeded = newest && run.isWanted === undefined ? whyUnused(newest, key) : undefined;
   const verdict = {
@@ -253,7 +234,7 @@ async function evaluateKey(key: FoundKey, run: DrillRun): Promise<DrillResult> {
       continue;
     }
     const { subject } = backups[0]!;
-    const parties = partiesOf(valid);
+    const parties = ownersOf(valid);
     const behind = subject.parties.filter(
       (party) => !parties.includes(party) && files.some(({ backup }) => backup.subject.party === party),
     );
@@ -275,7 +256,7 @@ async function evaluateKey(key: FoundKey, run: DrillRun): Promise<DrillResult> {
   const earlier = await run.epochs().newestQuorum(keyId, { ...run, isUsable });
   if (earlier === undefined) return failed;
   noteFallback(earlier, key, run);
-  return { ...failed, earlier: { epoch: epochOf(earlier[0]!), parties: partiesOf(earlier) } };
+  return { ...failed, earlier: { epoch: epochOf(earlier[0]!), parties: ownersOf(earlier) } };
 }
 
 /** Notes that a party needs --epoch if its own manifest would make a recovery skip its backup in `files`. */
@@ -296,8 +277,6 @@ function whyUnused(newest: BackupManifest, { files, manifests }: FoundKey): stri
   // A key counts as deleted only if the manifests of a quorum say so. These manifests must belong to the
   // current sharing. Otherwise a thief could fake a deletion by signing manifests with stolen old shares.
   const current = manifests.filter(({ sharing }) => isSameSharing(sharing, newest.sharing));
-  const isDeleted = ({ attributes }: BackupManifest): boolean =>
-    attributes !== null && isDeletionDue(attributes, new Date());
   const witnesses = new Set(current.filter(isDeleted).map(({ party }) => party));
   if (isDeleted(newest) && isSatisfied(newest.sharing.policy, witnesses))
     return `the manifest of ${newest.written} says that the key is deleted`;
@@ -311,13 +290,10 @@ function whyUnused(newest: BackupManifest, { files, manifests }: FoundKey): stri
  * sharing of `newest` comes first, and the others follow from the highest epoch to the lowest.
  */
 function candidates(files: readonly BackupFile[], newest: BackupManifest | undefined): BackupFile[][] {
-  const groups = new Map<string, BackupFile[]>(newest ? [[toHex(recordOf(newest.sharing)), []]] : []);
-  for (const each of files.toSorted((a, b) => epochOf(b) - epochOf(a))) {
-    if (isSuperseded(each.backup.subject, newest)) continue;
-    const record = toHex(recordOf(each.backup.subject));
-    groups.set(record, [...(groups.get(record) ?? []), each]);
-  }
-  return [...groups.values()];
+  const usable = files.filter((each) => !isSuperseded(subjectOf(each), newest));
+  const rankOf = ([first]: readonly BackupFile[]): number =>
+    newest && isSameSharing(subjectOf(first!), newest.sharing) ? Infinity : epochOf(first!);
+  return bySharing(usable).toSorted((a, b) => rankOf(b) - rankOf(a));
 }
 
 /**
@@ -327,15 +303,12 @@ function candidates(files: readonly BackupFile[], newest: BackupManifest | undef
 function sharedRecoveryKeysOf(files: readonly BackupFile[]): string[] {
   return [...new Set(files.map(({ backup }) => fingerprint(backup.recipient)))].flatMap((recipient) => {
     const opened = files.filter(({ backup }) => fingerprint(backup.recipient) === recipient);
-    const parties = partiesOf(opened);
+    const parties = ownersOf(opened);
     return parties.length > 1 && isQuorum(opened)
       ? `one recovery key (SHA-256 ${recipient}) opens the shares of ${parties.join(', ')}, so its owner can rebuild the key alone: give each party its own with \`ecdsa-mpc backup setup\`, and refresh`
       : [];
   });
 }
-
-const partiesOf = (files: readonly BackupFile[]): PartyName[] =>
-  [...new Set(files.map(({ backup }) => backup.subject.party))].toSorted();
 
 /**
  * Returns the warnings for a key that can be rebuilt. Each warning names a party whose backup or manifest is

@@ -3,18 +3,17 @@
  * epochs, but each still has the earlier backups, until they are pruned.
  */
 import { setImmediate } from 'node:timers/promises';
-import { randomBytes, toHex } from '../../core/bytes.js';
+import { randomBytes } from '../../core/bytes.js';
 import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { verifyBackup } from '../../protocol/backup/backup.js';
 import { inlineCompute } from '../../protocol/compute/inline.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
-import { recordOf } from '../../protocol/stored-sharing.js';
 import { displayPath } from '../../storage/files/files.js';
 import { lacksChainCodeOf } from '../backups/manifest-rank.js';
 import type { BackupFile } from '../backups/restore.js';
-import { readIfBackup } from './files.js';
+import { addTo, bySharing, ownersOf, readIfBackup } from './files.js';
 import type { BackupFolder } from './folder.js';
 import { filesIn, partsOfName } from './listing.js';
 
@@ -45,8 +44,7 @@ export class BackupEpochs {
       for (const file of filesIn(folder, party)) {
         const parts = partsOfName(file) ?? partsOfContent(file);
         if (parts === undefined || parts.epoch === Infinity) continue;
-        if (!this.#files.has(parts.key)) this.#files.set(parts.key, []);
-        this.#files.get(parts.key)!.push({ folder, file, party: parts.party, epoch: parts.epoch });
+        addTo(this.#files, parts.key, { folder, file, party: parts.party, epoch: parts.epoch });
       }
   }
 
@@ -70,12 +68,8 @@ export class BackupEpochs {
     const epochs = [...owners.keys()].sort((a, b) => b - a);
     // A quorum nearly always has several parties. So skip an earlier epoch that only one party has.
     for (const epoch of epochs.filter((each, at) => at === 0 || owners.get(each)!.size > 1)) {
-      const sharings = new Map<string, CopiedBackup[]>();
-      for (const each of this.read(keyId, epoch).filter(search.isUsable ?? (() => true))) {
-        const record = toHex(recordOf(each.backup.subject));
-        sharings.set(record, [...(sharings.get(record) ?? []), each]);
-      }
-      for (const files of [...sharings.values()].filter(isQuorum)) {
+      const usable = this.read(keyId, epoch).filter(search.isUsable ?? (() => true));
+      for (const files of bySharing(usable).filter(isQuorum)) {
         const valid = await verified(files, search);
         if (isQuorum(valid)) return valid;
       }
@@ -97,8 +91,7 @@ export const isOfOtherImport = ({ backup: { subject } }: BackupFile, current: Sh
 
 /** Whether the parties of these backups, which belong to one sharing, satisfy its signing policy. */
 export const isQuorum = (files: readonly BackupFile[]): boolean =>
-  files.length > 0 &&
-  isSatisfied(files[0]!.backup.subject.policy, new Set(files.map(({ backup }) => backup.subject.party)));
+  files.length > 0 && isSatisfied(files[0]!.backup.subject.policy, new Set(ownersOf(files)));
 
 /** Returns the backups whose proofs are valid. `invalid` is called for each of the others. */
 export async function verified<F extends BackupFile>(
@@ -139,9 +132,9 @@ export function withEpochs(
 ): BackupFolder {
   const epochs = new BackupEpochs([folder], party);
   const keys = new Map(found.keys.map((key) => [key.keyId, key]));
+  const ids = [...new Set([...keys.keys(), ...found.manifests.keys()])];
   for (const [digits, epoch] of wanted) {
-    const ids = [...found.keys, ...found.manifests.map(({ sharing }) => ({ keyId: printId(sharing.keyId) }))];
-    const [keyId, other] = new Set(ids.map((each) => each.keyId).filter((id) => id.startsWith(digits)));
+    const [keyId, other] = ids.filter((id) => id.startsWith(digits));
     if (keyId === undefined || other !== undefined)
       throw new MpcError(
         'USAGE',

@@ -1,7 +1,11 @@
-/** Reads backup files, and names them in messages. */
-import { MpcError } from '../../core/errors.js';
+/** Reads and groups backup files, and names them in messages. */
+import { toHex } from '../../core/bytes.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
 import { type Backup, parseBackup } from '../../protocol/backup/backup-file.js';
+import type { Sharing } from '../../protocol/key-share.js';
+import { recordOf } from '../../protocol/stored-sharing.js';
 import { isPlainFile, readText } from '../../storage/files/files.js';
+import type { BackupFile } from '../backups/restore.js';
 
 /** Joins the first ten items, and counts the rest. */
 export const listed = (items: readonly string[]): string =>
@@ -31,4 +35,24 @@ export async function inFile<T>(file: string, action: () => T | Promise<T>): Pro
     if (!(error instanceof MpcError)) throw error;
     throw new MpcError(error.code, `${file}: ${error.message}`, { hint: error.hint, cause: error });
   }
+}
+
+export const ownersOf = (files: readonly BackupFile[]): PartyName[] =>
+  [...new Set(files.map(({ backup }) => backup.subject.party))].toSorted();
+
+export const subjectOf = ({ backup }: BackupFile): Sharing => backup.subject;
+
+export const labelOf = ({ name, keyId }: { name: string | undefined; keyId: string }): string =>
+  name === undefined ? keyId.slice(0, 8) : `${name} (${keyId.slice(0, 8)})`;
+
+export function addTo<T>(groups: Map<string, T[]>, id: string, item: T): void {
+  if (!groups.has(id)) groups.set(id, []);
+  groups.get(id)!.push(item);
+}
+
+/** Groups backups by all fields of their sharing, because a forged sharing may have the id of a real one. */
+export function bySharing<F extends BackupFile>(files: readonly F[]): F[][] {
+  const groups = new Map<string, F[]>();
+  for (const each of files) addTo(groups, toHex(recordOf(subjectOf(each))), each);
+  return [...groups.values()];
 }

@@ -7,7 +7,8 @@ import type { BackupManifest } from '../backups/manifest-file.js';
 import { trustedManifest } from '../backups/manifest-rank.js';
 import type { BackupFile } from '../backups/restore.js';
 import { BackupEpochs, isOfOtherImport } from './epochs.js';
-import { allOf, readBackupFolder } from './folder.js';
+import { addTo, labelOf, subjectOf } from './files.js';
+import { allOf, type KeyBackups, readAllParties } from './folder.js';
 
 /**
  * Returns a quorum's backups of the newest epoch that the recovery keys open. Every epoch gives the same key,
@@ -53,23 +54,14 @@ export async function findInFolders(
 
 /** Returns the trusted manifest of each key that has backups in the folders, by key id in hex. */
 function keysIn(folders: readonly string[]): Map<string, BackupManifest | undefined> {
-  const keys = new Map<string, { readonly manifests: BackupManifest[]; readonly files: BackupFile[] }>();
+  const keys = new Map<string, KeyBackups[]>();
   for (const folder of folders)
-    for (const party of readBackupFolder(folder, '').others)
-      for (const key of readBackupFolder(folder, party).keys) {
-        const { manifests = [], files = [] } = keys.get(key.keyId) ?? {};
-        keys.set(key.keyId, {
-          manifests: manifests.concat(key.manifest ?? []),
-          files: [...files, ...allOf(key)],
-        });
-      }
+    for (const found of readAllParties(folder).parties.values())
+      for (const key of found.keys) addTo(keys, key.keyId, key);
   return new Map(
-    Array.from(keys, ([keyId, { manifests, files }]) => {
-      const newest = trustedManifest(
-        manifests,
-        files.map(({ backup }) => backup.subject),
-      );
-      return [keyId, newest];
+    Array.from(keys, ([keyId, copies]) => {
+      const manifests = copies.flatMap(({ manifest }) => manifest ?? []);
+      return [keyId, trustedManifest(manifests, copies.flatMap(allOf).map(subjectOf))];
     }),
   );
 }
@@ -85,7 +77,7 @@ function chooseKey(keys: ReadonlyMap<string, string | undefined>, wanted: string
   if (fitting.length === 1) return fitting[0]![0];
   const choices = (fitting.length > 0 ? fitting : [...keys])
     .slice(0, 20)
-    .map(([id, name]) => (name === undefined ? id.slice(0, 8) : `${name} (${id.slice(0, 8)})`));
+    .map(([keyId, name]) => labelOf({ keyId, name }));
   const what = fitting.length > 0 ? 'several keys' : 'no key';
   throw new MpcError(
     'USAGE',

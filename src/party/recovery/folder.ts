@@ -17,6 +17,7 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
 import { displayPath, isPlainFile } from '../../storage/files/files.js';
+import { isDeletionDue } from '../../storage/keystore/attributes.js';
 import {
   type BackupManifest,
   confirmedEpoch,
@@ -28,7 +29,7 @@ import {
 import { lacksChainCodeOf, trustedManifest } from '../backups/manifest-rank.js';
 import { type RecoveryKeyUse, recoveryKeyUseOf } from '../backups/replaced-key.js';
 import type { BackupFile } from '../backups/restore.js';
-import { readBackup } from './files.js';
+import { addTo, readBackup } from './files.js';
 import { filesIn, partsOfName, splitByAge } from './listing.js';
 
 /** The maximum number of files that are read in a folder. Old backups that stay unread do not count. */
@@ -73,10 +74,10 @@ export interface BackupFolder {
   /** The backups of each key, sorted by key id. */
   readonly keys: readonly KeyBackups[];
   /**
-   * The authoritative manifest of each key. It is included even if the party no longer holds the key, or if
-   * the key's backup is missing.
+   * The authoritative manifest of each key, by key id in hex. It is included even if the party no longer
+   * holds the key, or if the key's backup is missing.
    */
-  readonly manifests: readonly ManifestFile[];
+  readonly manifests: ReadonlyMap<string, ManifestFile>;
   /**
    * For each key id (in hex), the recovery keys that the key's backups are encrypted to. The newest
    * superseded backups are included.
@@ -144,7 +145,7 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
   for (const [file, manifest] of manifestFiles) {
     if (manifest === undefined) continue;
     if (isOwn(file, manifest.party, 'the manifest'))
-      addTo(allManifests, manifest.sharing, { ...manifest, file });
+      addTo(allManifests, printId(manifest.sharing.keyId), { ...manifest, file });
     else foreign.push(manifest.sharing);
   }
   const manifests = new Map<string, ManifestFile>();
@@ -174,9 +175,9 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     const { subject } = backup;
     dropContradictedManifest(subject);
     if (!isOwn(file, subject.party, 'a backup')) continue;
-    addTo(uses, subject, recoveryKeyUseOf(backup));
+    addTo(uses, printId(subject.keyId), recoveryKeyUseOf(backup));
     if (!isSuperseded(subject, manifests.get(printId(subject.keyId))))
-      addTo(allBackups, subject, { file, backup });
+      addTo(allBackups, printId(subject.keyId), { file, backup });
   }
 
   const keys = [...allBackups.keys()]
@@ -218,7 +219,7 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
   }
   return {
     keys,
-    manifests: [...manifests.values()],
+    manifests,
     uses,
     unread,
     damaged,
@@ -228,20 +229,36 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
   };
 }
 
+interface PartyFolders {
+  readonly parties: ReadonlyMap<PartyName, BackupFolder>;
+  /** Empty unless the folder has no valid file of any party. */
+  readonly problems: readonly FileProblem[];
+}
+
+/** Reads the files of every party in `folder`, in the same way as a recovery of that party. */
+export function readAllParties(folder: string): PartyFolders {
+  const { others, damaged, skipped } = readBackupFolder(folder, '');
+  // `others` lacks a party whose files are all damaged. Find such a party by its name in the names of the
+  // skipped files.
+  const names = new Set([...others, ...skipped.flatMap(({ file }) => ownerInName(file) ?? [])]);
+  const empty = { file: displayPath(folder), reason: 'it holds no valid backup' };
+  return {
+    parties: new Map(Array.from(names, (party) => [party, readBackupFolder(folder, party)])),
+    problems: others.length === 0 ? [...damaged, ...skipped, empty] : [],
+  };
+}
+
 const UNCONFIRMED = 'it is unconfirmed, and the folder has other shares of its key';
 const CONTRADICTED = 'another manifest of its key contradicts it';
-
-function addTo<T>(byKey: Map<string, T[]>, { keyId }: Sharing, item: T): void {
-  const id = printId(keyId);
-  if (!byKey.has(id)) byKey.set(id, []);
-  byKey.get(id)!.push(item);
-}
 
 export const epochOf = ({ backup }: BackupFile): number => backup.subject.epoch;
 
 export const allOf = ({ newest, earlier }: KeyBackups): BackupFile[] => [...newest, ...earlier];
 
-export const ownerInName = (file: string): string | undefined => partsOfName(file)?.party;
+const ownerInName = (file: string): string | undefined => partsOfName(file)?.party;
+
+export const isDeleted = ({ attributes }: BackupManifest): boolean =>
+  attributes !== null && isDeletionDue(attributes, new Date());
 
 /** Whether the manifest proves that `sharing` can never become the current sharing again. */
 export function isSuperseded(sharing: Sharing, manifest: BackupManifest | undefined): boolean {
@@ -285,7 +302,7 @@ export function noBackups(folder: string, party: PartyName, found: BackupFolder)
     return new MpcError('BACKUP', `${what} that can be read: ${damaged[0].file}: ${damaged[0].reason}`, {
       hint: 'put an intact copy into the folder, and repeat the command',
     });
-  if (manifests.length > 0)
+  if (manifests.size > 0)
     return new MpcError('BACKUP', `${what} that is still valid: ${party} was removed from all of its keys`, {
       hint: 'set the party up with `ecdsa-mpc init`',
     });

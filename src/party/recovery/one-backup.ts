@@ -42,8 +42,8 @@ export async function readRelatedFiles(
     throw new MpcError('BACKUP', 'the manifest is of another party or key', { hint: 'move the file away' });
   });
   const { manifests, keys } = readBackupFolder(dirname(file), party);
-  const ofKey = manifests.filter(({ sharing }) => equalBytes(sharing.keyId, keyId));
-  const manifest = trustedManifest(ofKey, [backup.subject]);
+  const ofKey = manifests.get(printId(keyId));
+  const manifest = ofKey && trustedManifest([ofKey], [backup.subject]);
   const others = keys.filter((key) => key.keyId === printId(keyId)).flatMap(allOf);
   if (manifest === undefined) warn(`${path} is skipped: other files of its key contradict it`);
   if (manifest === undefined || !hasLeft(manifest)) return { manifest, others };

@@ -12,13 +12,12 @@ import { printId, type Sharing } from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
 import { folderIdentity, isFolder, removeUnsynced, syncFolder, withFile } from '../../storage/files/files.js';
-import { isDeletionDue } from '../../storage/keystore/attributes.js';
 import { confirmedEpoch, hasLeft } from '../backups/manifest-file.js';
 import { lacksChainCodeOf } from '../backups/manifest-rank.js';
 import { type RebuiltKey, runDrill } from './drill.js';
 import { verified } from './epochs.js';
 import { readIfBackup } from './files.js';
-import { type BackupFolder, type ManifestFile, noBackups, readBackupFolder } from './folder.js';
+import { type BackupFolder, isDeleted, type ManifestFile, noBackups, readBackupFolder } from './folder.js';
 import { filesIn } from './listing.js';
 
 export interface PruneJob {
@@ -61,10 +60,9 @@ export const isBlocked = ({ inUse, reason }: PrunedKey): boolean =>
 export async function pruneFolder(job: PruneJob): Promise<PrunedKey[]> {
   const { party, folder, signal } = job;
   const found = readBackupFolder(folder, party);
-  if (found.keys.length + found.manifests.length === 0) throw noBackups(folder, party, found);
+  if (found.keys.length + found.manifests.size === 0) throw noBackups(folder, party, found);
   checkAreCopies(job);
   const rebuilt = await drillCopies(job);
-  const manifests = new Map(found.manifests.map((each) => [printId(each.sharing.keyId), each]));
   const keys = new Map<string, PrunedKey>();
   const obstacles = new Map<string, string | undefined>();
   const changed = new Set<string>();
@@ -75,7 +73,7 @@ export async function pruneFolder(job: PruneJob): Promise<PrunedKey[]> {
     const subject = readIfBackup(file)?.subject;
     if (subject?.party !== party) continue;
     const keyId = printId(subject.keyId);
-    const manifest = manifests.get(keyId);
+    const manifest = found.manifests.get(keyId);
     // Other backups of the manifest's own epoch stay too: the daemon may be adding one at this moment.
     if (manifest === undefined || subject.epoch >= confirmedEpoch(manifest)) continue;
     const copy = rebuilt.get(keyId);
@@ -131,7 +129,7 @@ async function drillCopies({ copies, compute, signal }: PruneJob): Promise<Map<s
 
 function untouched(keyId: string, manifest: ManifestFile): PrunedKey {
   const { attributes, sharing } = manifest;
-  const inUse = !hasLeft(manifest) && !(attributes !== null && isDeletionDue(attributes, new Date()));
+  const inUse = !hasLeft(manifest) && !isDeleted(manifest);
   const name = attributes?.name ?? undefined;
   return { keyId, name, epoch: sharing.epoch, inUse, deleted: 0, kept: 0, reason: undefined };
 }

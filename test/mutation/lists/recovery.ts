@@ -83,7 +83,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'the drill overlooks a party whose files are all damaged',
-    file: 'party/recovery/drill',
+    file: 'party/recovery/folder',
     edits: [['ownerInName(file) ?? []', '[]']],
     test: 'cli/backup-manifests',
     named: 'the drill reports the files of a party whose files are all damaged',
