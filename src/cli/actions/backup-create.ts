@@ -9,9 +9,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { KeyDescription } from '../../api/schemas.js';
 import { loadCluster } from '../../config/cluster.js';
 import { type BackupSettings, loadSetting } from '../../config/settings.js';
-import { fromHex, randomBytes } from '../../core/bytes.js';
+import { fromHex, randomBytes, toHex } from '../../core/bytes.js';
 import { type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
-import { terminalSafe } from '../../core/untrusted.js';
 import { withHint } from '../../core/with-hint.js';
 import { defaultBackupFolder, freeBackupFile } from '../../party/backups/auto-backup.js';
 import { manifestName } from '../../party/backups/manifest-file.js';
@@ -33,6 +32,7 @@ import { settingsSource } from '../party-files.js';
 import type { PartyKeys } from '../party-keys.js';
 import { printJson, printLine, printResult } from '../ui.js';
 import { backupDestination } from './backup-destination.js';
+import { firstOf } from './backup-files.js';
 
 interface BackupCreateOptions extends SharedOptions {
   readonly key?: string;
@@ -118,7 +118,7 @@ async function backUpAll(
   const left: { keyId?: string; name?: string | undefined; reason: string }[] =
     only === undefined ? listed.damaged.map((reason) => ({ reason })) : [];
   const [made, present]: [string[], string[]] = [[], []];
-  const say = (line: string): void => (json ? undefined : printLine(terminalSafe(line)));
+  const say = (line: string): void => (json ? undefined : printLine(line));
   for (const { reason } of left) say(`✗ ${reason}`);
   for (const [at, key] of keys.entries()) {
     const { keyId, name } = key;
@@ -153,16 +153,10 @@ async function backUpAll(
     `${total - left.length} of ${total} ${total === 1 ? 'key has' : 'keys have'} a verified backup in ${displayPath(folder)}; ${made.length} made now`,
   );
   if (left.length === 0) return;
-  const names = left
-    .slice(0, 20)
-    .map(({ keyId, name }) => (keyId ? keyLabel({ keyId, name }) : 'a damaged key'));
-  throw new MpcError(
-    'BACKUP',
-    `no backup was made of ${names.join(', ')}${left.length > 20 ? ', and more' : ''}`,
-    {
-      hint: 'remove the causes above, and repeat the command: it creates only the backups that are missing',
-    },
-  );
+  const names = left.map(({ keyId, name }) => (keyId ? keyLabel({ keyId, name }) : 'a damaged key'));
+  throw new MpcError('BACKUP', `no backup was made of ${firstOf(names, 20)}`, {
+    hint: 'remove the causes above, and repeat the command: it creates only the backups that are missing',
+  });
 }
 
 async function listKeys(party: PartyKeys): Promise<{ keys: KeyDescription[]; damaged: readonly string[] }> {
@@ -191,7 +185,7 @@ async function hasBackup(self: PartyName, key: KeyDescription, target: BackupFol
     try {
       const backup = readBackup(each.file);
       const { subject } = backup;
-      const isOwn = subject.label === each.label && Buffer.from(subject.keyId).toString('hex') === key.keyId;
+      const isOwn = subject.label === each.label && toHex(subject.keyId) === key.keyId;
       const isCurrent =
         manifestSharing === undefined || key.awaitsTerms === true || isSameSharing(manifestSharing, subject);
       if (!isOwn || !isCurrent || fingerprint(backup.recipient) !== recipient) continue;

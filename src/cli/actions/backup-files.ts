@@ -1,6 +1,7 @@
 /** Options and helpers that are shared by the commands that read backup files. */
 
 import { spawnSync } from 'node:child_process';
+import { toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { isConfigurationName } from '../../party/backups/configuration-copies.js';
 import { type BackupManifest, isManifestName } from '../../party/backups/manifest-file.js';
@@ -55,7 +56,7 @@ export function areFolders(paths: readonly string[]): boolean {
 /** Prints the result of verifying or opening a backup. */
 export function printOutcome(backup: Backup, { json }: SharedOptions, outcome: object, note: string): void {
   const { party, publicKey, epoch, label } = backup.subject;
-  const hex = Buffer.from(publicKey.toUncompressed()).toString('hex');
+  const hex = toHex(publicKey.toUncompressed());
   if (json) {
     printJson({ ...outcome, party, publicKey: hex, epoch, label });
     return;
@@ -108,3 +109,6 @@ export function describeManifest({ written, attributes, pending }: BackupManifes
   const { name, kinds, state } = attributes;
   return `manifest of ${written}: ${name ?? 'no name'}, signs ${kinds.join(', ')}, ${state}${unfinished}`;
 }
+
+export const firstOf = (items: readonly string[], max: number): string =>
+  `${items.slice(0, max).join(', ')}${items.length > max ? ', and more' : ''}`;

@@ -9,8 +9,6 @@
 
 import { randomBytes, type Secret, toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
-import { formatPolicy } from '../../crypto/access/policy.js';
-import { policyWords } from '../../crypto/access/policy-words.js';
 import { checkOwner } from '../../party/backups/stored-backup.js';
 import { readBackup } from '../../party/recovery/files.js';
 import {
@@ -29,7 +27,7 @@ import { isFolder } from '../../storage/files/files.js';
 import { Answers } from '../answers.js';
 import { printJson, printLine } from '../ui.js';
 import { type BackupOpenOptions, readRecoveryKey } from './backup-files.js';
-import { answerFolder } from './backup-trustees.js';
+import { answerFolder, say, trusteesInWords } from './backup-trustees.js';
 
 export async function answer(file: string, options: BackupOpenOptions, signal: AbortSignal): Promise<void> {
   if (isFolder(file)) return await answerFolder(file, options, signal);
@@ -48,7 +46,7 @@ export async function answer(file: string, options: BackupOpenOptions, signal: A
     ['Public key', toHex(publicKey.toUncompressed())],
     ['Epoch', String(epoch)],
     ['Label', label],
-    ['Trustees', policyWords(formatPolicy(backup.recipient.policy))],
+    ['Trustees', trusteesInWords(backup)],
     ['Your key', `SHA-256 ${fingerprint(key.recipient)} (${trustee})`],
     ['Answer to', `SHA-256 ${fingerprint(request.to)}; the recovering machine shows the same`],
   ];
@@ -70,7 +68,6 @@ export async function openWithTrustees(
   backup: TrusteeBackup,
   answers: Answers,
 ): Promise<Secret> {
-  const say = (text: string): boolean => process.stderr.write(`${text}\n`);
   using opening = await Opening.start(backup);
   showRequest(file, backup, opening.request);
   for (;;) {
@@ -119,20 +116,20 @@ async function nextAnswer(answers: Answers, opening: Opening): Promise<string | 
   return text;
 }
 
-function showRequest(file: string, { recipient }: TrusteeBackup, request: OpeningRequest): void {
+function showRequest(file: string, backup: TrusteeBackup, request: OpeningRequest): void {
   process.stderr.write(
-    `This backup opens with ${policyWords(formatPolicy(recipient.policy))}. Give each trustee the file, and have them run:\n  ecdsa-mpc backup open ${file} ` +
+    `This backup opens with ${trusteesInWords(backup)}. Give each trustee the file, and have them run:\n  ecdsa-mpc backup open ${file} ` +
       `--recovery-key YOUR.key.pem --request ${requestToText(request)}\nEach trustee will see the one-time key SHA-256 ${fingerprint(request.to)}.\nEnter ` +
       'their answers here, one per line. Keep this command running: only this process has the key that ' +
       'decrypts the answers.\n',
   );
 }
 
-function tooFew({ recipient }: TrusteeBackup, answered: ReadonlySet<string>): MpcError {
+function tooFew(backup: TrusteeBackup, answered: ReadonlySet<string>): MpcError {
   const who = [...answered].join(' + ') || 'nobody';
   return new MpcError(
     'BACKUP',
-    `too few trustees have answered: ${who}; the backup needs ${policyWords(formatPolicy(recipient.policy))}`,
+    `too few trustees have answered: ${who}; the backup needs ${trusteesInWords(backup)}`,
     {
       hint: 'run the command again, and ask all trustees again: each run has a key of its own',
     },

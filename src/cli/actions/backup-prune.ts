@@ -1,6 +1,5 @@
 /** `ecdsa-mpc backup prune --copies FOLDER...`: deletes a party's superseded backups. */
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { terminalSafe } from '../../core/untrusted.js';
 import { defaultBackupFolder } from '../../party/backups/auto-backup.js';
 import { listed } from '../../party/recovery/files.js';
 import { isBlocked, pruneFolder } from '../../party/recovery/prune.js';
@@ -27,7 +26,7 @@ export async function prune(options: BackupPruneOptions, { signal }: CommandCont
   const folder = options.folder ?? configuredFolder(options, party);
   const keys = await pruneFolder({ party, folder, copies, dryRun, signal });
   const deleted = keys.reduce((sum, key) => sum + key.deleted, 0);
-  const say = (line: string): void => (json ? undefined : printLine(terminalSafe(line)));
+  const say = (line: string): void => (json ? undefined : printLine(line));
   const count = (files: number): string => `${files} superseded ${files === 1 ? 'backup' : 'backups'}`;
   for (const key of keys) {
     const label = keyLabel(key);

@@ -42,7 +42,7 @@ import { replacedKeyOfSettings } from '../replaced-key.js';
 import { withStore } from '../store.js';
 import { printJson, printLine } from '../ui.js';
 import { programVersion } from '../version.js';
-import { describeManifest, type RecoverOptions, readRecoveryKey } from './backup-files.js';
+import { describeManifest, firstOf, type RecoverOptions, readRecoveryKey } from './backup-files.js';
 import { onlyParty, openAllWithTrustees } from './backup-trustees.js';
 
 export async function recoverFolder(
@@ -228,15 +228,12 @@ function finish(
       ignored,
       ...notes,
     });
-  else for (const line of lines) printLine(terminalSafe(line));
+  else for (const line of lines) printLine(line);
   if (left.length === 0) return;
-  const files = left
-    .slice(0, 10)
-    .map(({ file }) => file)
-    .join(', ');
+  const files = left.map(({ file }) => file);
   throw new MpcError(
     'BACKUP',
-    `${left.length === 1 ? '1 file is' : `${left.length} files are`} left: ${files}${left.length > 10 ? ', and more' : ''}`,
+    `${left.length === 1 ? '1 file is' : `${left.length} files are`} left: ${firstOf(files, 10)}`,
     {
       hint: 'put intact copies into the folder, and repeat the command; `ecdsa-mpc reshare --lost PARTY` at another party gives a new share without a backup',
     },

@@ -7,7 +7,6 @@ import type { CommandResult } from '../../api/schemas.js';
 import { clusterParty, loadCluster } from '../../config/cluster.js';
 import { systemClock } from '../../core/clock.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
-import { terminalSafe } from '../../core/untrusted.js';
 import { isDaemonRunning, runCommand } from '../../endpoints/control/client.js';
 import { AutoBackup } from '../../party/backups/auto-backup.js';
 import type { PartyEvent } from '../../party/events.js';
@@ -21,6 +20,7 @@ import { asParty, requireSelf } from '../party-command.js';
 import { readFiles } from '../party-files.js';
 import { withStore } from '../store.js';
 import { printJson, printLine } from '../ui.js';
+import { firstOf } from './backup-files.js';
 import {
   type BackupPlan,
   type BackupSetupOptions,
@@ -43,7 +43,7 @@ export async function setup(
   context: CommandContext,
 ): Promise<void> {
   const self = requireSelf(options);
-  const say = (line: string): void => (options.json ? undefined : printLine(terminalSafe(line)));
+  const say = (line: string): void => (options.json ? undefined : printLine(line));
   await asParty(self, options, async () => {
     const cluster = loadCluster(options.config, options);
     clusterParty(cluster, self);
@@ -80,13 +80,9 @@ export async function setup(
         left,
       });
     if (left.length > 0)
-      throw new MpcError(
-        'BACKUP',
-        `the backup failed for ${names.slice(0, MAX_NAMED).join(', ')}${names.length > MAX_NAMED ? ', and more' : ''}`,
-        {
-          hint: 'the new settings are saved: fix the causes above, and repeat the command',
-        },
-      );
+      throw new MpcError('BACKUP', `the backup failed for ${firstOf(names, MAX_NAMED)}`, {
+        hint: 'the new settings are saved: fix the causes above, and repeat the command',
+      });
   });
 }
 

@@ -27,7 +27,7 @@ import { Answers } from '../answers.js';
 import { printJson, printLine } from '../ui.js';
 import { type BackupOpenOptions, readRecoveryKey } from './backup-files.js';
 
-const say = (text: string): boolean => process.stderr.write(`${terminalSafe(text)}\n`);
+export const say = (text: string): boolean => process.stderr.write(`${terminalSafe(text)}\n`);
 
 /**
  * Returns the tag that identifies a backup. It is taken from the salt, which is different in every backup.
@@ -96,8 +96,11 @@ export function onlyParty(folder: string, flag = '--share-of'): PartyName {
   });
 }
 
+export const trusteesInWords = ({ recipient }: TrusteeBackup): string =>
+  policyWords(formatPolicy(recipient.policy));
+
 const policiesOf = (backups: readonly TrusteeBackup[]): readonly string[] => [
-  ...new Set(backups.map(({ recipient }) => policyWords(formatPolicy(recipient.policy)))),
+  ...new Set(backups.map(trusteesInWords)),
 ];
 
 /**

@@ -3,10 +3,9 @@
  * needs no secret.
  */
 
-import { randomBytes } from '../../core/bytes.js';
+import { randomBytes, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { savedHex, unwrapped } from '../../core/saved-text.js';
-import { terminalSafe } from '../../core/untrusted.js';
 import type { Curve, Point } from '../../crypto/curve/curve.js';
 import { groupNameOf, publicKeyFromPem } from '../../crypto/curve/pem.js';
 import { compressed } from '../../crypto/curve/public-key.js';
@@ -61,7 +60,7 @@ export async function verify(paths: readonly string[], options: BackupVerifyOpti
   if (!several) return printOutcome(backup, options, { verified: true, against }, note);
   const quorum = quorumOf(verified.map((each) => each.backup));
   const { publicKey, epoch } = backup.subject;
-  const hex = Buffer.from(publicKey.toUncompressed()).toString('hex');
+  const hex = toHex(publicKey.toUncompressed());
   if (options.json) return printJson({ verified: true, against, quorum, publicKey: hex, epoch });
   printLine(`✓ Together the backups rebuild the key ${hex} (epoch ${epoch}): ${quorum.join(' + ')}`);
   printLine(`  ${note}`);
@@ -135,7 +134,7 @@ export async function verifyFolders(
   folders: readonly string[],
   { json, isWanted }: Pick<DrillJob, 'isWanted'> & { readonly json?: boolean | undefined },
 ): Promise<void> {
-  const say = (line: string): void => (json ? undefined : printLine(terminalSafe(line)));
+  const say = (line: string): void => (json ? undefined : printLine(line));
   const onKey = (verdict: DrillResult): void => {
     const { rebuilds, needed, parties, epoch, reason, warnings, earlier } = verdict;
     if (rebuilds)
