@@ -391,12 +391,10 @@ export interface OperationOutcome {
   readonly signatures?: readonly Signature[] | undefined;
 }
 
-/** The outcome of an operation on a key. */
 export interface KeyOutcome extends OperationOutcome {
   readonly sharing: Sharing;
 }
 
-/** An outcome with the backup of this party's share, if one was made. */
 export interface BackupOutcome extends KeyOutcome {
   readonly backup?: WrittenBackup | undefined;
 }
@@ -406,7 +404,6 @@ export interface ResultFormat<
   TOutcome extends OperationOutcome = OperationOutcome,
   TFields extends object = object,
 > {
-  /** The schema of each field. */
   readonly shape: z.ZodRawShape;
   describe(outcome: TOutcome): TFields;
 }

@@ -10,7 +10,6 @@ import type { PrimeSource } from '../protocol/multiplication/paillier.js';
 import { paillierPrime } from '../protocol/multiplication/prime-jobs.js';
 import type { Compute } from '../protocol/session/run.js';
 
-/** Returns the number of primes that one pairwise setup needs. */
 export const primesPerSetup = ({ multiplication }: Pick<ClusterConfig, 'multiplication'>): number =>
   multiplication === 'ot' ? 0 : 2;
 
@@ -74,7 +73,6 @@ export class PrimeStock implements Disposable {
   }
 }
 
-/** Wipes the prime that a search finds. */
 function wipe(search: Promise<Secret>): void {
   search.then((prime) => prime.dispose()).catch(() => {});
 }

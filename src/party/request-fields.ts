@@ -52,7 +52,6 @@ export const idempotencyKeyField = z
   .string()
   .regex(/^[\x20-\x7e]{1,255}$/, 'cannot be used: take 1 to 255 printable ASCII characters, such as a UUID');
 
-/** The fields that every request has. */
 export const commonRequestFields = {
   nonce: bytesField(16),
   /**
@@ -85,7 +84,6 @@ export const anyPartiesField = z
 /** A non-empty list of distinct parties. Requests list them in the order of their names. */
 export const partiesField = anyPartiesField.min(1);
 
-/** A message type. */
 export const kindField = z.string().refine(isMessageTypeName, 'is not a message type');
 
 export const kindsField = z.array(kindField).min(1).max(16);
@@ -140,7 +138,6 @@ export class NotHolderError extends MpcError {
   }
 }
 
-/** Returns the error for a request that wants a name which another key already has. */
 export const nameTaken = (message: string): MpcError =>
   new MpcError('DISAGREEMENT', message, { hint: 'choose another name' });
 

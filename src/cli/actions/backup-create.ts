@@ -1,9 +1,4 @@
-/**
- * `ecdsa-mpc backup create`: backs up this party's share of one key, or of all keys.
- *
- * A backup folder also holds a *manifest* for each key. This signed file records the key's current sharing
- * and its attributes: name, message types and state.
- */
+/** `ecdsa-mpc backup create`: backs up this party's share of one key, or of all keys. */
 import { dirname, join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { KeyDescription } from '../../api/schemas.js';

@@ -53,7 +53,6 @@ export function areFolders(paths: readonly string[]): boolean {
   });
 }
 
-/** Prints the result of verifying or opening a backup. */
 export function printOutcome(backup: Backup, { json }: SharedOptions, outcome: object, note: string): void {
   const { party, publicKey, epoch, label } = backup.subject;
   const hex = toHex(publicKey.toUncompressed());

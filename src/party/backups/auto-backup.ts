@@ -4,12 +4,6 @@
  *
  * A backup manifest is a file next to the backups that records a key's current sharing and attributes (name,
  * message types and state).
- *
- * - stored-backup.ts and backup-maker.ts create and verify a backup.
- * - manifests.ts keeps the manifests up to date, and manifest-file.ts defines their format.
- * - configuration-copies.ts writes the configuration file, for which the manifests vouch.
- * - restore.ts stores the shares that were decrypted from backups.
- * - losses.ts tracks the data that a party still lacks after it has restored its shares.
  */
 import { dirname, join, resolve } from 'node:path';
 import type { ClusterConfig } from '../../config/cluster.js';
@@ -31,7 +25,6 @@ import { readRecipientText } from './recipient-text.js';
 import { checkNotReplaced } from './replaced-key.js';
 import { type BackupContext, backUpStored, type WrittenBackup } from './stored-backup.js';
 
-/** The folder for backups when the settings name none. */
 export const defaultBackupFolder = (cluster: Pick<ClusterConfig, 'path'>, self: PartyName): string =>
   resolve(dirname(cluster.path), 'backups', self);
 
@@ -56,7 +49,6 @@ export class AutoBackup {
   readonly fingerprint: string;
   /** The error of each key whose last backup failed, by key id in hex. */
   readonly failures = new Map<string, MpcError>();
-  /** Called after each failure. */
   failed: () => void = () => {};
   readonly #recipient: Recipient;
   readonly #isDefault: boolean;

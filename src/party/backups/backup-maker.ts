@@ -8,7 +8,6 @@ import { rsaRecoveryKey } from '../../protocol/backup/recovery-key-job.js';
 import type { KeyShare, Sharing } from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
 
-/** A backup that this party made. */
 export interface CreatedBackup {
   readonly label: string;
   readonly scheme: string;
@@ -62,7 +61,6 @@ export class BackupMaker {
     this.#signal = signal;
   }
 
-  /** Creates a backup of the party's share `x`. */
   async create({ sharing, self, x }: KeyShare): Promise<CreatedBackup> {
     const label = this.#label();
     const { recipient, privatePem } = await this.#key;
@@ -97,5 +95,4 @@ export class BackupMaker {
   }
 }
 
-/** Returns the text that is stored in a backup file. */
 export const backupText = ({ bytes }: CreatedBackup): string => backupToText(bytes);

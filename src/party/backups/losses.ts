@@ -136,7 +136,6 @@ export class RecoveryState {
    * this field. Without a daemon there are no reports, so the default returns false.
    */
   lacksShare: (peer: PartyName, key: string) => boolean = () => false;
-  /** Called after each change. */
   changed: () => void = () => {};
   readonly #store: PublicStore;
   #file: LossesFile;

@@ -1,6 +1,5 @@
 /**
- * Stores recovered shares in the key store, together with the data from their manifests. A manifest is a
- * signed file next to the backups that records a key's current sharing and attributes. Each step can safely
+ * Stores recovered shares in the key store, together with the data from their manifests. Each step can safely
  * be repeated after a crash.
  */
 import { dirname, resolve } from 'node:path';

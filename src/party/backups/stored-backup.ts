@@ -27,7 +27,6 @@ import { recoveryStateOf } from './losses.js';
 import { manifestsOf } from './manifests.js';
 import { recoveredAttributes } from './recovered-attributes.js';
 
-/** The recovery key and the file for a new backup. */
 export interface BackupTarget {
   readonly recipient: Recipient;
   /** A file that does not exist yet. */
@@ -53,7 +52,6 @@ export interface BackupContext {
   readonly beforeBackup?: ((sharing: Sharing, recipient: Recipient, store: Keystore) => void) | undefined;
 }
 
-/** A backup that was written to a file. */
 export interface WrittenBackup {
   readonly label: string;
   readonly file: string;
@@ -161,7 +159,6 @@ export function checkOwner({ party }: BackupSubject, self: PartyName): void {
   });
 }
 
-/** The sharing whose share a backup holds. */
 function sharingOf(subject: BackupSubject, cluster: ClusterConfig): Sharing {
   const { curve, policy, parties, keyId, epoch, shid, publicKey, publicShares, history } = subject;
   const sharing = { curve, policy, parties, keyId, epoch, shid, publicKey, publicShares, history };

@@ -1,8 +1,6 @@
 /**
  * This folder holds the parts of batch operations (`refresh --all`, `reshare --all`) that do not need a
- * daemon. This file selects the keys and the destination of their backups. tally.ts reports the result for
- * each key, unfinished.ts lets an interrupted run resume, and one-shot.ts runs a batch operation without
- * daemons.
+ * daemon. This file selects the keys and the destination of their backups.
  */
 
 import { join } from 'node:path';

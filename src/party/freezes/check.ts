@@ -44,7 +44,6 @@ export const frozenLast =
   (peer: PartyName): number =>
     failuresOf(peer) + (freezesOf(store).isFrozenAt(peer, printId(keyId)) ? FROZEN_PENALTY : 0);
 
-/** The properties of a resharing that matter for freezes. */
 interface FrozenKeyResharing {
   readonly sharing: Sharing;
   readonly policy: Policy;

@@ -1,6 +1,5 @@
 /**
- * This folder implements key freezes at one party (docs/operate/incidents.md). freezer.ts changes the freezes
- * and records each change, check.ts enforces them, and carry.ts passes them on in a resharing.
+ * This folder implements key freezes at one party (docs/operate/incidents.md).
  *
  * This file holds the state: the encrypted file `freezes` in the state folder, and the freezes that peers
  * have reported. There are two kinds of freeze:

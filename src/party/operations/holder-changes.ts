@@ -37,7 +37,6 @@ export const holderFields = {
 };
 export type HolderChanges = z.output<z.ZodObject<typeof holderFields>>;
 
-/** Returns the parties whose shares are lost. */
 export const lostBy = ({ lost = [], replace = [] }: HolderChanges): PartyName[] => [
   ...new Set([...lost, ...replace.flatMap(([old, next]) => (old === next ? [old] : []))]),
 ];

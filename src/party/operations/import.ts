@@ -259,7 +259,6 @@ function checkScheme({ curve: name, publicKey, chainCode }: ImportRequest, store
     );
 }
 
-/** Whether an already imported key matches the request. */
 const matchesRequest = (
   asked: ImportRequest,
   { policy, history }: Sharing,
@@ -276,7 +275,6 @@ interface NamedKey {
   readonly keyId: Uint8Array;
 }
 
-/** The key that a request names. */
 function keyOf({ curve: name, publicKey: bytes }: Pick<ImportRequest, 'curve' | 'publicKey'>): NamedKey {
   const curve = curveByName(name);
   const publicKey = curve.point(bytes);

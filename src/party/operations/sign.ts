@@ -245,7 +245,6 @@ function checkPaymentTags({ items, paymentRequest, quorum, receiver }: SignReque
 const receiversOf = (quorum: readonly PartyName[], receiver: string): PartyName[] =>
   receiver === 'all' ? [...quorum] : [receiver];
 
-/** Returns the default message type for a key that signs `kinds`. */
 export const defaultKind = (kinds: readonly string[]): MessageTypeName =>
   kinds.length === 1 ? (kinds[0] as MessageTypeName) : 'bytes';
 

@@ -1,6 +1,6 @@
 /**
- * This folder holds the operations on keys, such as keygen.ts, sign.ts, refresh.ts and reshare.ts. This file
- * lists them, and party/operation.ts defines their common interface.
+ * This folder holds the operations on keys. This file lists them, and party/operation.ts defines their common
+ * interface.
  *
  * A new operation needs three things, and the compiler reports what is missing in any of them:
  *
@@ -42,7 +42,6 @@ const TABLE = {
 
 export type { OperationName };
 
-/** The arguments of an API call for the operation `N`. */
 export type ParamsOf<N extends OperationName> = z.output<(typeof TABLE)[N]['params']>;
 
 /** The result fields that are specific to the operation `N`. */
@@ -63,7 +62,6 @@ const SHARE_EVENTS = new Set(
   Object.values(TABLE).flatMap(({ makesShares }) => (makesShares ? [makesShares.event] : [])),
 );
 
-/** Whether the event reports that an operation has created new shares. */
 export const reportsNewShares = ({ event }: PartyEvent): boolean => SHARE_EVENTS.has(event);
 
 export const isOperation = (name: string): name is OperationName => Object.hasOwn(TABLE, name);

@@ -64,7 +64,6 @@ export type UnfreezeRequest = z.output<typeof request>;
 
 const result = resultOf({}, () => ({}));
 
-/** The freeze that a request names. */
 export const freezeOf = ({ key, person, id }: UnfreezeRequest): FreezeName => ({
   key: printId(key),
   person,

@@ -104,7 +104,6 @@ function whyDoubtful(file: string, keys: readonly KeyBackups[]): string | undefi
   return `${displayPath(file)} may be outdated or forged: the folder has later backups than manifests of ${named(ahead)}. A failed refresh or an earlier recovery with --epoch explains that; otherwise copy the folder again, and overwrite existing files`;
 }
 
-/** Says why a recovery cannot use the configuration. */
 export const whyUnusable = ({ state, file, reason }: UnusableConfiguration): string =>
   state === 'missing' ? reason : `${displayPath(file)} does not count: ${reason}`;
 

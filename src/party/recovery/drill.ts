@@ -28,7 +28,6 @@ import {
   readAllParties,
 } from './folder.js';
 
-/** The backups and manifests of one key that were found in the folders. */
 interface FoundKey {
   readonly sharing: Sharing;
   readonly files: BackupFile[];
@@ -110,7 +109,6 @@ interface DrillRun extends DrillJob {
   readonly fallbacks: Map<PartyName, { readonly folder: string; readonly epochs: Set<string> }>;
 }
 
-/** Runs the restore drill. Prints nothing. */
 export async function runDrill(folders: readonly string[], job: DrillJob): Promise<Drill> {
   const { isWanted, onKey } = job;
   let epochs: BackupEpochs | undefined;

@@ -63,7 +63,6 @@ export interface KeyBackups {
   readonly earlier: readonly BackupFile[];
 }
 
-/** A file that cannot be used, with the reason. */
 export interface FileProblem {
   readonly file: string;
   readonly keyId?: string | undefined;

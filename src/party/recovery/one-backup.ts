@@ -18,7 +18,6 @@ import { inFile } from './files.js';
 import { allOf, isSuperseded, type ManifestFile, readBackupFolder } from './folder.js';
 
 interface RelatedFiles {
-  /** The manifest that applies to the backup, if there is one. */
   readonly manifest: ManifestFile | undefined;
   /** The other backups of the same party and key. */
   readonly others: readonly BackupFile[];

@@ -23,7 +23,6 @@ import { type KeyLog, NO_LOG } from '../key-log.js';
 import { KeyRing } from '../key-ring.js';
 import { allOf, type BackupFolder, epochOf, type FileProblem, type KeyBackups } from './folder.js';
 
-/** The store that receives the recovered shares. */
 interface ShareDestination {
   /** Whether the store already has the backup's share, or a share that has replaced it. */
   readonly has: (backup: Backup) => boolean;

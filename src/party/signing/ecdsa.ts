@@ -56,7 +56,6 @@ export const ecdsa: SignatureScheme = {
   },
 };
 
-/** Creates presignatures and signs with them. */
 async function presignAndSign(
   context: KeyContext & SignInputs,
   asked: SigningParameters,

@@ -1,7 +1,5 @@
 /**
- * This folder holds the signature schemes, ecdsa.ts and schnorr.ts. This file defines their interface.
- * messages.ts decodes the messages to sign, and presign.ts creates presignatures. stored.ts finishes an
- * interrupted signing attempt with the partial signatures that were stored during it.
+ * This folder holds the signature schemes. This file defines their interface.
  *
  * A new scheme needs a file in this folder, an entry in `SCHEMES` of operations/sign.ts, and its curves in
  * crypto/curve/names.ts. Key generation, refresh, resharing, backups and requests are the same for all
