@@ -19,6 +19,10 @@ export function groupBy<T, K>(items: Iterable<T>, keyOf: (item: T) => K | undefi
   return groups;
 }
 
+export const groupsOf = <T>(items: readonly T[], keyOf: (item: T) => string | number): T[][] => [
+  ...groupBy(items, keyOf).values(),
+];
+
 /** Returns the index from which `isReached` holds for all items, or the length if it holds for none. */
 export function bisect<T>(sorted: readonly T[], isReached: (item: T) => boolean): number {
   let [low, high] = [0, sorted.length];

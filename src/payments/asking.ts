@@ -3,6 +3,7 @@
 import { AUTOMATIC_RULES } from '../approvals/rules/payment-rules.js';
 import { longestLifetimeOf } from '../config/settings.js';
 import { capOf, contentOf } from '../content/ethereum/transfer.js';
+import { groupsOf } from '../core/collections.js';
 import { asMpcError } from '../core/errors.js';
 import { reasonOf } from '../daemon/approvals/refusal.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
@@ -10,7 +11,7 @@ import { paymentRequestOf } from '../daemon/validate-request.js';
 import { currentFees, estimateGas, type FeeWishes, ifFailing } from './fees.js';
 import { type Job, type Jobs, type Submitted, tagOf, unlessFailing } from './jobs.js';
 import type { Leading } from './leading.js';
-import { groupsOf, nodeOf, type PaymentParts, TAKEOVER_MILLIS } from './parts.js';
+import { nodeOf, type PaymentParts, TAKEOVER_MILLIS } from './parts.js';
 import {
   assetKeyOf,
   type Piece,

@@ -2,12 +2,14 @@
  * Looks after waiting payments on which no party works, as after the loss of a state folder. `status` names
  * them, because they need a person.
  */
+
+import { groupsOf } from '../core/collections.js';
 import { type Claim, nameOf, type Order } from '../daemon/claims/claim.js';
 import { bindsOrder } from '../daemon/claims/votes.js';
 import { transactionsOf } from '../service/ethereum/transaction-store.js';
 import { ORPHAN_TEXT } from './describe.js';
 import type { Jobs } from './jobs.js';
-import { groupsOf, idText, type PaymentParts } from './parts.js';
+import { idText, type PaymentParts } from './parts.js';
 
 const PERIOD_MILLIS = 60_000;
 

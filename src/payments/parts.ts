@@ -1,5 +1,4 @@
 /** What the files of this folder share. */
-import { groupBy } from '../core/collections.js';
 import { MpcError } from '../core/errors.js';
 import { quoted } from '../core/untrusted.js';
 import type { Order } from '../daemon/claims/claim.js';
@@ -60,7 +59,3 @@ export const idText = (id: string): string => quoted(id, 200);
 
 export const waitsForText = (missing: readonly string[]): string =>
   `waits for ${missing.join(', ')}: more than half of the key's holders must record each payment`;
-
-export const groupsOf = <T>(items: readonly T[], keyOf: (item: T) => string | number): T[][] => [
-  ...groupBy(items, keyOf).values(),
-];

@@ -13,6 +13,7 @@ import { COIN_DECIMALS } from '../content/ethereum/assets.js';
 import { contentOf } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { lowestHighFee } from '../content/outflows.js';
+import { groupsOf } from '../core/collections.js';
 import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
 import type { Verdict } from '../daemon/approvals/verdict.js';
 import type { Order } from '../daemon/claims/claim.js';
@@ -29,7 +30,7 @@ import {
   wishesOf,
   within,
 } from './fees.js';
-import { groupsOf, type PaymentParts } from './parts.js';
+import type { PaymentParts } from './parts.js';
 import { type Draft, largestFitting, requestFor, verdictOn } from './requests.js';
 import { hasRulesOnlyAtPeers, signerOf, signersFor, tooFewSigners } from './signers.js';
 

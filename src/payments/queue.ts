@@ -4,6 +4,7 @@
  */
 
 import { boundsOf } from '../core/clock.js';
+import { groupsOf } from '../core/collections.js';
 import { legible } from '../core/untrusted.js';
 import { type Binding, boundOf, isSameOrder } from '../daemon/claims/claim.js';
 import { MAX_REASON } from '../daemon/control-messages.js';
@@ -14,14 +15,7 @@ import { type Job, type Jobs, unlessFailing } from './jobs.js';
 import type { Leading } from './leading.js';
 import { whyPaymentsWait } from './lost-ids.js';
 import { showProblem } from './orphans.js';
-import {
-  type ChainAccount,
-  groupsOf,
-  idText,
-  type PaymentParts,
-  TAKEOVER_MILLIS,
-  TICK_MILLIS,
-} from './parts.js';
+import { type ChainAccount, idText, type PaymentParts, TAKEOVER_MILLIS, TICK_MILLIS } from './parts.js';
 import { Signer } from './signing.js';
 import { grantOf, requestOf, type State } from './state.js';
 import type { Tracker } from './tracker.js';

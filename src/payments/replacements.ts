@@ -10,6 +10,7 @@ import { larger, roundedUp } from '../content/amount.js';
 import { cancellationOf, capOf, contentOf } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { fromHex } from '../core/bytes.js';
+import { groupsOf } from '../core/collections.js';
 import { type Condition, Semaphore } from '../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
 import { MAX_ITEMS } from '../crypto/signatures/fields.js';
@@ -40,7 +41,7 @@ import {
 } from './fees.js';
 import { coinOfChain, feeText, fundsFor, lackOf } from './funds.js';
 import { fromSigningOf05, signingOf05Schema } from './jobs.js';
-import { groupsOf, idText, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
+import { idText, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import type { Payer } from './payer.js';
 import {
   clientOf,

@@ -9,6 +9,7 @@ import { capOf, contentOf, type TransactionContent } from '../content/ethereum/t
 import { type Fees, unsignedTransaction } from '../content/ethereum/unsigned.js';
 import { assemblerOf } from '../content/signed.js';
 import { fromHex, toHex } from '../core/bytes.js';
+import { groupsOf } from '../core/collections.js';
 import { INTERNAL_ERROR_MESSAGE, MpcError, type PartyName } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
 import { asciiJson } from '../core/untrusted.js';
@@ -25,7 +26,7 @@ import { currentVerdict } from '../service/dry-run/dry-run.js';
 import { withoutRulesForOtherKeys } from '../service/stored-texts.js';
 import { MAX_PREDECESSORS, type PaymentRequestField } from '../storage/audit/fields.js';
 import { ifFailing } from './fees.js';
-import { groupsOf, type PaymentParts } from './parts.js';
+import type { PaymentParts } from './parts.js';
 import type { Signing } from './state.js';
 
 /** A transaction of a payment. */

@@ -4,6 +4,7 @@ import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import { COIN_DECIMALS, chainName } from '../content/ethereum/assets.js';
 import { contentOf } from '../content/ethereum/transfer.js';
 import { riskFlagWords } from '../content/risk-flag-words.js';
+import { groupsOf } from '../core/collections.js';
 import type { Duplicate } from '../core/payment.js';
 import { legibleLines } from '../core/untrusted.js';
 import { nameOf, type Order } from '../daemon/claims/claim.js';
@@ -15,7 +16,6 @@ import type { Service } from '../service/service.js';
 import { unlessFileFails } from '../storage/files/files.js';
 import { checksummed } from './describe.js';
 import { assetsOf } from './orders.js';
-import { groupsOf } from './parts.js';
 
 export interface Transfer {
   readonly id: string;

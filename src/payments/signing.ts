@@ -4,6 +4,7 @@
  * transaction leaves this party only in its claim.
  */
 
+import { groupsOf } from '../core/collections.js';
 import type { ErrorCode } from '../core/errors.js';
 import type { Binding } from '../daemon/claims/claim.js';
 import { RESERVATION_MILLIS } from '../daemon/claims/claims.js';
@@ -16,7 +17,7 @@ import { REST_OF_FILE_TEXT } from './describe.js';
 import { type Funds, fundsFor } from './funds.js';
 import { type Job, type Jobs, pause, unlessFailing } from './jobs.js';
 import type { Leading } from './leading.js';
-import { type ChainAccount, groupsOf, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
+import { type ChainAccount, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import { type Prepared, Readiness, recentQuoteOf, signingKeyOf } from './ready.js';
 import { type Failure, failureOf, signedOf, signingsOf, submit } from './requests.js';
 import { approversOf, awayText, hasHook, hasRulesOnlyAtPeers, isByPeople, slowSignerOf } from './signers.js';

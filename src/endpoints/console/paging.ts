@@ -5,9 +5,9 @@
  */
 
 import { z } from 'zod';
+import { groupsOf } from '../../core/collections.js';
 import { searchForm } from '../../core/search.js';
 import type { ReceivedRequest } from '../../daemon/validate-request.js';
-import { groupsOf } from '../../payments/parts.js';
 import type { ListedRequest } from '../../service/open-requests.js';
 
 export const PAGE_SIZE = 20;
@@ -81,7 +81,7 @@ const textOf = ({ request: { id, from, facts }, valid }: ListedRequest): string 
 function interleave(requests: readonly ListedRequest[], level = 0): readonly ListedRequest[] {
   const groupOf = LEVELS[level];
   if (groupOf === undefined || requests.length < 2) return requests;
-  let queues = groupsOf(requests, ({ request }) => groupOf(request)).map((group) =>
+  let queues = groupsOf(requests, ({ request }) => groupOf(request) ?? '').map((group) =>
     interleave(group, level + 1),
   );
   const ordered: ListedRequest[] = [];
