@@ -15,7 +15,6 @@ import {
   supersededBackupsLine,
 } from './narrator.js';
 
-/** Returns the name that this party has stored for the key with the given id. */
 export type NameOfKey = (keyId: string) => string | undefined;
 
 /** Shortens the output of some events. All other events are formatted as in {@link Narrator}. */

@@ -21,6 +21,5 @@ export function exitStatusTable(): string {
 
 const line = (status: number | '', meaning: string): string => `  ${String(status).padEnd(5)}${meaning}`;
 
-/** Appends examples to the help of `command`. */
 export const addExamples = (command: Command, examples: string): Command =>
   command.addHelpText('after', `\nExamples:\n${examples}\n\nExit status: see \`ecdsa-mpc help exit-status\``);

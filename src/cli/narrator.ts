@@ -19,7 +19,6 @@ export interface DoneEvent extends CeremonyDone {
 
 const RULE = '='.repeat(54);
 
-/** The titles of the steps of the demo ceremony. */
 export const STEP_TITLES: Readonly<Record<StepName, string>> = {
   policy: 'Agreeing on the access structure',
   keygen: 'Performing threshold ECDSA DKG',

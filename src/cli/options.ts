@@ -98,7 +98,6 @@ export function namesOption(text: string): string[] {
   return names;
 }
 
-/** Adds the options of {@link SharedOptions} to the root command. */
 export const addSharedOptions = (program: Command): Command =>
   program
     .option(
@@ -253,7 +252,6 @@ function threadsOption(text: string): number {
   return Number(text);
 }
 
-/** Adds the ceremony options to the command `run` or `demo`. */
 export function addCeremonyOptions(command: Command): Command {
   for (const option of ceremonyOptions()) command.addOption(option);
   return command;

@@ -67,7 +67,6 @@ export async function asParty(
   }
 }
 
-/** Builds the options for running a party from the command-line options. */
 export function partyOptions(
   { self, cluster, emit }: { self: PartyName; cluster: ClusterConfig; emit: EventSink },
   { timeout, connectTimeout, logLevel }: SharedOptions,

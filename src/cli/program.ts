@@ -39,7 +39,6 @@ import { HELP_CONFIGURATION, helpCommand } from './program-help.js';
 import { usageError } from './usage-error.js';
 import { programVersion } from './version.js';
 
-/** Builds the root command with all of its subcommands. */
 export function buildProgram(context: CommandContext): Command {
   const program: Command = new Command('ecdsa-mpc')
     .description('Threshold signatures (ECDSA, Ed25519, Taproot): no single machine holds a key.')

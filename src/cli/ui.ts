@@ -26,7 +26,6 @@ export const printFolded = (line: string, begin = ''): void => {
   folded(line.trimStart(), `${indent}${begin}`, `${indent}  > `).forEach(printLine);
 };
 
-/** Prints one line of JSON on standard output. */
 export const printJson = (value: object): void => {
   process.stdout.write(`${asciiJson(value)}\n`);
 };
@@ -87,7 +86,6 @@ export function printResult(
 /** A function that prints events. The result of the demo ceremony (`DoneEvent`) counts as an event too. */
 export type OutputSink = (event: PartyEvent | DoneEvent) => void;
 
-/** Prints each event as one line of JSON. */
 export const jsonSink: OutputSink = printJson;
 
 /** A step shows its progress only after it has run for this many milliseconds. */

@@ -15,7 +15,6 @@ import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { partyFolder } from '../party-files.js';
 
-/** A daemon's report on its approval policy. */
 export type ApprovalPolicyReport = CommandResult<'approval-policy'>;
 
 export const inStateFolder = (options: SharedOptions, name: string): string =>

@@ -2,9 +2,7 @@
  * The shared implementation of commands that only run one operation and report its result.
  *
  * This folder implements the commands, and `src/cli/commands` declares their flags and help. A file here is
- * imported only when its command runs, which keeps start-up fast. Most files are named after their command.
- * Larger commands are split into several files with a common prefix, such as `approvals-`, `backup-`, `keys-`
- * and `requests-`.
+ * imported only when its command runs, which keeps start-up fast.
  */
 import type { OperationName, ParamsOf } from '../../party/operations/table.js';
 import { runOperation } from '../daemon-or-store.js';

@@ -6,9 +6,7 @@
  * The ceremony runs the same operations as the commands for real keys. But its key store is in memory, so the
  * key is discarded at the end.
  *
- * This folder implements the ceremony for the commands `run` and `demo`. `src/cli/ceremony/run.ts` connects a
- * party to its peers and starts these steps. `src/cli/ceremony/demo-display.ts` shows the progress of all
- * parties.
+ * This folder implements the ceremony for the commands `run` and `demo`.
  */
 import { partiesOf } from '../../config/cluster.js';
 import { toHex } from '../../core/bytes.js';

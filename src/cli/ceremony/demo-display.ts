@@ -16,7 +16,6 @@ export interface DemoDisplay {
   show(party: PartyName, event: PartyEvent | DoneEvent, json: string): void;
   /** Shows a failure that the party did not report itself. */
   fail(party: PartyName, message: string): void;
-  /** Shows a line of a party's log. */
   log(line: string): void;
   /** Finishes the display after all parties have exited. */
   end(): Promise<void>;

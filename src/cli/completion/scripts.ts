@@ -3,8 +3,7 @@
  * words that the user has typed, ignoring options and their values. It then looks up the completions of that
  * command in tables that are part of the script. The scripts never run ecdsa-mpc.
  *
- * This folder implements shell completion for bash, zsh and fish. `src/cli/completion/command-completions.ts`
- * collects the data for the tables from the declarations of the commands.
+ * This folder implements shell completion for bash, zsh and fish.
  */
 import type { Command } from 'commander';
 import { allCompletionsOf, type CommandCompletions, type ValueCompletions } from './command-completions.js';

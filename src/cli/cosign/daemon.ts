@@ -36,7 +36,6 @@ export function endpointOf(environment: Environment): Endpoint {
   );
 }
 
-/** Returns the message types that the key with this id may sign. */
 export async function kindsOf(endpoint: Endpoint, id: string): Promise<readonly string[]> {
   // `endpoint.keys(x)` returns one page of the keys whose ids sort after `x`. To get the key `ab12` on that
   // page, pass `ab1`.

@@ -3,8 +3,7 @@
  * are the protocol version and the call as JSON. The message arrives on standard input, and the response is
  * written to standard output as JSON.
  *
- * This folder implements a sigstore KMS plug-in, which lets cosign sign with a key of ecdsa-mpc. The other
- * files parse the call, choose a proxy, connect to the daemon, and implement the methods.
+ * This folder implements a sigstore KMS plug-in, which lets cosign sign with a key of ecdsa-mpc.
  */
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { asciiJson, terminalSafe } from '../../core/untrusted.js';

@@ -34,7 +34,6 @@ export function stateLines(payment: Payment): string[] {
   return [`${state}${because(reason)}`, ...details.filter((line) => line !== false)];
 }
 
-/** Returns everything about a payment. */
 export function paymentLines(payment: Payment): string[] {
   const { id, keyName, key, path, from, party, client, by, since, note, nonce, file, approvers } = payment;
   const [state, ...details] = stateLines(payment);
