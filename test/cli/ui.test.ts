@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { causeOf, type PartyFailure } from '#src/cli/actions/demo.js';
 import { createDisplay, summary } from '#src/cli/ceremony/demo-display.js';
+import { type Task, TaskList } from '#src/cli/ceremony/task-list.js';
 import { type DoneEvent, Narrator } from '#src/cli/narrator.js';
 import type { CeremonyOptions } from '#src/cli/options.js';
 import { humanSink, printError } from '#src/cli/ui.js';
@@ -505,13 +506,13 @@ test('on a terminal, a long step shows a progress line that is erased afterwards
   assert.equal(shown(false), step + result);
 });
 
-test('plain output shows every 15 seconds that a step still runs, for one party and in a demo', async ({
+test('plain output shows every 15 seconds that a step still runs, for one party and in a demo', ({
   mock,
 }) => {
   const clock = new TestClock();
   mock.method(systemClock, 'after', clock.after.bind(clock));
   mock.method(systemClock, 'millis', clock.millis.bind(clock));
-  const display = await createDisplay([party], {} as CeremonyOptions);
+  const display = createDisplay([party], {} as CeremonyOptions);
   for (const show of [humanSink(party), (event: PartyEvent) => display.show(party, event, '')]) {
     const write = mock.method(process.stdout, 'write', (() => true) as never);
     show({ event: 'step', party, step: 'backup', number: 5, total: 10 });
@@ -530,6 +531,26 @@ test('plain output shows every 15 seconds that a step still runs, for one party 
       '[alice]   Time: 30s\n',
     ]);
   }
+});
+
+test('the list of a demo fits a small terminal while it runs, and is complete at its end', () => {
+  const clock = new TestClock();
+  const frames: string[] = [];
+  const write = (text: string): number => frames.push(text.replaceAll('\u001b', '^'));
+  const tasks: Task[] = [
+    { title: 'alice  waiting for the others', state: 'running' },
+    { title: 'bob    finished', state: 'done' },
+  ];
+  const list = new TaskList(tasks, { columns: 24, rows: 3, write }, clock);
+  clock.pass(100);
+  tasks[0] = { title: 'alice  \u001b[2J', state: 'failed' };
+  list.end();
+  clock.pass(100);
+  assert.deepEqual(frames.slice(0, -1), [
+    '\r^[K^[?7l⠋ alice  waiting for the\n  others\n^[?7h',
+    '\r^[K^[A\r^[K^[A\r^[K^[?7l⠙ alice  waiting for the\n  others\n^[?7h',
+  ]);
+  assert.match(frames.at(-1)!, /\[K✖ alice [^^]+\n✔ bob {4}finished\n$/);
 });
 
 test('an operation that uses no share prints no placeholder key line', () => {

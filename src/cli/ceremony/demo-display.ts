@@ -4,12 +4,12 @@
  */
 import { formatDuration } from '../../core/duration.js';
 import type { PartyName } from '../../core/errors.js';
-import { terminalSafe } from '../../core/untrusted.js';
 import type { PartyEvent, StepMillis } from '../../party/events.js';
 import { type DoneEvent, Narrator, STEP_TITLES } from '../narrator.js';
 import type { CeremonyOptions } from '../options.js';
 import { PLAIN_MILLIS, progressText, StepTimer, stillWorkingLine, TERMINAL_MILLIS } from '../step-timer.js';
 import { printLine } from '../ui.js';
+import { type Task, TaskList } from './task-list.js';
 
 export interface DemoDisplay {
   /** Shows an event of a party. `json` is the line from which the event was parsed. */
@@ -18,15 +18,12 @@ export interface DemoDisplay {
   fail(party: PartyName, message: string): void;
   log(line: string): void;
   /** Finishes the display after all parties have exited. */
-  end(): Promise<void>;
+  end(): void;
 }
 
-export async function createDisplay(
-  parties: readonly PartyName[],
-  { json }: CeremonyOptions,
-): Promise<DemoDisplay> {
+export function createDisplay(parties: readonly PartyName[], { json }: CeremonyOptions): DemoDisplay {
   if (json) return jsonDisplay;
-  return process.stdout.isTTY === true ? await terminalDisplay(parties) : plainDisplay(parties);
+  return process.stdout.isTTY === true ? terminalDisplay(parties) : plainDisplay(parties);
 }
 
 const printLog = (line: string): void => {
@@ -39,7 +36,7 @@ const jsonDisplay: DemoDisplay = {
   show: (_party, _event, json) => printLine(json),
   fail: () => {},
   log: printLog,
-  end: async () => {},
+  end: () => {},
 };
 
 /** Creates a display that prints the lines of all parties as they arrive. */
@@ -60,7 +57,7 @@ function plainDisplay(parties: readonly PartyName[]): DemoDisplay {
     },
     fail,
     log: printLog,
-    end: async () => {},
+    end: () => {},
   };
 }
 
@@ -70,109 +67,50 @@ function plainDisplay(parties: readonly PartyName[]): DemoDisplay {
  */
 const MAX_LOG_LINES = 1_000;
 
-/**
- * Creates the display for a terminal, with the npm package listr2. Each party is one listr2 task, and the
- * task's title shows what the party is doing.
- */
-async function terminalDisplay(parties: readonly PartyName[]): Promise<DemoDisplay> {
-  const { Listr } = await import('listr2');
+function terminalDisplay(parties: readonly PartyName[]): DemoDisplay {
   const width = Math.max(...parties.map((party) => party.length));
   const logs: string[] = [];
   const rows = new Map(parties.map((party) => [party, new PartyRow(party.padEnd(width))]));
-  const list = new Listr(
-    [...rows.values()].map((row) => ({
-      title: row.label,
-      task: (_context: unknown, task: TitledTask) => row.drawnAs(task),
-    })),
-    {
-      concurrent: true,
-      exitOnError: false,
-      // `main.ts` handles signals and exits the process.
-      registerSignalListeners: false,
-      rendererOptions: { showErrorMessage: false, collapseErrors: false },
-    },
-  );
-  const drawing = list.run().catch(() => {});
-  const fail = (party: PartyName, message: string): void => {
-    const row = rows.get(party);
-    row?.draw(terminalSafe(message));
-    row?.fail(message);
-  };
+  const list = new TaskList([...rows.values()]);
   return {
     show(party, event) {
       const row = rows.get(party);
       if (row === undefined) return;
-      if (event.event === 'error') fail(party, event.message);
-      else if (event.event === 'done') {
-        row.draw(`finished in ${formatDuration(event.millis.total ?? 0)}`);
-        row.finish();
-      } else showInRow(row, event);
+      if (event.event === 'error') row.end('failed', event.message);
+      else if (event.event === 'done')
+        row.end('done', `finished in ${formatDuration(event.millis.total ?? 0)}`);
+      else showInRow(row, event);
     },
-    fail,
+    fail: (party, message) => rows.get(party)?.end('failed', message),
     log(line) {
       if (logs.length < MAX_LOG_LINES) logs.push(line);
     },
-    async end() {
-      for (const row of rows.values()) row.finish();
-      await drawing;
+    end() {
+      list.end();
       for (const line of logs) printLog(line);
     },
   };
 }
 
-/** The part of a listr2 task that `PartyRow` uses. */
-interface TitledTask {
+class PartyRow implements Task {
+  state: Task['state'] = 'running';
   title: string;
-}
-
-/**
- * One party's line on the terminal. The row stores its text even before listr2 has started the party's task,
- * so that early events are not lost.
- */
-class PartyRow {
-  readonly label: string;
   /** The text for the current step, such as `[2/10]` and the step's title. */
   step = '';
   readonly timer = new StepTimer(TERMINAL_MILLIS, (status) => this.draw(`${this.step}: ${status}`));
-  #text = '';
-  #task: TitledTask | undefined;
-  readonly #ended: Promise<void>;
-  #resolve: () => void = () => {};
-  #reject: (error: Error) => void = () => {};
 
-  constructor(label: string) {
-    this.label = label;
-    this.#ended = new Promise((resolve, reject) => {
-      this.#resolve = resolve;
-      this.#reject = reject;
-    });
-    this.#ended.catch(() => {});
-  }
-
-  /**
-   * Attaches the row to a listr2 task, whose title then shows the row's text. The promise settles when the
-   * party has finished.
-   */
-  drawnAs(task: TitledTask): Promise<void> {
-    this.#task = task;
-    this.draw(this.#text);
-    return this.#ended;
+  constructor(private readonly label: string) {
+    this.title = label;
   }
 
   draw(text: string): void {
-    this.#text = text;
-    if (this.#task) this.#task.title = `${this.label}  ${text}`;
+    this.title = `${this.label}  ${text}`;
   }
 
-  /** Marks the row as successful, unless it has already ended. */
-  finish(): void {
-    this.#resolve();
-  }
-
-  /** Marks the row as failed, unless it has already ended. */
-  fail(message: string): void {
+  end(state: 'done' | 'failed', text: string): void {
     this.timer.stop();
-    this.#reject(new Error(message));
+    this.state = state;
+    this.draw(text);
   }
 }
 
