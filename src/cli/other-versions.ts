@@ -1,7 +1,7 @@
 /** Tells the operator which parties a daemon cannot reach during an upgrade, because of their version. */
 
 import type { Status } from '../api/schemas.js';
-import { terminalSafe } from '../core/untrusted.js';
+import { warn } from './backup-warnings.js';
 import { askDaemon } from './daemon.js';
 import type { CommandContext, SharedOptions } from './options.js';
 
@@ -21,6 +21,5 @@ export function otherVersionLines({ links, version: own }: Pick<Status, 'links' 
 /** Warns on standard error. It never fails, because the command itself has succeeded. */
 export async function warnOfOtherVersions(options: SharedOptions, context: CommandContext): Promise<void> {
   const status = await askDaemon('status', {}, options, context).catch(() => undefined);
-  for (const line of status ? otherVersionLines(status) : [])
-    process.stderr.write(`warning: ${terminalSafe(line)}\n`);
+  for (const line of status ? otherVersionLines(status) : []) warn(line);
 }

@@ -7,7 +7,6 @@ import type { CommandParams, CommandResult } from '../api/schemas.js';
 import { clusterParty, loadCluster } from '../config/cluster.js';
 import { loadSetting } from '../config/settings.js';
 import { systemClock } from '../core/clock.js';
-import { terminalSafe } from '../core/untrusted.js';
 import { AutoBackup } from '../party/backups/auto-backup.js';
 import { manifestsOf } from '../party/backups/manifests.js';
 import { checkDeletionDue, chooseKey } from '../party/choose-key.js';
@@ -24,7 +23,7 @@ import { ownBackupStatus } from '../service/backups/backup-status.js';
 import { createBackup } from '../service/backups/create-backup.js';
 import { describeKeys, describeOutcome, describePublicKey } from '../service/describe/describe.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
-import { SHARE_CREATING_OPERATIONS } from './backup-warnings.js';
+import { SHARE_CREATING_OPERATIONS, warn } from './backup-warnings.js';
 import { partyOptions } from './party-command.js';
 import { settingsSource } from './party-files.js';
 import type { KeyCommand, PartyAccess, PartyKeys } from './party-keys.js';
@@ -140,8 +139,7 @@ export async function withStoredKeys<T>(
                 party,
               )
             : await (await import('../party/one-shot.js')).runOneShot(name, params, party);
-        for (const { message } of autoBackup?.failures.values() ?? [])
-          process.stderr.write(`warning: a backup failed: ${terminalSafe(message)}\n`);
+        for (const { message } of autoBackup?.failures.values() ?? []) warn(`a backup failed: ${message}`);
         return describeOutcome(self, name, outcome);
       },
       async findKey(key, path) {
@@ -152,8 +150,7 @@ export async function withStoredKeys<T>(
     }).finally(async () => {
       if (affectsBackups && store.list().some(({ backups }) => backups.length > 0))
         (await import('./save-configuration.js')).saveConfiguration(store, options);
-      for (const problem of manifestsOf(store).problems.values())
-        process.stderr.write(`warning: ${terminalSafe(problem)}\n`);
+      for (const problem of manifestsOf(store).problems.values()) warn(problem);
     }),
   );
 }

@@ -8,8 +8,8 @@ import { newWarnings, stillSuspended } from '../../approvals/authoring/changes.j
 import { withPasskeys } from '../../approvals/authoring/draft.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
-import { terminalSafe } from '../../core/untrusted.js';
 import { exists, PUBLIC, writeNewFile } from '../../storage/files/files.js';
+import { warn } from '../backup-warnings.js';
 import { askDaemon, findDaemon, withLimits } from '../daemon.js';
 import { runOperation } from '../daemon-or-store.js';
 import { findSelf } from '../find-self.js';
@@ -61,7 +61,7 @@ export async function installFile(
   noteStrayWhiteSpace(file, policy);
   const { warnings = [] } = await askDaemon('approval-policy', {}, options, context);
   if (options.json) return printJson({ ...installed, warnings });
-  warnOf([...warnings, ...(installed.suspended ?? []).map(stillSuspended)]);
+  for (const warning of [...warnings, ...(installed.suspended ?? []).map(stillSuspended)]) warn(warning);
   printLine(`installed at ${installed.party}; compare the hash with the other parties:`);
   printLine(installed.hash);
 }
@@ -76,20 +76,17 @@ export async function proposeFile(
   const report = options.json ? undefined : await fetchPolicyReport(options, context);
   if (report?.text !== undefined) {
     const inForce = parseAcceptedPolicy(report.text, APPROVALS_FILE);
-    warnOf(newWarnings(inForce, policy, report.unnamedSuspended, await surroundingsOf(options, context)));
+    const surroundings = await surroundingsOf(options, context);
+    for (const warning of newWarnings(inForce, policy, report.unnamedSuspended, surroundings)) warn(warning);
   }
   await propose(policy.text, options, context);
-}
-
-function warnOf(warnings: readonly string[]): void {
-  for (const warning of warnings) process.stderr.write(`warning: ${terminalSafe(warning)}\n`);
 }
 
 /** Warns of the approvals and proposals that any change of the approval policy would void at present. */
 export async function warnOfVoided(options: SharedOptions, context: CommandContext): Promise<void> {
   if (options.self === undefined || (await findDaemon(options, options.self)) === undefined) return;
   const { voids = [] } = await withLimits((param) => askDaemon('approval-policy', param, options, context));
-  warnOf(voids);
+  for (const warning of voids) warn(warning);
 }
 
 /**

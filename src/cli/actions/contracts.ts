@@ -11,8 +11,8 @@ import type { Contract } from '../../content/catalog.js';
 import { evmChainNamed } from '../../content/ethereum/assets.js';
 import { MpcError } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';
-import { terminalSafe } from '../../core/untrusted.js';
 import { displayPath, READ_HINT, readBytes } from '../../storage/files/files.js';
+import { warn } from '../backup-warnings.js';
 import { isChainName, listedChains } from '../listed-chains.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
@@ -51,7 +51,7 @@ export async function printEntry(
   const hint = `${READ_HINT}; an artifact has at most ${MAX_ARTIFACT_MIB} MiB`;
   const text = savedText(readBytes(file, { hint }, MAX_ARTIFACT_MIB * 1024 * 1024));
   const { functions, remarks } = declarationsIn(parseJson(text, shown), shown);
-  for (const remark of remarks) process.stderr.write(`${terminalSafe(`warning: ${remark}`)}\n`);
+  for (const remark of remarks) warn(remark);
   if (functions.length > 0) process.stderr.write(`${LIMITS_NOTE}\n`);
   const entry = { chain, address, name, functions };
   if (json) printJson(entry);
