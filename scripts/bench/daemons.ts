@@ -53,6 +53,8 @@ export interface Setting {
   readonly https?: boolean;
   /** The Ethereum nodes of all daemons. */
   readonly nodes?: readonly NodeAddress[];
+  /** The flags with which Node.js runs the daemons. */
+  readonly nodeFlags?: readonly string[];
 }
 
 /** The measurements for a series of signatures. */
@@ -179,7 +181,7 @@ export class Daemons implements AsyncDisposable {
         }),
       );
     }
-    const running = of.map((party) => run(party, ['--json', 'serve']));
+    const running = of.map((party) => run(party, ['--json', 'serve'], setting.nodeFlags));
     const daemons = new Daemons(cwd, running, links, run);
     try {
       await Promise.all(running.map(({ prints }) => prints(/"event":"serving"/)));

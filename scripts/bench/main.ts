@@ -6,6 +6,7 @@ import { availableParallelism, cpus } from 'node:os';
 import { benchCommands } from './commands.js';
 import { benchEveryday } from './everyday.js';
 import { benchGrowth } from './growth.js';
+import { benchHardening } from './hardening.js';
 import { benchHistory } from './history.js';
 import { benchKeys } from './keys.js';
 import { benchLibrary } from './library.js';
@@ -30,6 +31,7 @@ const TABLES: Benches = {
   waiting: benchWaiting,
   growth: benchGrowth,
   peers: benchPeers,
+  hardening: benchHardening,
   keys: benchKeys,
   commands: benchCommands,
   history: benchHistory,

@@ -21,8 +21,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { text as readAll } from 'node:stream/consumers';
 import { pathToFileURL } from 'node:url';
-import { REPOSITORY } from '../support/processes/command.js';
-import { FAST_START } from '../support/processes/fast-start.js';
+import { REPOSITORY, SERVICE_FLAGS } from '../support/processes/command.js';
 import type { Json, Step, Transcript } from './transcript.js';
 
 // biome-ignore lint/suspicious/noExplicitAny: the script must not know the types of the product
@@ -140,8 +139,10 @@ export class Product implements Disposable {
   start(line: string, environment: Readonly<Record<string, string>> = {}, checkout = this.checkout): Started {
     const program = join(checkout, this.manifest.bin['ecdsa-mpc']);
     const isOwnDaemon = checkout === REPOSITORY && line.startsWith('serve ');
-    const checks = isOwnDaemon ? ['--import', import.meta.resolve('../support/network/openapi.js')] : [];
-    const child = spawn(process.execPath, [...FAST_START, ...checks, program, ...wordsOf(line)], {
+    const flags = isOwnDaemon
+      ? [...SERVICE_FLAGS, '--import', import.meta.resolve('../support/network/openapi.js')]
+      : [];
+    const child = spawn(process.execPath, [...flags, program, ...wordsOf(line)], {
       cwd: this.folder,
       env: { ...this.#environment, ...environment },
     });

@@ -144,7 +144,7 @@ if (TORTURE)
     mkdir -m 711 /run/credentials
     systemd-creds decrypt --name=ecdsa-mpc-passphrase /etc/credstore.encrypted/ecdsa-mpc-alice /run/credentials/ecdsa-mpc-passphrase
     chown ecdsa-mpc /run/credentials/ecdsa-mpc-passphrase
-    ${asUser(`export CREDENTIALS_DIRECTORY=/run/credentials; exec ${started.replace('%i', 'alice')}`)}`;
+    ${asUser(`export CREDENTIALS_DIRECTORY=/run/credentials; exec ${started.replace('%i', 'alice').replaceAll('$$', '$')}`)}`;
     const machine = onCopy(script, folder);
     try {
       await machine.prints(/Serving \(version/);

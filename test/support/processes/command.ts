@@ -1,7 +1,6 @@
 /** Runs the `ecdsa-mpc` command as users do: through its launcher, in a separate process. */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { FAST_START } from './fast-start.js';
 import { runReused } from './reused-processes.js';
 
 export { beginOf, STUCK_IN } from './stuck-in.js';
@@ -10,6 +9,9 @@ export { beginOf, STUCK_IN } from './stuck-in.js';
 export const REPOSITORY = fileURLToPath(new URL('../../../../', import.meta.url));
 export const LAUNCHER = fileURLToPath(new URL('../../../../scripts/ecdsa-mpc.js', import.meta.url));
 const STORED_PRIMES_LAUNCHER = fileURLToPath(new URL('./stored-primes-launcher.js', import.meta.url));
+
+/** The flags with which the systemd unit, the container and the pod start Node.js. */
+export const SERVICE_FLAGS: readonly string[] = ['--disable-proto=delete', '--no-addons'];
 
 const MACHINE_CAS = process.env.NODE_EXTRA_CA_CERTS;
 
@@ -114,9 +116,12 @@ export function startCommand(
   args: readonly string[],
   { storedPrimes = false, launcher, ...options }: CommandOptions = {},
 ): Running {
-  const program =
-    launcher === undefined ? [...FAST_START, storedPrimes ? STORED_PRIMES_LAUNCHER : LAUNCHER] : [launcher];
-  return start(process.execPath, [...program, ...args], { ...options, env: withoutMachineCas(options.env) });
+  const flags = args.includes('serve') ? SERVICE_FLAGS : [];
+  const program = launcher ?? (storedPrimes ? STORED_PRIMES_LAUNCHER : LAUNCHER);
+  return start(process.execPath, [...flags, program, ...args], {
+    ...options,
+    env: withoutMachineCas(options.env),
+  });
 }
 
 /**

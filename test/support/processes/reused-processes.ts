@@ -9,7 +9,6 @@ import type { Readable } from 'node:stream';
 import { after } from 'node:test';
 import { TORTURE } from '../torture.js';
 import type { CommandOptions, Ended } from './command.js';
-import { FAST_START } from './fast-start.js';
 import type { CommandInvocation, Outcome } from './reused-launcher.js';
 
 const REUSED_LAUNCHER = new URL('./reused-launcher.js', import.meta.url);
@@ -47,7 +46,7 @@ export function runReused(args: readonly string[], options: CommandOptions): Pro
 
 function launch(): ChildProcess {
   const child = fork(REUSED_LAUNCHER, {
-    execArgv: [...FAST_START],
+    execArgv: [],
     env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined },
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     serialization: 'advanced',
