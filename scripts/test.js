@@ -3,6 +3,7 @@
 // TEST_CONCURRENCY files run at a time, and none takes longer than TEST_MINUTES (30). The output ends with
 // the sums of what tests count, the slowest files, and why tests failed. Without a substring the files of
 // test/quick.txt run, with `--slow` all others, and in the long form (TORTURE=1) both.
+import { subscribe } from 'node:diagnostics_channel';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
@@ -27,6 +28,7 @@ const LONGEST = [
 ];
 /** How many of the slowest files the output names. */
 const SLOWEST = Number(process.env.TEST_SLOWEST ?? 8);
+const MINUTES = Number(process.env.TEST_MINUTES ?? 30);
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const built = join(root, 'dist', 'test');
@@ -89,26 +91,37 @@ if (process.env.NODE_EXTRA_CA_CERTS !== undefined) {
   delete process.env.NODE_EXTRA_CA_CERTS;
 }
 
-// Test files inherit the options of this process. The long form starts every process as users do.
-if (process.version.startsWith('v20.') && !isLong) {
+// From Node.js 22 on, all processes of a run share compiled code. The long form starts them as users do.
+if (!isLong) {
   const cache = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-code-'));
   process.on('exit', () => rmSync(cache, { recursive: true, force: true, maxRetries: 3 }));
-  process.env.TEST_CODE_CACHE = cache;
-  process.execArgv.push('--expose-internals', `--require=${join(root, 'scripts', 'fast-start.cjs')}`);
+  process.env.NODE_COMPILE_CACHE = cache;
 }
+
+const failures = [];
+
+// On Node.js 24, the `timeout` of `run` limits only single tests. It would end neither a file that leaves a
+// socket open, nor an endless loop.
+subscribe('child_process', ({ process: child }) => {
+  const timer = setTimeout(() => {
+    failures.push(`${sourceOf(child.spawnargs.at(-1))}: the file has not ended within ${MINUTES} minutes`);
+    child.kill('SIGKILL');
+    // A process that the file has started may hold the pipes open.
+    for (const pipe of child.stdio) pipe.destroy();
+  }, MINUTES * 60_000);
+  child.once('close', () => clearTimeout(timer));
+});
 
 const stream = run({
   files,
   // Two files for each core, since many tests wait rather than compute.
   concurrency: Number(process.env.TEST_CONCURRENCY ?? Math.min(2 * availableParallelism(), 12)),
-  timeout: Number(process.env.TEST_MINUTES ?? 30) * 60_000,
 });
 
 /** Whether an event is about a whole file, rather than one of its tests. */
 const isOfFile = ({ name, file }) => resolve(name) === file;
 
 const silent = new Set(files);
-const failures = [];
 stream.on('test:pass', ({ file }) => silent.delete(file));
 stream.on('test:fail', (data) => {
   process.exitCode = 1;
@@ -163,7 +176,7 @@ report.on('end', () => {
     .slice(0, SLOWEST)
     .map(([file, time]) => `${(time / 1000).toFixed(1).padStart(6)} s  ${sourceOf(file)}`);
   for (const file of silent) failures.push(`${sourceOf(file)}: the file ran no test`);
-  if (silent.size > 0) process.exitCode = 1;
+  if (failures.length > 0) process.exitCode = 1;
   print('in all', counted);
   print(`slowest files, by ${knowsCpu ? 'CPU' : 'elapsed'} time`, slowest);
   // Last, since CI shows only the end of the output.

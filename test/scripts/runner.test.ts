@@ -1,6 +1,6 @@
 // Tests the test runner, scripts/test.js, in a small project whose test files have only a line or two each.
 import assert from 'node:assert/strict';
-import { cpSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
 import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
@@ -38,8 +38,7 @@ for (const [name, code] of Object.entries({
 const QUICK = '# A comment.\na/\n\ninterface/interface\n';
 write('test/quick.txt', QUICK);
 write('package.json', '{"type":"module"}');
-for (const path of ['scripts/test.js', 'scripts/fast-start.cjs'])
-  cpSync(join(REPOSITORY, path), join(root, path));
+cpSync(join(REPOSITORY, 'scripts/test.js'), join(root, 'scripts/test.js'));
 
 function run(...parts: readonly string[]): Promise<Ended> {
   const env = { NODE_EXTRA_CA_CERTS: '/dev/null' };
@@ -89,3 +88,20 @@ test('ends its output with each failed test, its file and its error', async () =
     '',
   ]);
 });
+
+for (const [what, code] of Object.entries({
+  'leaves a timer running': 'setInterval(() => {}, 1000)',
+  'never yields': 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)',
+}))
+  test(`ends a file that ${what} at the time limit`, async (context) => {
+    context.after(() => rmSync(join(root, 'test/hangs.test.ts')));
+    write('test/hangs.test.ts', '');
+    write('dist/test/hangs.test.js', `import test from 'node:test'; test('hangs', () => { ${code} })`);
+    const options = { cwd: root, env: { TEST_MINUTES: '0.02' } };
+    const { status, stdout } = await start(process.execPath, ['scripts/test.js', 'hangs'], options).ended;
+    assert.equal(status, 1);
+    assert.match(
+      stdout,
+      /\nfailed\n {2}test\/hangs\.test\.ts: the file has not ended within 0\.02 minutes\n/,
+    );
+  });

@@ -39,11 +39,12 @@ test("seals each party's passphrase, verifies it before shredding its file, and 
 
     # The user of the party may be unable to enter the folders above the checkout and Node.js.
     rm -f /usr/local/bin/ecdsa-mpc
-    mkdir /opt/checkout
+    mkdir /opt/checkout /opt/node-prefix
     mount --bind ${REPOSITORY} /opt/checkout
-    cp ${process.execPath} /opt/node-copy
-    printf '#!/bin/sh\\nexec /opt/node-copy /opt/checkout/dist/cli/main.js "$@"' >/usr/local/bin/ecdsa-mpc
-    chmod 755 /usr/local/bin/ecdsa-mpc /opt/node-copy
+    # Some builds of Node.js load libraries from beside their folder.
+    mount --bind ${join(process.execPath, '../..')} /opt/node-prefix
+    printf '#!/bin/sh\\nexec /opt/node-prefix/bin/node /opt/checkout/dist/cli/main.js "$@"' >/usr/local/bin/ecdsa-mpc
+    chmod 755 /usr/local/bin/ecdsa-mpc
     give() { install -m 600 -o ecdsa-mpc "$1" passphrase; }
     is_sealed() { systemd-creds decrypt --name=ecdsa-mpc-passphrase /etc/credstore.encrypted/ecdsa-mpc-alice - | cmp - /root/binary; }
     is_refused() { if ${service} "$1"; then exit 1; fi; [ -s passphrase ]; is_sealed; }

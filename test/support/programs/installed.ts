@@ -24,9 +24,10 @@ export function installed(folder: Folder): string {
   const cwd = join(REPOSITORY, 'test/programs', folder);
   if (ready.has(folder)) return cwd;
   // Test files run in parallel, so take a lock. The first one installs, and the others wait and then find the
-  // stamp file.
-  const install = `cmp -s package-lock.json node_modules/.stamp ||
-    { npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && cp package-lock.json node_modules/.stamp; }`;
+  // stamp file. Which optional packages npm installs depends on the version of Node.js.
+  const stamp = `node_modules/.stamp-${process.version}`;
+  const install = `cmp -s package-lock.json ${stamp} ||
+    { npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && cp package-lock.json ${stamp}; }`;
   execFileSync(process.execPath, [join(REPOSITORY, 'scripts/alone.js'), 'sh', '-c', install], {
     cwd,
     env: NPM_ENVIRONMENT,
