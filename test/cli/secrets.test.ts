@@ -17,7 +17,7 @@ import { recoverShare } from '#src/protocol/backup/backup.js';
 import { type Backup, parseBackup } from '#src/protocol/backup/backup-file.js';
 import { privateKeyFromPem } from '#src/protocol/backup/recipient.js';
 import { clusterFolders, eventsIn } from '../support/processes/cluster-folder.js';
-import { type Ended, startCommand } from '../support/processes/command.js';
+import { beginOf, type Ended, STUCK_IN, startCommand } from '../support/processes/command.js';
 import { decodeDer } from '../support/protocol/signatures.js';
 import { Searched, soughtOf } from '../support/secrets/secret-search.js';
 
@@ -36,15 +36,21 @@ interface Run {
   readonly secrets: ReadonlySet<string>;
 }
 
-/** Runs a ceremony of both parties at the most verbose log level. */
-async function run(name: string, cwd: string, ...args: readonly string[]): Promise<Run> {
+/** Runs a ceremony of both parties at the most verbose log level. Interrupts bob in `lastStep`. */
+async function run(name: string, cwd: string, lastStep?: string): Promise<Run> {
   const record = (party: string) => join(records, `${name}-${party}`);
   const ended = await Promise.all(
-    PARTIES.map((party) => {
+    PARTIES.map(async (party) => {
+      const stuckIn = party === 'bob' ? lastStep : undefined;
       const recording = { NODE_OPTIONS: `--import=${RECORDER}`, SECRET_RECORD: record(party) };
-      const env = { ...process.env, ...recording, SAVE_BACKUP: '1' };
-      const options = [`--self=${party}`, '--json', '--log-level=trace', '--timeout=10m', ...args];
-      return startCommand(options, { cwd, env, storedPrimes: true }).ended;
+      const env = { ...process.env, ...recording, SAVE_BACKUP: '1', [STUCK_IN]: stuckIn };
+      const options = [`--self=${party}`, '--json', '--log-level=trace', '--timeout=10m'];
+      const running = startCommand(options, { cwd, env, storedPrimes: true });
+      if (stuckIn !== undefined) {
+        await running.prints(beginOf(stuckIn));
+        running.child.kill('SIGINT');
+      }
+      return running.ended;
     }),
   );
   const printed = ended.flatMap(({ stdout, stderr }, index): [string, string][] => [
@@ -210,8 +216,11 @@ test('TLS keys and recovery keys are found in their own files, and nowhere else'
 
 test('a run that fails leaks no secret either', async () => {
   const { cwd } = await makeFolder('failing', PARTIES);
-  const failing = await run('failing', cwd, '--timeout=900ms');
-  for (const { status, stderr } of failing.ended) assert.equal(status, 3, stderr);
+  const failing = await run('failing', cwd, 'setup');
+  assert.deepEqual(
+    failing.ended.map(({ status }) => status),
+    [3, 130],
+  );
   assert.ok(
     failing.ended.some(({ stderr }) => /\n +at /.test(stderr)),
     'with a stack trace',
