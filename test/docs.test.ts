@@ -280,15 +280,20 @@ test('every test that docs/security/pitfalls.md names exists', () => {
   }
 });
 
-test('docs/security/auditors.md names a function, a test and a mutant for every guarantee', async () => {
+test('docs/security/auditors.md names a function, a quick test and a mutant for every guarantee', async () => {
   const mutants = await allMutants();
   const table = section('docs/security/auditors.md', '## Guarantees in the code').replaceAll('`', '');
+  const quick = read('test/quick.txt').split('\n');
   const guarantee = /^\| (G\d) /gm;
   assert.deepEqual(matches(table, guarantee), matches(read('docs/security/guarantees.md'), guarantee));
   for (const [, declared, file = '', tests, name] of rows(table).slice(1)) {
     const mutant = mutants.find((each) => each.name === name);
     assert.deepEqual([file, tests], [`src/${mutant?.file}.ts`, `test/${mutant?.test}.test.ts`], name);
     assert.match(read(file), new RegExp(`(function|const|async|get|^ ) ${declared}\\b`, 'm'), name);
+    assert.ok(
+      quick.some((line) => (line.endsWith('/') ? mutant?.test.startsWith(line) : mutant?.test === line)),
+      `add ${mutant?.test} to test/quick.txt`,
+    );
   }
 });
 
