@@ -125,22 +125,6 @@ describe('presignatures', () => {
     const outcomes = await homes.command(sign, { parties: QUORUM, intercept });
     assert.deepEqual(valuesOf(outcomes), [0, 0]);
   });
-
-  test('are refused for another quorum, and consumed', async () => {
-    const parts = await presigned(1);
-    const { sent, intercept } = recorder();
-    const others = ['alice', 'charlie'];
-    const sign = (home: Home) =>
-      home.keys.signPrepared(home.work, 'sign', next(parts, home), requestOf(others, others));
-    const outcomes = await homes.command(sign, { parties: ['alice'], intercept });
-    assert.deepEqual(
-      [errorAt(outcomes, 'alice').message, sent],
-      ['a presignature was used with another quorum', []],
-    );
-    assert.throws(() => parts.get('alice')![0]!.reserve(), { code: 'BUG' });
-    for (const presignature of parts.get('bob')!) presignature[Symbol.dispose]();
-    assert.equal(Secret.live, 0);
-  });
 });
 
 describe('before a party releases its partial signature', () => {

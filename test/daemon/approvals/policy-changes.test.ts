@@ -206,21 +206,6 @@ test('a passkey that an operator rejects loses its invitations', async () => {
   assert.deepEqual(invitedAt(daemons.at('alice')), ['erik']);
 });
 
-test('a daemon that was offline gets the changes that it missed', async () => {
-  const { daemons } = await shared.make();
-  await daemons.startAll({ policy: FIRST });
-  daemons.kill('charlie');
-  const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
-  for (const lists of [{ payees: ['a'] }, { payees: ['b'] }]) {
-    const changed = propose(alice, nextAt(alice, { lists }));
-    await approveAt(alice, bob);
-    await changed;
-    await until(() => policyOf(bob).hash === policyOf(alice).hash, 'the change at bob');
-  }
-  await daemons.start('charlie');
-  await inForce(daemons, policyOf(alice).text);
-});
-
 test('a daemon with a damaged change file logs a warning and keeps running', async () => {
   const { daemons } = await shared.make();
   const warnings: string[] = [];

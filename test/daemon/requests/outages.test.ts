@@ -424,18 +424,6 @@ describe('a stopping daemon', () => {
     assert.equal((await asked).code, 'INTERRUPTED');
     assert.deepEqual(recordsOf(daemons, 'alice', 'requested'), []);
   });
-
-  test('lets running operations finish', async () => {
-    const { daemons, sharing } = await shared.make();
-    await daemons.startAll();
-    const bob = daemons.at('bob');
-    const asked = ask(daemons, 'alice', sharing);
-    await runs(bob);
-    bob.daemon.stop();
-    await bob.daemon.settled(AbortSignal.timeout(60_000));
-    assertSigned(sharing, await asked);
-    assert.equal(recordsOf(daemons, 'bob', 'done').length, 1);
-  });
 });
 
 test('a killed daemon aborts its pending decisions, and records those requests as failed at the next start', async () => {

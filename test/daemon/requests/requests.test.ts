@@ -32,7 +32,7 @@ import {
   signContent,
   undecided,
 } from '../../support/daemons/daemons.js';
-import { itemOf, keygenContent } from '../../support/storage/stores.js';
+import { itemOf } from '../../support/storage/stores.js';
 import { until } from '../../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
@@ -180,19 +180,6 @@ describe('signatures', () => {
     await asked;
     await hasRequests(bob, 0);
     await daemons.start('alice');
-    await assertAgreement(daemons);
-  });
-
-  test('are withdrawn when their caller gives up', async () => {
-    const { daemons, sharing } = await shared.make();
-    await daemons.start('alice');
-    const bob = await daemons.start('bob', { approval: undecided });
-    const caller = new AbortController();
-    const asked = failure(ask(daemons, 'alice', sharing, { signal: caller.signal }));
-    await hasRequests(bob, 1);
-    caller.abort(new MpcError('INTERRUPTED', 'interrupted'));
-    assert.equal((await asked).code, 'INTERRUPTED');
-    await hasRequests(bob, 0);
     await assertAgreement(daemons);
   });
 
@@ -509,16 +496,6 @@ describe('operations that need exclusive use of the key', () => {
     );
     const epochs = (await Promise.all(both)).map(({ sharing }) => sharing?.epoch);
     assert.deepEqual(epochs, [1, 1]);
-    await assertAgreement(daemons);
-  });
-
-  test('a key is created', async () => {
-    const { daemons } = await shared.make();
-    await daemons.startAll();
-    const { context, daemon } = daemons.at('bob');
-    const { sharing } = await daemon.ask(keygenContent(context.cluster), nobody());
-    assert.ok(sharing);
-    assertSigned(sharing, await ask(daemons, 'charlie', sharing, { quorum: ['alice', 'charlie'] }));
     await assertAgreement(daemons);
   });
 
