@@ -1,4 +1,5 @@
 // Tests `ecdsa-mpc nodes` without a daemon and with running ones, and payments while nodes fail.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 /** Tests that the metrics of a real daemon show resource usage and certificate expiry. */
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';

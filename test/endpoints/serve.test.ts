@@ -1,4 +1,5 @@
 // Tests the output and the logs of a daemon that is run the way an operator runs it.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 // Tests that unauthenticated clients and other websites can neither use nor disrupt a daemon's console.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';

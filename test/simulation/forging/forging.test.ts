@@ -145,7 +145,7 @@ describe('the dishonest party exposes an injected bug:', () => {
   finds(
     'a sharing in a request that is compared by its shid alone',
     /the chain code has changed/,
-    37,
+    75,
     (step) => step.kind === 'ask' && step.operation === 'reshare' && step.isForged && !step.conduct.cuts,
     ({ mock }) =>
       mock.method(reshare, 'participants', (...[asked, party]: Parameters<typeof participants>) => {

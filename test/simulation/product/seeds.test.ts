@@ -19,7 +19,7 @@ import { HANGING_DISKS, SLOW_DISK } from './pinned-plans.js';
 import { type Action, planOf } from './plan.js';
 
 /** A file runs in one process and has a time limit, so longer searches belong to `make simulate-product`. */
-const LAST = either(15, 300);
+const LAST = either(8, 300);
 
 test(`the seeds up to ${LAST} show only known violations`, async () => {
   for (let seed = 4; seed <= LAST; seed += 1) await assertNothingNew(seed);

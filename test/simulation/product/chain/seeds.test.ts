@@ -35,7 +35,7 @@ const FIRST_SEED: Partial<Record<string, number>> = {
   throttle: 21,
   'break-node': 14,
   reorganise: 33,
-  'close-gap': 1041,
+  replaced: 60,
   'G6 paid once': 257,
   'G6 displacement': 74,
   'G8 rate limit': 21,
@@ -115,11 +115,13 @@ test('a retry is not told that its payment has failed because the key has lost i
   assert.equal(paymentsMade(history.trace).length, 1);
 });
 
-test('the same seed with payments gives the same history', async () => {
+test('the same seed with payments gives the same history', async (t) => {
   const { plan } = await firstHistory(
     ({ action }) => action === 'speed-up',
     ({ trace }) => trace.last('tracked', { state: 'replaced' }) !== undefined,
+    FIRST_SEED.replaced,
   );
+  t.diagnostic(`found with seed ${plan.seed}`);
   const { log } = await simulate(plan, { told: true });
   assert.deepEqual((await simulate(plan, { told: true })).log, log);
 });
