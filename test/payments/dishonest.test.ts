@@ -13,7 +13,7 @@ import type { ValidRequest } from '#src/daemon/validate-request.js';
 import type { PaymentParts } from '#src/payments/parts.js';
 import { type Draft, type RequestFields, requestFor, signedOf, signingsOf } from '#src/payments/requests.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
-import { DaemonsWithKey, nobody, recordsOf } from '../support/daemons/daemons.js';
+import { assertAgreement, DaemonsWithKey, nobody, recordsOf } from '../support/daemons/daemons.js';
 import { PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
 import { replaceMachine } from '../support/daemons/recovering.js';
 import { ETHER, GWEI } from '../support/network/ledger.js';
@@ -98,6 +98,26 @@ class Requester {
     return this.outcomeOf(this.build([{ tag: { request }, ...draft }], fields));
   }
 }
+
+test('a signer keeps a payment request durable, and does not take back a row that it has signed', async (t) => {
+  const alice = await Requester.start();
+  const { cluster } = alice;
+  const { participant } = cluster.daemons.at('bob').daemon;
+  const [take, end] = [participant.request.bind(participant), participant.end.bind(participant)];
+  t.mock.method(participant, 'makeDurable', () => {});
+  t.mock.method(participant, 'request', (...[from, body]: Parameters<typeof take>) =>
+    take(from, { ...body, lasts: false }),
+  );
+  t.mock.method(participant, 'end', (...[from, id, report]: Parameters<typeof end>) =>
+    end(from, id, { ...report, state: 'cancelled' }),
+  );
+  const request = await alice.ask();
+  assert.equal(await alice.sign(request), 'signed');
+  cluster.reject(request, 'charlie');
+  await cluster.pass(10_000);
+  assert.ok(recordsOf(cluster.daemons, 'bob', 'undecided').some((line) => line.includes(request)));
+  await assertAgreement(cluster.daemons);
+});
 
 test('one approval pays once: not with another nonce, other signers, or a recovered signer', async () => {
   const alice = await Requester.start();

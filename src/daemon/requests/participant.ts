@@ -43,6 +43,7 @@ import {
   approvalRequest,
   describeRequest,
   isOutdated,
+  paymentRequestOf,
   type ReceivedRequest,
   type ValidRequest,
   validateRequest,
@@ -136,7 +137,8 @@ export class Participant implements Disposable {
     const known = this.find(asked.id);
     const open = known ?? this.#open(this.#requests.batchOperations.adopt(asked), toAll);
     if (open === undefined) return;
-    if (isDurable) this.#requests.makeDurable(open);
+    // A restart must not record a payment request as failed, because some of its rows may be signed.
+    if (isDurable || paymentRequestOf(content)) this.#requests.makeDurable(open);
     if (known !== undefined) return this.#askedAgain(known, asked);
     this.#consider(open);
     this.#context.statements.retry(asked.id);
