@@ -23,11 +23,9 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'clock',
     'cluster',
     'disks',
-    'isUp',
     'kept',
     'policyApprovals',
     'random',
-    'self',
     'settings',
     'signal',
     'statements',
@@ -39,6 +37,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   KeptRequests: ['get'],
   Keystore: ['find', 'folder', 'key', 'list', 'party'],
   Participant: ['askForEnds', 'endListeners'],
+  PeerLinks: ['isUp', 'self'],
   PolicyApprovals: [
     'decides',
     'file',
@@ -58,7 +57,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
 
 /** The classes of these folders hold the daemon's state. So do the few interfaces that bundle them. */
 const STATEFUL = /^(daemon|storage|party|approvals|network|protocol)\//;
-const BUNDLES = ['DaemonContext', 'PublicContext', 'PublicStore', 'Recording'];
+const BUNDLES = ['DaemonContext', 'PeerLinks', 'PublicContext', 'PublicStore', 'Recording'];
 /** Endpoints have instances of their own of these classes. */
 const TOOLS = [
   'HttpProxy',
