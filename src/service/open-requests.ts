@@ -130,13 +130,14 @@ export const waitReasonOf = (context: PublicContext, listed: ListedRequest): str
 
 /**
  * Whether freezes keep a request from being signed once it is approved, as far as this party knows them. Only
- * a request that approvers have approved waits for their end. Any other request fails.
+ * a payment request, or one that approvers have approved, waits for their end. Any other request fails.
  */
 export function wouldWaitForUnfreeze(
   { store, statements }: PublicContext,
-  { id, from, operation, facts }: ReceivedRequest,
+  { id, from, operation, facts, content }: ReceivedRequest,
 ): boolean {
-  if (operation.name !== 'sign' || statements.decisions.approvalsOf(id).length === 0) return false;
+  if (operation.name !== 'sign') return false;
+  if (!paymentRequestOf(content) && statements.decisions.approvalsOf(id).length === 0) return false;
   const stored = store.key(fromHex(facts.key!)!);
   const frozen = stored && describeFrozen(store, stored);
   return frozen !== undefined && (frozen.at.includes(from) || !frozen.othersCanSign);

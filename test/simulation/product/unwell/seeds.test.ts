@@ -112,3 +112,5 @@ test('a signing that only a signer with a full disk could finish is given up in 
 
 test('two leaders that bind one payment to the same nonce describe it alike', () =>
   assertNothingNew(3_006_266));
+
+test('a payment request without approvers says that a freeze holds it', () => assertNothingNew(3_000_282));
