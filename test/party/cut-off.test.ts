@@ -4,7 +4,7 @@
  */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
-import { cpSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
@@ -17,6 +17,7 @@ import { keygen, makeKey } from '#src/party/operations/keygen.js';
 import { refresh } from '#src/party/operations/refresh.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import { garbled, type Intercept, valueAt, valuesOf } from '../support/protocol/memory-network.js';
+import { copyFolder } from '../support/storage/copy-folder.js';
 import { type Home, Homes, keygenContent } from '../support/storage/stores.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -72,7 +73,7 @@ test('after an interrupted refresh, all parties report the same epoch for an att
   await homes.command(({ keys, work }) => keys.refresh(work, 'refresh', key), { intercept });
   // Simulate that charlie's machine stopped before it stored the new share.
   rmSync(homes.folderOf('charlie'), { recursive: true });
-  cpSync(before.folderOf('charlie'), homes.folderOf('charlie'), { recursive: true });
+  copyFolder(before.folderOf('charlie'), homes.folderOf('charlie'));
   const request = { operation: 'terms', ...asked, key, number: 1, name: 'main', state: 'enabled' } as const;
   const changed = await homes.command(async (home) => {
     const newest = home.keystore.key(key)!.sharings[0]!.sharing.epoch;
