@@ -62,6 +62,8 @@ const refused = (refusal: ConnectionRefusal): HandshakeError =>
 
 const DIALLED_TWICE = 'both parties have dialled, and the other connection is used';
 
+const isBusy = (link: Link): boolean => link.up || link.awaitingHello !== undefined;
+
 /**
  * Runs the handshake at the dialling side. Wraps `socket` in a connection, attaches that connection to
  * `link`, and returns it. Throws {@link HandshakeError}, or the error that closed the socket, or
@@ -114,7 +116,7 @@ export async function handshakeAsListener(
   const connection = new Connection(socket);
   try {
     const { link, certificate } = callerOf(cluster, socket);
-    if (link.peer < cluster.self) mayBeSpare();
+    if (link.peer < cluster.self || isBusy(link)) mayBeSpare();
     try {
       await exchangeHellos(cluster, link, connection);
       link.attach(connection, certificate);
@@ -149,8 +151,7 @@ async function exchangeHellos(cluster: HandshakeCluster, link: Link, connection:
   const hello = await receiveHello(cluster, link, connection);
   // A hello from the earlier name never replaces a connection, because its sender may have abandoned it for
   // that very connection. If the connection is dead, this side notices within seconds.
-  const isBusy = link.up || link.awaitingHello !== undefined;
-  if (link.peer < cluster.self && isBusy) throw new HandshakeError(DIALLED_TWICE);
+  if (link.peer < cluster.self && isBusy(link)) throw new HandshakeError(DIALLED_TWICE);
   link.awaitingHello?.end(DIALLED_TWICE);
   const refusal = link.acceptHello(hello);
   if (refusal !== undefined) throw refused(refusal);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { before, test } from 'node:test';
-import { createServer, type TLSSocket } from 'node:tls';
+import { connect, createServer, type TLSSocket } from 'node:tls';
 import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { APPLICATION_PROTOCOL, keyFingerprint } from '#src/network/certificate.js';
@@ -247,3 +247,30 @@ test('a late hello from the earlier name does not replace a connection', TIMEOUT
   await closeAll(aaron, bob);
   assert.ok(!bob.log.some(({ message }) => message === 'dropped a connection'));
 });
+
+/** Dials aaron as bob, and hangs up before the hello, as bob does once it has taken aaron's connection. */
+async function dialInVain(cluster: TestCluster): Promise<void> {
+  const tls = {
+    ...cluster.credentials('bob'),
+    ALPNProtocols: [APPLICATION_PROTOCOL],
+    rejectUnauthorized: false,
+  };
+  const socket = connect({ ...tls, host: HOST, port: cluster.port('aaron') });
+  await once(socket, 'secureConnect');
+  await once(socket.resume().end(), 'close');
+}
+
+test(
+  'the earlier name does not warn of a connection that the later one has no use for',
+  TIMEOUT,
+  async () => {
+    const { cluster, node } = await awaitingAnswer('aaron', 'bob');
+    await dialInVain(cluster);
+    await dialRaw(cluster, 'bob', 'aaron');
+    await node.until(() => isUp(node, 'bob'));
+    await dialInVain(cluster);
+    const warnings = node.log.filter(({ level }) => level === 'warn');
+    await closeAll(node);
+    assert.deepEqual(warnings, []);
+  },
+);

@@ -75,7 +75,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a late hello from the earlier name replaces a connection',
     file: 'network/handshake',
-    edits: [['isBusy = link.up', 'isBusy = false']],
+    edits: [['=> link.up ||', '=>']],
     test: 'network/joining',
     named: 'a late hello from the earlier name',
     hangs: true,
