@@ -137,6 +137,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
   const record = (asked: AuditEvent): void => {
     const event = rows.corrected(asked);
     parts.recording?.(event);
+    assembled?.daemon.ends.recording(event);
     recorder.record(event);
     if (assembled !== undefined) rememberDecision(event, assembled.context, assembled.daemon);
     partials.recorded(event);

@@ -42,11 +42,11 @@ import { Recovery } from './keys/recovery.js';
 import { PoolRefiller } from './presignatures/refiller.js';
 import type { PeerFacts } from './requests/chooser.js';
 import { DurableRequests } from './requests/durable/durable-requests.js';
+import { RequestEnds } from './requests/ends.js';
 import { Initiator } from './requests/initiator.js';
 import type { OwnRequest, RequestCaller } from './requests/own-request.js';
 import { Participant } from './requests/participant.js';
 import { Reviews } from './requests/reviews.js';
-import { type EndState, STATE_OF_END } from './requests/states.js';
 import { approvalRequest, isOutdated, type ValidRequest } from './validate-request.js';
 
 export interface DaemonOptions {
@@ -67,6 +67,7 @@ export class Daemon implements Disposable {
   readonly initiator: Initiator;
   readonly durable: DurableRequests;
   readonly participant: Participant;
+  readonly ends: RequestEnds;
   readonly reviews: Reviews;
   readonly exchange: ApprovalExchange;
   readonly coverage: BackupCoverage;
@@ -123,6 +124,7 @@ export class Daemon implements Disposable {
       review: (id) => this.reviews.review(id),
       fatal: options.fatal,
     });
+    this.ends = new RequestEnds(context, this);
     const { initiator, participant } = this;
     this.reviews = new Reviews(context, [initiator, participant], options.fatal);
     for (const { watchers } of [context.policyApprovals, context.statements])
@@ -215,16 +217,6 @@ export class Daemon implements Disposable {
       : undefined;
   }
 
-  /** Returns the final state of this party's ended request `id`, or undefined if there is no record of it. */
-  endOf(id: string): EndState | undefined {
-    const { self, audit } = this.#options.context;
-    const begun = audit.begun(self);
-    const end = begun.endOf(id);
-    if (end !== undefined) return STATE_OF_END[end];
-    // A durable request remembers a refusal by this party's own rules for longer than the audit log.
-    return this.durable.entry(id)?.state === 'rejected' ? 'rejected' : begun.failures.get(id);
-  }
-
   /**
    * Notifies all components that a key has changed. Its current sharing, its attributes, its freezes or its
    * backups may be different.
@@ -297,7 +289,7 @@ export class Daemon implements Disposable {
       this.claims.otherNonces.linkUp(peer);
       this.initiator.answers.linkUp(peer);
       this.durable.linkUp();
-      this.participant.linkUp(peer);
+      this.participant.linkUp(peer, this.ends.awaitedFrom(peer));
       this.#refiller.refillIfDue();
     });
   }
@@ -420,7 +412,7 @@ export class Daemon implements Disposable {
     recalled: (from, body) => this.initiator.answers.recalled(from, toHex(body.id)),
     withdrawn: (from, body) => this.initiator.answers.withdrawn(from, toHex(body.id), body),
     given: (from, body) => this.initiator.given(from, toHex(body.id), body.presignature),
-    pending: (from, body) => this.initiator.answers.pending(from, body, (id) => this.endOf(id)),
+    pending: (from, body) => this.initiator.answers.pending(from, body, (id) => this.ends.ofOwn(id)),
     enrolment: (from, body) => this.exchange.enrolled(from, body),
     'policy-offer': (from, body) => this.exchange.offers.received(from, body.text),
     'no-policy-change': (from, body) => this.exchange.noChangeAfter(from, toHex(body.after)),
@@ -446,7 +438,11 @@ export class Daemon implements Disposable {
         await this.#refiller.waitUntilHeld(from, body.presignatures);
       await this.#takePart(from, body);
     },
-    end: (from, body) => this.confirmations.ended(this.participant.end(from, toHex(body.id), body)),
+    end: (from, body) => {
+      const id = toHex(body.id);
+      this.ends.reported(from, id, body);
+      this.confirmations.ended(this.participant.end(from, id, body));
+    },
     ended: (from, body) => this.initiator.answers.ended(from, toHex(body.id)),
     answer: (from, body) => this.initiator.answers.answer(from, toHex(body.id), body),
     reserved: (from, body) => this.initiator.answers.reserved(from, toHex(body.id), body),

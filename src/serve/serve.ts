@@ -29,7 +29,7 @@ import type { RefreshSchedule } from '../daemon/keys/refresh-schedule.js';
 import { SteadyClock } from '../daemon/steady-clock.js';
 import { readProxy } from '../endpoints/configured-proxy.js';
 import { consoleLink } from '../endpoints/console/invitations.js';
-import { ReportedEnds } from '../endpoints/console/reported-ends.js';
+import { rememberReportedEnds } from '../endpoints/console/reported-ends.js';
 import { ConsoleSessions } from '../endpoints/console/sessions.js';
 import {
   checkSameEndpoints,
@@ -184,7 +184,6 @@ class DaemonServer implements ServiceControl {
   readonly #serverCertificates = new ServerCertificates();
   #proxy: HttpProxy | undefined;
   #webhooks: Webhooks | undefined;
-  #reportedEnds: ReportedEnds | undefined;
   #notifications: Notifications | undefined;
   /** The audit records of the start, such as that of a policy file which was replaced while no daemon ran. */
   readonly #earlyRecords: AuditEvent[] = [];
@@ -210,7 +209,6 @@ class DaemonServer implements ServiceControl {
       },
       waits: (request, over) => this.#notifications?.onRequestWaiting(request, over),
       recording: (record) => {
-        this.#reportedEnds?.recording(record);
         if (this.#notifications === undefined) this.#earlyRecords.push(record);
         else this.#notifications.onAuditRecord(record);
       },
@@ -239,7 +237,7 @@ class DaemonServer implements ServiceControl {
     const { self, settings, version, logger, signal, becomeService } = this.#options;
     const { daemon, context } = this.#host;
     this.#proxy = proxy;
-    this.#reportedEnds = settings.console && new ReportedEnds(this.#host);
+    if (settings.console) rememberReportedEnds(this.#host);
     this.#notifications = new Notifications(this.#host, logger, receiver, () => this.#proxy);
     for (const record of this.#earlyRecords.splice(0)) this.#notifications.onAuditRecord(record);
     const endpointContext = this.#endpointContext();

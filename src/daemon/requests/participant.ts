@@ -71,16 +71,7 @@ export interface ParticipantOptions {
   readonly fatal: (error: MpcError) => void;
 }
 
-/** A component that must learn how peers' requests end, even those that are not open here any more. */
-export interface EndListener {
-  /** Returns the ids of the requests of `peer` whose ends are still missing. */
-  awaited(peer: PartyName): readonly string[];
-  /** Called with each report of an end. `from` is the sender, which may not be the request's initiator. */
-  reported(from: PartyName, id: string, report: ControlBody<'end'>): void;
-}
-
 export class Participant implements Disposable {
-  readonly endListeners = new Set<EndListener>();
   readonly attempts: PeerAttempts;
   readonly dormant: DormantRequests;
   readonly cancellations: UnloggedCancellations;
@@ -194,7 +185,6 @@ export class Participant implements Disposable {
    * the request was open here.
    */
   end(from: PartyName, id: string, report: ControlBody<'end'>): string | undefined {
-    for (const listener of this.endListeners) listener.reported(from, id, report);
     const open = this.#requests.of(from, id);
     if (report.state === 'done') this.#noteSignedRows(from, id);
     if (report.state === 'cancelled' && open?.isDurable !== false) this.cancellations.add(from, id);
@@ -327,14 +317,15 @@ export class Participant implements Disposable {
 
   /**
    * Called when `peer` has connected. Tells the peer which of its durable requests are still open here. The
-   * peer may have ended some of them while it was disconnected, and can then report that.
+   * peer may have ended some of them while it was disconnected, and can then report that. It is also asked
+   * for the ends of the requests in `awaited`.
    */
-  linkUp(peer: PartyName): void {
+  linkUp(peer: PartyName, awaited: readonly string[]): void {
     const open = this.list().filter(({ request, isDurable }) => isDurable && request.from === peer);
     this.askForEnds(peer, [
       ...open.map(({ request }) => request.id),
       ...this.dormant.idsOf(peer),
-      ...[...this.endListeners].flatMap((listener) => listener.awaited(peer)),
+      ...awaited,
     ]);
   }
 

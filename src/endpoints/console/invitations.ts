@@ -9,12 +9,12 @@ import { z } from 'zod';
 import { APPROVAL_COMMANDS } from '../../api/approval-schemas.js';
 import type { CommandResult } from '../../api/schemas.js';
 import { consoleAt, consoleMismatch } from '../../approvals/authoring/own-console.js';
-import { type Enrolment, enrolmentId, firstUse } from '../../approvals/people/enrolments.js';
-import { userOf, usersOf } from '../../approvals/people/users.js';
-import type { ApprovalPolicy, Passkey, PasskeySite } from '../../approvals/policy.js';
+import { enrolmentId, firstUse } from '../../approvals/people/enrolments.js';
+import { usersOf } from '../../approvals/people/users.js';
+import type { ApprovalPolicy, PasskeySite } from '../../approvals/policy.js';
 import type { Settings } from '../../config/settings.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { enrol } from '../../service/approvals/approvals.js';
+import { enrol, type PersonsPasskeys, passkeysOf } from '../../service/approvals/approvals.js';
 import { challengeFor, checkOwnName, policyOf } from '../../service/approvers/challenge.js';
 import { parse } from '../../service/parse.js';
 import type { Service } from '../../service/service.js';
@@ -51,16 +51,10 @@ export function consoleLink(
   );
 }
 
-export interface InvitationView extends Invitation {
+export interface InvitationView extends Invitation, PersonsPasskeys {
   readonly party: PartyName;
   readonly otherParties: readonly PartyName[];
   readonly rpId: string;
-  /**
-   * `passkeys` are the approver's passkeys in the approval policy. `enrolments` are the approver's new
-   * passkeys, which are not in the policy yet.
-   */
-  readonly passkeys: readonly Passkey[];
-  readonly enrolments: readonly Enrolment[];
   /** Whether the passkey that was enrolled with this invitation is in the approval policy by now. */
   readonly isActive: boolean;
 }
@@ -98,8 +92,7 @@ export function followInvitation(service: Service, sessions: ConsoleSessions, in
   const invitation = sessions.invitation(secret);
   const { person } = invitation;
   const { self, policyApprovals } = service.context;
-  const policy = policyOf(policyApprovals);
-  const { rpId, consoles } = enrolmentSite(policy);
+  const { rpId, consoles } = enrolmentSite(policyOf(policyApprovals));
   if (passkey !== undefined) {
     if (invitation.used !== undefined)
       throw new MpcError('FORBIDDEN', 'this invitation has been used', {
@@ -108,14 +101,14 @@ export function followInvitation(service: Service, sessions: ConsoleSessions, in
     if (proof === undefined) return { ...challengeFor(service.context, { person, passkey }), rpId };
     invitation.used = enrol(service, { person, passkey, proof }, true).fingerprint;
   }
-  const passkeys = userOf(policy, person)?.passkeys ?? [];
+  const { passkeys, enrolments } = passkeysOf(service, person, rpId);
   return {
     ...invitation,
     party: self,
     otherParties: [...consoles.keys()].filter((party) => party !== self),
     rpId,
     passkeys,
-    enrolments: policyApprovals.people.enrolments(rpId).filter((each) => each.person === person),
+    enrolments,
     isActive: passkeys.some((each) => enrolmentId(person, each) === invitation.used),
   } satisfies InvitationView;
 }

@@ -17,6 +17,7 @@ import type { ApprovalRequest } from '../../daemon/approvals/approval-request.js
 import { Notifier } from '../../daemon/approvals/notify.js';
 import type { CurrentProxy } from '../../network/http-proxy.js';
 import type { TransportLogger } from '../../network/log.js';
+import { firstBackupProblem } from '../../service/backups/backup-status.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import type { PostResult } from '../webhooks/post.js';
@@ -106,21 +107,17 @@ export class Notifications implements Disposable {
     this.#requests = new ReportedRequests(source, {
       table: journal.table('reported requests', reportedRequestSchema),
       announce: (...message) => this.#announce(...message),
+      hasReceiver: () => this.#hasReceiver,
       guard: (act) => this.#runAndLogErrors(act),
     });
     statements.prohibitions.frozenByPeer = (key, operator, isFrozen) =>
       this.#runAndLogErrors(() =>
         this.#announce((isFrozen ? frozenEvent : unfrozenEvent)(source, key, operator)),
       );
-    const { context, daemon } = source;
     // The promises reject when the daemon stops, which is not an error.
     void Promise.allSettled([
-      this.#watch('backup-failed', () => {
-        const [reason] = daemon.backups.problems();
-        const [key] = context.backups.auto?.failures.keys() ?? [];
-        return { key, reason };
-      }),
-      this.#watch('limit-problem', () => ({ reason: context.limits.problems().at(-1) })),
+      this.#watch('backup-failed', () => firstBackupProblem(source)),
+      this.#watch('limit-problem', () => ({ reason: source.context.limits.problems().at(-1) })),
     ]);
   }
 

@@ -2,9 +2,7 @@
  * Makes sure that the last notification about a request is true. A party that has told people of a request
  * remembers that in the journal, and posts the end of the request once, also after a restart.
  *
- * Only the initiator knows that a request has ended without effect. If a request ends at another party, for
- * example by that party's refusal, other parties may still complete it. That party says so, and keeps waiting
- * for the initiator's report. It asks for the report whenever the initiator connects.
+ * If a peer's request has ended only here, the party says so, and awaits the initiator's report.
  */
 import { z } from 'zod';
 import { isRoutine } from '../../approvals/audit/recorded-rows.js';
@@ -13,12 +11,11 @@ import { longestLifetimeOf } from '../../config/settings.js';
 import type { PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import type { ApprovalRequest } from '../../daemon/approvals/approval-request.js';
-import { type ControlBody, MAX_REASON } from '../../daemon/control-messages.js';
+import type { RequestEnd } from '../../daemon/requests/ends.js';
 import { type EndState, NO_RECORD } from '../../daemon/requests/states.js';
 import { voidedApprovalsOf } from '../../service/approvals/voided-by-change.js';
 import { findRequest, wouldWaitForUnfreeze } from '../../service/open-requests.js';
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
-import { endIn, type RecordedEnd } from '../../storage/audit/request-end.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import { aboutRequest, type NotificationDetails, type NotificationSource, waitingEvent } from './events.js';
 
@@ -62,14 +59,13 @@ export interface ReportedRequestsOptions {
     corrects?: readonly NotificationEvent[],
     request?: ApprovalRequest,
   ) => void;
+  readonly hasReceiver: () => boolean;
   /** Runs `act`, and keeps its errors from the daemon. */
   readonly guard: (act: () => void) => void;
 }
 
 /** How a request has ended. If the end is a refusal by this party, `event` may be `denied`. */
 type Outcome = Pick<NotificationDetails, 'event' | 'reason' | 'operator'> & { readonly state: EndState };
-
-const outcome = (state: EndState, reason?: string): Outcome => ({ event: state, state, reason });
 
 export class ReportedRequests {
   readonly #source: NotificationSource;
@@ -84,12 +80,12 @@ export class ReportedRequests {
     const { table, guard } = options;
     this.#source = source;
     this.#options = options;
-    daemon.participant.endListeners.add({
-      awaited: (peer) => [...this.#initiators].flatMap(([id, from]) => (from === peer ? id : [])),
-      reported: (from, id, report) => guard(() => this.#reported(from, id, report)),
-    });
+    for (const id of table.keys()) {
+      const from = table.getIfIntact(id)?.about.from;
+      if (from !== undefined) this.#initiators.set(id, from);
+    }
     context.policyApprovals.stillWaits = (request) => guard(() => this.#stillWaits(request));
-    for (const id of table.keys()) guard(() => this.#resume(id));
+    daemon.ends.follow({ awaited: this.#initiators, ended: (end) => guard(() => this.#onEnd(end)) });
   }
 
   /**
@@ -109,8 +105,6 @@ export class ReportedRequests {
 
   /** Called with each audit record, before it is written. */
   recording(record: AuditEvent): void {
-    const end = endIn(record);
-    if (end !== undefined) this.#endedHere(end);
     switch (record.event) {
       case 'approval':
       case 'rejection':
@@ -122,19 +116,9 @@ export class ReportedRequests {
       case 'approval-policy':
       case 'unfreeze':
         // A change can reach a party that has refused it, or has missed its end.
-        if (record.request !== undefined) this.#endedHere({ id: record.request, state: 'done' });
+        if (record.request !== undefined && this.#initiators.has(record.request))
+          this.#end(record.request, { event: 'done', state: 'done' });
     }
-  }
-
-  /** Takes up a request from before the start, and posts its end if a crash has prevented that. */
-  #resume(id: string): void {
-    const { context, daemon } = this.#source;
-    const from = this.#options.table.getIfIntact(id)?.about.from;
-    if (from === undefined) return;
-    this.#initiators.set(id, from);
-    if (context.audit.begun(from).endOf(id) === 'done') this.#end(id, outcome('done'));
-    else if (from === context.self && !context.audit.unfinished().has(id) && !daemon.durable.isOpen(id))
-      this.#end(id, outcome(daemon.endOf(id) ?? 'failed', `the daemon of ${from} has restarted`));
   }
 
   #voidedOf(id: string): string[] {
@@ -168,7 +152,7 @@ export class ReportedRequests {
   }
 
   #rejectedByApprover(record: AuditEventOf<'approval' | 'rejection'>): void {
-    const { context, daemon } = this.#source;
+    const { context } = this.#source;
     const { id, person: approver, reason } = record;
     const entry = this.#entryOf(id);
     if (this.#ended.has(id) || entry?.isRejected) return;
@@ -177,47 +161,38 @@ export class ReportedRequests {
         ? { id, from: record.from, client: record.client, operation: record.operation, key: record.key }
         : aboutRequest(this.#source, id);
     const details = { ...entry?.about, ...about, event: 'rejected', approver, reason } as const;
-    // The record `rejection` is for a request that is not open here, so its initiator may not report its end.
+    // The record `rejection` is for a request that is not open here. If it is this party's own, it has ended.
     if (record.event === 'approval' || record.from !== context.self)
       this.#remember(details, { isRejected: true });
-    if (record.event === 'rejection' && record.from !== context.self)
-      daemon.participant.askForEnds(record.from, [id]);
     this.#options.announce(details);
   }
 
-  #endedHere({ id, state, reason, refusedBy }: RecordedEnd): void {
-    const { self, isUp } = this.#source.context;
+  #onEnd(end: RequestEnd): void {
+    const { id, initiator, reason, refusedBy } = end;
+    const { self, audit } = this.#source.context;
     // A refusal is posted even as the first message. But `rule` means that the request has failed a built-in
     // check, for example because it is outdated. Nobody has decided to refuse it, so that is no news.
-    const isNews = state === 'rejected' && refusedBy !== 'rule';
+    const isNews = end.state === 'rejected' && refusedBy !== 'rule';
+    const mayBeFirst =
+      isNews && this.#options.hasReceiver() && !isRoutine(audit.unfinished().get(id)?.request.payments?.[0]);
+    if (this.#ended.has(id) || !(this.#initiators.has(id) || mayBeFirst)) return;
+    const entry = this.#entryOf(id);
+    // An initiator that has forgotten the request casts no doubt on an approver's rejection.
+    const state = end.code === NO_RECORD && entry?.isRejected ? 'rejected' : end.state;
     const what: Omit<Outcome, 'state'> =
       refusedBy === 'user'
         ? { event: state, reason, operator: self }
         : { event: isNews && refusedBy !== undefined ? 'denied' : state, reason };
-    const from = this.#initiatorOf(id, isNews);
-    if (from === undefined || this.#ended.has(id)) return;
-    if (from === self || state === 'done') {
+    if (end.isReported || initiator === self || state === 'done') {
       this.#end(id, { state, ...what });
       return;
     }
-    const entry = this.#entryOf(id);
     // A connected initiator will report the true end, so only a refusal is worth a message of its own.
-    if (entry?.isRejected || entry?.events.at(-1) === what.event || (!isNews && isUp(from))) return;
+    if (!isNews && end.isInitiatorConnected) return;
+    if (entry?.isRejected || entry?.events.at(-1) === what.event) return;
     const details = { ...this.#about(id, entry), ...what, onlyHere: true } as const;
     this.#remember(details);
     this.#options.announce(details);
-  }
-
-  #reported(from: PartyName, id: string, { state, code, reason }: ControlBody<'end'>): void {
-    const { audit } = this.#source.context;
-    if (this.#initiatorOf(id, state === 'rejected') !== from) return;
-    const why = legible(reason, MAX_REASON) || undefined;
-    // The initiator's word cannot take back a partial signature.
-    if (state !== 'done' && audit.begun(from).endOf(id) === 'signing')
-      this.#end(id, outcome('undecided', why));
-    else if (code === NO_RECORD && !this.#entryOf(id)?.isRejected)
-      this.#end(id, outcome('undecided', `${from} has no record of how the request ended`));
-    else this.#end(id, outcome(state, state === 'done' ? undefined : why));
   }
 
   /** Posts the true end, as soon as no crash can take it back. */
@@ -242,12 +217,6 @@ export class ReportedRequests {
         () => guard(post),
         () => {},
       );
-  }
-
-  /** Returns undefined if people are not told of the request's end. */
-  #initiatorOf(id: string, isNews: boolean): PartyName | undefined {
-    const logged = isNews ? this.#source.context.audit.unfinished().get(id)?.request : undefined;
-    return this.#initiators.get(id) ?? (isRoutine(logged?.payments?.[0]) ? undefined : logged?.from);
   }
 
   #entryOf(id: string): ReportedRequest | undefined {

@@ -6,6 +6,8 @@
 
 import type { CommandParams, CommandResult } from '../../api/schemas.js';
 import { checkPasskeyApproval } from '../../approvals/people/assertion.js';
+import type { Enrolment } from '../../approvals/people/enrolments.js';
+import { userOf } from '../../approvals/people/users.js';
 import type { Passkey } from '../../approvals/policy.js';
 import { joined } from '../../approvals/wording.js';
 import { partiesOf } from '../../config/cluster.js';
@@ -183,6 +185,21 @@ export function enrol(
 ): CommandResult<'enrol'> {
   const fingerprint = daemon.exchange.enrol({ ...params, invited });
   return { event: 'enrolled', party: self, person: params.person, fingerprint };
+}
+
+export interface PersonsPasskeys {
+  /** Those in the approval policy. */
+  readonly passkeys: readonly Passkey[];
+  /** New ones, which are not in the policy yet. */
+  readonly enrolments: readonly Enrolment[];
+}
+
+export function passkeysOf({ context }: DaemonView, person: string, rpId: string): PersonsPasskeys {
+  const { file, people } = context.policyApprovals;
+  return {
+    passkeys: userOf(file.policy, person)?.passkeys ?? [],
+    enrolments: people.enrolments(rpId).filter((each) => each.person === person),
+  };
 }
 
 export function installApprovals(

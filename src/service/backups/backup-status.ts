@@ -10,7 +10,7 @@ import { chooseKey } from '../../party/choose-key.js';
 import type { Keystore, ListedKey } from '../../storage/keystore/keystore.js';
 import { backupHints } from '../describe/backup-hints.js';
 import { describeBackupStatus, describeBackups, stateOfKey } from '../describe/describe.js';
-import type { ServiceParts, User } from '../parts.js';
+import type { DaemonView, ServiceParts, User } from '../parts.js';
 
 type BackupStatusParams = CommandParams<'backup-status'>;
 type BackupStatusResult = CommandResult<'backup-status'>;
@@ -58,4 +58,14 @@ export function ownBackupStatus(
     .map((key) => ({ key, parties: [party] }));
   const hints = backupHints(party, missing[0]?.parties ?? [], () => (isConfigured ? 'ready' : 'none'));
   return { event: 'backup-status', party, backups: { ...describeBackups(missing, keys.length), hints } };
+}
+
+/** `reason` is undefined if all backups are current. `key` is set if the backup of one key has failed. */
+export function firstBackupProblem({
+  context,
+  daemon,
+}: DaemonView): Record<'key' | 'reason', string | undefined> {
+  const [reason] = daemon.backups.problems();
+  const [key] = context.backups.auto?.failures.keys() ?? [];
+  return { key, reason };
 }

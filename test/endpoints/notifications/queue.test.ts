@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
+import { RequestEnds } from '#src/daemon/requests/ends.js';
 import type { NotificationSource } from '#src/endpoints/notifications/events.js';
 import type { ChatMessage } from '#src/endpoints/notifications/formats.js';
 import { chatText } from '#src/endpoints/notifications/message.js';
@@ -35,13 +36,14 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
     settings: { requestTimeoutMillis: 1e9, notifications: { events } },
     daemon: {
       initiator: { find() {} },
-      participant: { find() {}, askForEnds() {}, endListeners: new Set() },
+      participant: { find() {} },
       backups: { problems: () => state.problems },
     },
     context: {
       ...{ self: 'alice', clock, signal: new AbortController().signal, backups: {} },
       journal: { table: (name: string) => tableOf(name === 'notifications' ? stored : new Map()) },
       store: { list: () => [], key() {} },
+      isUp: () => true,
       synced: async () => {},
       audit: { unfinished: () => state.unfinished },
       statements: {
@@ -53,6 +55,8 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
       policyApprovals: { file: {}, decides: () => false, waitsForPeople: () => false },
     },
   };
+  const ends = new RequestEnds(source.context as never, source.daemon as never);
+  Object.assign(source.daemon, { ends });
   const post: ChatWebhook['post'] = async (_, message) => {
     const answer = state.answer(message);
     posts.push({ ...message, status: answer.status, second: clock.millis() / 1_000 });
@@ -75,7 +79,7 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
   const freeze = (): void => notifications.onAuditRecord({ event: 'freeze', key: KEY, by: 'operator' });
   const reload = (): void => notifications.use(receiver());
   const accepted = () => posts.filter(({ status }) => status === 200).map(({ event, id }) => id ?? event);
-  return { reload, accepted, notifications, stored, state, posts, warnings, pass, wait, freeze };
+  return { ends, reload, accepted, notifications, stored, state, posts, warnings, pass, wait, freeze };
 }
 
 test('the end of a payment is posted once, with its hash, unless the settings leave its event out', async () => {
@@ -113,14 +117,14 @@ test('the end of a payment is posted once, with its hash, unless the settings le
 });
 
 test('a list of events gets no other end, except one that corrects a listed refusal', async () => {
-  const { notifications, state, posts, pass, wait } = start(undefined, ['waiting', 'denied']);
+  const { ends, state, posts, pass, wait } = start(undefined, ['waiting', 'denied']);
   for (const id of ['refused', 'approved']) {
     state.unfinished.set(id, { request: { from: 'bob', operation: 'sign' } });
     wait(id);
   }
   await pass(3);
-  notifications.onAuditRecord({ event: 'decided', id: 'refused', decision: 'rejected', by: 'policy' });
-  for (const id of ['refused', 'approved']) notifications.onAuditRecord({ event: 'done', id });
+  ends.recording({ event: 'decided', id: 'refused', decision: 'rejected', by: 'policy' });
+  for (const id of ['refused', 'approved']) ends.recording({ event: 'done', id });
   await pass(5);
   assert.deepEqual(
     posts.slice(2).map(({ event, id, text }) => [event, id, text.split('\n')[0]]),

@@ -7,7 +7,7 @@ import type { Settings } from '#src/config/settings.js';
 import { fromHex } from '#src/core/bytes.js';
 import { type ControlBody, encodeControl } from '#src/daemon/control-messages.js';
 import { NO_RECORD } from '#src/daemon/requests/states.js';
-import { ReportedEnds } from '#src/endpoints/console/reported-ends.js';
+import { rememberReportedEnds } from '#src/endpoints/console/reported-ends.js';
 import { rowOf } from '#src/endpoints/console/sections/history-story.js';
 import { frozenEvent, type NotificationDetails, waitingEvent } from '#src/endpoints/notifications/events.js';
 import { chatText } from '#src/endpoints/notifications/message.js';
@@ -40,23 +40,25 @@ async function start(settings: DaemonSettings = {}) {
   const posts: (NotificationDetails & { party: string })[] = [];
   const run = async (party: string): Promise<void> => {
     let requests: ReportedRequests | undefined;
-    let ends: ReportedEnds | undefined;
     const announce = (details: NotificationDetails): void => void posts.push({ party, ...details });
     const { context, daemon, journal, end } = await daemons.start(party, {
       policy,
       ...settings,
-      recording(record) {
-        for (const listener of [requests, ends]) listener?.recording(record);
-      },
+      recording: (record) => requests?.recording(record),
       waits(request) {
         requests!.waits(request, true);
         announce(waitingEvent(source, request));
       },
     });
     const source = { context, daemon, settings: context.settings as Settings };
-    ends = new ReportedEnds(source);
+    rememberReportedEnds(source);
     const table = journal.table('reported requests', reportedRequestSchema);
-    requests = new ReportedRequests(source, { table, announce, guard: (act) => end.signal.aborted || act() });
+    requests = new ReportedRequests(source, {
+      table,
+      announce,
+      hasReceiver: () => true,
+      guard: (act) => end.signal.aborted || act(),
+    });
   };
   for (const party of PARTIES) await run(party);
   const alice = daemons.at('alice');

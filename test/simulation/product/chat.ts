@@ -38,6 +38,7 @@ export class Chat {
           keys: () => [...stored.keys()],
         },
         announce: (details) => this.#post(details),
+        hasReceiver: () => true,
         guard: (act) => this.#guard(act, life),
       },
     );

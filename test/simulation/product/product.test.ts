@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { LimitExchange } from '#src/daemon/limits/limit-exchange.js';
 import { StoredReports } from '#src/daemon/limits/stored-reports.js';
-import { ReportedRequests } from '#src/endpoints/notifications/reported-requests.js';
+import { RequestEnds } from '#src/daemon/requests/ends.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
 import { assertNothingNew, explain, findingsOf } from './findings.js';
 import { simulate } from './history.js';
@@ -50,8 +50,8 @@ test('finds a chat that reports a signed payment as failed', async ({ mock }) =>
     findingsOf(await simulate(plan))
       .map(({ text }) => text)
       .join();
-  const { recording } = ReportedRequests.prototype;
-  mock.method(ReportedRequests.prototype, 'recording', function (this: ReportedRequests, record: AuditEvent) {
+  const { recording } = RequestEnds.prototype;
+  mock.method(RequestEnds.prototype, 'recording', function (this: RequestEnds, record: AuditEvent) {
     recording.call(
       this,
       record.event === 'done' ? { ...record, event: 'failed', code: 'X', reason: '' } : record,

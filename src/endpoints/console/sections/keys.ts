@@ -9,12 +9,12 @@ import { throwIfAborted } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
 import { policyWords } from '../../../crypto/access/policy-words.js';
 import { chooseKey } from '../../../party/choose-key.js';
-import { freezesOf } from '../../../party/freezes/freezes.js';
 import { networkOfSharing } from '../../../party/key-network.js';
 import { inForce, isPending } from '../../../party/sharings.js';
 import { printId } from '../../../protocol/key-share.js';
 import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { describePublicKey, describeWithFreezes } from '../../../service/describe/describe.js';
+import { frozenHolders } from '../../../service/describe-frozen.js';
 import { parse } from '../../../service/parse.js';
 import type { Service } from '../../../service/service.js';
 import type { ListedKey, PublicStore } from '../../../storage/keystore/keystore.js';
@@ -77,10 +77,7 @@ async function show({ context: { store }, daemon }: Service, key: ListedKey): Pr
   return [{ ...described, holders: policyWords(described.policy), addresses, withoutBackup }];
 }
 
-function isFrozen(store: PublicStore, key: ListedKey): boolean {
-  const [freezes, id] = [freezesOf(store), printId(key.keyId)];
-  return freezes.isFrozen(id) || inForce(key).sharing.parties.some((party) => freezes.isFrozenAt(party, id));
-}
+const isFrozen = (store: PublicStore, key: ListedKey): boolean => frozenHolders(store, key).length > 0;
 
 /**
  * The minimum length of a search text that is compared with ids and addresses. A shorter text would match too
@@ -126,10 +123,10 @@ async function listKeys(call: ConsoleCall): Promise<KeysView> {
   return { keys, page, pages, found: found.length, all: all.length, frozen: frozen.size, noProposals };
 }
 
-async function walletOf(store: PublicStore, listed: ListedKey): Promise<KeysView['wallet']> {
+async function walletOf({ self, store }: Service['context'], listed: ListedKey): Promise<KeysView['wallet']> {
   const key = store.key(listed.keyId);
   if (key === undefined || isPending(inForce(key)) || !key.terms.kinds.includes('bitcoin')) return undefined;
-  const { internalKey, xpub, fingerprint, descriptors } = await describePublicKey(store.party, key);
+  const { internalKey, xpub, fingerprint, descriptors } = await describePublicKey(self, key);
   return { 'internal key': internalKey, xpub, fingerprint, descriptor: descriptors?.wallet };
 }
 
@@ -141,7 +138,7 @@ export const KEYS: ConsoleSection = {
       async (call): Promise<KeysView> => {
         const { store } = call.service.context;
         const key = chooseKey(store, call.params.key);
-        const [keys, wallet] = [await show(call.service, key), await walletOf(store, key)];
+        const [keys, wallet] = [await show(call.service, key), await walletOf(call.service.context, key)];
         return {
           keys,
           wallet,
