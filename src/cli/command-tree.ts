@@ -51,6 +51,7 @@ const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
   'keys forget': OF_DAEMON,
   pay: [...OF_DAEMON, ...TIMES],
   payments: [...OF_DAEMON, ...TIMES, '--key', '--path', '--id', '--wait'],
+  'payments confirm-ids': [...OF_DAEMON, '--key'],
   balances: OF_DAEMON,
   requests: [...OF_DAEMON, ...TIMES],
   'requests cancel': OF_DAEMON,

@@ -108,7 +108,8 @@ export const addSharedOptions = (program: Command): Command =>
     .addOption(
       new Option(
         '--multiplication <name>',
-        'two-party multiplication, the same for every party (default: as in the cluster file)',
+        'whether ECDSA uses Paillier encryption or oblivious transfer, the same for every party ' +
+          '(default: as in the cluster file)',
       ).choices(MULTIPLICATIONS),
     )
     .addOption(
@@ -128,9 +129,9 @@ export const addSharedOptions = (program: Command): Command =>
     .addOption(
       new Option(
         '--timeout <duration>',
-        'time limit, counted from when all parties are connected (default: 90s without progress, or 5m at ' +
-          'security 128); with a daemon, counted from submission and including approvals (default: the setting ' +
-          'requestTimeout)',
+        'time limit. With a daemon, it counts from submission and includes approvals (default: the ' +
+          'setting requestTimeout). Without one, it counts from when all parties are connected (default: ' +
+          '90s without progress, or 5m if the cluster file sets security to 128)',
       ).argParser(durationOption),
     )
     .addOption(
@@ -232,20 +233,19 @@ export const networkOption = (otherwise: string): Option =>
  * The options of `run` and `demo`, the two commands that run the demo ceremony. Their values become
  * {@link CeremonyOptions}.
  */
-export const ceremonyOptions = (): Option[] =>
-  [
-    new Option('--message <text>', 'message to sign, the same for every party').default('Hello, MPC World!'),
-    quorumOption(),
-    receiverOption(),
-    new Option(
-      '--backup-key <file>',
-      'PEM public key to encrypt the backup to, instead of generating a recovery key',
-    ),
-    new Option(
-      '--threads <count>',
-      'worker threads per party (default: one per core; demo divides them among its parties)',
-    ).argParser(threadsOption),
-  ].map((option) => option.helpGroup('Options of run and demo:'));
+export const ceremonyOptions = (): Option[] => [
+  new Option('--message <text>', 'message to sign, the same for every party').default('Hello, MPC World!'),
+  quorumOption(),
+  receiverOption(),
+  new Option(
+    '--backup-key <file>',
+    'PEM public key to encrypt the backup to, instead of generating a recovery key',
+  ),
+  new Option(
+    '--threads <count>',
+    'worker threads per party (default: one per core; demo divides them among its parties)',
+  ).argParser(threadsOption),
+];
 
 function threadsOption(text: string): number {
   if (!/^[1-9]\d?$/.test(text)) throw new InvalidArgumentError('write a number from 1 to 99');

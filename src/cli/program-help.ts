@@ -1,12 +1,9 @@
-/**
- * The top-level help, which fits on one screen, and the `help` command with its topics. This file also
- * configures which shared options each command's help lists.
- */
+/** The top-level help, the `help` command with its topics, and the layout of all help. */
 import { Argument, Command, Help, type HelpConfiguration, type Option } from 'commander';
-import { MpcError } from '../core/errors.js';
+import { ERROR_CODES, MpcError, UNDECIDED_PAYMENT } from '../core/errors.js';
 import { didYouMean } from '../core/similar.js';
-import { pathOf, sharedOptionsOf, unknownCommand } from './command-tree.js';
-import { exitStatusTable } from './help.js';
+import { pathOf, unknownCommand } from './command-tree.js';
+import { commandHelp, listedOptions } from './help.js';
 import { ceremonyOptions, SELF_VARIABLE } from './options.js';
 
 /** The groups of commands in the top-level help. A command that is missing here is listed last. */
@@ -28,13 +25,21 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Other commands': ['dev', 'run', 'demo', 'completion', 'help'],
 };
 
-const ENDING = `Options:
-  --self <name>    this party, if the folder holds several; or ${SELF_VARIABLE}
-  --config <file>  cluster file (default: "cluster.json")
-  --json           print JSON on standard output, one object per line
-  --verbose        print all details: full ids, epochs, and every step
-  -V, --version    print the version
-  -h, --help       show the help of any command
+const ENDING = `Global options:
+  --self <name>             this party, if several are here; or ${SELF_VARIABLE}
+  --config <file>           cluster file (default: "cluster.json")
+  --state <folder>          this party's state folder, which holds its keys
+  --settings <file>         settings of this party's daemon
+  --passphrase-file <file>  read the state folder's passphrase from this file
+  --json                    print JSON on standard output, one object per line
+  --verbose                 print all details: full ids, epochs, and every step
+  --log-level <level>       silent, error, warn (default), info, debug or trace
+  --timeout <time>          time limit for the operation, such as 90s or 10m
+  --connect-timeout <time>  time limit for all parties to connect
+  --multiplication <name>   ECDSA with paillier or ot (oblivious transfer)
+  --arithmetic <name>       compute in typescript or openssl (constant time)
+  -V, --version             print the version
+  -h, --help                show the help of any command
 More: ecdsa-mpc help COMMAND | options | examples | environment | exit-status
 `;
 
@@ -48,12 +53,32 @@ function programHelp(program: Command): string {
   return `Usage: ecdsa-mpc ${program.usage()}\n\n${program.description()}\n\n${groups.join('\n')}${rest}\n\n${ENDING}`;
 }
 
+const MIN_WIDTH = 50;
+const MAX_WIDTH = 100;
+
 export const HELP_CONFIGURATION: HelpConfiguration = {
-  showGlobalOptions: true,
-  visibleGlobalOptions: sharedOptionsOf,
-  formatHelp: (command, help) =>
-    command.parent ? Help.prototype.formatHelp.call(help, command, help) : programHelp(command),
+  // By default, Commander does not wrap at all where fewer than 40 columns are left for a description.
+  minWidthToWrap: 1,
+  prepareContext({ helpWidth }) {
+    // A pipe has no width, and some terminals report 0.
+    this.helpWidth = Math.min(Math.max(helpWidth || 80, MIN_WIDTH), MAX_WIDTH);
+  },
+  subcommandTerm: (command) => command.name(),
+  visibleOptions: listedOptions,
+  optionDescription: (option) =>
+    `${new Help().optionDescription(option)}${option.mandatory ? ' (required)' : ''}`,
+  formatHelp: (command, help) => (command.parent ? commandHelp(command, help) : programHelp(command)),
 };
+
+function exitStatusTopic(): string {
+  const help = new Help();
+  const rows = [{ exit: 0, meaning: 'done' }, ...Object.values(ERROR_CODES), UNDECIDED_PAYMENT]
+    .sort((a, b) => a.exit - b.exit)
+    .map(({ exit, meaning }, at, all) =>
+      help.formatItem(exit === all[at - 1]?.exit ? '' : String(exit), 3, meaning, help),
+    );
+  return `Exit status:\n${rows.join('\n')}`;
+}
 
 function optionsTopic(program: Command): string {
   const help = new Help();
@@ -64,14 +89,16 @@ function optionsTopic(program: Command): string {
     options
       .map((option) => help.formatItem(option.flags, width, help.optionDescription(option), help))
       .join('\n');
-  return `Every command accepts these options. Its own help lists those that have an effect.
+  return `Every command accepts these options, and ignores those that do not apply to it.
 
 Options:\n${rows(shared)}\n\nOptions of run and demo:\n${rows(ofCeremony)}`;
 }
 
-const EXAMPLES = `Try it:
-  $ ecdsa-mpc dev                   start a throw-away cluster
-  $ ecdsa-mpc demo                  run the ceremony on this machine
+const EXAMPLES = `Start a throw-away cluster:
+  $ ecdsa-mpc dev
+
+Run the ceremony with all parties on this machine, or as one party:
+  $ ecdsa-mpc demo
   $ ecdsa-mpc --self=bob --message="Sign this message"
 
 Set up each party:
@@ -99,7 +126,7 @@ const TOPICS: ReadonlyMap<string, (program: Command) => string> = new Map([
   ['options', optionsTopic],
   ['examples', () => EXAMPLES],
   ['environment', () => ENVIRONMENT],
-  ['exit-status', () => `Exit status:\n${exitStatusTable()}`],
+  ['exit-status', exitStatusTopic],
 ]);
 
 export const TOPIC_NAMES: readonly string[] = [...TOPICS.keys()];

@@ -192,78 +192,36 @@ test('a missing subcommand prints help, as an error', async () => {
   assert.match(stderr, /^Usage: ecdsa-mpc backup /);
 });
 
-const COMMANDS = [
-  'run',
-  'demo',
-  'certs',
-  'certs ca',
-  'certs request',
-  'certs sign',
-  'certs install',
-  'certs check',
-  'keygen',
-  'keys',
-  'keys export-public',
-  'sign',
-  'pay',
-  'payments',
-  'payments cancel',
-  'balances',
-  'import',
-  'refresh',
-  'reshare',
-  'backup',
-  'backup keygen',
-  'backup create',
-  'backup inspect',
-  'backup verify',
-  'backup prune',
-  'backup export',
-  'backup recover',
-  'backup open',
-  'contracts entry',
-];
-
 const SHARED = [
   ...['--self', '--config', '--json', '--log-level', '--timeout', '--connect-timeout'],
   ...['--state', '--passphrase-file'],
 ];
 
-test('the help of every command shows its usage and the shared options, and examples unless it only groups others', async () => {
-  for (const name of COMMANDS) {
-    const { status, stdout, stderr } = await command([...name.split(' ').filter(Boolean), '--help']);
-    assert.deepEqual([status, stderr], [0, ''], name);
-    assert.ok(stdout.startsWith(`Usage: ecdsa-mpc ${name}`), name);
-    assert.ok(stdout.includes('\n  --json'), name);
-    if (name === 'backup') continue;
-    assert.match(stdout, /\nExamples:\n {2}\$ (SAVE_BACKUP=1 )?ecdsa-mpc /, name);
-    assert.match(stdout, /\nExit status: see `ecdsa-mpc help exit-status`\n/, name);
-    // No example may show `approve` or `reject` with a shortened id, because they accept only the full id.
-    assert.doesNotMatch(stdout, /ecdsa-mpc (approve|reject) [0-9a-f]/, name);
-  }
-});
-
 test('help exit-status explains every exit status', async () => {
   const { stdout } = await command(['help', 'exit-status']);
   for (const { exit, meaning } of Object.values(ERROR_CODES)) {
-    assert.ok(stdout.includes(meaning), meaning);
+    assert.ok(stdout.replace(/\s+/g, ' ').includes(meaning), meaning);
     assert.match(stdout, new RegExp(`\n  ${exit} +\\S`));
   }
 });
 
-test('the top-level help fits on one screen, and lists every command before the options', async () => {
+test('the top-level help has one line for every command, and then one for every global option', async () => {
   const { stdout } = await command(['--help']);
   const lines = stdout.trimEnd().split('\n');
-  assert.ok(lines.length <= 50, `${lines.length} lines`);
+  assert.ok(lines.length <= 58, `${lines.length} lines`);
   assert.deepEqual(
     lines.filter((line) => line.length > 80),
     [],
   );
-  const [commands = ''] = stdout.split('\nOptions:');
+  const [commands = '', options = ''] = stdout.split('\nGlobal options:');
   const program = buildProgram({ signal: new AbortController().signal, becomeService: () => {} });
   assert.deepEqual(
     commands.match(/^ {2}.+/gm)?.sort(),
     program.commands.map((each) => `  ${each.name().padEnd(15)}${each.summary()}`).sort(),
+  );
+  assert.deepEqual(
+    options.match(/--[\w-]+/g)?.sort(),
+    ['--help', ...program.options.map(({ long }) => long)].sort(),
   );
   assert.equal((await command(['help'])).stdout, stdout);
 });
@@ -281,22 +239,9 @@ test('help topics cover what the top-level help omits, and `help` accepts subcom
     '--threads',
   ])
     assert.ok(options.includes(`\n  ${option} `), option);
-  const statuses = await help('exit-status');
-  for (const { meaning } of Object.values(ERROR_CODES)) assert.ok(statuses.includes(meaning), meaning);
   assert.match(await help('examples'), /ecdsa-mpc demo/);
   assert.match(await help('environment'), /ECDSA_MPC_SELF/);
   assert.equal(await help('keys', 'freeze'), (await command(['keys', 'freeze', '--help'])).stdout);
-});
-
-test('the help of a command lists the shared options that have an effect on it', async () => {
-  const flags = async (name: string): Promise<string[]> =>
-    (await command([...name.split(' '), '--help'])).stdout.match(/(?<=^ {2})--[\w-]+/gm) ?? [];
-  const ofSign = await flags('sign');
-  for (const option of SHARED) assert.ok(ofSign.includes(option), option);
-  assert.deepEqual(await flags('backup inspect'), ['--json', '--log-level']);
-  assert.ok(!(await flags('demo')).includes('--self'));
-  assert.ok((await flags('keys export-public')).includes('--derive'));
-  assert.ok(!(await flags('keys freeze')).includes('--derive'));
 });
 
 test('help loads no library except the command-line parser', async () => {

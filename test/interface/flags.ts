@@ -33,7 +33,7 @@ function flagsOf(entry: string): [string, object][] {
 export async function noteFlags(product: Product, command = ''): Promise<void> {
   const { status: code, stdout: help } = await product.output(`${command} --help`);
   const usage = help.split('\n')[0]!.replace(/ \[(options|command)\]/g, '');
-  // The top-level help omits most options, and refers to `help options` for them.
+  // The top-level help omits choices and defaults, and refers to `help options` for them.
   const options = /\| options \|/.test(help) ? (await product.output('help options')).stdout : help;
   const flags = Object.fromEntries(entriesOf(options, /^Options.*:\n/).flatMap(flagsOf));
   product.note(`${command} --help`.trim(), [{ usage: unnamed(usage), flags }], code);

@@ -6,7 +6,6 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { parsePeriod } from '../../core/duration.js';
 import { MpcError } from '../../core/errors.js';
-import { addExamples } from '../help.js';
 import type { CommandContext } from '../options.js';
 import { withSubmitFlags } from '../submit-flags.js';
 
@@ -55,7 +54,8 @@ const groupOption = (): Option =>
 const passkeyOption = (): Option =>
   new Option(
     '--passkey <fingerprint>',
-    'passkey fingerprint that the approver gave you, at least 16 digits; required unless the name has one new passkey, which operators have invited and nobody has rejected',
+    'at least 16 digits of the fingerprint that the approver gave you; optional if their only new ' +
+      "passkey came by an operator's invitation, and nobody has rejected it",
   ).argParser((text, earlier: string[] = []) => [...earlier, ...text.split(',').map(hexOption(16))]);
 
 /**
@@ -71,26 +71,27 @@ function either(argument: string | undefined, flag: string | undefined, what: st
 }
 
 const HOW =
-  'The command validates the new approval policy, shows the change, and proposes it. The current rules ' +
-  'decide who must approve it. If no policy with approvers is active yet, the command edits the draft for ' +
-  '`approvals setup`.';
+  'The command shows the change and proposes it, and the current rules decide who must approve ' +
+  'it. Before the first policy with approvers is active, it edits the draft for `approvals ' +
+  'setup`.';
 
 const editing = (name: string, summary: string, description: string): Command =>
-  withSubmitFlags(new Command(name))
-    .summary(summary)
-    .description(`${description} ${HOW}`)
+  new Command(name).summary(summary).description(`${description}\n\n${HOW}`);
+
+const withEditOptions = (command: Command): Command =>
+  command
     .option('--file <file>', 'edit this draft instead of proposing the change, to combine several changes')
     .option('--dry-run', 'show the change without applying it');
 
 export function setupCommand(context: CommandContext): Command {
-  const command = new Command('setup')
+  return new Command('setup')
     .summary('set up the first approval policy, together with the other operators')
     .description(
-      'Set up the first approval policy. All operators run this command at the same time, and one of them ' +
-        'names the approvers. It prints invitation links where the approvers create passkeys, then shows the ' +
-        'policy, its hash and the passkey fingerprints. Compare these with the others and type yes: the command ' +
-        'installs the policy at this party, and sets `"approval": "policy"` in the settings. A party that joins ' +
-        'later also runs this command.',
+      'Set up the first approval policy. All operators run this command at the same time, and one of ' +
+        'them names the approvers. A party that joins later runs it too.\n\n' +
+        'It prints links where the approvers create passkeys, and then the policy, its hash and the ' +
+        'passkey fingerprints. Compare these with the others, and type yes to install the policy and ' +
+        'set `"approval": "policy"` at this party.',
     )
     .argument('[people...]', 'names of the approvers')
     .addOption(new Option('--people <names>').argParser(listOption).hideHelp())
@@ -102,11 +103,6 @@ export function setupCommand(context: CommandContext): Command {
       const names = [...people.flatMap(wordsIn), ...(flags.people ?? [])];
       await (await import('../actions/approvals-setup.js')).setup(names, self.optsWithGlobals(), context);
     });
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc approvals setup ann bea cleo     at one party
-  $ ecdsa-mpc approvals setup                  at each of the others`,
-  );
 }
 
 const nameFlag = (): Option => new Option('--name <name>').hideHelp();
@@ -115,15 +111,17 @@ function approverCommands(context: CommandContext): Command[] {
   const add = editing(
     'add-person',
     'add an approver, viewer or clerk who has enrolled a passkey',
-    'Add somebody who has created a passkey at one console and confirmed it at another. For an existing ' +
-      'name, add the new passkey; with --group, --asks or another --role, only if --passkey names it.',
+    'Add a person who has created a passkey at one console and confirmed it at another. If the ' +
+      'person is already in the policy, add their new passkey. When you change their --group, --asks ' +
+      'or --role, a passkey is added only if --passkey names it.',
   )
     .argument('[name]', 'the name that the approver enrolled with')
     .addOption(nameFlag())
     .addOption(
       new Option(
         '--role <role>',
-        'a viewer reads and exports, and a clerk can also send; by default the present role, or else approver',
+        'a viewer can read and export, and a clerk can also send payments; a new person is an approver ' +
+          'by default',
       ).choices(['approver', 'clerk', 'viewer']),
     )
     .addOption(groupOption())
@@ -181,7 +179,8 @@ function payeeCommands(context: CommandContext): Command[] {
     .option('--list <list>', 'name of the allowlist; required if the policy has several')
     .option(
       '--hold <duration>',
-      'let no rule match the entry for this long, such as 24h or 7d; counts from now, not from the approval',
+      'wait this long before rules accept the address, such as 24h or 7d; counts from now, not from ' +
+        'the approval',
       holdOption,
     )
     .action(async (first: string | undefined, second: string | undefined, flags, self: Command) => {
@@ -252,9 +251,10 @@ function tokenCommands(context: CommandContext): Command[] {
 function budgetCommands(context: CommandContext): Command[] {
   const add = editing(
     'add-budget',
-    'add a ceiling for what all rules together allow',
-    'Add a budget: a ceiling for the amounts that all rules together allow in a day or a month. A budget allows ' +
-      'nothing by itself. It adds its assets at face value, and starts at zero.',
+    'limit what may be spent in a day or a month',
+    'Limit what may be spent in a day or a month, whichever rule allows it. A budget allows nothing ' +
+      'by itself. Its total starts at zero, and counts several assets at face value: 1 USDC and 1 ' +
+      'USDT make 2.',
   )
     .argument('<name>', 'name of the budget, shown to approvers and in denials')
     .requiredOption(
@@ -290,13 +290,7 @@ function budgetCommands(context: CommandContext): Command[] {
       const budget = { name, symbols, to, key, perDay, perMonth, monthZone };
       await (await actions()).addBudget(budget, self.optsWithGlobals(), context);
     });
-  return [
-    addExamples(
-      add,
-      `  $ ecdsa-mpc approvals add-budget Acme --asset USDC --chain base --to "Acme Ltd" --per-month 20000
-  $ ecdsa-mpc approvals add-budget stablecoins --asset USDC,USDT --chain ethereum,base --per-day 50000`,
-    ),
-  ];
+  return [add];
 }
 
 function partyCommands(context: CommandContext): Command[] {
@@ -353,6 +347,6 @@ function moveCommands(context: CommandContext): Command[] {
 }
 
 export const editCommands = (context: CommandContext): Command[] =>
-  [approverCommands, payeeCommands, tokenCommands, budgetCommands, partyCommands, moveCommands].flatMap(
-    (commands) => commands(context),
-  );
+  [approverCommands, payeeCommands, tokenCommands, budgetCommands, partyCommands, moveCommands]
+    .flatMap((commands) => commands(context))
+    .map((command) => withSubmitFlags(withEditOptions(command)));

@@ -1,7 +1,6 @@
 /** Flags and help of `ecdsa-mpc approvals`. */
 
 import { Command, InvalidArgumentError } from 'commander';
-import { addExamples } from '../help.js';
 import { withMessageOptions } from '../message-options.js';
 import { type CommandContext, digitsOption, namesOption } from '../options.js';
 import { withSubmitFlags } from '../submit-flags.js';
@@ -9,20 +8,6 @@ import { editCommands, setupCommand } from './approvals-edits.js';
 
 const actions = () => import('../actions/approvals.js');
 const changeActions = () => import('../actions/approvals-change.js');
-
-const EXAMPLES = `  $ ecdsa-mpc approvals setup ann bea cleo
-  $ ecdsa-mpc approvals add-payee 0x70997970C51812dc3A010C7d01b50e0d17dc79C8 "Acme Ltd"
-  $ ecdsa-mpc approvals add-budget Acme --asset USDC --to "Acme Ltd" --per-month 20000
-  $ ecdsa-mpc approvals init approvals.json --self alice
-  $ ecdsa-mpc approvals check approvals.json
-  hash 5f1c…, 4 tests pass
-  payments to known payees
-    Spending USDC on Ethereum (chain 1) with the key treasury to an address in the
-      >  list payees, up to 250,000 USDC at a time, needs the approval of 2 of the
-  …
-  $ ecdsa-mpc approvals check approvals.json 250 USDC --to "Acme Ltd"
-  $ ecdsa-mpc approvals check approvals.json --key treasury --kind ethereum --message-file payment.hex
-  $ ecdsa-mpc approvals explain ID --self bob`;
 
 function clientOption(text: string): string {
   if (/^[a-z][a-z0-9-]{0,39}$/.test(text)) return text;
@@ -33,10 +18,11 @@ export function approvalsCommand(context: CommandContext): Command {
   const init = new Command('init')
     .summary('write a draft of the approval policy')
     .description(
-      'Write a draft of the approval policy for you to edit. Without --self, it is a starter draft with every ' +
-        "party's console and starter rules: this command never takes the party from the files in the folder. " +
-        'With --self, while the daemon runs, the draft contains the active policy. While that has no approvers, the draft also ' +
-        'contains those whom the operators have invited. Afterwards only `approvals add-person` adds a passkey.',
+      "Write a draft of the approval policy for you to edit. It has starter rules and every party's " +
+        'console. To begin with the active policy instead, give --self while the daemon runs, even if ' +
+        'only one party is here.\n\n' +
+        'Until the active policy has approvers, that draft also lists those whom the operators have ' +
+        'invited. Later, use `approvals add-person`.',
     )
     .argument('<file>', 'the file to write')
     .action(async (file: string, _options, self: Command) =>
@@ -46,10 +32,11 @@ export function approvalsCommand(context: CommandContext): Command {
   const check = withMessageOptions(new Command('check'))
     .summary('validate an approval policy and show who can do what')
     .description(
-      'Validate an approval policy and run its tests. Prints its hash, what each rule allows, what each ' +
-        'approver can approve, and warnings about likely mistakes. With a payment or a message, says instead ' +
-        'which rule would apply to it, who must approve and which budgets it would use, like `sign --dry-run`, and ' +
-        'exits with status 4 if it would be denied. Nothing is signed, and no daemon or node is needed.',
+      'Validate an approval policy and run its tests. The command prints its hash, what each rule and ' +
+        'approver can allow, and warnings about likely mistakes.\n\n' +
+        'With a payment or a message, it shows which rule would apply, who must approve, and which ' +
+        'budgets would be used. The exit status is 4 for a denial. Nothing is signed, and no daemon or ' +
+        'node is needed.',
     )
     .argument('<file>', 'the approval policy')
     .argument('[amount]', 'amount of a payment to try, such as 250')
@@ -120,10 +107,9 @@ export function approvalsCommand(context: CommandContext): Command {
   const suspend = new Command('suspend')
     .summary('suspend an approver')
     .description(
-      'Suspend an approver at every party, for example after a lost phone or when they leave. Their approvals ' +
-        'do not count until the suspension is lifted, even if the policy removes them and names them again. --off lifts ' +
-        "this party's suspension everywhere, and other parties' suspensions at this party only. " +
-        'It warns if the approver still has every passkey that they had when they were suspended.',
+      'Suspend an approver at every party, for example after a lost phone. Their approvals do not ' +
+        'count until the suspension is lifted, even if they are removed from the policy and added ' +
+        'again.',
     )
     .argument('<person>', "the approver's name in the approval policy")
     .option('--off', "lift this party's suspension everywhere, and other parties' suspensions here")
@@ -139,11 +125,11 @@ export function approvalsCommand(context: CommandContext): Command {
   const ignoreTotals = new Command('ignore-totals')
     .summary("ignore a party's spend totals and payments")
     .description(
-      'Ignore the spend totals and reservations that another party reports, at this party only, until --off. Use ' +
-        'this if `status` shows that the party blocks a limit. This weakens every limit: what that party signs then ' +
-        'counts here only if a cosigner reports it, so a limit can be exceeded by what it signs with parties that ' +
-        'are down or dishonest. This party also takes no part in payments that are submitted at that party, and no ' +
-        'longer waits for its payment ids, so an earlier id can be paid again. The audit log records the change.',
+      'Make this party ignore the spending that another party reports or has reserved. Use this if ' +
+        '`status` shows that the other party blocks a limit. The audit log records it.\n\n' +
+        'This weakens every limit: what the ignored party signs counts here only if a cosigner reports ' +
+        "it. This party also takes no part in that party's payments, and no longer waits for its " +
+        'payment ids, so an earlier id can be paid again.',
     )
     .argument('<party>', 'the party to ignore')
     .option('--off', 'stop ignoring the party')
@@ -169,5 +155,5 @@ export function approvalsCommand(context: CommandContext): Command {
     .addCommand(propose)
     .addCommand(suspend)
     .addCommand(ignoreTotals);
-  return addExamples(command, EXAMPLES);
+  return command;
 }

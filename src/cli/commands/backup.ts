@@ -1,7 +1,6 @@
 /** Flags and help of `ecdsa-mpc backup`. */
 
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { addExamples } from '../help.js';
 import { type CommandContext, keyOption, namesOption } from '../options.js';
 
 export function backupCommand(context: CommandContext): Command {
@@ -23,7 +22,7 @@ export function backupCommand(context: CommandContext): Command {
 }
 
 function keygenCommand({ signal }: CommandContext): Command {
-  const command = new Command('keygen')
+  return new Command('keygen')
     .summary('generate a recovery key pair')
     .description(
       'Generate a key pair for encrypting backups. Use the public key, PREFIX.pub.pem, with `backup setup`, ' +
@@ -39,24 +38,17 @@ function keygenCommand({ signal }: CommandContext): Command {
     .action(async (_options, self: Command) =>
       (await import('../actions/backup-keygen.js')).keygen(self.optsWithGlobals(), signal),
     );
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc backup keygen --type p256 --out safe/recovery
-  made safe/recovery.pub.pem
-  made safe/recovery.key.pem: whoever holds this key can open the backups; without it the backups are lost
-  recovery key SHA-256 5be1…07, as \`init\` and \`backup setup\` show it
-  $ ecdsa-mpc backup setup safe/recovery.pub.pem --self alice`,
-  );
 }
 
 function setupCommand(context: CommandContext): Command {
-  const command = new Command('setup')
+  return new Command('setup')
     .summary('turn on automatic backups, and back up every share')
     .description(
-      'Configure this party to back up every share to a public recovery key, or to trustees, and create the ' +
-        'backups that are missing. The daemon may be running or stopped. The public key is copied beside the ' +
-        'settings. Repeating the command is safe; with another key or folder, every share is backed up again, and ' +
-        'earlier backups stay. The exit status is 5 if a key is left without a backup. Run the command at every party.',
+      'Back up every share of this party, now and in future, to a public recovery key or to trustees. ' +
+        'Run the command at every party, with or without a running daemon. The exit status is 5 if a ' +
+        'key is left without a backup.\n\n' +
+        'It is safe to repeat. With another recovery key or folder, every share is backed up again, and ' +
+        'earlier backups stay.',
     )
     .argument('<file>', 'PEM public recovery key, or JSON list of trustees')
     .option(
@@ -66,18 +58,10 @@ function setupCommand(context: CommandContext): Command {
     .action(async (file: string, _options, self: Command) =>
       (await import('../actions/backup-setup.js')).setup(file, self.optsWithGlobals(), context),
     );
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc backup setup recovery-alice.pub.pem --folder /mnt/backups/alice
-  created the folder /mnt/backups/alice
-  …
-  50 of 50 keys have a verified backup
-  Every new share of alice will be backed up in /mnt/backups/alice`,
-  );
 }
 
 function createCommand(context: CommandContext): Command {
-  const command = new Command('create')
+  return new Command('create')
     .summary('back up the share of a stored key, or of all keys')
     .description(
       "Encrypt this party's share of a key to a public recovery key or to trustees, verify the backup, and " +
@@ -100,19 +84,10 @@ function createCommand(context: CommandContext): Command {
     .action(async (_options, self: Command) =>
       (await import('../actions/backup-create.js')).create(self.optsWithGlobals(), context),
     );
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc backup create --self alice --to recovery-alice.pub.pem --out alice.backup
-  [alice] ✓ Backup created and verified
-  [alice]   Backup written to alice.backup
-  $ ecdsa-mpc backup create --all
-  …
-  50 of 50 keys have a verified backup in backups; 50 made now`,
-  );
 }
 
 function inspectCommand(): Command {
-  const command = new Command('inspect')
+  return new Command('inspect')
     .summary("print a backup's metadata; needs no key")
     .description(
       'Print the metadata of a backup without verifying it. To verify a backup, use `backup verify`.',
@@ -121,55 +96,39 @@ function inspectCommand(): Command {
     .action(async (file: string, _options, self: Command) =>
       (await import('../actions/backup-inspect.js')).inspect(file, self.optsWithGlobals()),
     );
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc backup inspect backup-alice.hex
-  Label:         backup-alice-1763798400
-  Party:         alice
-  …`,
-  );
 }
 
 function verifyCommand(): Command {
-  const command = new Command('verify')
+  return new Command('verify')
     .summary('verify that backups are recoverable; needs no secret')
     .description(
-      'Verify, without any secret, that the recovery key can decrypt a backup to the share that it claims to ' +
-        'contain. Use the options to check it against values that you trust: the public key, the party, and the ' +
-        "party's public share, which `backup inspect` shows in any other party's backup of the same epoch. With " +
-        'several files, also report whether they are enough to rebuild the private key. With the backup folders ' +
-        'of a quorum, run a restore drill, which fails if any key could not be rebuilt from them, and says ' +
-        'whether each folder has its configuration. The command never actually rebuilds a key.',
+      'Verify, without any secret, that the recovery key can decrypt a backup to the right share. Use ' +
+        'the options to compare it with values that you trust.\n\n' +
+        'With several files, the command also says whether they are enough to rebuild the key. With the ' +
+        'backup folders of a quorum, it runs a restore drill: it fails if any key could not be rebuilt, ' +
+        'and says whether each folder has its configuration. No key is actually rebuilt.',
     )
     .argument('<files...>', 'backup files, or backup folders')
     .option('--public-key <key>', 'expected public key: a PEM file, or hex as `keys` prints it')
     .option('--share-of <name>', 'the party whose share the backup must contain')
-    .option('--public-share <hex>', 'expected public share of that party')
+    .option(
+      '--public-share <hex>',
+      "expected public share of that party, as `backup inspect` shows it in another party's backup of " +
+        'the same epoch',
+    )
     .action(async (files: string[], _options, self: Command) =>
       (await import('../actions/backup-verify.js')).verify(files, self.optsWithGlobals()),
     );
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc backup verify backups/alice backups/bob
-  ✓ treasury (1f6c7d0a): the backups of alice, bob rebuild it (epoch 1)
-  These folders rebuild 1 of 1 key
-  $ ecdsa-mpc backup verify backup-alice.hex --public-key 04abc123… --share-of alice
-  ✓ The backup opens to alice's share of the key 04abc123… (epoch 1)
-    checked against: public key
-  $ ecdsa-mpc backup verify alice.backup bob.backup charlie.backup --public-key 04abc123…
-  ✓ Together the backups rebuild the key 04abc123… (epoch 1): alice + bob + charlie
-    checked against: public key`,
-  );
 }
 
 function pruneCommand(context: CommandContext): Command {
-  const command = new Command('prune')
-    .summary('delete superseded backups, if the copies pass the drill')
+  return new Command('prune')
+    .summary('delete old backups, after checking the off-site copies')
     .description(
-      "Run the restore drill on copies of the backup folders, and then delete this party's superseded backups. " +
-        'If the drill fails, nothing is deleted. A key keeps its old backups if the copies do not have its ' +
-        'current shares, or if the folder has no valid backup of its current share. In all these cases the exit ' +
-        'status is 5. The command needs no secret, and the daemon may be running.',
+      "Delete this party's superseded backups, but only if the copies of the backup folders pass " +
+        '`backup verify`. The command needs no secret, and the daemon may be running.\n\n' +
+        'A key keeps its old backups unless both the copies and this folder have valid backups of its ' +
+        'current shares. The exit status is 5 if any check fails.',
     )
     .requiredOption('--copies <folders...>', 'off-site copies of the backup folders of at least a quorum')
     .option('--folder <folder>', 'folder to prune (default: the setting backup.folder)')
@@ -177,25 +136,18 @@ function pruneCommand(context: CommandContext): Command {
     .action(async (_options, self: Command) =>
       (await import('../actions/backup-prune.js')).prune(self.optsWithGlobals(), context),
     );
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc backup prune --copies /mnt/copies/alice /mnt/copies/bob /mnt/copies/charlie
-  ✓ treasury: deleted 30 superseded backups; epoch 30 is current
-  Deleted 30 superseded backups of alice in backups/alice`,
-  );
 }
 
 function recoverCommand(context: CommandContext): Command {
-  const command = new Command('recover')
+  return new Command('recover')
     .summary('restore shares from a backup file or folder')
     .description(
-      "Decrypt a backup with the private recovery key, verify the share, and store it in this party's state " +
-        'folder, which is created if needed. The share is never displayed. --check writes nothing. --out writes ' +
-        'the share as 64 hex digits to a new file (mode 0600) instead of storing it. For a backup with trustees, ' +
-        'the command prints their instructions and prompts for their answers. Given a folder, it recovers all ' +
-        'keys of this party with their freezes and suspensions, lists the files that it could not use, and ' +
-        'creates a TLS key and a CSR if the machine has no TLS key. It also restores the cluster file, the ' +
-        'settings and the approval policy if they are missing, after you have confirmed them.',
+      "Decrypt a backup, verify the share, and store it in this party's state folder, which is " +
+        'created if needed. The share is never displayed. For a backup with trustees, the command ' +
+        'prints their instructions and asks for their answers.\n\n' +
+        'From a folder, it recovers all keys of this party, with freezes and suspensions. It also ' +
+        'offers to restore a missing cluster file, settings and approval policy, and creates a TLS key ' +
+        'and a CSR if there is no TLS key.',
     )
     .argument('<file>', 'backup file, or a folder of backups')
     .option('--recovery-key <file>', 'PEM private recovery key, without passphrase; not for trustees')
@@ -211,23 +163,14 @@ function recoverCommand(context: CommandContext): Command {
       epochsOption,
     )
     .option('--yes', 'restore the configuration without asking')
-    .option('--check', 'only check that the backup can be decrypted')
-    .option('--out <file>', 'write the share to this file instead')
+    .option('--check', 'check that the backup can be decrypted, and write nothing')
+    .option(
+      '--out <file>',
+      'write the unencrypted share as 64 hex digits to this new file (mode 0600) instead of storing ' + 'it',
+    )
     .action(async (file: string, _options, self: Command) =>
       (await import('../actions/backup-recover.js')).recover(file, self.optsWithGlobals(), context),
     );
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc backup recover alice.backup --recovery-key recovery-alice.key.pem --self alice
-  new passphrase for the stored keys:
-  …
-  ✓ The backup opens to alice's share of the key 04abc123… (epoch 1)
-    stored in state/alice; next, refresh the key: ecdsa-mpc refresh --key 1f6c7d0a
-  $ ecdsa-mpc backup recover alice.backup --recovery-key recovery-alice.key.pem --check
-  $ ecdsa-mpc backup recover backups --recovery-key recovery-alice.key.pem --self alice
-  …
-  Recovered 50 of 50 keys of alice into state/alice`,
-  );
 }
 
 function epochsOption(text: string): Map<string, number> {
@@ -241,7 +184,7 @@ function epochsOption(text: string): Map<string, number> {
 }
 
 function openCommand({ signal }: CommandContext): Command {
-  const command = new Command('open')
+  return new Command('open')
     .summary('decrypt your part of a backup, as a trustee')
     .description(
       'Decrypt your part of a backup that is encrypted to trustees. The recovering machine runs `backup ' +
@@ -256,29 +199,26 @@ function openCommand({ signal }: CommandContext): Command {
     .action(async (file: string, _options, self: Command) =>
       (await import('../actions/backup-open.js')).answer(file, self.optsWithGlobals(), signal),
     );
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc backup open alice.backup --recovery-key ann.key.pem --request 0004ab…
-  Party:       alice
-  …
-  Type "yes" to decrypt your part: yes
-  ann 04c1…`,
-  );
 }
 
 function exportCommand({ signal }: CommandContext): Command {
-  const command = new Command('export')
+  return new Command('export')
     .summary('export the full private key from backups (last resort)')
     .description(
-      'Rebuild the private key offline from the backups of a quorum, and write it to a new file (mode 0600) as ' +
-        'unencrypted PKCS #8 PEM, or in another --format. Given folders, it uses the newest epoch that a quorum ' +
-        'has. An Ed25519 key has no seed, so it is written as a hex scalar instead. Anyone ' +
-        'who has the file can sign alone, permanently: a refresh does not revoke it. To confirm the export, type ' +
-        'the first eight digits of the key id.',
+      'Rebuild the private key offline from the backups of a quorum, and write it unencrypted to a ' +
+        'new file (mode 0600). Anyone who has the file can sign alone, permanently: a refresh does not ' +
+        'revoke it. You are asked to confirm.\n\n' +
+        'The default format is PKCS #8 PEM, or a hex scalar for Ed25519, whose shared keys have no ' +
+        'seed. From folders, the command uses the newest epoch that a quorum has.',
     )
     .argument('<files...>', 'backup files, one per party, or backup folders')
     .addOption(keyOption())
-    .option('--recovery-key <files...>', 'PEM private recovery keys of these backups, in any order', [])
+    .addOption(
+      new Option(
+        '--recovery-key <files...>',
+        'PEM private recovery keys of these backups, in any order',
+      ).default([], 'none'),
+    )
     .requiredOption('--out <file>', 'new file for the private key')
     .addOption(
       new Option(
@@ -295,15 +235,6 @@ function exportCommand({ signal }: CommandContext): Command {
     .action(async (files: string[], _options, self: Command) =>
       (await import('../actions/backup-export.js')).exportKey(files, self.optsWithGlobals(), signal),
     );
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc backup export alice.backup bob.backup --out whole.pem --recovery-key alice.key.pem bob.key.pem
-  This command puts the whole key 480f84ca050608d7a17899736cf248c0 into whole.pem.
-  Whoever has this file can sign alone, for ever. No refresh and no resharing changes that.
-  To go on, type the first eight digits of the key id: 480f84ca
-  ✓ The key 480f84ca050608d7a17899736cf248c0 is in whole.pem
-  $ ecdsa-mpc backup export copies/alice copies/bob --key treasury --format hex --out key.txt --recovery-key alice.key.pem bob.key.pem`,
-  );
 }
 
 const decryptWithOption = (): Option =>

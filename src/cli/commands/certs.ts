@@ -2,34 +2,19 @@
 
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { MpcError } from '../../core/errors.js';
-import { addExamples } from '../help.js';
 import { type CommandContext, daysOption } from '../options.js';
 
 const actions = () => import('../actions/certs.js');
 
-const EXAMPLES = `  $ ecdsa-mpc certs                      all certificates on one machine, for a trial
-  made certs/rootCA.pem, valid until 2035-11-20
-  made certs/rootCA-key.pem
-  made certs/alice-cert.pem, valid until 2028-02-25
-  made certs/alice-key.pem
-  …
-  $ ecdsa-mpc certs --config production.json
-
-  Without any key leaving its machine:
-  $ ecdsa-mpc certs ca                                    where the CA is
-  $ ecdsa-mpc certs request --self alice                  on alice's machine, and likewise on the others
-  $ ecdsa-mpc certs sign *.csr                            where the CA is
-  $ ecdsa-mpc certs install alice.bundle                  on alice's machine, and likewise on the others`;
-
 export function certsCommand(context: CommandContext): Command {
-  const command = new Command('certs')
+  return new Command('certs')
     .summary('create, sign and install TLS certificates')
     .description(
-      'Create a certificate authority (CA) and a P-256 certificate for each party in the cluster file. Private ' +
-        'keys are readable only by their owner. Existing files are checked, never overwritten. Give each party ' +
-        'its own certificate and key, and the CA certificate. Protect the CA key: anyone who has it can admit ' +
-        'parties to the cluster. Use the subcommands to keep each key on its own machine, and to renew ' +
-        'certificates.',
+      'Create a certificate authority (CA), and a TLS key and certificate for each party in the ' +
+        'cluster file. Existing files are never overwritten. Give each party its own key and ' +
+        'certificate, and the CA certificate. Protect the CA key: anyone who has it can admit parties ' +
+        'to the cluster.\n\n' +
+        'Use the subcommands to keep each key on its own machine, and to renew certificates.',
     )
     .option('--if-none', 'without a subcommand: do nothing if the CA certificate already exists')
     .hook('preSubcommand', (parent) => {
@@ -44,11 +29,10 @@ export function certsCommand(context: CommandContext): Command {
     .addCommand(installCommand())
     .addCommand(checkCommand())
     .action(async (_options, self: Command) => (await actions()).makeCerts(self.optsWithGlobals()));
-  return addExamples(command, EXAMPLES);
 }
 
 function caCommand(): Command {
-  const command = new Command('ca')
+  return new Command('ca')
     .summary("create only the cluster's CA")
     .description(
       "Create the cluster's certificate authority (CA). Every party needs the CA certificate, which is written " +
@@ -57,42 +41,23 @@ function caCommand(): Command {
         'kept.',
     )
     .action(async (_options, self: Command) => (await actions()).makeCa(self.optsWithGlobals()));
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc certs ca
-  made certs/rootCA.pem, valid until 2035-11-20
-  made certs/rootCA-key.pem
-    CA:          SHA-256 52d1…b3, which every party compares`,
-  );
 }
 
 function requestCommand(): Command {
-  const command = new Command('request')
+  return new Command('request')
     .summary("create this party's TLS key and CSR, on its own machine")
     .description(
-      "Create this party's private TLS key (mode 0600), unless it exists, and a certificate signing request " +
-        '(CSR, PKCS#10). The private key stays on this machine. The CSR is not secret, but an attacker could ' +
-        'replace it in transit, so send the "Public key" line to the CA operator over a separate channel. To ' +
-        'renew a certificate, run the command again. --new-key generates a new key, which is kept as ' +
-        'NAME-key.pem.new until `certs install`.',
+      "Create a certificate signing request (CSR), and this party's private TLS key unless it exists. " +
+        'The key stays on this machine. To renew a certificate, run the command again.\n\n' +
+        'The CSR is not secret, but an attacker could replace it in transit. So send the "Public key" ' +
+        'line to the CA operator over a separate channel.',
     )
     .option('--out <file>', 'where to write the CSR (default: NAME.csr next to the certificate)')
-    .option('--new-key', 'generate a new key for the CSR; the current key stays in use until `certs install`')
+    .option(
+      '--new-key',
+      'generate a new key, NAME-key.pem.new; the current key stays in use until `certs install`',
+    )
     .action(async (_options, self: Command) => (await actions()).request(self.optsWithGlobals()));
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc certs request --self alice
-  made certs/alice-key.pem
-  made certs/alice.csr: have it signed with \`certs sign\` where the CA's key is
-    Party:       alice
-    Public key:  SHA-256 9f86…08, which the holder of the CA's key compares
-
-  Changing the key:
-  $ ecdsa-mpc certs request --self alice --new-key
-  made certs/alice-key.pem.new
-  made certs/alice.csr: have it signed with \`certs sign\` where the CA's key is
-  …`,
-  );
 }
 
 /** Parses a SHA-256 fingerprint in hex, as ecdsa-mpc or OpenSSL prints it. */
@@ -104,16 +69,16 @@ function sha256Option(text: string): string {
 }
 
 function signCommand({ signal }: CommandContext): Command {
-  const command = new Command('sign')
+  return new Command('sign')
     .summary("sign the parties' CSRs, on the machine with the CA key")
     .description(
-      "Sign CSRs with the cluster's CA. Each CSR must have a P-256 key and name exactly one party of the " +
-        'cluster file; only that name and key go into the certificate. The previous certificate is renamed with ' +
-        'a timestamp. Without --days, a certificate for the same key and host is kept until 60 days before it ' +
-        'expires. Once all parties have a certificate here, the command writes a bundle for each, containing its ' +
-        'certificate, the CA certificate, and the cluster file that pins the key of every party. Bundles are ' +
-        'not secret. To detect tampering, the operators compare the "Cluster" line over a separate channel when ' +
-        'they install them. Without bundles, compare the "Public key" line, or pass it to --public-key.',
+      "Sign certificate signing requests (CSRs) with the cluster's CA. Each must have a P-256 key and " +
+        'name one party. Without --days, a certificate for the same key and host is kept until 60 days ' +
+        'before it expires.\n\n' +
+        'Once all parties have a certificate, each gets a bundle with its certificate, the CA ' +
+        "certificate, and a cluster file that pins every party's key.\n\n" +
+        'Bundles are not secret. To detect tampering, the operators compare the "Cluster" line over a ' +
+        'separate channel. Without bundles, compare the "Public key" line, or pass it to --public-key.',
     )
     .argument('<files...>', 'CSR files')
     .option(
@@ -140,29 +105,18 @@ function signCommand({ signal }: CommandContext): Command {
     .action(async (files: string[], _options, self: Command) =>
       (await actions()).sign(files, self.optsWithGlobals(), signal),
     );
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc certs sign alice.csr bob.csr
-  made certs/alice-cert.pem, valid until 2028-02-25
-  made certs/bob-cert.pem, valid until 2028-02-25
-  made alice.bundle
-  made bob.bundle
-    Cluster:     SHA-256 52d1…b3, which every party compares
-  $ ecdsa-mpc certs sign alice.csr --public-key 9f86…08 --days 90 --out alice-2027.pem`,
-  );
 }
 
 function installCommand(): Command {
-  const command = new Command('install')
+  return new Command('install')
     .summary("install a party's bundle or certificate, on its own machine")
     .description(
-      'Install a bundle or certificate from `certs sign`. The certificate must be issued by the installed CA ' +
-        '(if any), be valid now, and name only this party. It must match the current TLS key, or the one from ' +
-        '`certs request --new-key`, which is then installed too. A bundle also installs the cluster file, ' +
-        "and the command lists what changes in it. This party's own address stays if you have edited it here. " +
-        'Replaced files are renamed with a timestamp. A running daemon picks up a bundle on reload, and a single ' +
-        'certificate within a minute. For a bundle, compare the "Cluster" line with the other operators over a ' +
-        'separate channel. A renewal with the same key needs only the certificate.',
+      'Check and install a bundle or certificate from `certs sign`, with the key from `certs request ' +
+        '--new-key` if it is for that. Replaced files are renamed with a timestamp. A running daemon ' +
+        'picks up a bundle on reload, and a certificate within a minute. A renewal with the same key ' +
+        'needs only the certificate.\n\n' +
+        "A bundle also replaces the cluster file, but keeps this party's address if you have edited it. " +
+        'Compare the "Cluster" line with the other operators over a separate channel.',
     )
     .argument('<file>', 'bundle or certificate')
     .option('--cluster <sha256>', 'install the bundle only if it has this "Cluster" fingerprint')
@@ -170,20 +124,10 @@ function installCommand(): Command {
     .action(async (file: string, _options, self: Command) =>
       (await actions()).install(file, self.optsWithGlobals()),
     );
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc certs install alice.bundle
-  installed certs/alice-cert.pem, valid until 2028-02-25
-    Cluster:     SHA-256 52d1…b3, which every party compares
-  $ ecdsa-mpc certs install alice-cert.pem --self alice
-  installed certs/alice-cert.pem, valid until 2028-02-25
-    Certificate: SHA-256 60b3…75
-    CA:          SHA-256 52d1…b3, which every party compares`,
-  );
 }
 
 function checkCommand(): Command {
-  const command = new Command('check')
+  return new Command('check')
     .summary("check this party's certificate and show when it expires")
     .description(
       "Run the startup checks on this party's certificate, its TLS key and the CA certificate, and print the " +
@@ -196,11 +140,4 @@ function checkCommand(): Command {
       daysOption(1, 3_650),
     )
     .action(async (_options, self: Command) => (await actions()).check(self.optsWithGlobals()));
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc certs check --self alice --within 30d
-  certs/alice-cert.pem is valid until 2028-02-25 (825 days)
-    Certificate: SHA-256 60b3…75
-    CA:          SHA-256 52d1…b3`,
-  );
 }

@@ -3,18 +3,9 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import type { Permission } from '../../api/client-schemas.js';
 import { DAY_MILLIS, MAX_KEEP_DAYS, parsePeriod } from '../../core/duration.js';
-import { addExamples } from '../help.js';
 import { type CommandContext, kindsOption, namesOption, PERMISSIONS } from '../options.js';
 
 const actions = () => import('../actions/clients.js');
-
-const EXAMPLES = `  $ ecdsa-mpc clients add shop --self alice --keys treasury --kinds ethereum
-  access key id:      MPCK…
-  secret access key:  …
-  $ ecdsa-mpc clients list --self alice
-  shop      MPCK…  may sign ethereum with treasury
-  $ ecdsa-mpc clients rotate shop --self alice --keep-old 7d
-  $ ecdsa-mpc clients remove shop --self alice`;
 
 function permissionsArgument(text: string): Permission[] {
   const names = [...new Set(namesOption(text))];
@@ -114,7 +105,7 @@ export function clientsCommand(context: CommandContext): Command {
       (await actions()).remove(name, self.optsWithGlobals(), context),
     );
 
-  const command = new Command('clients')
+  return new Command('clients')
     .summary('manage API clients and their permissions')
     .description(
       "Manage the API clients that may use this party's daemon over the network. The `api` setting defines the " +
@@ -125,5 +116,4 @@ export function clientsCommand(context: CommandContext): Command {
     .addCommand(rotate)
     .addCommand(finish)
     .addCommand(remove);
-  return addExamples(command, EXAMPLES);
 }

@@ -1,17 +1,11 @@
 /** Flags and help of `ecdsa-mpc completion`. */
 
 import { Argument, Command } from 'commander';
-import { addExamples } from '../help.js';
 
 const SHELLS = ['bash', 'zsh', 'fish'] as const;
 
-const EXAMPLES = `  $ ecdsa-mpc completion bash > ~/.local/share/bash-completion/completions/ecdsa-mpc
-  $ ecdsa-mpc completion zsh > "\${fpath[1]}/_ecdsa-mpc"
-  $ ecdsa-mpc completion fish > ~/.config/fish/completions/ecdsa-mpc.fish
-  $ source <(ecdsa-mpc completion bash)          for this shell only`;
-
 export function completionCommand(program: Command): Command {
-  const command = new Command('completion')
+  return new Command('completion')
     .summary('print a script that completes commands in bash, zsh or fish')
     .description(
       'Print a shell completion script for commands, options, option values and files. Regenerate it after an ' +
@@ -22,5 +16,4 @@ export function completionCommand(program: Command): Command {
       const { completionScript } = await import('../completion/scripts.js');
       process.stdout.write(completionScript(program, shell));
     });
-  return addExamples(command, EXAMPLES);
 }

@@ -1,7 +1,6 @@
 /** Flags and help of `ecdsa-mpc console`. */
 
 import { Command } from 'commander';
-import { addExamples } from '../help.js';
 import type { CommandContext } from '../options.js';
 
 function setupCommand(): Command {
@@ -15,14 +14,11 @@ function setupCommand(): Command {
     .action(async (url: string | undefined, _options, self: Command) =>
       (await import('../actions/console-settings.js')).setup(url, self.optsWithGlobals()),
     );
-  return addExamples(
-    withConsoleOptions(command),
-    '  $ ecdsa-mpc console setup https://alice.mpc.example.org:9443 --console-cert web.pem --console-key web.key',
-  );
+  return withConsoleOptions(command);
 }
 
 function allowSendCommand(context: CommandContext): Command {
-  const command = new Command('allow-send')
+  return new Command('allow-send')
     .summary('let approvers send payments from a key at this console')
     .description(
       'Turn on Send, Speed up and Cancel for a key at this party’s console. The running daemon applies it at once. Each ' +
@@ -34,7 +30,6 @@ function allowSendCommand(context: CommandContext): Command {
     .action(async (key: string | undefined, _options, self: Command) =>
       (await import('../actions/console-send.js')).allowSend(key, self.optsWithGlobals(), context),
     );
-  return addExamples(command, '  $ ecdsa-mpc console allow-send treasury');
 }
 
 export const withConsoleOptions = (command: Command): Command =>
@@ -50,7 +45,7 @@ export const withConsoleOptions = (command: Command): Command =>
     );
 
 export function consoleCommand(context: CommandContext): Command {
-  const command = new Command('console')
+  return new Command('console')
     .summary('print a sign-in link for this party’s web console')
     .description(
       "Print a sign-in link for this party's web console. The link works once, within ten minutes. Anyone who " +
@@ -66,10 +61,4 @@ export function consoleCommand(context: CommandContext): Command {
     .action(async (_options, self: Command) =>
       (await import('../actions/console.js')).link(self.optsWithGlobals(), context),
     );
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc console --self alice
-  http://localhost:9001/#…
-  $ ecdsa-mpc console --invite dora`,
-  );
 }

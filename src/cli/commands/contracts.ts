@@ -1,18 +1,7 @@
 /** Flags and help of `ecdsa-mpc contracts`. */
 
 import { Command } from 'commander';
-import { addExamples } from '../help.js';
 import type { CommandContext } from '../options.js';
-
-const EXAMPLES = `  $ ecdsa-mpc contracts entry out/Vault.sol/Vault.json --chain 1 --name Vault \\
-      --address 0x83F20F44975D03b1b09e64809B757c47f942BEeA
-  {
-    "chain": 1,
-    "address": "0x83F20F44975D03b1b09e64809B757c47f942BEeA",
-    "name": "Vault",
-    "functions": [
-      "function deposit(uint256 assets, address receiver)",
-  …`;
 
 export function contractsCommand(context: CommandContext): Command {
   const entry = new Command('entry')
@@ -29,11 +18,10 @@ export function contractsCommand(context: CommandContext): Command {
     .action(async (file: string, _options, self: Command) =>
       (await import('../actions/contracts.js')).printEntry(file, self.optsWithGlobals(), context),
     );
-  const command = new Command('contracts')
+  return new Command('contracts')
     .summary('register contracts, so that their calls can be decoded')
     .description(
       'Generate entries for the list of contracts whose calls can be decoded. See docs/integrations/ethereum.md.',
     )
-    .addCommand(addExamples(entry, EXAMPLES));
-  return addExamples(command, EXAMPLES);
+    .addCommand(entry);
 }

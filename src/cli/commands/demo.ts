@@ -1,20 +1,10 @@
 /** Flags and help of `ecdsa-mpc demo`. */
 
 import { Command } from 'commander';
-import { addExamples } from '../help.js';
 import { addCeremonyOptions, type CommandContext } from '../options.js';
 
-const EXAMPLES = `  $ ecdsa-mpc demo
-  …
-  All 4 parties have finished
-    Policy:      And(Leaf(alice), Leaf(bob), Leaf(charlie), Leaf(dave))
-    Public key:  04abc123…
-  …
-  $ ecdsa-mpc demo --message "Sign this message" --receiver all
-  $ SAVE_BACKUP=1 ecdsa-mpc demo --config test-cluster.json`;
-
 export function demoCommand(context: CommandContext): Command {
-  const command = addCeremonyOptions(new Command('demo'))
+  return addCeremonyOptions(new Command('demo'))
     .summary('run all parties of the cluster file on this machine')
     .description(
       'Run the ceremony with every party of the cluster file as a separate process on this machine. If a party ' +
@@ -25,5 +15,4 @@ export function demoCommand(context: CommandContext): Command {
       const configNamed = self.getOptionValueSourceWithGlobals('config') !== 'default';
       return (await import('../actions/demo.js')).demo(self.optsWithGlobals(), configNamed, context);
     });
-  return addExamples(command, EXAMPLES);
 }

@@ -1,16 +1,10 @@
 /** Flags and help of `ecdsa-mpc dev`. */
 
 import { Command } from 'commander';
-import { addExamples } from '../help.js';
 import type { CommandContext } from '../options.js';
 
-const EXAMPLES = `  $ ecdsa-mpc dev             prints what to export, and a call to paste
-  $ ecdsa-mpc dev --json      prints one line with url, secret, socket and keys
-  $ ecdsa-mpc dev --people    approve a payment with a passkey in your browser
-  $ ecdsa-mpc dev --node http://127.0.0.1:8545     pay on a local chain`;
-
 export function devCommand(context: CommandContext): Command {
-  const command = new Command('dev')
+  return new Command('dev')
     .summary('start a throw-away cluster for development')
     .description(
       'Start three daemons on free loopback ports, with a key on each curve, automatic approval, the REST API and a client. ' +
@@ -29,5 +23,4 @@ export function devCommand(context: CommandContext): Command {
     .action(async (_options, self: Command) =>
       (await import('../actions/dev.js')).dev(self.optsWithGlobals(), context),
     );
-  return addExamples(command, EXAMPLES);
 }

@@ -1,19 +1,8 @@
 /** Flags and help of `ecdsa-mpc history`. */
 
 import { Command, InvalidArgumentError } from 'commander';
-import { addExamples } from '../help.js';
 import { type CommandContext, DEFAULT_HISTORY_LIMIT } from '../options.js';
 import { stateFilter } from '../state-option.js';
-
-const EXAMPLES = `  $ ecdsa-mpc history --self bob --key treasury --since 7d
-  2026-11-22T10:02:09Z  9ab2e0586a8b52cf  done  sign with treasury, asked by alice
-    transfer of 0.25 ETH to 0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed
-    approved by ann, bea; rule payments
-  $ ecdsa-mpc history 9ab2e058 --self bob          details, and what approvers saw
-  $ ecdsa-mpc history --self bob --payment invoice-2041
-  $ ecdsa-mpc history --self bob --state rejected --person ann --json
-  $ ecdsa-mpc history --self bob --since 2026-11 --until 2026-11 --csv > november.csv
-  $ ecdsa-mpc history --merge logs/alice logs/bob logs/charlie --csv > ledger.csv`;
 
 export function limitOption(text: string): number {
   if (text === 'all') return Number.POSITIVE_INFINITY;
@@ -75,5 +64,5 @@ export function historyCommand(context: CommandContext, program: Command): Comma
       const { history } = await import('../actions/history.js');
       await history({ id, state: wanted }, self.optsWithGlobals(), context);
     });
-  return addExamples(command, EXAMPLES);
+  return command;
 }

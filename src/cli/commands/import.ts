@@ -2,24 +2,19 @@
 
 import { Command, Option } from 'commander';
 import { CURVE_NAMES } from '../../crypto/curve/names.js';
-import { addExamples } from '../help.js';
 import { type CommandContext, kindsOption, networkOption } from '../options.js';
 import { noteOption } from '../submit-flags.js';
 
-const EXAMPLES = `  $ ecdsa-mpc import UTC--2019-03-04.json --self alice --name treasury --kinds ethereum
-  passphrase of the Ethereum keystore:
-  …
-  [alice] ✓ Imported. Once all shares have backups off their machines, destroy UTC--2019-03-04.json and every other copy`;
-
 export function importCommand(context: CommandContext): Command {
-  const command = new Command('import')
+  return new Command('import')
     .summary('split an existing private key into shares')
     .description(
-      'Split an existing private key into shares. Accepted formats are OpenSSL (PKCS #8 or SEC 1, PEM or DER), ' +
-        'OpenSSH, 64 hex digits, an Ethereum keystore (version 3), a Solana key pair, WIF, and extended private ' +
-        'keys (xprv, zprv, tprv, vprv). The command prompts for the passphrase of an encrypted file. All daemons ' +
-        'must be running, and each party approves the request. The file is not deleted, and anyone with a copy ' +
-        'can sign alone, regardless of any policy.',
+      'Split an existing private key into shares. All daemons must be running, and each party ' +
+        'approves the request. The file is not deleted, and anyone with a copy can sign alone, ' +
+        'regardless of any policy.\n\n' +
+        'Accepted formats are OpenSSL (PKCS #8 or SEC 1, PEM or DER), OpenSSH, 64 hex digits, an ' +
+        'Ethereum keystore (version 3), a Solana key pair, WIF, and extended private keys (xprv, zprv, ' +
+        'tprv, vprv). The command asks for the passphrase of an encrypted file.',
     )
     .argument('<file>', 'the private key')
     .option('--name <name>', 'a name for the key, accepted wherever a key id is')
@@ -49,5 +44,4 @@ export function importCommand(context: CommandContext): Command {
     .action(async (file: string, _options, self: Command) =>
       (await import('../actions/import.js')).importKey(file, self.optsWithGlobals(), context),
     );
-  return addExamples(command, EXAMPLES);
 }

@@ -2,19 +2,8 @@
 
 import { Command, Option } from 'commander';
 import { CURVE_NAMES } from '../../crypto/curve/names.js';
-import { addExamples } from '../help.js';
 import { type CommandContext, kindsOption, networkOption } from '../options.js';
 import { withSubmitFlags } from '../submit-flags.js';
-
-const EXAMPLES = `  $ ecdsa-mpc keygen --self alice          the other parties run theirs
-  new passphrase for the stored keys:
-  …
-  [alice] ✓ Key generated and stored
-  [alice]   Key ID: 1f6c…
-  [alice]   Public Key: 04abc123…
-  $ ecdsa-mpc keygen --self bob --passphrase-file ~/.ecdsa-mpc-passphrase --json
-  $ ecdsa-mpc keygen --self alice --name treasury --curve secp256k1 --kinds ethereum,ethereum-message
-  $ ecdsa-mpc keygen --self alice --name trial --curve secp256k1 --kinds bitcoin --network signet`;
 
 export function keygenCommand(context: CommandContext): Command {
   const command = new Command('keygen')
@@ -40,5 +29,5 @@ export function keygenCommand(context: CommandContext): Command {
     .action(async (_options, self: Command) =>
       (await import('../actions/keygen.js')).keygen(self.optsWithGlobals(), context),
     );
-  return addExamples(withSubmitFlags(command), EXAMPLES);
+  return withSubmitFlags(command);
 }

@@ -1,27 +1,12 @@
 /** Flags and help of `ecdsa-mpc keys`. */
 
 import { Command, Option } from 'commander';
-import { addExamples } from '../help.js';
-import { type CommandContext, daysOption, keyOption, kindsOption } from '../options.js';
+import { type CommandContext, daysOption, kindsOption } from '../options.js';
 import { withSubmitFlags } from '../submit-flags.js';
 
 const actions = () => import('../actions/keys.js');
 const changeActions = () => import('../actions/keys-change.js');
 const freezeActions = () => import('../actions/keys-freeze.js');
-
-const EXAMPLES = `  $ ecdsa-mpc keys --self alice
-  Key ID:        1f6c…
-  Public key:    04abc123…
-  Curve:         P-256
-  Policy:        2 of 3 (alice, bob, charlie)
-  Signs:         bytes
-  Backup:        alice-epoch-1.backup (made 2026-11-22T10:02:03.456Z)
-  $ ecdsa-mpc keys --self alice --key treasury          with its addresses and descriptors`;
-
-const EXPORT_EXAMPLES = `  $ ecdsa-mpc keys export-public 1f6c --self alice --out public.pem
-  $ openssl dgst -sha256 -verify public.pem -signature sig.der message.txt
-  Verified OK
-  $ ecdsa-mpc keys export-public tokens --self alice --format jwks --out jwks.json`;
 
 export function keysCommand(context: CommandContext): Command {
   const command = new Command('keys')
@@ -31,7 +16,7 @@ export function keysCommand(context: CommandContext): Command {
         'including its Ethereum, Bitcoin or Solana addresses and descriptors for a watch-only Bitcoin wallet. ' +
         'Works with and without a running daemon.',
     )
-    .addOption(keyOption())
+    .option('--key <key>', 'show only the key with this name or id prefix')
     .option('--derive <path>', 'show the key derived at this path, such as 0/5')
     .option('--all', 'include archived keys')
     .action(async (_options, self: Command) => (await actions()).keys(self.optsWithGlobals(), context))
@@ -43,11 +28,11 @@ export function keysCommand(context: CommandContext): Command {
   for (const verb of Object.keys(STATE_COMMANDS) as (keyof typeof STATE_COMMANDS)[])
     command.addCommand(stateCommand(verb, context));
   command.addCommand(deleteCommand(context)).addCommand(eraseCommand(context));
-  return addExamples(command, EXAMPLES);
+  return command;
 }
 
 function exportCommand(context: CommandContext): Command {
-  const command = new Command('export-public')
+  return new Command('export-public')
     .summary('print the public key as PEM, as a JWK or for SSH')
     .description(
       'Print the public key of a stored key as PEM (SubjectPublicKeyInfo), the format that OpenSSL ' +
@@ -67,11 +52,10 @@ function exportCommand(context: CommandContext): Command {
     .action(async (key: string | undefined, more: string[], _options, self: Command) =>
       (await actions()).exportPublic(key, more, self.optsWithGlobals(), context),
     );
-  return addExamples(command, EXPORT_EXAMPLES);
 }
 
 function attributesCommand(context: CommandContext): Command {
-  const command = withSubmitFlags(new Command('terms'))
+  const command = new Command('terms')
     .summary('change key attributes: the name and allowed message types')
     .description(`Rename a key, or change the message types that it may sign. ${ALL_AGREE}`)
     .argument('<key>', 'key name or id prefix')
@@ -80,14 +64,11 @@ function attributesCommand(context: CommandContext): Command {
     .action(async (key: string, _options, self: Command) =>
       (await changeActions()).changeAttributes(key, self.optsWithGlobals(), context),
     );
-  return addExamples(
-    command,
-    '  $ ecdsa-mpc keys terms treasury --kinds ethereum,ethereum-message --self alice',
-  );
+  return withSubmitFlags(command);
 }
 
 function freezeCommand(context: CommandContext): Command {
-  const command = new Command('freeze')
+  return new Command('freeze')
     .summary('immediately stop this party from signing with a key')
     .description(
       'Stop this party from signing with a key, even for requests that are already approved or running. No ' +
@@ -98,11 +79,10 @@ function freezeCommand(context: CommandContext): Command {
     .action(async (key: string, _options, self: Command) =>
       (await freezeActions()).freeze(key, self.optsWithGlobals(), context),
     );
-  return addExamples(command, '  $ ecdsa-mpc keys freeze treasury --self bob');
 }
 
 function unfreezeCommand(context: CommandContext): Command {
-  const command = withSubmitFlags(new Command('unfreeze'))
+  const command = new Command('unfreeze')
     .summary('unfreeze a key')
     .description(
       "Lift a freeze set by this party's operator, with or without a running daemon. If there is none, or with " +
@@ -114,10 +94,7 @@ function unfreezeCommand(context: CommandContext): Command {
     .action(async (key: string, _options, self: Command) =>
       (await freezeActions()).unfreeze(key, self.optsWithGlobals(), context),
     );
-  return addExamples(
-    command,
-    '  $ ecdsa-mpc keys unfreeze treasury --self bob\n  $ ecdsa-mpc keys unfreeze treasury --id 3f9a --self alice',
-  );
+  return withSubmitFlags(command);
 }
 
 const STATE_COMMANDS = {
@@ -158,7 +135,7 @@ function stateCommand(verb: keyof typeof STATE_COMMANDS, context: CommandContext
 }
 
 function deleteCommand(context: CommandContext): Command {
-  const command = withSubmitFlags(new Command('delete'))
+  const command = new Command('delete')
     .summary('schedule a key for deletion at all parties')
     .description(
       'Delete a key. The key stops signing immediately. After the waiting period, every daemon erases its ' +
@@ -171,7 +148,7 @@ function deleteCommand(context: CommandContext): Command {
     .action(async (key: string, _options, self: Command) =>
       (await changeActions()).deleteKey(key, self.optsWithGlobals(), context),
     );
-  return addExamples(command, '  $ ecdsa-mpc keys delete treasury --days 60 --self alice');
+  return withSubmitFlags(command);
 }
 
 function forgetCommand(context: CommandContext): Command {

@@ -1,14 +1,8 @@
 /** Flags and help of `ecdsa-mpc nodes`. */
 import { Command } from 'commander';
-import { addExamples } from '../help.js';
 import type { CommandContext } from '../options.js';
 
 const actions = () => import('../actions/nodes.js');
-
-const EXAMPLES = `  $ ecdsa-mpc nodes add http://127.0.0.1:8545
-  $ ecdsa-mpc nodes add <url.txt     keeps an API key out of the arguments
-  $ ecdsa-mpc nodes
-  $ ecdsa-mpc nodes remove 2`;
 
 export function nodesCommand(context: CommandContext): Command {
   const list = async (_options: object, self: Command): Promise<void> =>
@@ -33,7 +27,7 @@ export function nodesCommand(context: CommandContext): Command {
       (await actions()).remove(node, self.optsWithGlobals(), context),
     );
 
-  const command = new Command('nodes')
+  return new Command('nodes')
     .summary('list, check and change the Ethereum nodes')
     .description(
       'List and check the Ethereum nodes through which this party pays. A chain may have several, which are ' +
@@ -45,5 +39,4 @@ export function nodesCommand(context: CommandContext): Command {
       new Command('list').summary('list the nodes').description('List and check the nodes.').action(list),
     )
     .addCommand(remove);
-  return addExamples(command, EXAMPLES);
 }

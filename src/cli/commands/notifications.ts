@@ -1,17 +1,17 @@
 /** Flags and help of `ecdsa-mpc notifications`. */
 import { Command, Option } from 'commander';
 import { CHAT_FORMATS } from '../../config/chat-formats.js';
-import { addExamples } from '../help.js';
 import type { CommandContext } from '../options.js';
 
 export const notificationsCommand = (context: CommandContext): Command =>
   new Command('notifications')
     .summary('post requests and incidents to a chat')
     .description(
-      'Post waiting requests and their ends, freezes, suspensions and failed backups to a webhook.',
+      'Tell a chat, through its webhook, about waiting requests and their outcomes, freezes, ' +
+        'suspensions and failed backups.',
     )
     .addCommand(
-      addExamples(new Command('setup'), '  $ ecdsa-mpc notifications setup --self alice')
+      new Command('setup')
         .summary('set the URL of the webhook')
         .description(
           'Post a test message to a webhook, store its URL beside the settings, and reload the daemon if it is running.',
@@ -21,7 +21,7 @@ export const notificationsCommand = (context: CommandContext): Command =>
         .addOption(
           new Option(
             '--format <format>',
-            'the form of the body (default: chosen by the host of the URL)',
+            'message format of the chat service (default: chosen by the host of the URL)',
           ).choices(CHAT_FORMATS),
         )
         .action(async (file: string | undefined, _options, self: Command) =>
@@ -29,7 +29,7 @@ export const notificationsCommand = (context: CommandContext): Command =>
         ),
     )
     .addCommand(
-      addExamples(new Command('test'), '  $ ecdsa-mpc notifications test --self alice')
+      new Command('test')
         .summary('post a test message')
         .description('Post a test message to the configured webhook. The command needs no daemon.')
         .action(async (_options, self: Command) =>

@@ -1,14 +1,10 @@
 /** Flags and help of `ecdsa-mpc passphrase`. */
 import { Command } from 'commander';
-import { addExamples } from '../help.js';
 import type { CommandContext } from '../options.js';
-
-const EXAMPLES = `  $ ecdsa-mpc passphrase change --passphrase-file old --new-passphrase-file new
-  $ ecdsa-mpc passphrase check --passphrase-file new`;
 
 export function passphraseCommand(context: CommandContext): Command {
   const subcommand = (name: 'change' | 'check'): Command =>
-    addExamples(new Command(name), EXAMPLES).action(async (_options, self: Command) =>
+    new Command(name).action(async (_options, self: Command) =>
       (await import('../actions/passphrase.js'))[name](self.optsWithGlobals(), context),
     );
   const change = subcommand('change')
@@ -20,7 +16,7 @@ export function passphraseCommand(context: CommandContext): Command {
   const check = subcommand('check')
     .summary('test whether a passphrase opens the state folder')
     .description('Test whether a passphrase opens the state folder. The daemon may be running.');
-  return addExamples(new Command('passphrase'), EXAMPLES)
+  return new Command('passphrase')
     .summary('change or test the passphrase of the state folder')
     .description('Change or test the passphrase of the state folder; see docs/operate/keys.md.')
     .addCommand(change)

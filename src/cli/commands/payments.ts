@@ -7,7 +7,6 @@ import { PAYMENT_STATES, type PaymentState } from '../../core/payment.js';
 import { didYouMean } from '../../core/similar.js';
 import type { PayOptions } from '../actions/pay.js';
 import type { PaymentsOptions } from '../actions/payments.js';
-import { addExamples } from '../help.js';
 import { type CommandContext, DEFAULT_HISTORY_LIMIT } from '../options.js';
 import { stateFilter } from '../state-option.js';
 import { limitOption } from './history.js';
@@ -33,31 +32,27 @@ const withAccount = (command: Command): Command =>
 
 const withFees = (command: Command): Command =>
   command
-    .option(
-      '--max-fee <amount>',
-      "the most that one payment may pay in fees, in the chain's coin, such as 0.002",
-      once,
-    )
+    .option('--max-fee <amount>', "highest fee for one payment, in the chain's coin, such as 0.002", once)
     .option('--tip <gwei>', 'priority fee per gas, in gwei, such as 1 or 0.05', once);
-
-const PAY_EXAMPLES = `  $ ecdsa-mpc pay 250 USDC --to "Acme Ltd" --id invoice-2041 --note "March"
-  $ ecdsa-mpc pay 0.5 ETH --to "Acme Ltd" --id invoice-2042 --chain base --dry-run
-  $ ecdsa-mpc pay --file payroll.csv
-  $ ecdsa-mpc pay --file payroll.csv --retry`;
 
 export function payCommand(context: CommandContext): Command {
   const command = new Command('pay')
     .summary('pay a coin or token on Ethereum or its chains, exactly once')
     .description(
-      'Make a payment, and follow it until it is paid or has failed. One id is paid at most once, so it is safe ' +
-        'to repeat the command, also at another party. --timeout and Ctrl-C stop only the waiting. The exit ' +
-        'status is 0 if it is paid, 4 if it has failed or is refused, 6 if it is undecided, and 3 or 130 if it ' +
-        'may still be open.',
+      'Make a payment, and wait until it is paid or has failed. One id is paid at most once, so it is ' +
+        'safe to repeat the command, also at another party. Ctrl-C and --timeout stop only the waiting, ' +
+        'and the payment goes on.\n\n' +
+        'The exit status is 0 if it is paid, 4 if it has failed or is refused, 6 if the token has not ' +
+        'reported the transfer (undecided), and 3 or 130 if it may still be paid.',
     )
     .argument('[amount]', 'exact decimal number, such as 250.5')
     .argument('[asset]', "symbol of the chain's coin, or of a listed token")
     .option('--to <recipient>', "address, or a name in the approval policy's lists", once)
-    .option('--id <id>', 'your own id for the payment, such as the number of the invoice', once)
+    .option(
+      '--id <id>',
+      'your own id for the payment, such as the invoice number; required without --file',
+      once,
+    )
     .option(
       '--file <file>',
       'pay the rows of a CSV file with the columns id, to, amount, asset, and optionally chain and note',
@@ -97,16 +92,10 @@ export function payCommand(context: CommandContext): Command {
         throw usage('--id is missing', 'give an id such as the number of the invoice: it makes a retry safe');
       await (await import('../actions/pay.js')).payOne(amount, asset, options, context);
     });
-  return addExamples(command, PAY_EXAMPLES);
+  return command;
 }
 
 const STATES = 'waiting, sent, paid, failed or undecided';
-
-const PAYMENTS_EXAMPLES = `  $ ecdsa-mpc payments --state waiting
-  $ ecdsa-mpc payments --since 2026-11 --until 2026-11 --csv > november.csv
-  $ ecdsa-mpc payments invoice-2041 --wait
-  $ ecdsa-mpc payments speed-up invoice-2041
-  $ ecdsa-mpc payments --id cancel          the payment whose id is "cancel"`;
 
 export function paymentsCommand(program: Command, context: CommandContext): Command {
   const command = new Command('payments')
@@ -141,20 +130,22 @@ export function paymentsCommand(program: Command, context: CommandContext): Comm
       withFees(replacementCommand('speed-up', 'speedUp', context))
         .summary('raise the fees of a payment, or ask again for one that waits')
         .description(
-          'Replace the transaction of a sent payment now, with one that has the same nonce and higher fees. Up to ' +
-            'the fee ceiling this needs no new approval, and the daemon also does it by itself. The chain takes at ' +
-            'most one of the two. For a waiting payment, cancel its request, and ask again for all its unsigned ' +
-            'payments, with the present fees and signers that are connected.',
+          'Send a payment again with the same nonce and higher fees, so that at most one of the two ' +
+            'transactions is mined. Up to the approved fee ceiling this needs no new approval, and the ' +
+            'daemon also does it by itself.\n\n' +
+            'If the payment is still waiting, its request is cancelled. All unsigned payments of that ' +
+            'request are submitted again, with current fees and the signers that are connected.',
         ),
     )
     .addCommand(
       replacementCommand('cancel', 'cancel', context)
-        .summary('cancel a payment, unless the chain makes it first')
+        .summary('cancel a payment that is not yet mined')
         .description(
-          'End a waiting payment. For a sent payment, keep all parties from sending its transaction, which also ' +
-            'works while the key is frozen. Then replace the transaction with one that pays nothing. ' +
-            'Up to the fee ceiling this needs no new approval. The payment is cancelled only once it has failed. With --wait, the ' +
-            'exit status is 0 only then.',
+          'Cancel a payment. If it was already sent, all parties stop sending its transaction, even while ' +
+            'the key is frozen. It is then replaced with one that pays nothing, which needs no new approval ' +
+            'up to the fee ceiling.\n\n' +
+            'The original may still be mined first: a payment is cancelled only once it shows as failed. ' +
+            'With --wait, the exit status is 0 only then.',
         ),
     )
     .addCommand(confirmIdsCommand(context))
@@ -180,7 +171,7 @@ export function paymentsCommand(program: Command, context: CommandContext): Comm
         );
       await (await actions()).show(id, options, context);
     });
-  return addExamples(command, PAYMENTS_EXAMPLES);
+  return command;
 }
 
 function idOf(given: string | undefined, { id }: PaymentsOptions): string {
@@ -189,23 +180,23 @@ function idOf(given: string | undefined, { id }: PaymentsOptions): string {
 }
 
 function replacementCommand(name: string, action: 'speedUp' | 'cancel', context: CommandContext): Command {
-  const command = new Command(name)
+  return new Command(name)
     .argument('[id]', 'id of the payment')
     .action(async (given: string | undefined, _options, self: Command) => {
       const options = self.optsWithGlobals<PaymentsOptions>();
       const id = idOf(given, options);
       await (await actions())[action](id, options, context);
     });
-  return addExamples(command, `  $ ecdsa-mpc payments ${name} invoice-2041 --wait`);
 }
 
 function confirmIdsCommand(context: CommandContext): Command {
-  const command = new Command('confirm-ids')
+  return new Command('confirm-ids')
     .summary('let payments go on after payment ids may have been lost')
     .description(
-      'Let new payments go on at this party, although an id from before a loss can be paid again. First stop ' +
-        'the retries of applications, and cancel each waiting payment that is already on the chain. It applies ' +
-        'to all accounts of --key, or without that to all keys.',
+      'Resume new payments at this party after the record of paid ids may have been lost. An id from ' +
+        'before the loss can then be paid again. So first stop your applications from retrying, and ' +
+        'cancel each waiting payment that is already on the chain. The command applies to all accounts ' +
+        'of --key, or else to all keys.',
     )
     .action(async (_options, self: Command) => {
       const options = self.optsWithGlobals<PaymentsOptions>();
@@ -213,15 +204,13 @@ function confirmIdsCommand(context: CommandContext): Command {
         throw usage('a confirmation applies to all payments of a key', 'leave out --path and --id');
       await (await actions()).confirmIds(options, context);
     });
-  return addExamples(command, '  $ ecdsa-mpc payments confirm-ids --key treasury');
 }
 
 export function balancesCommand(context: CommandContext): Command {
-  const command = withAccount(new Command('balances'))
+  return withAccount(new Command('balances'))
     .summary("show a key's Ethereum address and what it holds")
     .description(
       "Show a key's address, and its balance of the coin and the listed tokens on each chain that has a node.",
     )
     .action(async (_options, self: Command) => (await actions()).balances(self.optsWithGlobals(), context));
-  return addExamples(command, '  $ ecdsa-mpc balances --key treasury');
 }

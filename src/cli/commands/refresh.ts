@@ -1,18 +1,9 @@
 /** Flags and help of `ecdsa-mpc refresh`. */
 
 import { Command } from 'commander';
-import { addExamples } from '../help.js';
 import { type CommandContext, keyOption, withBackupOptions } from '../options.js';
 import { withSubmitFlags } from '../submit-flags.js';
 import { withBatchOperationOptions } from './batch-operation.js';
-
-const EXAMPLES = `  $ ecdsa-mpc refresh --self alice --backup-to recovery-alice.pub.pem --backup-out alice-epoch-1.backup
-  …
-  [alice] ✓ Backup created and verified
-  [alice] ✓ Key refresh completed - shares are now updated
-  …
-  $ ecdsa-mpc refresh --self bob --key 1f6c      warns if a new share has no backup
-  $ ecdsa-mpc refresh --all                      all keys, with one approval at each party`;
 
 export function refreshCommand(context: CommandContext): Command {
   const command = new Command('refresh')
@@ -28,5 +19,5 @@ export function refreshCommand(context: CommandContext): Command {
     .action(async (_options, self: Command) =>
       (await import('../actions/refresh.js')).refresh(self.optsWithGlobals(), context),
     );
-  return addExamples(withSubmitFlags(withBackupOptions(withBatchOperationOptions(command))), EXAMPLES);
+  return withSubmitFlags(withBackupOptions(withBatchOperationOptions(command)));
 }

@@ -1,10 +1,9 @@
 /** Flags and help of `ecdsa-mpc reload`. */
 import { Command } from 'commander';
-import { addExamples } from '../help.js';
 import type { CommandContext } from '../options.js';
 
 export const reloadCommand = (context: CommandContext): Command =>
-  addExamples(new Command('reload'), '  $ ecdsa-mpc reload --self alice')
+  new Command('reload')
     .summary("reload the daemon's configuration")
     .description(
       "Reload the daemon's settings, cluster file and certificates. If they are invalid, the daemon keeps the " +

@@ -4,7 +4,6 @@ import { existsSync } from 'node:fs';
 import { Command } from 'commander';
 import { MpcError } from '../../core/errors.js';
 import { didYouMean } from '../../core/similar.js';
-import { addExamples } from '../help.js';
 import {
   type CommandContext,
   digitsOption,
@@ -18,18 +17,6 @@ import { formatOption, outOption } from './sign.js';
 
 const actions = () => import('../actions/requests.js');
 const durableActions = () => import('../actions/requests-durable.js');
-
-const EXAMPLES = `  $ ecdsa-mpc requests --self bob
-  9c41…e07b
-    alice asks to sign a message (text) with the key notes
-    to be signed by alice, bob, for alice
-    waits for bob, since 2026-11-22T10:02:03.456Z
-    - 14 characters: "first of March"
-  123 more of dave: ecdsa-mpc requests --from dave --self bob
-  $ ecdsa-mpc requests 9c41…e07b --self bob          the full decoded message
-  $ ecdsa-mpc approve ID --self bob
-  $ ecdsa-mpc requests --state waiting --self alice
-  $ ecdsa-mpc requests ID --wait --format signed --out payment.signed --self alice`;
 
 const STATES = 'waiting, running, done, rejected, cancelled, expired, failed or undecided';
 
@@ -47,16 +34,19 @@ export function requestsCommand(program: Command, context: CommandContext): Comm
     .summary('list requests, show one, or wait for its result')
     .usage('[options] [id]')
     .description(
-      `List the open requests of this party and its peers, and who still has to approve them. Shows up to ${LISTED_REQUESTS} ` +
-        'per party, or all requests of one party with --from. With an id, show the full decoded request, or its ' +
-        'outcome. --wait returns the result and exit status of the command that submitted the request. With ' +
-        '--wait, --timeout stops waiting without cancelling the request, and --connect-timeout limits how long ' +
-        'the daemon may be unavailable. By default the daemon must be running at first, and may then be ' +
-        'unavailable for 5 minutes.',
+      `List the open requests, up to ${LISTED_REQUESTS} for each party, and who still has to approve ` +
+        'them. With an id, show the full decoded request, or its outcome.\n\n' +
+        '--wait gives the result and exit status of the command that submitted the request. The daemon ' +
+        'must be running at first, and may then be unavailable for 5 minutes, or for --connect-timeout. ' +
+        '--timeout stops only the waiting.',
     )
     .argument('[id]', 'request id, or a prefix of it', digitsOption)
-    .option('--from <name>', 'only requests from the given party')
-    .option('--lasting', 'list the durable requests of this party and its clients, including finished ones')
+    .option('--from <name>', 'list all open requests from the named party')
+    .option(
+      '--lasting',
+      'list the durable requests (those that survive a restart) of this party and its clients, ' +
+        'including finished ones',
+    )
     .option('--key <key>', 'list the durable requests for this key');
   const stateOf = stateFilter(program, command, `list the durable requests that are ${STATES}`);
   command
@@ -74,7 +64,7 @@ export function requestsCommand(program: Command, context: CommandContext): Comm
       if (options.wait) return await (await import('../actions/requests-wait.js')).wait(id, options, context);
       await (await actions()).show(id, options, context);
     });
-  return addExamples(command, EXAMPLES);
+  return command;
 }
 
 /** Throws `USAGE` for flags that would have no effect. */
@@ -100,7 +90,7 @@ function checkFlags(
 }
 
 function cancelCommand(context: CommandContext): Command {
-  const command = new Command('cancel')
+  return new Command('cancel')
     .summary('cancel a request of this party')
     .description(
       'Cancel an open request that this party or one of its clients submitted. It is cancelled at all parties. ' +
@@ -111,11 +101,10 @@ function cancelCommand(context: CommandContext): Command {
     .action(async (id: string, _options, self: Command) =>
       (await durableActions()).cancel(id, self.optsWithGlobals(), context),
     );
-  return addExamples(command, '  $ ecdsa-mpc requests cancel ID --self alice --reason "wrong amount"');
 }
 
 export function approveCommand(context: CommandContext): Command {
-  const command = new Command('approve')
+  return new Command('approve')
     .summary("approve a peer's request")
     .description(
       "Approve a peer's request, so that this party takes part in it. The id is a hash of everything that " +
@@ -129,20 +118,10 @@ export function approveCommand(context: CommandContext): Command {
       const options = self.optsWithGlobals<SharedOptions>();
       return id === undefined ? askToApprove(options, context) : approve(id, options, context);
     });
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc approve ID --self bob
-  $ ecdsa-mpc approve --self bob
-  9c41…e07b
-    alice asks to sign a message (text) with the key notes
-    …
-  Approve this request? Type yes or no: yes
-  approved 9c41…e07b`,
-  );
 }
 
 export function rejectCommand(context: CommandContext): Command {
-  const command = new Command('reject')
+  return new Command('reject')
     .summary("reject a peer's requests, or revoke an approval")
     .description(
       "Reject a peer's request. You can also reject a request after approving it, until this party has sent " +
@@ -154,9 +133,4 @@ export function rejectCommand(context: CommandContext): Command {
     .action(async (id: string | undefined, _options, self: Command) =>
       (await actions()).reject(id, self.optsWithGlobals(), context),
     );
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc reject ID --self bob --reason "not on a Sunday"
-  $ ecdsa-mpc reject --from dave --self bob`,
-  );
 }

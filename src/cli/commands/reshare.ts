@@ -1,17 +1,9 @@
 /** Flags and help of `ecdsa-mpc reshare`. */
 
 import { Command } from 'commander';
-import { addExamples } from '../help.js';
 import { type CommandContext, keyOption, withBackupOptions } from '../options.js';
 import { withSubmitFlags } from '../submit-flags.js';
 import { listOption, withBatchOperationOptions } from './batch-operation.js';
-
-const EXAMPLES = `  $ ecdsa-mpc reshare --self alice --key treasury --policy '{"threshold":2,"of":["alice","erin","frank"]}'
-  …
-  [alice] ✓ Key treasury is held by alice, erin, frank now
-  $ ecdsa-mpc reshare --self alice --key treasury --lost dave     dave has a new machine, and gets a new share
-  $ ecdsa-mpc reshare --all --lost dave                           the same for all keys, with one approval
-  $ ecdsa-mpc reshare --all --replace dave=erin                   erin takes the place of dave in all keys`;
 
 export function reshareCommand(context: CommandContext): Command {
   const command = new Command('reshare')
@@ -33,5 +25,5 @@ export function reshareCommand(context: CommandContext): Command {
     .action(async (_options, self: Command) =>
       (await import('../actions/reshare.js')).reshare(self.optsWithGlobals(), context),
     );
-  return addExamples(withSubmitFlags(withBackupOptions(withBatchOperationOptions(command))), EXAMPLES);
+  return withSubmitFlags(withBackupOptions(withBatchOperationOptions(command)));
 }

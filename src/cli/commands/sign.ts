@@ -1,7 +1,6 @@
 /** Flags and help of `ecdsa-mpc sign`. */
 
 import { Command, Option } from 'commander';
-import { addExamples } from '../help.js';
 import { withMessageOptions } from '../message-options.js';
 import { type CommandContext, quorumOption, receiverOption } from '../options.js';
 import type { SignatureFormat } from '../signing.js';
@@ -15,8 +14,8 @@ const FORMATS = Object.keys({ der: true, compact: true, ethereum: true, signed: 
 export const formatOption = (): Option =>
   new Option(
     '--format <format>',
-    'output format: DER; r and s (64 bytes); r, s and v (65 bytes, for Ethereum); or the signed transaction, ' +
-      'PSBT, JWT or certificate. Schnorr signatures have no DER form, and default to compact',
+    'compact is r and s (64 bytes), and the default for Schnorr signatures; ethereum adds v; signed ' +
+      'is the whole transaction, PSBT, JWT or certificate',
   ).choices(FORMATS);
 
 export const outOption = (): Option =>
@@ -26,26 +25,14 @@ export const outOption = (): Option =>
       'file names end in -1, -2, …',
   );
 
-const EXAMPLES = `  $ ecdsa-mpc sign --self alice --message "first of March" --quorum alice,bob --out sig.der
-  …
-  [alice] ✓ Signed by alice and bob
-  [alice]   Signature: 3045…
-  [alice]   Written to sig.der
-  $ ecdsa-mpc sign --self bob --message "first of March" --quorum alice,bob      at the same time, on bob's machine
-  $ ecdsa-mpc sign --self bob --key 1f6c --message-file release.tar.gz --receiver all --json
-  $ ecdsa-mpc sign --self alice --key treasury --kind ethereum --derive 0/5 --message-file payment.hex --format signed
-  $ ecdsa-mpc sign --self alice --key treasury --kind bitcoin --message-file - --format signed --out signed.psbt < payment.psbt
-  $ ecdsa-mpc sign --self alice --key treasury --kind ethereum --message-file payment.hex --dry-run
-  $ ID=$(ecdsa-mpc sign --self alice --message-file payment.hex --note "rent for March" --idempotency-key invoice-17 --detach)
-  $ ecdsa-mpc requests $ID --wait --format signed --self alice`;
-
 export function signCommand(context: CommandContext): Command {
   const command = new Command('sign')
     .summary('sign messages with a stored key')
     .description(
-      'Sign with a stored key. Without daemons, the parties of the quorum run this command with the same key, ' +
-        'messages, quorum and receiver. The message type (--kind) determines how a message is decoded and ' +
-        'hashed; see docs/reference/message-types.md.',
+      'Sign a message with a stored key. The message type (--kind) determines how it is decoded and ' +
+        'hashed; see docs/reference/message-types.md.\n\n' +
+        'A running daemon asks the other parties. Without daemons, each party of the quorum runs this ' +
+        'command with the same key, messages, quorum and receiver.',
     );
   withMessageOptions(command)
     .addOption(quorumOption())
@@ -54,8 +41,8 @@ export function signCommand(context: CommandContext): Command {
     .addOption(outOption())
     .option(
       '--dry-run',
-      'sign nothing and create no request: say which rule would apply, who must approve and which budgets it ' +
-        'would use; exits with status 4 if the request would be denied; needs a daemon',
+      'only show the rule, approvers and budgets that would apply, and exit with status 4 for a ' +
+        'denial; needs a daemon',
     )
     .action(async (_options, self: Command) => {
       // If the user gave no --format, pass undefined instead of the flag's default, `der`. The format then
@@ -63,5 +50,5 @@ export function signCommand(context: CommandContext): Command {
       const format = self.getOptionValueSource('format') === 'default' ? undefined : self.opts().format;
       await (await import('../actions/sign.js')).sign({ ...self.optsWithGlobals(), format }, context);
     });
-  return addExamples(withSubmitFlags(command), EXAMPLES);
+  return withSubmitFlags(command);
 }
