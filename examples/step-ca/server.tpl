@@ -1,0 +1,7 @@
+{
+  "subject": {{ toJson .Subject }},
+  "sans": {{ toJson .SANs }},
+  "keyUsage": ["digitalSignature"],
+  "extKeyUsage": ["serverAuth"],
+  "crlDistributionPoints": [{{ toJson .crl }}]
+}
