@@ -11,7 +11,9 @@ import type { MessageTypeName } from '#src/content/content.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { lacks } from '../support/input/content.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { blocksOf } from '../support/programs/guide.js';
 import { MODULE, missing, NO_PROVIDER, PROVIDER } from '../support/programs/pkcs11.js';
+import { commandsIn } from '../support/programs/recipe.js';
 import { until } from '../support/until.js';
 
 const needs = (...programs: readonly string[]) => ({
@@ -202,10 +204,15 @@ test(
   async () => {
     assert.match(await keytool('-list'), /^shop, PrivateKeyEntry/m);
     const sign = '-alias shop -sigalg SHA256withECDSA';
-    await keytool(`-certreq ${sign} -file shop.csr`);
-    assertRead(/^certificate-request: .*shop.*$/);
-    await keytool(`-gencert ${sign} -infile shop.csr -ext bc:c -rfc -outfile issued/shop.pem`);
-    assertRead(/^certificate: .*shop.*$/);
+    const { blocks } = await blocksOf('integrations/pkcs11.md');
+    const recipe = blocks.find((block) => block.includes('-gencert'))!;
+    write('root.sh', commandsIn(recipe).replace(/\broot\b/g, 'shop'));
+    await run('bash -e -o pipefail root.sh');
+    assertRead(/^certificate-request: .*shop.*\ncertificate: .*shop.*$/);
+    // Vault refuses a CA's file that also has the placeholder.
+    const root = readFileSync(join(daemons.cwd, 'shop.pem'), 'utf8');
+    assert.equal(root.match(/BEGIN CERTIFICATE/g)?.length, 1);
+    write('issued/shop.pem', root);
     assert.match(await keytool('-list -v -alias shop'), /^Owner: CN=shop\nIssuer: CN=shop$/m);
     await assert.rejects(keytool('-certreq -alias notes -sigalg SHA256withECDSA'), {
       stdout: /CKR_DATA_INVALID/,

@@ -100,6 +100,9 @@ const integer = (...bytes: readonly number[]): Uint8Array => element(INTEGER, Ui
  * Builds a placeholder certificate that only carries a public key and its name. Java needs it, because Java
  * does not list a key that has no certificate. The certificate's signature is the dummy value r = 1, s = 1.
  * So the parties need not sign anything, and no verifier trusts the certificate.
+ *
+ * `keytool -gencert` appends the placeholder to its output, whatever its issuer is called. It omits only a
+ * certificate whose self-signature verifies, and such a signature would need the parties' approval.
  */
 export function placeholderCertificate(
   name: string,
