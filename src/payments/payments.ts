@@ -2,8 +2,18 @@
  * This folder makes payments on Ethereum and its chains: each id is paid at most once, at whichever parties
  * it is submitted (docs/develop/payments.md). A payment is checked, approved without a nonce, and signed by
  * an ordinary durable request. The holders of the key then record its transaction (daemon/claims), the outbox
- * sends it (service/ethereum), and every holder follows it to a final block. docs/reference/glossary.md
- * explains the terms.
+ * sends it (service/ethereum), and every holder follows it to a final block.
+ *
+ * Terms of this folder and of daemon/claims:
+ *
+ * - An *order* is what a caller has asked to pay: id, account, chain, asset, recipient and amount.
+ * - A *row* is one payment of a call or request. A *piece* has the rows of one asset that one rule allows.
+ * - *Leader*, *ballot* and *chosen* are as in Paxos: the party that proposes a binding, the number of its
+ *   attempt, and accepted by a majority.
+ * - A nonce is *contested* if two ids may be bound to it, so that the chain decides. They are *twins* if
+ *   their content is equal.
+ * - *Job*, *turn* and *orphan* are defined in jobs.ts, signing.ts and orphans.ts; *claim*, *binding*,
+ *   *standing* and *handover* in claim.ts and standing.ts of daemon/claims.
  */
 
 import type { PaymentCommand, PaymentParams, PaymentResult } from '../api/payment-schemas.js';

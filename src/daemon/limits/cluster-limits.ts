@@ -3,7 +3,11 @@
  * Each party counts what it helps to sign, by quorum, and reports that to all others. Before a payment that
  * counts against a limit, its signers ask all parties for their current totals.
  *
- * docs/reference/glossary.md defines the terms: spend report, figure, reservation and named part.
+ * - A *spend report* is a party's signed copy of its totals, which its peers store and relay.
+ * - A *figure* is what one party has counted for one quorum under a limit. The largest of each quorum counts.
+ * - A *named part* is one request's portion of a figure, so that it counts once if several quorums sign it.
+ * - A *reservation* is what a signer sets aside while it signs, so that concurrent requests cannot exceed a
+ *   limit together.
  */
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import {
