@@ -84,15 +84,29 @@ function commands() {
  * The fields that a user writes, with their defaults and descriptions; those of `apart` have tables of their
  * own.
  */
-function fieldTable(schema, apart = []) {
+function describedFields(schema, apart = []) {
   const { properties, required } = z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' });
   const whole = Object.entries(properties).map(([name, { description, default: fallback, ...field }]) => [
     name,
     apart.includes(name) ? { description, default: fallback } : { description, default: fallback, ...field },
   ]);
-  const rows = fieldRows({ properties: Object.fromEntries(whole), required }, '');
-  return table(['field', 'default', 'meaning'], rows);
+  return fieldRows({ properties: Object.fromEntries(whole), required }, '');
 }
+
+const fieldTable = (schema) => table(['field', 'default', 'meaning'], describedFields(schema));
+
+/** Has no column of defaults: most fields of a policy have none, or one that their description explains. */
+const policyTable = (schema, apart) =>
+  table(
+    ['field', 'meaning'],
+    describedFields(schema, apart).map(([name, fallback, meaning]) => {
+      if (fallback === 'required') return [`${name} (required)`, meaning];
+      return [
+        name,
+        ['none', '`[]`', '`{}`'].includes(fallback) ? meaning : `${meaning}. Default: ${fallback}`,
+      ];
+    }),
+  );
 
 function fieldRows({ properties, required = [] }, prefix) {
   return Object.entries(properties).flatMap(([name, field]) => {
@@ -223,16 +237,23 @@ const PAGES = {
     'exit-status': exitStatus,
   },
   'develop/control-socket.md': { orders },
-  'approvals/approvers.md': {
-    file: () => fieldTable(approvalPolicySchema, ['tokens', 'rules', 'budgets', 'tests']),
-    people: () => fieldTable(approverSchema),
-    viewers: () => fieldTable(viewerSchema, ['passkeys']),
-  },
-  'approvals/rules.md': {
+  'reference/rules.md': {
     grave,
-    rules: () => fieldTable(ruleSchema),
-    budgets: () => fieldTable(budgetSchema),
-    tests: () => fieldTable(testSchema, ['request']),
+    budgets: () => policyTable(budgetSchema),
+    rules: () => policyTable(ruleSchema),
+    tests: () => policyTable(testSchema, ['request']),
+    file: () =>
+      policyTable(approvalPolicySchema, [
+        'tokens',
+        'chains',
+        'contracts',
+        'wallets',
+        'rules',
+        'budgets',
+        'tests',
+      ]),
+    people: () => policyTable(approverSchema),
+    viewers: () => policyTable(viewerSchema, ['passkeys']),
   },
 };
 

@@ -2,7 +2,7 @@
  * The schema and types of `approvals.json`, the approval policy, which says who must approve what. Every
  * daemon has the same file. Its rules are permissions: a request needs only one rule that allows it, and
  * anything that no rule allows is denied. Its budgets restrict what the rules allow. The order of the rules
- * does not matter. docs/approvals/approvers.md describes the file.
+ * does not matter. docs/reference/rules.md describes the file.
  *
  * This folder parses, checks, edits and evaluates the approval policy.
  */
@@ -51,7 +51,7 @@ export const MAX_RULES = 100;
 const MAX_INCLUDED = 10;
 const MAX_BUDGET_ASSETS = 50;
 
-// The schemas. Their descriptions appear in docs/approvals/approvers.md and docs/approvals/rules.md.
+// The schemas. Their descriptions appear in docs/reference/rules.md.
 
 export const passkeySchema = z.strictObject({
   id: base64url.describe('credential id, base64url'),

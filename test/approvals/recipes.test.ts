@@ -1,5 +1,6 @@
 // Adds each recipe of the manual to the default rules, and tests what its title promises and what it must not
 // allow. The JSON is read from the pages. A section that shows a rule or a budget must have an entry here.
+// The page on rules builds one policy, so each of its sections is added on top of those before it.
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -9,7 +10,7 @@ import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
 import { evaluateTest } from '#src/approvals/authoring/samples.js';
 import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { CONSOLES, policyFile } from '../support/approvals/approvals.js';
+import { Authenticator, CONSOLES, policyFile } from '../support/approvals/approvals.js';
 
 const DOCS = new URL('../../../docs/', import.meta.url);
 const RULES = 'approvals/rules.md';
@@ -23,6 +24,13 @@ const SECTIONS = new Map<string, string>(
         .split(/^##+ /m)
         .map((text) => [`${page}: ${text.split('\n')[0]}`, text] as const),
     ),
+);
+
+const DEFAULTS = `${RULES}: The default rules`;
+/** The steps and further recipes of the page on rules, in their order. */
+const STEPS = Array.from(
+  readFileSync(new URL(RULES, DOCS), 'utf8').matchAll(/^### (.+)/gm),
+  ([, title]) => `${RULES}: ${title}`,
 );
 
 const addressOf = (byte: string): string => `0x${byte.repeat(20)}`;
@@ -61,14 +69,19 @@ function add(draft: Draft, section: string): void {
       // Some pages show only the conditions of a rule.
       const rule = { name: `conditions ${at}`, operation: 'sign', approvals: 2, ...fields };
       draft.rules = [...draft.rules.filter(({ name }) => name !== rule.name), rule];
-    } else if ('including' in fields) {
+    } else if ('including' in fields || 'approvals' in fields) {
       const named = draft.rules.filter(({ name }) => SECTIONS.get(section)!.includes(`\`${name}\``));
       for (const rule of named) Object.assign(rule, fields);
-    } else Object.assign(draft, fields, { lists: { ...draft.lists, ...(fields.lists as object) } });
+    } else {
+      const joined = (name: string): unknown[] => [draft[name] ?? [], fields[name] ?? []].flat();
+      const lists = { ...draft.lists, ...(fields.lists as object) };
+      Object.assign(draft, fields, { lists, budgets: joined('budgets'), contracts: joined('contracts') });
+    }
 }
 
 function defaultDraft(): Draft {
   const { people, tokens } = policyFile();
+  people.dora = { passkeys: [{ ...new Authenticator().passkey }] };
   const draft = JSON.parse(firstDraft(new Map(Object.entries(CONSOLES)), {}));
   const payees = [{ address: ACME, name: 'Acme Ltd' }, BITCOIN_PAYEE, SOLANA_PAYEE];
   const mint = { chain: 'solana', address: MINT, symbol: 'USDC', decimals: 6 };
@@ -79,6 +92,7 @@ const NOBODY = { approvals: {} };
 const ONE = { approvals: { ann: 'alice' } };
 const TWO = { approvals: { ann: 'alice', bea: 'bob' } };
 const WITH_CFO = { approvals: { ann: 'alice', cleo: 'bob' } };
+const WITH_DEPUTY = { approvals: { ann: 'alice', dora: 'bob' } };
 const ALL = { approvals: { ann: 'alice', bea: 'bob', cleo: 'charlie' } };
 
 /** A sample request, and further fields of its test. */
@@ -112,7 +126,9 @@ const ETHER = {
 const USDC = { ...ETHER, asset: 'USDC', amount: '250000' };
 const SHOP = { ...ETHER, client: 'shop', to: STRANGER, amount: '0.1' };
 const BITCOIN = { kind: 'bitcoin', asset: 'BTC', to: BITCOIN_PAYEE, amount: '0.05', fee: '0.001' };
-const LARGE = { ...BITCOIN, amount: '10' };
+const INVOICE = { ...USDC, amount: '10000' };
+const LARGE = { ...USDC, amount: '50000' };
+const [OTHER_PAYEE, NEW_PAYEE] = [addressOf('36'), addressOf('37')];
 const VAULT = '0x83F20F44975D03b1b09e64809B757c47f942BEeA';
 const DEPOSIT = {
   ...USDC,
@@ -121,6 +137,7 @@ const DEPOSIT = {
   contract: VAULT,
   function: 'deposit',
   amount: '100000',
+  to: OTHER_PAYEE,
   arguments: { receiver: ACME },
 };
 const TYPED = { ...USDC, kind: 'ethereum-typed-data', fee: null, amount: '1000' };
@@ -190,24 +207,93 @@ const MANAGEMENT = ['keygen', 'reshare', 'terms', 'delete', 'approvals'].map((op
 }));
 const HOLD_ENDS = { at: '2026-03-02T09:30:00Z' };
 
+/** Returns the changes of a payment that no rule for invoices may allow. */
+const strays = (request: object): Sample[] => [
+  ...each(request, { to: STRANGER }, { function: 'approve' }, { fee: '0.02' }, { key: 'other' }),
+  [request, { feesSpent: '0.1' }],
+];
+
 const RECIPES: Readonly<Record<string, Recipe>> = {
+  [DEFAULTS]: {
+    allows: [
+      [ETHER, { spent: '4' }],
+      [{ operation: 'refresh' }, NOBODY],
+    ],
+    waits: [[ETHER, ONE]],
+    denies: [[INVOICE], [ETHER, { spent: '4.1' }], ...each(ETHER, { amount: '1.1' }, { to: STRANGER })],
+  },
   [`${RULES}: Pay an allowlist of recipients`]: {
-    needs: [`${RULES}: Tests`],
-    allows: [[USDC]],
-    waits: [[USDC, ONE]],
-    denies: each(
-      USDC,
-      { to: STRANGER },
-      { amount: '250001' },
-      { function: 'approve' },
-      { fee: '1' },
-      { key: 'other' },
-    ),
+    allows: [[INVOICE, { spent: '10000' }]],
+    waits: [[INVOICE, ONE]],
+    denies: [...strays(INVOICE), ...each(INVOICE, { amount: '10001' }), [INVOICE, { spent: '10001' }]],
+  },
+  [`${RULES}: Require more approvers for larger amounts`]: {
+    allows: [
+      [INVOICE],
+      [{ ...LARGE, amount: '100000' }, ALL],
+      ...MANAGEMENT.map((request) => [request, ALL] as const),
+      [{ operation: 'refresh' }, NOBODY],
+    ],
+    waits: [...each(INVOICE, { amount: '10001' }), [INVOICE, { spent: '10001' }], ...each({}, ...MANAGEMENT)],
+    denies: [...strays(LARGE), ...each(LARGE, { amount: '100001' }), [{ operation: 'import' }]],
+  },
+  [`${RULES}: Set a monthly budget`]: {
+    edit: ({ lists }) => lists.payees!.push(OTHER_PAYEE),
+    allows: [
+      [INVOICE, { spentInMonth: '40000' }],
+      [{ ...INVOICE, to: OTHER_PAYEE }, { spentInMonth: '190000' }],
+      [LARGE, ALL],
+      [ETHER, { spentInMonth: '200000' }],
+    ],
+    waits: [[LARGE]],
+    denies: [
+      [INVOICE, { spentInMonth: '40001' }],
+      [{ ...INVOICE, to: OTHER_PAYEE }, { spentInMonth: '190001' }],
+      [LARGE, { spentInMonth: '1' }],
+      ...strays(INVOICE),
+    ],
+  },
+  [`${RULES}: Require the CFO`]: {
+    // Without a further approver, any three would include the CFO or her deputy anyway.
+    edit: ({ people }) =>
+      Object.assign(people as Fields, { eve: { passkeys: [new Authenticator().passkey] } }),
+    allows: [
+      [BITCOIN, WITH_CFO],
+      [ETHER, WITH_CFO],
+      [INVOICE, WITH_CFO],
+      [INVOICE, WITH_DEPUTY],
+      [LARGE, ALL],
+      [{ operation: 'approvals' }, ALL],
+    ],
+    waits: [
+      [LARGE, WITH_CFO],
+      ...[BITCOIN, ETHER, INVOICE, LARGE, { operation: 'approvals' }, { operation: 'reshare' }].map(
+        (request) => [request, { approvals: { ...TWO.approvals, eve: 'charlie' } }] as const,
+      ),
+    ],
+    denies: [...each(BITCOIN, { amount: '0.06' }, { to: BITCOIN_STRANGER }), [LARGE, { spentInMonth: '1' }]],
+  },
+  [`${RULES}: Hold a new payee`]: {
+    edit: ({ lists }, text) =>
+      lists.payees!.push({ address: NEW_PAYEE, ...JSON.parse(`{${/`("notBefore".*?)`/.exec(text)![1]}}`) }),
+    allows: [
+      [
+        { ...INVOICE, to: NEW_PAYEE },
+        { ...WITH_CFO, ...HOLD_ENDS },
+      ],
+      [INVOICE, WITH_CFO],
+    ],
+    denies: [ETHER, INVOICE, LARGE].map((request) => [{ ...request, to: NEW_PAYEE }]),
+  },
+  [`${RULES}: Tests`]: {
+    allows: [[INVOICE, WITH_CFO]],
+    waits: [[INVOICE]],
+    denies: [...strays(INVOICE), ...strays(LARGE)],
   },
   [`${RULES}: Approve small payments automatically`]: {
     allows: [
       [SHOP, NOBODY],
-      [ETHER, { spent: '4' }],
+      [ETHER, { ...WITH_CFO, spent: '4' }],
     ],
     waits: [[{ ...SHOP, to: ACME, amount: '0.2' }, NOBODY]],
     denies: [
@@ -215,36 +301,6 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
       [SHOP, { spent: '2' }],
       [SHOP, { feesSpent: '0.1' }],
     ],
-  },
-  [`${RULES}: Require more approvers for larger amounts`]: {
-    needs: [`${RULES}: Manage keys and the policy`],
-    allows: [[BITCOIN], [LARGE, ALL]],
-    waits: [[{ ...BITCOIN, amount: '0.06' }], [BITCOIN, { spent: '0.25' }], [{ operation: 'approvals' }]],
-    denies: each(LARGE, { amount: '10.1' }, { to: BITCOIN_STRANGER }),
-  },
-  [`${RULES}: Set a monthly budget`]: {
-    allows: [
-      [BITCOIN, { spentInMonth: '1.95' }],
-      [ETHER, { spentInMonth: '2' }],
-    ],
-    denies: [
-      [BITCOIN, { spentInMonth: '1.96' }],
-      ...each(BITCOIN, { amount: '0.06' }, { to: BITCOIN_STRANGER }),
-    ],
-  },
-  [`${RULES}: Require the CFO`]: {
-    allows: [
-      [BITCOIN, WITH_CFO],
-      [ETHER, WITH_CFO],
-    ],
-    waits: [[BITCOIN], [ETHER], [{ operation: 'approvals' }], [{ operation: 'reshare' }]],
-    denies: each(BITCOIN, { amount: '0.06' }, { to: BITCOIN_STRANGER }),
-  },
-  [`${RULES}: Hold a new payee`]: {
-    edit: ({ lists }, text) =>
-      lists.payees!.push({ address: STRANGER, ...JSON.parse(`{${/`("notBefore".*?)`/.exec(text)![1]}}`) }),
-    allows: [[{ ...ETHER, to: STRANGER }, HOLD_ENDS], [ETHER]],
-    denies: [[{ ...ETHER, to: STRANGER }]],
   },
   [`${RULES}: Call a contract`]: {
     needs: ['integrations/ethereum.md: Contracts'],
@@ -289,15 +345,6 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
       [LOGIN, { at: '2026-03-02T17:00:00Z' }],
       [LOGIN, { at: '2026-03-01T09:00:00Z' }],
     ],
-  },
-  [`${RULES}: Manage keys and the policy`]: {
-    allows: [
-      ...MANAGEMENT.map((request) => [request, ALL] as const),
-      [{ operation: 'delete', key: 'test' }],
-      [{ operation: 'refresh' }, NOBODY],
-    ],
-    waits: MANAGEMENT.map((request) => [request]),
-    denies: [[{ operation: 'import' }]],
   },
   'integrations/authority.md: 2 Write the rules and enrol two approvers': {
     allows: [[{ ...SERVER, key: 'issuing' }], [{ ...SERVER, key: 'root', ca: true }], [CRL]],
@@ -371,21 +418,24 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
 };
 
 test('every recipe of the manual has a test', () => {
-  const listed = readFileSync(new URL(RULES, DOCS), 'utf8')
-    .split(/^## /m)
-    .find((text) => text.startsWith('Recipes'))!;
   const hasRule =
     /^(\{\s*("name": .*"operation"|"kind": "[^"]+", "(?!message))|\s+\{ "name": .*"operation"|"(budgets|including)":)/m;
   const shown = [...SECTIONS].flatMap(([name, text]) => (hasRule.test(text) ? name : []));
-  const titled = Array.from(listed.matchAll(/^### (.+)/gm), ([, title]) => `${RULES}: ${title}`);
-  assert.deepEqual([...new Set([...shown, ...titled])].sort(), Object.keys(RECIPES).sort());
+  assert.deepEqual([...new Set([...shown, ...STEPS])].sort(), Object.keys(RECIPES).sort());
 });
 
-for (const [section, { needs = [], edit, allows, waits = [], denies }] of Object.entries(RECIPES))
-  test(`${section}, on top of the default rules`, () => {
+test('the page on rules starts from the default rules', () => {
+  assert.deepEqual(objectsIn(DEFAULTS)[0]!.rules, defaultDraft().rules);
+});
+
+for (const [section, { allows, waits = [], denies }] of Object.entries(RECIPES))
+  test(`${section}, on top of the default rules and any earlier steps`, () => {
     const draft = defaultDraft();
-    for (const name of [section, ...needs]) add(draft, name);
-    edit?.(draft, SECTIONS.get(section)!);
+    for (const step of STEPS.includes(section) ? STEPS.slice(0, STEPS.indexOf(section) + 1) : [section]) {
+      const { needs = [], edit } = RECIPES[step]!;
+      for (const name of [step, ...needs]) add(draft, name);
+      edit?.(draft, SECTIONS.get(step)!);
+    }
     const warnings = [...warningsOf(readApprovalPolicy(JSON.stringify(draft), section))];
     // The guides have a rule for policy changes of their own, since they do not begin with the default rules.
     assert.deepEqual(

@@ -36,7 +36,9 @@ const NEW = {
   bob: `https://bob.${WEB_DOMAIN}:${ports.bob}`,
   devices: { ann: new Authenticator(), bea: new Authenticator(), cleo: new Authenticator() },
 };
-const [START = '', SERVE = '', INVITE = '', FINISH = ''] = (await blocksOf('deploy/console.md')).blocks;
+const [START = '', SERVE = '', INVITE = '', FINISH = ''] = (await blocksOf('deploy/console.md')).blocks.slice(
+  -4,
+);
 const makeFolder = clusterFolders();
 reuseProcesses();
 let daemons: DaemonProcesses;

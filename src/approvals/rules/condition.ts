@@ -97,7 +97,7 @@ export interface ConditionContext {
  * that omits the field.
  */
 export interface RuleCondition<V, S extends z.ZodType = z.ZodType> {
-  /** The schema of the field. Its description appears in docs/approvals/rules.md. */
+  /** The schema of the field. Its description appears in docs/reference/rules.md. */
   readonly schema: S;
   /**
    * Returns the reasons why the request does not meet the condition. `wanted` is the value of the field in
