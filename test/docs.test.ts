@@ -219,12 +219,8 @@ test('every link between the documents has an existing target', () => {
   }
 });
 
-test('docs/performance.md shows every plot, and names targets and benchmarks that exist', () => {
+test('docs/performance.md names targets and benchmarks that exist', () => {
   const text = read('docs/performance.md');
-  const plots = readdirSync(join(root, 'docs')).filter((name) => /^performance.*\.svg$/.test(name));
-  assert.ok(plots.length > 0);
-  assert.deepEqual(matches(text, /!\[[^\]]+\]\(([^)]+\.svg)\)/g), plots.sort());
-
   const targets = matches(read('Makefile'), /^([a-z][a-z-]*):/gm);
   const namesIn = (source: string, kind: string) =>
     matches(read(`scripts/bench/${source}`), new RegExp(`\\b([a-z]+): ${kind}[A-Z]`, 'g'));
@@ -284,7 +280,7 @@ test('docs/security/auditors.md names a function, a quick test and a mutant for 
   const mutants = await allMutants();
   const table = section('docs/security/auditors.md', '## Guarantees in the code').replaceAll('`', '');
   const quick = read('test/quick.txt').split('\n');
-  const guarantee = /^\| (G\d) /gm;
+  const guarantee = /^(?:\||##) (G\d)\b/gm;
   assert.deepEqual(matches(table, guarantee), matches(read('docs/security/guarantees.md'), guarantee));
   for (const [, declared, file = '', tests, name] of rows(table).slice(1)) {
     const mutant = mutants.find((each) => each.name === name);

@@ -1,5 +1,9 @@
 /**
  * Two common workloads: occasional single signatures, and durable payments over HTTPS under a daily limit.
+ *
+ * The key is 2 of 3 on secp256k1, and the pool is full at the start and at the end. A limit costs eight
+ * messages for each signing session, which concurrent payments share. A budget uses the same messages; its
+ * cost is the ratio between two clusters that differ only in it.
  */
 import { randomUUID } from 'node:crypto';
 import { MAX_POOL_SIZE } from '#src/daemon/presignatures/demand.js';

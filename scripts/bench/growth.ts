@@ -1,7 +1,15 @@
 /**
  * Measures how the cost of each protocol step grows with the number of parties, for both multiplications: CPU
  * time, bytes sent, and sequential messages. All parties run in this process. Also draws
- * docs/performance-cpu.svg.
+ * dist/bench/growth.svg.
+ *
+ * All parties sign, on P-256 at security level 112, without daemons, TLS, disks or the search for primes. A
+ * cell has one party's CPU time and the bytes that it sends. A refresh of the shares costs about as much as
+ * key generation.
+ *
+ * The sequential messages include the two that open a session, and do not depend on the number of parties.
+ * Multiply them by the one-way delay to estimate the wait. Daemons exchange the request and its approvals
+ * first, and confirm a separate setup with one more message.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -100,7 +108,7 @@ function draw(measured: readonly Measured[]): void {
     marks: COUNTS,
     panels: [panelOf('setup'), panelOf('presign')],
   };
-  writeFileSync(join(ROOT, 'docs/performance-cpu.svg'), svgOf(chart));
+  writeFileSync(join(ROOT, 'dist/bench/growth.svg'), svgOf(chart));
 }
 
 export async function benchGrowth(): Promise<void> {

@@ -1,6 +1,9 @@
 /**
  * Measures what the hardening flags of Node.js add to the CPU time of a signature. One cluster for each set
  * of flags signs at the same time as one without flags, so that all see the same load on the machine.
+ *
+ * The key is 2 of 2 on secp256k1, and there are seven samples. Services leave out a flag that costs more than
+ * 5 %.
  */
 import { Daemons } from './daemons.js';
 import { duration, QUICK } from './measure.js';

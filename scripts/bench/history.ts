@@ -1,6 +1,8 @@
 /**
  * Measures `ecdsa-mpc history` from start to exit, on a history with a million payments in one month. The
  * filters match only the oldest payments, so each filtered search must read the whole history.
+ *
+ * Each time is the median of three.
  */
 import { createHash } from 'node:crypto';
 import { appendFileSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';

@@ -1,4 +1,11 @@
-/** Measures what the kept ids of paid payments add to a daemon's memory and to its start, and their export. */
+/**
+ * Measures what the kept ids of paid payments add to a daemon's memory and to its start, and their export.
+ *
+ * `make bench ARGS=ledger` adds 100,000 final payments to one party's journal, and restarts that daemon
+ * without its peers. Each figure is the median of three starts. The heap includes buffers, and is read after
+ * a full garbage collection. The daemon reads its payments after it has begun to serve, so CPU is also
+ * counted until it is idle. The first start costs more, because it stores a compact copy of each payment.
+ */
 import { setTimeout as pause, setImmediate } from 'node:timers/promises';
 import { z } from 'zod';
 import { Secret } from '#src/core/bytes.js';

@@ -1,6 +1,9 @@
 /**
  * Measures a state folder with many keys: the CPU time to open it, to use a key, to store a key, and to list
  * a page of keys.
+ *
+ * The passphrase's scrypt is not included. Opening reads only each key's metadata, and the rest is checked on
+ * first use.
  */
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,6 +1,6 @@
 /**
- * `make bench` prints every table of docs/performance.md in one run. If benchmark names are given as
- * arguments, it runs only those.
+ * `make bench` prints the figures of docs/performance.md, and further tables. If benchmark names are given
+ * as arguments, it runs only those. `QUICK=1` only checks that they work.
  */
 import { availableParallelism, cpus } from 'node:os';
 import { benchCommands } from './commands.js';
@@ -14,7 +14,7 @@ import { benchLedger, benchPayments } from './payments.js';
 import { benchPeers } from './peers.js';
 import { benchScaling } from './scaling.js';
 import { benchSchemes } from './schemes.js';
-import { benchDefaults, benchLeaks, benchService } from './service.js';
+import { benchDefaults, benchLeaks, benchService, benchSigning } from './service.js';
 import { benchWaiting } from './waiting.js';
 
 type Benches = Readonly<Record<string, () => Promise<void>>>;
@@ -36,8 +36,8 @@ const TABLES: Benches = {
   commands: benchCommands,
   history: benchHistory,
 };
-/** The search for leaks takes an hour, and runs only when it is named. */
-const ALL: Benches = { ...TABLES, leaks: benchLeaks };
+/** Two run only when they are named: `signing` is a part of `service`, and `leaks` takes an hour. */
+const ALL: Benches = { ...TABLES, signing: benchSigning, leaks: benchLeaks };
 
 const named = process.argv.slice(2);
 const unknown = named.filter((name) => !(name in ALL));

@@ -1,6 +1,9 @@
 /**
  * Compares the CPU time of a payment with an id to that of a durable signature of a transaction. Both use one
  * cluster, one client and one rule, and take turns.
+ *
+ * A row is the median of seven samples, and its ratio the median of the single ratios. The CPU of the mock
+ * node is not counted, and neither is the later check that a block is final.
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';

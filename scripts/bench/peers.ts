@@ -2,6 +2,20 @@
  * Compares the CPU time of our protocols with that of three Rust crates, called "peers" here. Cargo fetches
  * the crates, and builds the program in ./peers with them. On both sides, all parties of a 2-of-3 key run in
  * one thread, without network and disk.
+ *
+ * The first build takes about 5 CPU minutes, in dist/bench or in `CARGO_TARGET_DIR`. OpenSSL verifies every
+ * signature of the crates, and no signatures are batched. The implementations differ:
+ *
+ * - Our signers make 128 base OTs when they first need them. dkls23 makes 256 for all pairs with the key.
+ *   cait-sith stores none, and repeats them for every triple.
+ * - A signature of cait-sith includes its two triples, which are nearly all of its cost. They can be made
+ *   before the key exists. Our presignatures belong to one key and quorum.
+ * - Our refresh erases the pairwise setups. The cheapest refresh of dkls23 re-randomises the stored OTs.
+ *   cait-sith and FROST have only shares to refresh.
+ * - Our times include each session's hello, echo broadcasts, the encoding and validation of messages, and a
+ *   round that confirms new shares and setups. dkls23 and frost-ed25519 get their messages as values in
+ *   memory. cait-sith encodes them.
+ * - We re-randomise each presignature once the message is known, and cait-sith does not.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { verify } from 'node:crypto';

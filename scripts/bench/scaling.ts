@@ -1,6 +1,16 @@
 /**
  * Measures the gain from a second core, a second initiator and a second cluster. It needs two cores and
  * `taskset`.
+ *
+ * Each initiator gets 64 requests at a time, for a 2-of-3 key on secp256k1. To estimate the rate of parties
+ * on separate machines, take the lowest of these bounds:
+ *
+ * - Each signer needs half the CPU of a signature, and can spread that over its cores.
+ * - One main thread handles requests, peer connections and the log, so more than about three cores do not
+ *   help. More initiators gain up to 50 %, and only if they use all three quorums evenly.
+ * - An initiator gets 128 presignatures in about 3.5 round trips.
+ *
+ * Clusters share nothing, so their rates add up.
  */
 import { readFileSync } from 'node:fs';
 import { Daemons } from './daemons.js';

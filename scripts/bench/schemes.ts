@@ -1,6 +1,8 @@
 /**
  * Compares the CPU time of a Schnorr signature with that of an ECDSA signature including its presignature,
  * for the same message type.
+ *
+ * Two 2-of-3 clusters run at the same time, one for each scheme. The ratio is the median of three samples.
  */
 import { randomBytes } from 'node:crypto';
 import { Address, OutScript, Transaction } from '@scure/btc-signer';

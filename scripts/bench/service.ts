@@ -1,6 +1,15 @@
 /**
  * Measures the cost of a signature with real daemons: with the default settings, under load, and over an
  * hour.
+ *
+ * - `service`: a row is the median of three samples of ten seconds, after 30 seconds of warm-up. A single
+ *   request finds idle daemons and a presignature, and takes two round trips. `signing` measures only the
+ *   rows of docs/performance.md.
+ * - `defaults` has no warm-up, and its CPU figure is for sequential requests. The start includes scrypt. A
+ *   new key includes its pairwise setup, except with `ot` and two signers. With `paillier` it also includes a
+ *   search for primes, whose time varies widely.
+ *
+ * CPU is that of all daemons, including the presignature. Memory is the resident memory of the largest.
  */
 import { Daemons, type Load, type Setting } from './daemons.js';
 import { duration, middle, printTable, QUICK, type Row, rounded } from './measure.js';
@@ -78,19 +87,17 @@ export async function warmUp(daemons: Daemons, { delay }: Setting): Promise<void
 
 export const TURNS = QUICK ? 1 : 3;
 
-const SERVICES: readonly Setting[] = [
-  WALLET,
-  { ...WALLET, delay: FAR },
-  OF_THREE,
-  { ...OF_FOUR, curve: 'secp256k1' },
-];
+const WALLETS: readonly Setting[] = [WALLET, { ...WALLET, delay: FAR }];
+const SERVICES: readonly Setting[] = [...WALLETS, OF_THREE, { ...OF_FOUR, curve: 'secp256k1' }];
 
 const medianOf = (loads: readonly Load[], figure: keyof Load): number =>
   middle(loads.map((each) => each[figure]));
 
-export async function benchService(): Promise<void> {
+export const benchSigning = (): Promise<void> => benchService(WALLETS);
+
+export async function benchService(settings: readonly Setting[] = SERVICES): Promise<void> {
   const rows: Row[] = [];
-  for (const setting of SERVICES) {
+  for (const setting of settings) {
     const { curve, delay = 0 } = setting;
     await using daemons = await Daemons.start(setting);
     await daemons.keygen(curve);

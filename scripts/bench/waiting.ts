@@ -1,6 +1,9 @@
 /**
  * Measures the effect of many payments that wait for approvers: on the daemons' memory, and on the speed of
  * signatures that need no approval.
+ *
+ * The payments wait at all three daemons. Signatures are measured for ten seconds in each mode, and then the
+ * memory. The time of the list is the median of three `requests` calls, which briefly take more memory.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { policyWith } from '#test/support/approvals/people.js';

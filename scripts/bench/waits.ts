@@ -1,6 +1,10 @@
 /**
  * Compares the CPU time of what users wait for with that of an earlier version: keys, refreshes, signatures,
  * a local cluster and the demo. Both versions run at the same time, with their default presignature pools.
+ *
+ * The rows for daemons use a 2-of-3 key on secp256k1, and include refilling the pool. The others include all
+ * processes that the command starts, and the demo its search for primes. A figure is the median of three
+ * samples, of 20 for a new key, or of five for the demo in each arithmetic. The refresh runs once.
  */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
