@@ -3,7 +3,7 @@
  *
  * For example, `ARGS="10 5 ot"` runs five measurements of ten seconds of CPU time each, for every operation
  * whose name contains "ot". Each name ends with its arithmetic, so `ARGS="3 3 typescript"` measures only that
- * one. The controls always run.
+ * one. The controls always run. A line with `NaN` needs more seconds.
  */
 import { ARITHMETICS, chooseArithmetic } from '#src/core/arithmetic-choice.js';
 import { LEAK, leaks, measure, type Operation } from './compare.js';

@@ -9,6 +9,8 @@
  * 2^48. The comments below give each step's bound. test/crypto/curve/secp256k1-bounds.test.ts follows the
  * bounds through this code and through the formulas for points. For that test, words only ever meet in sums
  * and products: signs come from {@link lowOf}, {@link carryOf} and the factors n alone.
+ *
+ * All values are integers or multiples of 2^−24, so no processor takes its slow path for subnormal numbers.
  */
 import type { Random } from '../../core/bytes.js';
 import { mod } from '../math/modular.js';
