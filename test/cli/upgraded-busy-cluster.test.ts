@@ -1,5 +1,5 @@
 // Tests that this version takes over a busy cluster from commit 9091e883 (0.3.0), following the steps of
-// docs/operate/upgrading.md. The tests build on each other.
+// CHANGELOG.md. The tests build on each other.
 import assert from 'node:assert/strict';
 import { verify } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -59,10 +59,10 @@ test('the old backups pass the restore drill without manifests', async () => {
   assert.match(await cluster.run('backup verify safe/alice safe/bob'), /rebuild 4 of 4 keys/);
 });
 
-test('the commands of the upgrade page succeed with the old backup settings', async () => {
+test('the upgrade commands of the changelog succeed with the old backup settings', async () => {
   await cluster.start();
-  const page = read(REPOSITORY, 'docs/operate/upgrading.md');
-  const steps = page.split('\n### After the upgrade from 0.3.0\n')[1]!.split('\n#')[0]!;
+  const page = read(REPOSITORY, 'CHANGELOG.md');
+  const steps = page.split('\n#### After the upgrade from 0.3.0\n')[1]!.split('\n#')[0]!;
   const commands = [...steps.matchAll(/^ *ecdsa-mpc (.*)$/gm)].map(([, line]) => line!);
   assert.equal(commands.length, 3);
   const [setup, drill, check] = commands.map((line) =>

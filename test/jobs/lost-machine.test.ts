@@ -112,15 +112,15 @@ async function approve(): Promise<void> {
 
 test('a new machine gets shares, rules, prohibitions, totals and payment ids without a backup', async (context) => {
   const page = readFileSync(join(REPOSITORY, 'docs/operate/recovery.md'), 'utf8').split('\n## ')[1]!;
-  const blocks = Array.from(page.matchAll(/^ +```\n(.*?)\n +```/gms), ([, text]) =>
+  const blocks = Array.from(page.matchAll(/^ +```\w*\n(.*?)\n +```/gms), ([, text]) =>
     text!
       .replace(/\\\n +/g, '')
       .split('\n')
-      .map((line) => line.trim()),
+      .map((line) => line.trim().replace(/^\$ /, '')),
   );
   assert.deepEqual(
     blocks.map(({ length }) => length),
-    [1, 1, 3, 2, 1, 3],
+    [1, 1, 3, 2, 4],
   );
   const [initLine = '', sign = '', atBob = '', atCharlie = '', atAlice = '', ...rest] = blocks.flat();
   const [setup = '', nodes = '', reshare = '', ...output] = rest;

@@ -100,7 +100,7 @@ export class ReplayGuard {
     // that kept no record of them. Round the start time down, as timestamps are whole seconds.
     //
     // `once` omits this check, so that it works right after a restart even if the client's clock is behind.
-    // docs/operate/upgrading.md prescribes a pause during the upgrade instead.
+    // CHANGELOG.md prescribes a pause during the upgrade from 0.2 instead.
     if (signed.time.getTime() < Math.floor(since / 1000) * 1000) throw replayError();
     const [second, name] = [this.#groupOf(client, signed), nameOf(signed)];
     if (second.uses.has(name)) throw replayError();
