@@ -1,4 +1,5 @@
-// Takes the tour of `dev --people` in a browser, and pastes the commands that it prints.
+// Takes the tour of `dev --people` in a browser, and pastes the commands that it prints. On the same cluster,
+// follows the quickstart and the pages on payments and the ledger, and compares their output.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
@@ -8,7 +9,9 @@ import { TestNode } from '../support/network/chain-node.js';
 import { LAUNCHER, REPOSITORY, type Running, start } from '../support/processes/command.js';
 import { startAnvil } from '../support/programs/anvil.js';
 import { NO_BROWSER } from '../support/programs/browser.js';
+import { Shell } from '../support/programs/guide.js';
 import { foundryProgram } from '../support/programs/installed.js';
+import { assertPrinted, type Step, Transcript } from '../support/programs/transcript.js';
 import { TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';
 
@@ -27,12 +30,17 @@ const PATH = process.env
   .join(delimiter);
 
 /** Starts the tour. `anvil` is the script of that name on the path, which first records its process id. */
-function startTour(anvil: string | undefined, flags: readonly string[] = [], program = LAUNCHER) {
+function startTour(
+  anvil: string | undefined,
+  flags: readonly string[] = [],
+  command = [LAUNCHER, 'dev', '--people'],
+) {
   const [bin, TMPDIR] = [fs.mkdtempSync(join(root, 'b')), fs.mkdtempSync(join(root, 't'))];
   if (anvil !== undefined)
     fs.writeFileSync(join(bin, 'anvil'), `#!/bin/sh\necho $$ >"$0.pid"\n${anvil}\n`, { mode: 0o755 });
-  const env = { ...process.env, TMPDIR, PATH: `${bin}${delimiter}${PATH}`, REAL: foundryProgram('anvil') };
-  const tour = start(program, ['dev', '--people', ...flags], { cwd: root, env, detached: true });
+  const { MAKEFLAGS: _flags, MFLAGS: _older, MAKELEVEL: _level, ...inherited } = process.env;
+  const env = { ...inherited, TMPDIR, PATH: `${bin}${delimiter}${PATH}`, REAL: foundryProgram('anvil') };
+  const tour = start(command[0]!, [...command.slice(1), ...flags], { cwd: root, env, detached: true });
   started.push(tour);
   return { ...tour, TMPDIR, pidFile: join(bin, 'anvil.pid') };
 }
@@ -102,14 +110,64 @@ const isRefused = (url: string): Promise<boolean> =>
     () => true,
   );
 
-test('the tour ends with a paid payment and no warning, and its commands can be pasted', {
+/** Follows the pages from where the quickstart opens a second terminal. */
+async function followManual(
+  quickstart: Transcript,
+  tour: Running,
+  ann: Approver,
+  shell: Shell,
+): Promise<void> {
+  const run = async ({ command, output }: Step): Promise<void> =>
+    assertPrinted(await shell.run(command), output);
+  /** Approves only when the command has said that it waits, or it might never say so. */
+  const runApproved = (step: Step, title: RegExp): Promise<unknown> =>
+    Promise.all([
+      run(step),
+      shell.prints(/waits for approval|approvers get/).then(() => ann.decide('Approve', title)),
+    ]);
+
+  const [, folder = ''] = /cluster\.json are in (.*)/.exec(tour.stdout())!;
+  await shell.run('shopt -s expand_aliases');
+  for (const words of ['alias', 'export', 'cd'])
+    await shell.run(quickstart.next(words).command.replace('FOLDER', `"${folder}"`));
+  await runApproved(quickstart.next('pay'), /0\.3\sETH/);
+  const denied = quickstart.next('too-much');
+  assertPrinted(await shell.type(denied.command), denied.output);
+
+  const payments = new Transcript('docs/develop/payments.md');
+  await run(payments.next('--dry-run'));
+  await runApproved(payments.next('pay'), /0\.5\sETH/);
+  await until(
+    async () => /" paid/.test(await shell.type('ecdsa-mpc payments acme-2041 --self bob')),
+    'the payment at bob',
+  );
+  for (const words of ['--self bob', 'payments']) await run(payments.next(words));
+  fs.writeFileSync(join(folder, 'payroll.csv'), payments.blocks('csv')[0]!);
+  await runApproved(payments.next('--file'), /payroll\.csv/);
+  const script = [...tour.stdout().match(/^ {2}export .*/gm)!, 'node --input-type=module'].join('\n');
+  const sdk = await start('sh', ['-c', script], { cwd: REPOSITORY, input: payments.blocks('js')[0]! }).ended;
+  assert.match(sdk.stdout, /^0x[0-9a-f]{64}\n$/, sdk.stderr);
+  for (const words of ['--detach', 'cancel', '--retry']) await run(payments.next(words));
+
+  const ledger = new Transcript('docs/operate/ledger.md');
+  await run(ledger.next('--csv'));
+  assert.deepEqual([...quickstart.steps, ...payments.steps, ...ledger.steps], []);
+}
+
+test("the tour ends with a paid payment and no warning, and its commands and the manual's can be pasted", {
   skip: NO_BROWSER,
-}, async () => {
+}, async (context) => {
   const faults: string[] = [];
-  const tour = startTour(REAL_ANVIL, [], install());
+  const quickstart = new Transcript('docs/start/quickstart.md');
+  // An installed copy of this build stands in for the clone. test/scripts has the tests of a first build.
+  quickstart.next('git clone');
+  const trial = quickstart.next('make trial');
+  const flags = [`--file=${join(REPOSITORY, 'Makefile')}`, '--old-file=build', `PROGRAM="${install()}"`];
+  const tour = startTour(REAL_ANVIL, flags, trial.command.split(' '));
   const ann = await enrol(tour, faults);
   await approve(ann, /Acme Ltd/, /0\.25\sETH/);
   await tour.prints(/Paid, in the transaction 0x[0-9a-f]{64}\n.*Ctrl-C stops/s);
+  assertPrinted(tour.stdout(), trial.output + quickstart.next().output);
   await ann.goTo('Payments');
   await assertCalm(ann, /Acme Ltd/, /0\.25\sETH/, /99\.\d+/);
   const states = ann.page
@@ -132,6 +190,10 @@ test('the tour ends with a paid payment and no warning, and its commands can be 
   assert.equal(paid.status, 0, paid.stderr);
   assert.doesNotMatch(paid.stdout + paid.stderr, /warning/i);
 
+  const shell = new Shell(root);
+  context.after(() => shell.end());
+  await followManual(quickstart, tour, ann, shell);
+
   const [, node = ''] = /test coins on .*, at (\S+)\. Pay/.exec(tour.stdout())!;
   const call = {
     jsonrpc: '2.0',
@@ -141,12 +203,13 @@ test('the tour ends with a paid payment and no warning, and its commands can be 
   };
   const headers = { 'content-type': 'application/json' };
   const answer = await fetch(node, { method: 'POST', headers, body: JSON.stringify(call) });
-  assert.equal(BigInt(((await answer.json()) as { result: string }).result), 455n * 10n ** 15n);
+  // Acme gets 0.455 ETH in the tour, 0.3 in the quickstart, and 0.72 on the page on payments.
+  assert.equal(BigInt(((await answer.json()) as { result: string }).result), 1475n * 10n ** 15n);
 
   assert.deepEqual(faults, []);
   process.kill(-tour.child.pid!, 'SIGINT');
-  const { status, stdout, stderr } = await tour.ended;
-  assert.deepEqual([status, stderr, fs.readdirSync(tour.TMPDIR)], [0, '', []]);
+  const { stdout, stderr } = await tour.ended;
+  assert.deepEqual([stderr, fs.readdirSync(tour.TMPDIR)], ['', []]);
   assert.doesNotMatch(stdout, /warning|getfoundry/i);
   await until(() => isRefused(node), 'the end of anvil');
 });
@@ -163,7 +226,8 @@ test('without anvil, the tour ends with a signature, and says how to get anvil',
   await ann.page.getByText('0.15 ETH of 0.5 left').waitFor();
   await ann.goTo('Cluster');
   await ann.page.getByRole('img', { name: 'Chart of signatures: 5 signed, 1 not signed' }).waitFor();
-  tour.child.kill();
+  process.kill(-tour.child.pid!, 'SIGINT');
+  assert.equal((await tour.ended).status, 0);
 });
 
 test('the tour sends nothing to a node that creates no test coins, and starts no anvil', async (context) => {

@@ -31,6 +31,7 @@ import {
 } from '../support/processes/command.js';
 import { type Anvil, startAnvil } from '../support/programs/anvil.js';
 import { builderFor, HASH, keyOf, PAYEE, web3 } from '../support/programs/solana.js';
+import { assertPrinted, Transcript } from '../support/programs/transcript.js';
 import { TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';
 
@@ -102,12 +103,9 @@ describe('dev, in a folder with another cluster.json', () => {
   });
   after(() => anvil.stop());
 
-  test('the example in the README signs a message', async () => {
-    const [, code = ''] = /^```js\n(.*?)^```/ms.exec(fs.readFileSync(join(REPOSITORY, 'README.md'), 'utf8'))!;
-    const script = [...pasted().slice(0, 2), '"$0" --input-type=module --eval "$1"'].join('\n');
-    const { stdout } = await start('sh', ['-c', script, process.execPath, code], { cwd: REPOSITORY }).ended;
-    const { publicKey } = await service.key('p256');
-    assert.ok(verify('sha256', Buffer.from('hello'), publicKey, Buffer.from(stdout.trim(), 'hex')));
+  test('prints what the manual shows', () => {
+    const page = new Transcript('docs/develop/local-cluster.md');
+    for (const words of ['dev', 'dev --node']) assertPrinted(dev.stdout(), page.next(words).output);
   });
 
   test('prints a warning, and the printed curl command signs only with the correct secret', async () => {
@@ -128,8 +126,9 @@ describe('dev, in a folder with another cluster.json', () => {
     );
   });
 
-  test('the keys on the other curves sign texts', async () => {
+  test('the keys on all curves sign texts', async () => {
     for (const [name, hash] of [
+      ['p256', 'sha256'],
       ['secp256k1', 'sha256'],
       ['eddsa', null],
     ] as const) {

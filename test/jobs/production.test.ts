@@ -1,10 +1,10 @@
-// Follows docs/deploy/production.md, and counts its commands. Each machine is a folder, and the approvers
-// have only a browser with a phone's screen size. The steps that run as root are tested in
-// scripts/package.test.ts. SCREENSHOTS=FOLDER saves screenshots for the manual.
+// Follows docs/deploy/production.md, compares the output, and counts the commands. Each machine is a folder,
+// and the approvers have only a browser with a phone's screen size. The steps that run as root are tested in
+// scripts/package.test.ts. With SCREENSHOTS=FOLDER, docs/start/approval.png is `4-request.png`.
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { cpSync, mkdirSync, symlinkSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
@@ -13,12 +13,12 @@ import type { Page } from 'playwright-core';
 import { freePort } from '../network/node.js';
 import { Approver } from '../support/approvals/approvers.js';
 import { WEB_DOMAIN, writeWebCertificate } from '../support/network/web-certificate.js';
-import { LAUNCHER, REPOSITORY, withoutMachineCas } from '../support/processes/command.js';
+import { LAUNCHER, withoutMachineCas } from '../support/processes/command.js';
 import { OPEN_TRANSFERS } from '../support/processes/open-transfers-env.js';
 import { startAnvil } from '../support/programs/anvil.js';
 import { seriousViolations } from '../support/programs/axe.js';
 import { NO_BROWSER } from '../support/programs/browser.js';
-import { assertShows } from '../support/programs/guide.js';
+import { assertPrinted, type Step, Transcript } from '../support/programs/transcript.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
 import { TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';
@@ -50,10 +50,10 @@ const here = (text: string): string =>
     )
     .replace('mpc.example.org', WEB_DOMAIN);
 
-/** Starts one command on the machine of `party`. */
-function type(party: string, line: string) {
+/** Starts one command on the machine of `party`. When it ends, it must have printed `output`. */
+function type(party: string, { command, output }: Step) {
   const env = { ...withoutMachineCas(), ...OPEN_TRANSFERS, PATH: `${root}:${process.env.PATH}` };
-  const child = spawn('bash', ['-c', `exec 2>&1; exec ${here(line)}`], { cwd: join(root, party), env });
+  const child = spawn('bash', ['-c', `exec 2>&1; exec ${here(command)}`], { cwd: join(root, party), env });
   const closed = once(child, 'close');
   typed.push({ child, closed });
   let text = '';
@@ -67,13 +67,20 @@ function type(party: string, line: string) {
     async ends(answer = ''): Promise<string> {
       child.stdin.end(answer);
       assert.equal((await closed)[0], 0, text);
+      assertPrinted(text, here(output));
       return text;
     },
   };
 }
 
-const atEach = (line: string, more = (_party: string): string => '') =>
-  PARTIES.map((party) => type(party, line.replace(/(?<!--parties.*)alice/g, party) + more(party)));
+/** Starts a step that the guide shows for alice on each machine. */
+const atEach = ({ command, output }: Step, more = (_party: string): string => '') =>
+  PARTIES.map((party) =>
+    type(party, {
+      command: command.replace(/(?<!--parties.*)alice/g, party) + more(party),
+      output: output.replaceAll('alice', party),
+    }),
+  );
 const ended = (commands: ReturnType<typeof atEach>, answer = ''): Promise<string[]> =>
   Promise.all(commands.map(({ ends }) => ends(answer)));
 const copy = (from: string, to: string): void =>
@@ -115,37 +122,29 @@ async function approve({ page }: Approver, picture: string): Promise<void> {
 test('the production guide leads to a payment approved on phones, with 28 commands and no file edits', {
   skip: NO_BROWSER,
 }, async (context) => {
-  const guide = readFileSync(join(REPOSITORY, 'docs/deploy/production.md'), 'utf8');
-  const blocks = Array.from(guide.matchAll(/^```\n(.*?)\n^```/gms), ([, text]) => text!);
-  const next = (words: string): string => {
-    assert.ok(blocks[0]?.includes(words), `expected ${words}, found ${blocks[0]}`);
-    return blocks.shift()!;
-  };
-  const shows = (text = ''): void => assertShows(text, here(next('')));
+  const guide = new Transcript('docs/deploy/production.md');
+  const next = (words: string): Step => guide.next(words);
 
-  next('sudo npm install');
+  for (const words of ['sudo npm install', 'sudo useradd', 'sudo -iu']) next(words);
   symlinkSync(LAUNCHER, join(root, 'ecdsa-mpc'));
   for (const party of PARTIES) {
     mkdirSync(join(root, party));
     writeWebCertificate(join(root, party), `${party}.${WEB_DOMAIN}`);
   }
   await ended(atEach(next('backup keygen')));
-  shows(
-    (
-      await ended(atEach(next('init'), (party) => ` --console-listen 127.0.0.1:${ports.get(`${party}9443`)}`))
-    )[0],
-  );
+  await ended(atEach(next('init'), (party) => ` --console-listen 127.0.0.1:${ports.get(`${party}9443`)}`));
   for (const party of PARTIES.slice(1)) copy(`${party}/certs/${party}.csr`, `alice/certs/${party}.csr`);
-  for (const line of next('certs ca').split('\n')) await type('alice', line).ends();
+  for (const words of ['certs ca', 'certs sign']) await type('alice', next(words)).ends();
   for (const party of PARTIES.slice(1)) copy(`alice/${party}.bundle`, `${party}/${party}.bundle`);
-  shows((await ended(atEach(next('certs install'))))[0]);
+  await ended(atEach(next('certs install')));
   next('service.sh');
-  for (const { prints } of atEach(/`(ecdsa-mpc serve .*?)`/.exec(guide)![1]!)) await prints(/Serving/);
+  const serve = { command: /`(ecdsa-mpc serve .*?)`/.exec(guide.text)![1]!, output: '' };
+  for (const { prints } of atEach(serve)) await prints(/Serving/);
 
-  const [payee, lead] = next('add-payee').split('\n');
-  await type('alice', payee!).ends();
-  const follow = next('approvals setup');
-  const setups = PARTIES.map((party) => type(party, party === 'alice' ? lead! : follow));
+  const payee = next('add-payee');
+  await type('alice', payee).ends();
+  const [lead, follow] = [next('approvals setup ann'), next('approvals setup')];
+  const setups = [type('alice', lead), type('bob', follow), type('charlie', { ...follow, output: '' })];
   const faults: string[] = [];
   const approvers: Approver[] = [];
   const fingerprints: string[] = [];
@@ -167,10 +166,8 @@ test('the production guide leads to a payment approved on phones, with 28 comman
   }
   for (const { prints } of setups) await prints(/Type yes or no/);
   const outputs = await ended(setups, 'yes\n');
-  shows(outputs[0]);
-  shows(outputs[1]);
   for (const output of outputs) {
-    assertShows(output, fingerprints.join('\n'));
+    for (const fingerprint of fingerprints) assertPrinted(output, fingerprint);
     assert.doesNotMatch(output, /warning/);
   }
   const [ann, bea, cleo] = approvers as [Approver, Approver, Approver];
@@ -208,37 +205,42 @@ test('the production guide leads to a payment approved on phones, with 28 comman
   };
 
   const keygen = type('alice', next('keygen'));
+  await keygen.prints(/waits for 2 more/);
   await ann.signIn(await linkTo('keygen'));
   await approve(ann, '5-dialog');
   await second(cleo, await linkTo('keygen'), 'bob');
   await keygen.ends();
   for (const party of PARTIES) copy(`${party}/backups/${party}`, `copies/${party}`);
-  shows(await type('.', next('backup verify')).ends());
+  await type('.', next('backup verify')).ends();
 
   const anvil = await startAnvil(1);
   context.after(anvil.stop);
-  await ended(atEach(next('nodes add').replace('https://node.example.com', anvil.url)));
+  const node = next('nodes add');
+  const atAnvil = (text: string): string => text.replace('https://node.example.com', anvil.url);
+  await ended(atEach({ command: atAnvil(node.command), output: atAnvil(node.output) }));
   const [address] = /0x\w{40}/.exec(await type('alice', next('balances')).ends())!;
   await anvil.fund(address, 6n * 10n ** 16n);
   const balance = async (): Promise<bigint> =>
-    BigInt(await anvil.call<string>('eth_getBalance', /0x\w{40}/.exec(payee!)![0], 'latest'));
+    BigInt(await anvil.call<string>('eth_getBalance', /0x\w{40}/.exec(payee.command)![0], 'latest'));
   const before = await balance();
 
-  const payment = type('alice', next('pay'));
+  const inReadme = new Transcript('README.md').find('ecdsa-mpc pay');
+  const payment = type('alice', next(inReadme.command));
   await ann.page.goto(await linkTo('sign'));
   await ann.page.getByRole('heading', { name: /0\.05 ETH.*Acme Ltd/ }).waitFor();
   await ann.page.getByText('0 of 2 approvals').waitFor();
   await look(ann.page, '4-request');
+  await payment.prints(/waits for approval/);
   await payment.prints(/Waiting for approvers/);
   await approve(ann, '5-dialog');
   await ann.page.getByText('1 of 2 approvals').waitFor();
   await assertReachable(ann.page, 'Reject…');
   await look(ann.page, '6-approved');
   await second(bea, await linkTo('sign'), 'charlie');
-  shows(await payment.ends());
+  assertPrinted(await payment.ends(), inReadme.output);
   assert.equal((await balance()) - before, 5n * 10n ** 16n);
   await ann.page.getByText(/^Signed by/).waitFor();
   await look(ann.page, '8-signed');
 
-  assert.deepEqual([blocks, faults, typed.length], [[], [], 28]);
+  assert.deepEqual([guide.steps, faults, typed.length], [[], [], 28]);
 });

@@ -11,6 +11,7 @@ import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
 import { NO_BROWSER } from '../support/programs/browser.js';
 import { NO_COPY, onCopy } from '../support/programs/machine.js';
 import { NPM_ENVIRONMENT } from '../support/programs/npm.js';
+import { Transcript } from '../support/programs/transcript.js';
 import { TORTURE } from '../support/torture.js';
 import { assertAsInManual } from './demo-in-manual.js';
 import { tryWallet } from './wallet-example.js';
@@ -100,14 +101,12 @@ test(
 );
 
 /**
- * Returns the block of commands in production.md that starts with `beginning`. It inserts the current
+ * Returns the command in production.md that contains `words`. It inserts the current
  * version, and removes `sudo`, because the test runs as root.
  */
-function documented(beginning: string): string {
-  const [, commands = ''] = new RegExp(`^\`\`\`\n(${beginning} .*?)^\`\`\``, 'ms').exec(
-    read('docs/deploy/production.md'),
-  )!;
-  return commands.replaceAll(/ecdsa-mpc-[\d.]+\.tgz/g, file).replaceAll(/^sudo /gm, '');
+function documented(words: string): string {
+  const { command } = new Transcript('docs/deploy/production.md').find(words);
+  return command.replaceAll(/ecdsa-mpc-[\d.]+\.tgz/g, file).replaceAll(/^sudo /gm, '');
 }
 
 if (TORTURE)
@@ -120,14 +119,15 @@ if (TORTURE)
     const script = `
     cd ${folder}
     echo 127.0.0.1 alice.mpc.example.org >>/etc/hosts
-    ${documented('sudo npm').replace('-iu ecdsa-mpc\n', '')}
+    ${documented('sudo npm')}
+    ${documented('sudo useradd')}
     ${asUser('openssl req -x509 -newkey rsa:2048 -nodes -keyout web.key -out web.pem -subj /CN=alice -addext subjectAltName=DNS:alice.mpc.example.org')}
     ${asUser(documented('ecdsa-mpc backup keygen'))}
-    ${asUser(`${documented('ecdsa-mpc init').trimEnd()} --console-listen 127.0.0.1:9443`)}
+    ${asUser(`${documented('ecdsa-mpc init')} --console-listen 127.0.0.1:9443`)}
     ${asUser('ecdsa-mpc certs')}
     export SYSTEMD_OFFLINE=1
     cp /var/lib/ecdsa-mpc/passphrase /root/copy
-    ${documented('sudo bash').trimEnd()} --copy /root/copy
+    ${documented('sudo bash')} --copy /root/copy
     [ ! -e /var/lib/ecdsa-mpc/passphrase ]
     systemd-analyze verify /etc/systemd/system/multi-user.target.wants/ecdsa-mpc@alice.service
 
