@@ -19,8 +19,8 @@ import { type EndState, NO_RECORD, STATE_OF_END } from './states.js';
 export interface RequestEnd extends RecordedEnd {
   readonly initiator: PartyName;
   readonly isInitiatorConnected: boolean;
-  /** Whether the initiator has reported this end. Otherwise it is from this party's own records. */
-  readonly isReported: boolean;
+  /** The state that the initiator has named. Undefined if the end is from this party's own records. */
+  readonly reported: EndState | undefined;
 }
 
 export interface EndListener {
@@ -88,14 +88,13 @@ export class RequestEnds {
       end = { id, state: 'undecided', reason: why };
     else if (code === NO_RECORD)
       end = { id, state: 'undecided', code, reason: `${sender} has no record of how the request ended` };
-    for (const listener of this.#listeners) this.#tell(listener, end, sender);
+    for (const listener of this.#listeners) this.#tell(listener, end, { sender, state });
   }
 
-  #tell(listener: EndListener, end: RecordedEnd, reporter?: PartyName): void {
+  #tell(listener: EndListener, end: RecordedEnd, report?: { sender: PartyName; state: EndState }): void {
     const { audit, isUp } = this.context;
     const initiator = listener.awaited.get(end.id) ?? audit.unfinished().get(end.id)?.request.from;
-    const isReported = reporter !== undefined;
-    if (initiator === undefined || (isReported && reporter !== initiator)) return;
-    listener.ended({ ...end, initiator, isInitiatorConnected: isUp(initiator), isReported });
+    if (initiator === undefined || (report && report.sender !== initiator)) return;
+    listener.ended({ ...end, initiator, isInitiatorConnected: isUp(initiator), reported: report?.state });
   }
 }

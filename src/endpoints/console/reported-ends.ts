@@ -33,8 +33,8 @@ export function rememberReportedEnds({ context, daemon }: DaemonView): void {
   }
   daemon.ends.follow({
     awaited,
-    ended({ id, initiator: from, state, code, isInterrupted, isReported }) {
-      if (isReported) {
+    ended({ id, initiator: from, state, code, isInterrupted, reported }) {
+      if (reported) {
         if (awaited.delete(id)) table.put(id, { from, state });
         return;
       }

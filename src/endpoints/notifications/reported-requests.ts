@@ -172,7 +172,7 @@ export class ReportedRequests {
     const { self, audit } = this.#source.context;
     // A refusal is posted even as the first message. But `rule` means that the request has failed a built-in
     // check, for example because it is outdated. Nobody has decided to refuse it, so that is no news.
-    const isNews = end.state === 'rejected' && refusedBy !== 'rule';
+    const isNews = (end.reported ?? end.state) === 'rejected' && refusedBy !== 'rule';
     const mayBeFirst =
       isNews && this.#options.hasReceiver() && !isRoutine(audit.unfinished().get(id)?.request.payments?.[0]);
     if (this.#ended.has(id) || !(this.#initiators.has(id) || mayBeFirst)) return;
@@ -183,7 +183,7 @@ export class ReportedRequests {
       refusedBy === 'user'
         ? { event: state, reason, operator: self }
         : { event: isNews && refusedBy !== undefined ? 'denied' : state, reason };
-    if (end.isReported || initiator === self || state === 'done') {
+    if (end.reported || initiator === self || state === 'done') {
       this.#end(id, { state, ...what });
       return;
     }

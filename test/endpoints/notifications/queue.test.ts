@@ -45,7 +45,7 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
       store: { list: () => [], key() {} },
       isUp: () => true,
       synced: async () => {},
-      audit: { unfinished: () => state.unfinished },
+      audit: { unfinished: () => state.unfinished, begun: () => ({ endOf: () => 'signing' }) },
       statements: {
         suspended: state.suspended,
         prohibitions: { unnamed: [], authorsOf: () => state.suspenders },
@@ -114,6 +114,17 @@ test('the end of a payment is posted once, with its hash, unless the settings le
     'Asked for by (unverified): `ann`',
   ]);
   assert.match(chatText(few.posts[0]!), /^Payment failed at .*Transaction: `0xc`.*Reason: `reverted`/s);
+});
+
+test('a rejection that comes after a partial signature is posted as undecided, even as the first message', async () => {
+  const { ends, state, posts, pass } = start();
+  state.unfinished.set('a', { request: { from: 'bob', operation: 'sign' } });
+  ends.reported('bob', 'a', { id: new Uint8Array(32), state: 'rejected', code: 'REJECTED', reason: '' });
+  await pass(3);
+  assert.deepEqual(
+    posts.map(({ event }) => event),
+    ['undecided'],
+  );
 });
 
 test('a list of events gets no other end, except one that corrects a listed refusal', async () => {

@@ -199,14 +199,14 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'any peer can tell the chat how a request has ended',
     file: 'daemon/requests/ends',
-    edits: [['reporter !== initiator', 'false']],
+    edits: [['report.sender !== initiator', 'false']],
     test: 'endpoints/notifications/reported-requests',
     named: 'only the initiator can report the end of a request',
   },
   {
     name: 'any peer can tell the console how a refused request has ended',
     file: 'daemon/requests/ends',
-    edits: [['reporter !== initiator', 'false']],
+    edits: [['report.sender !== initiator', 'false']],
     test: 'endpoints/notifications/reported-requests',
     named: "the console takes a refused request's outcome only from its initiator",
   },
