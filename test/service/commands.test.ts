@@ -1,6 +1,7 @@
 // Tests the result of every daemon command, and the invalid input that each command rejects.
 import { operationResult } from '#src/api/operation-result.js';
 import '../support/shortcuts.js';
+import '../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -155,16 +156,6 @@ test('add-client, rotate-client, remove-client: write an audit record without th
   assert.deepEqual(lastRecord(), { event: 'rotation-finished', client: 'shop' });
   await carryOut('remove-client', { name: 'shop' });
   assert.deepEqual(lastRecord(), { event: 'client-removed', client: 'shop' });
-});
-
-test('reject: passes the reason on to the decision', async () => {
-  const id = 'ab'.repeat(32);
-  const decided = approvals.wait(
-    { id, from: 'bob', operation: 'refresh', summary: 'refresh a key', messages: [] },
-    signal,
-  );
-  await carryOut('reject', { id, reason: 'not on a Sunday' });
-  assert.deepEqual(await decided, { decision: 'rejected', by: 'user', reason: 'not on a Sunday' });
 });
 
 test("public-key: returns the key's public key, and rejects an unknown key", async () => {

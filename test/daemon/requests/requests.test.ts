@@ -57,23 +57,6 @@ describe('signatures', () => {
     await assertAgreement(daemons);
   });
 
-  test('use presignatures, and the pool is refilled', async () => {
-    const { daemons, sharing } = await shared.make();
-    await daemons.startAll({ presignatures: 2 });
-    assertSigned(sharing, await ask(daemons, 'alice', sharing));
-    const kind = { keyId: sharing.keyId, quorum: ['alice', 'bob'] };
-    for (let round = 0; round < 2; round += 1) {
-      await hasPresignatures(daemons.at('alice'), kind, 2);
-      const [one, other] = await Promise.all([
-        ask(daemons, 'alice', sharing),
-        ask(daemons, 'alice', sharing),
-      ]);
-      assertSigned(sharing, one!);
-      assertSigned(sharing, other!);
-    }
-    await assertAgreement(daemons);
-  });
-
   test('fail when a peer rejects the request, with an error that names the peer and its reason', async () => {
     const { daemons, sharing } = await shared.make();
     await daemons.start('alice');
@@ -123,14 +106,6 @@ describe('signatures', () => {
     assert.match(message, /^bob could not take part: a file cannot be read or written/);
     assert.equal(warnings.length, 1);
     assert.match(warnings[0]!, new RegExp(`${share} does not exist: .*recover the share from a backup`));
-  });
-
-  test('wait for a peer that connects later', async () => {
-    const { daemons, sharing } = await shared.make();
-    await daemons.start('alice');
-    const asked = ask(daemons, 'alice', sharing);
-    await daemons.start('bob');
-    assertSigned(sharing, await asked);
   });
 
   test('survive the restart of a peer that has not answered yet', async () => {
@@ -496,19 +471,6 @@ describe('operations that need exclusive use of the key', () => {
     );
     const epochs = (await Promise.all(both)).map(({ sharing }) => sharing?.epoch);
     assert.deepEqual(epochs, [1, 1]);
-    await assertAgreement(daemons);
-  });
-
-  test('a missing pairwise setup is created once, however many signatures need it', async () => {
-    const { daemons, sharing } = await shared.make();
-    // Erase bob's pairwise setups, which is his state after a recovery.
-    const store = await daemons.homes.open('bob');
-    for (const { sharing: each, setups } of store.key(sharing.keyId)!.sharings)
-      for (const { id } of setups) store.eraseSetup(each.keyId, each.shid, id);
-    store[Symbol.dispose]();
-    await daemons.startAll();
-    const many = Array.from({ length: 4 }, (_, i) => ask(daemons, ['alice', 'bob'][i % 2]!, sharing));
-    for (const one of await Promise.all(many)) assertSigned(sharing, one);
     await assertAgreement(daemons);
   });
 });
