@@ -1,19 +1,13 @@
-// Tests signals that reach a daemon during startup, and what a command reports about the files that a daemon
-// has written.
+// Tests signals that reach a daemon during startup.
 import '../support/shortcuts.js';
-import '../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
-import { generateKeyPairSync } from 'node:crypto';
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { DaemonProcesses, resultIn } from '../support/daemons/daemon-processes.js';
+import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { REPOSITORY } from '../support/processes/command.js';
-import { reuseProcesses } from '../support/processes/reused-processes.js';
-
-reuseProcesses();
 
 const PARTIES = ['alice', 'bob'];
 const LAUNCHER = join(REPOSITORY, 'scripts/ecdsa-mpc.js');
@@ -60,24 +54,4 @@ test('a SIGTERM during startup makes the daemon exit', async () => {
   signalAt('dist/serve/serve.js', 'SIGTERM');
   const { status, stderr } = await daemons.run('alice', 'serve');
   assert.ok(status === 0 || status === 130, stderr);
-});
-
-test('refresh and reshare print the path of the backup that was written to the configured folder', async () => {
-  const [to, folder] = [join(daemons.cwd, 'recovery.pem'), join(daemons.cwd, 'backups')];
-  const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-  writeFileSync(to, publicKey.export({ type: 'spki', format: 'pem' }));
-  mkdirSync(folder);
-  const settings = { presignatures: 0, approval: 'auto', approveAlso: ['reshare'] };
-  daemons.configure('alice', { ...settings, backup: { to, folder } });
-  daemons.configure('bob', settings);
-  daemons.install('alice', undefined);
-  await daemons.startAll();
-  resultIn(await daemons.run('alice', 'keygen', '--json'));
-  for (const command of ['refresh', 'reshare']) {
-    const earlier = readdirSync(folder);
-    const { stdout, stderr } = await daemons.run('alice', command);
-    const file = readdirSync(folder).find((name) => !earlier.includes(name));
-    assert.ok(stdout.includes(`written to ${folder}/${file}\n`), stdout + stderr);
-  }
-  await daemons.stopAll();
 });

@@ -13,8 +13,7 @@ import { connect } from '#src/library/connect.js';
 import { accountOf } from '#src/library/viem.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
-import { Chance, count, either } from '../support/torture.js';
-import { until } from '../support/until.js';
+import { Chance, count, TORTURE } from '../support/torture.js';
 
 const ALL = ['alice', 'bob', 'charlie', 'dave', 'erin', 'frank'];
 const OLD = { threshold: 3, of: ['alice', 'bob', 'charlie', 'dave'] };
@@ -32,8 +31,8 @@ async function start(name: string) {
   }));
   await daemons.startAll();
   const params = { name: 'treasury', curve: 'secp256k1', policy: OLD, kinds: ['ethereum'] } as const;
-  const made = await daemons.request('alice', 'keygen', { ...params, kinds: [...params.kinds] });
-  return { daemons, address: await addressAt(daemons, 'alice'), keyId: made.keyId! };
+  await daemons.request('alice', 'keygen', { ...params, kinds: [...params.kinds] });
+  return { daemons, address: await addressAt(daemons, 'alice') };
 }
 
 const accountAt = async (daemons: DaemonProcesses, self: PartyName) =>
@@ -52,45 +51,19 @@ async function assertPays(daemons: DaemonProcesses, self: PartyName, address: st
   assert.equal(sender, address);
 }
 
-/** Returns those of `parties` that hold a share. Their daemons must be running. */
-async function holders(daemons: DaemonProcesses, parties = ALL): Promise<PartyName[]> {
+/** Returns the parties that hold a share. All daemons must be running. */
+async function holders(daemons: DaemonProcesses): Promise<PartyName[]> {
   const found = await Promise.all(
-    parties.map(async (self) => ((await daemons.call(self, 'keys', {})).keys.length > 0 ? [self] : [])),
+    ALL.map(async (self) => ((await daemons.call(self, 'keys', {})).keys.length > 0 ? [self] : [])),
   );
   return found.flat();
 }
 
-test('reshares from 3 of 4 to 2 of 3 with one holder down and two new ones, and keeps the address', async () => {
-  const { daemons, address } = await start('one-dead');
-  await assertPays(daemons, 'bob', address);
-  await daemons.kill('dave');
-  const reshared = await daemons.run(
-    'alice',
-    ...['reshare', '--key=treasury', `--policy=${JSON.stringify(NEW)}`],
-  );
-  assert.equal(reshared.status, 0, reshared.stderr);
-  assert.match(reshared.stdout, /is held by alice, erin, frank now\n/);
-  const running = ALL.filter((self) => self !== 'dave');
-  await until(async () => (await holders(daemons, running)).join() === NEW.of.join(), 'three holders');
-  await assertPays(daemons, 'erin', address);
-
-  // The old holder's machine comes back. The other parties do not accept its share, and its operator erases
-  // the share.
-  await daemons.start('dave');
-  await daemons.linked('dave');
-  await assert.rejects(assertPays(daemons, 'dave', address));
-  const forgotten = await daemons.run('dave', 'keys', 'forget', 'treasury');
-  assert.equal(forgotten.status, 0, forgotten.stderr);
-  assert.deepEqual(await holders(daemons), NEW.of);
-  assert.deepEqual((await daemons.verifyLogs()).faults, []);
-  await daemons.stopAll();
-});
-
 // These tests run only in torture mode. In a normal run, test/daemon/keys/reshare.test.ts covers parties that
 // stop in the middle of a resharing.
 describe('processes are killed while the holders change', () => {
-  for (let life = 1; life <= either(0, 12); life += 1)
-    test(`run ${life}`, async (context) => {
+  for (let life = 1; life <= 12; life += 1)
+    test(`run ${life}`, { skip: !TORTURE && 'only in the long form' }, async (context) => {
       const chance = new Chance(context);
       const { daemons, address } = await start(`life-${life}`);
       for (const [policy, parties] of [

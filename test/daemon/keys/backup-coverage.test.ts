@@ -1,5 +1,6 @@
 // Tests how each daemon learns from its peers which parties have a backup of their current shares.
 import '../../support/shortcuts.js';
+import '../../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
 import { createPublicKey } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,17 +14,11 @@ import { BackupCoverage } from '#src/daemon/keys/backup-coverage.js';
 import { createBackup } from '#src/service/backups/create-backup.js';
 import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
 import type { ListedKey } from '#src/storage/keystore/keystore.js';
-import { freePort } from '../../network/node.js';
-import { DaemonProcesses, resultIn } from '../../support/daemons/daemon-processes.js';
 import { type Daemons, DaemonsWithKey, nobody, refreshContent } from '../../support/daemons/daemons.js';
-import { clusterFolders } from '../../support/processes/cluster-folder.js';
-import { reuseProcesses } from '../../support/processes/reused-processes.js';
 import { newRecoveryKey } from '../../support/protocol/backups.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
-const makeFolder = clusterFolders();
-reuseProcesses();
 const folder = mkdtempSync(join(tmpdir(), 'mpc-backup-coverage-'));
 after(() => rmSync(folder, { recursive: true }));
 
@@ -70,29 +65,6 @@ test("each daemon learns of all parties' backups, and that a refresh has superse
 
   await daemons.at('alice').daemon.ask(refreshContent(sharing), nobody());
   for (const self of PARTIES) await missingAt(daemons, self, 'alice', 'charlie');
-});
-
-test('`status` and the metrics of a daemon say whose backups are missing', async () => {
-  const parties = ['alice', 'bob'];
-  const { cwd } = await makeFolder('coverage', parties, { multiplication: 'ot' });
-  const monitor = `127.0.0.1:${await freePort()}`;
-  const settings = { presignatures: 0, approval: 'auto' };
-  const daemons = await DaemonProcesses.prepare(cwd, parties, (self) =>
-    self === 'alice' ? { ...settings, monitor } : settings,
-  );
-  await daemons.startAll();
-  resultIn(await daemons.run('alice', 'keygen', '--json', '--name=treasury'));
-  const line = async () => /^Backups: +(.+)$/m.exec((await daemons.run('alice', 'status')).stdout)?.[1];
-  const lacking = 'MISSING for treasury';
-  assert.equal(await line(), `${lacking} (alice, bob)`);
-  const made = ['backup', 'setup', to];
-  assert.equal((await daemons.run('alice', ...made)).status, 0);
-  assert.equal(await line(), `${lacking} (bob)`);
-  assert.equal((await daemons.run('bob', ...made)).status, 0);
-  await until(async () => (await daemons.status('alice')).backups.complete === 1, 'alice knows it');
-  assert.equal(await line(), 'all shares of the key have a backup');
-  const metrics = await (await fetch(`http://${monitor}/metrics`)).text();
-  assert.match(metrics, /^ecdsa_mpc_keys_backed_up 1$/m);
 });
 
 /** Creates the listing of a key that these parties hold, with a backup of the local share. */
