@@ -12,27 +12,22 @@ import { assertSigned, DaemonProcesses } from '../support/daemons/daemon-process
 import type { TcpProxy } from '../support/network/proxy.js';
 import { proxyLines } from '../support/processes/ceremonies.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
-import { Chance, count, either } from '../support/torture.js';
+import { Chance, count, TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie', 'dave'];
 const makeFolder = clusterFolders();
 
-const SIGNATURES = either(18, 150);
+const SIGNATURES = 150;
 /** The number of callers at each party. Each sends its next request as soon as it has an answer. */
 const CALLERS = 2;
-/**
- * The parties that keep a pool of presignatures. There are few, because pools are refilled after every kill,
- * which takes much of the test's time.
- */
-const WITH_POOL = ['alice'];
 /**
  * The number of requests between two kills, two refreshes, and two cut connections. Each range includes its
  * lower bound and excludes its upper bound.
  */
 const BETWEEN = {
   kills: [5, 11],
-  refreshes: either([12, 16] as const, [25, 40] as const),
+  refreshes: [25, 40],
   cuts: [1, 4],
 } as const;
 /**
@@ -250,8 +245,9 @@ async function endure(t: TestContext, kind: Kind): Promise<void> {
   const cluster = await makeFolder(`${quorum}-${multiplication}${isCut ? '-cut' : ''}`, PARTIES, {
     ...{ multiplication, policy: { threshold: quorum, of: PARTIES } },
   });
-  const daemons = await DaemonProcesses.prepare(cluster.cwd, PARTIES, (self) => ({
-    ...{ approval: 'auto', presignatures: either(WITH_POOL, PARTIES).includes(self) ? 2 : 0 },
+  const daemons = await DaemonProcesses.prepare(cluster.cwd, PARTIES, () => ({
+    approval: 'auto',
+    presignatures: 2,
     requestTimeout: '5m',
   }));
   await daemons.startAll();
@@ -294,6 +290,8 @@ async function endure(t: TestContext, kind: Kind): Promise<void> {
   if (isCut) count(t, 'lines between daemons cut', cuts);
 }
 
+// In the short form, test/daemon/stress.test.ts checks this with daemons in one process.
 describe('every request is accounted for while daemons are killed and restarted', () => {
-  for (const kind of either(KINDS.slice(0, 1), KINDS)) test(textOf(kind), (t) => endure(t, kind));
+  for (const kind of KINDS)
+    test(textOf(kind), { skip: !TORTURE && 'only in the long form' }, (t) => endure(t, kind));
 });

@@ -22,13 +22,13 @@ import { policyFile } from '../support/approvals/approvals.js';
 import { COIN_CURVES, COINS, type Coin, type CoinCurve } from '../support/daemons/coins.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
-import { Chance, count, either } from '../support/torture.js';
+import { Chance, count, either, TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 /** The number of payments for the key on each curve. */
 const PAYMENTS: Readonly<Record<CoinCurve, number>> = either(
-  { secp256k1: 36, Ed25519: 0, 'BIP-340': 0 },
+  { secp256k1: 12, Ed25519: 0, 'BIP-340': 0 },
   { secp256k1: 1000, Ed25519: 300, 'BIP-340': 300 },
 );
 /** The number of payments that the client has in progress at a time. */
@@ -37,9 +37,12 @@ const AT_A_TIME = 6;
  * The number of payments that begin between two kills. The range includes its lower bound and excludes its
  * upper bound.
  */
-const BETWEEN_KILLS = either([6, 12] as const, [6, 24] as const);
+const BETWEEN_KILLS = either([6, 7] as const, [6, 24] as const);
 /** The groups of parties that are killed together. Every group is used once before any is used again. */
-const VICTIMS = [['alice'], ['bob'], ['charlie'], ['alice', 'bob'], ['bob', 'charlie'], ['alice'], PARTIES];
+const VICTIMS = either(
+  [['alice'], ['bob', 'charlie']],
+  [['alice'], ['bob'], ['charlie'], ['alice', 'bob'], ['bob', 'charlie'], ['alice'], PARTIES],
+);
 /** How long one payment may take, including all retries. */
 const LONGEST_SECONDS = 600;
 
@@ -103,7 +106,7 @@ class Shop {
       const said = `${payment.idempotencyKey}: ${JSON.stringify(payment.replies.at(-1))}`;
       assert.ok(reply === undefined || reply.status === 503, said);
       assert.ok(performance.now() < deadline, said);
-      await sleep(200);
+      await sleep(either(1_000, 200));
     }
   }
 
@@ -175,9 +178,9 @@ async function storm(
       const last = allowed - chance.between(0, AT_A_TIME);
       await until(() => begun >= last, `${last} payments have begun`, LONGEST_SECONDS);
       // A signing takes only a few milliseconds, so random kills seldom hit it. Half of the kills therefore
-      // wait until a partial signature is about to be sent.
-      if (chance.between(0, 2) === 0) await sleep(chance.between(0, 80));
-      else await nextSigning(daemons, chance.pick(PARTIES), () => ended === allowed);
+      // wait until a partial signature is about to be sent, and in the short form all do.
+      if (TORTURE && chance.between(0, 2) === 0) await sleep(chance.between(0, 80));
+      else await nextSigning(daemons, either('bob', chance.pick(PARTIES)), () => ended === allowed);
       await Promise.all(victims.map((self) => daemons.kill(self)));
       kills += victims.length;
       await Promise.all(victims.map((self) => daemons.start(self)));

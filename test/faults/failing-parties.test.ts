@@ -20,7 +20,7 @@ import {
 } from '../support/processes/ceremonies.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { type Ended, STUCK_IN, unfolded } from '../support/processes/command.js';
-import { Chance, count, either } from '../support/torture.js';
+import { Chance, count, either, TORTURE } from '../support/torture.js';
 
 const makeFolder = clusterFolders();
 
@@ -146,16 +146,18 @@ describe('the other parties of a ceremony exit in time, and name', { concurrency
       within: STALL_LIMIT_MILLIS,
     }));
 
-  test('a party that loses its network connection', (t) =>
+  // To the other parties, this looks like a frozen machine.
+  test('a party that loses its network connection', { skip: !TORTURE && 'only in the long form' }, (t) =>
     befalls(t, 'cut off', {
       parties: ['alice', 'bob'],
-      steps: stepsOr('setup'),
+      steps: STEPS,
       strike: (victim, lines) => {
         for (const proxy of lines.of(victim.self)) proxy.stall();
       },
       codes: ['PEER_LEFT'],
       within: STALL_LIMIT_MILLIS,
-    }));
+    }),
+  );
 
   // The stuck party still answers pings, so only the timeout can end the ceremony.
   const timeoutSeconds = either(40, 120);

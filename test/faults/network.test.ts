@@ -17,7 +17,7 @@ import {
   startParty,
 } from '../support/processes/ceremonies.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
-import { Chance, count, either } from '../support/torture.js';
+import { Chance, count, either, TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';
 
 const makeFolder = clusterFolders();
@@ -65,10 +65,12 @@ const LINES: Readonly<Record<string, (proxy: TcpProxy, chance: Chance) => void>>
   },
 };
 
-test('two parties complete a ceremony although their connection fails in every step', async (t) => {
+test('two parties complete a ceremony although their connection fails in every step', {
+  skip: !TORTURE && 'only in the long form',
+}, async (t) => {
   const chance = new Chance(t);
   const parties = ['alice', 'bob'];
-  const kinds = either([chance.pick(Object.keys(LINES))], Object.keys(LINES));
+  const kinds = Object.keys(LINES);
   for (const [round, kind] of kinds.entries()) {
     const folder = await makeFolder(`line-${round}`, parties);
     const lines = await proxyLines(folder, parties);

@@ -15,7 +15,7 @@ import {
   startParty,
 } from '../support/processes/ceremonies.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
-import { Chance, count, either } from '../support/torture.js';
+import { Chance, count, TORTURE } from '../support/torture.js';
 
 const makeFolder = clusterFolders();
 const FLOOD = 1_000;
@@ -33,9 +33,12 @@ async function knock(port: number, manners: readonly Visit[], stop: AbortSignal)
   return visited;
 }
 
-test('a ceremony succeeds although unauthenticated clients keep connecting to every party', async (t) => {
+// In the short form, test/network/unauthenticated.test.ts sends such clients to a transport.
+test('a ceremony succeeds although unauthenticated clients keep connecting to every party', {
+  skip: !TORTURE && 'only in the long form',
+}, async (t) => {
   const chance = new Chance(t);
-  const sizes = either([2], [2, 3, 4]);
+  const sizes = [2, 3, 4];
   for (const [round, size] of sizes.entries()) {
     const parties = ['alice', 'bob', 'charlie', 'dave'].slice(0, size);
     const { cwd, ports } = await makeFolder(`strangers-${round}`, parties);

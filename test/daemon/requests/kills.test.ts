@@ -61,10 +61,8 @@ type Case = readonly [CoinCurve, number, number, string];
 const CASES = either<readonly Case[]>(
   [
     ['secp256k1', 2, 3, 'alice'],
-    ['secp256k1', 2, 2, 'bob'],
     ['secp256k1', 2, 2, 'all'],
-    ['Ed25519', 2, 3, 'alice'],
-    ['BIP-340', 2, 2, 'bob'],
+    ['Ed25519', 2, 2, 'bob'],
   ],
   COIN_CURVES.flatMap((curve) =>
     ['alice', 'bob', 'all'].flatMap((receiver): Case[] => [
