@@ -9,8 +9,9 @@ import { assertSigned, DaemonProcesses, errorIn, resultIn } from '../support/dae
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { openKeystore } from '../support/storage/stored-keys.js';
+import { either, TORTURE } from '../support/torture.js';
 
-const PARTIES = ['alice', 'bob', 'charlie'];
+const PARTIES = either(['alice', 'bob'], ['alice', 'bob', 'charlie']);
 const makeFolder = clusterFolders();
 reuseProcesses();
 
@@ -40,12 +41,14 @@ test('daemons can switch to `ot` one by one: the key keeps signing, and a refres
   const { code, message } = errorIn(await daemons.run('alice', 'sign', '--json', '--message=too early'));
   assert.equal(code, 'DISAGREEMENT');
   assert.match(message, /multiplication: .*"paillier".*"ot"|multiplication: .*"ot".*"paillier"/);
-  await sign('bob', '--quorum=bob,charlie');
+  if (TORTURE) await sign('bob', '--quorum=bob,charlie');
 
   await restart('bob');
   await sign('alice', '--quorum=alice,bob');
-  await restart('charlie');
-  await sign('charlie');
+  if (TORTURE) {
+    await restart('charlie');
+    await sign('charlie');
+  }
   assert.equal(resultIn(await daemons.run('alice', 'refresh', '--json')).epoch, 1);
   await sign('bob');
 

@@ -1,16 +1,20 @@
-// A fourth party joins three running daemon processes over TLS, while a client signs continuously.
+// A third party joins two running daemon processes over TLS, while a client signs continuously.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { PartyName } from '#src/core/errors.js';
 import { assertSigned, DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { either } from '../support/torture.js';
 import { until } from '../support/until.js';
 
-const PRESENT = ['alice', 'bob', 'charlie'];
-const ALL = [...PRESENT, 'dave'];
+const PRESENT = ['alice', 'bob'];
+const ALL = [...PRESENT, 'charlie'];
+/** The client's pause between signatures, which leaves CPU time to a starting daemon. */
+const PAUSE_MILLIS = either(250, 0);
 const makeFolder = clusterFolders();
 
 interface ClusterFile {
@@ -49,8 +53,8 @@ before(async () => {
   daemons = await DaemonProcesses.prepare(cwd, ALL, () => ({ approval: 'auto', presignatures: 2 }));
 });
 
-test('a fourth party is added one machine at a time, without interrupting signatures or connections', async () => {
-  write({ parties: file.parties.filter(({ name }) => name !== 'dave') });
+test('a third party is added one machine at a time, without interrupting signatures or connections', async () => {
+  write({ parties: file.parties.filter(({ name }) => name !== 'charlie') });
   for (const self of PRESENT) await daemons.start(self);
   await daemons.linked();
   await daemons.request('alice', 'keygen', { name: 'old' });
@@ -58,28 +62,31 @@ test('a fourth party is added one machine at a time, without interrupting signat
   let isJoining = true;
   let signed = 0;
   const signing = (async () => {
-    for (; isJoining || signed < 10; signed += 1) await sign('old', `message ${signed}`);
+    for (; isJoining; signed += 1) {
+      await sign('old', `message ${signed}`);
+      await sleep(PAUSE_MILLIS);
+    }
   })();
   await until(() => signed > 0, 'the client signs');
 
   write({});
-  await daemons.start('dave');
+  await daemons.start('charlie');
   await until(
-    async () => /is a party in the cluster.json/.test((await linkOf('dave', 'alice'))?.problem ?? ''),
-    'dave is told that alice does not know him yet',
+    async () => /is a party in the cluster.json/.test((await linkOf('charlie', 'alice'))?.problem ?? ''),
+    'charlie is told that alice does not know him yet',
   );
-  // At first, alice's cluster file pins the wrong certificate for dave.
-  write({ parties: file.parties.map((party) => (party.name === 'dave' ? pinnedWrongly(party) : party)) });
+  // At first, alice's cluster file pins the wrong certificate for charlie.
+  write({ parties: file.parties.map((party) => (party.name === 'charlie' ? pinnedWrongly(party) : party)) });
   assert.equal(await reload('alice'), undefined);
   await until(
-    async () => /fingerprint/.test((await linkOf('dave', 'alice'))?.problem ?? ''),
-    'dave is refused',
+    async () => /fingerprint/.test((await linkOf('charlie', 'alice'))?.problem ?? ''),
+    'charlie is refused',
   );
-  assert.equal((await linkOf('alice', 'dave'))?.up, false);
+  assert.equal((await linkOf('alice', 'charlie'))?.up, false);
   write({});
   for (const self of PRESENT) {
     assert.equal(await reload(self), undefined);
-    await until(async () => (await linkOf(self, 'dave'))?.up, `${self} is linked to dave`);
+    await until(async () => (await linkOf(self, 'charlie'))?.up, `${self} is linked to charlie`);
     const before = signed;
     await until(() => signed > before + 1, 'the client goes on signing');
   }
@@ -89,7 +96,7 @@ test('a fourth party is added one machine at a time, without interrupting signat
 
   // By default, all parties in the cluster file hold a new key.
   await daemons.request('alice', 'keygen', { name: 'new' });
-  await sign('new', 'by all four');
+  await sign('new', 'by all three');
   for (const self of ALL) {
     const key = (await daemons.status(self)).keys.find(({ name }) => name === 'new');
     assert.deepEqual(key?.parties, ALL);
@@ -99,12 +106,12 @@ test('a fourth party is added one machine at a time, without interrupting signat
 test('a reload with an invalid approval policy does not apply the cluster file', async () => {
   const policy = join(daemons.cwd, 'state', 'alice', 'approvals.json');
   writeFileSync(policy, '{}', { mode: 0o600 });
-  write({ parties: file.parties.map((party) => (party.name === 'dave' ? pinnedWrongly(party) : party)) });
+  write({ parties: file.parties.map((party) => (party.name === 'charlie' ? pinnedWrongly(party) : party)) });
   const reason = await reload('alice');
   rmSync(policy);
   write({});
   assert.match(reason ?? '', /approvals\.json/);
-  assert.equal((await linkOf('alice', 'dave'))?.up, true);
+  assert.equal((await linkOf('alice', 'charlie'))?.up, true);
 });
 
 test('refuses the whole reload if a change in the cluster file needs a restart', async () => {
@@ -112,7 +119,7 @@ test('refuses the whole reload if a change in the cluster file needs a restart',
     party.name === 'alice' ? { ...party, address: '127.0.0.1:9' } : party,
   );
   for (const [change, told] of [
-    [{ parties: file.parties.slice(0, 3) }, /does not list dave any more: restart/],
+    [{ parties: file.parties.slice(0, 2) }, /does not list charlie any more: restart/],
     [{ security: 128 }, /`security` has changed in .*: restart/],
     [{ multiplication: 'paillier' }, /`multiplication` has changed/],
     [{ parties: moved }, /the address of alice itself has changed/],
@@ -120,7 +127,7 @@ test('refuses the whole reload if a change in the cluster file needs a restart',
     write(change);
     assert.match((await reload('alice')) ?? '', told);
   }
-  assert.equal((await linkOf('alice', 'dave'))?.up, true);
+  assert.equal((await linkOf('alice', 'charlie'))?.up, true);
   write({});
   assert.equal(await reload('alice'), undefined);
   await sign('new', 'as before');

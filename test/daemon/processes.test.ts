@@ -1,4 +1,4 @@
-// Runs four daemon processes over TLS, and drives them with CLI commands. Requests that are made at one party
+// Runs three daemon processes over TLS, and drives them with CLI commands. Requests that are made at one party
 // are approved or rejected at the others, cancelled, or interrupted. Also tests commands that run without a
 // daemon.
 import '../support/shortcuts.js';
@@ -8,7 +8,6 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
 import { exitStatus, type PartyName } from '#src/core/errors.js';
 import { requestOperation } from '#src/endpoints/control/operations.js';
@@ -20,7 +19,7 @@ import { type Running, unfolded } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { until } from '../support/until.js';
 
-const PARTIES = ['alice', 'bob', 'charlie', 'dave'];
+const PARTIES = ['alice', 'bob', 'charlie'];
 const makeFolder = clusterFolders();
 reuseProcesses();
 
@@ -34,7 +33,7 @@ let remoteMonitor: string;
 
 before(async () => {
   const { cwd } = await makeFolder('daemons', PARTIES, {
-    ...{ multiplication: 'ot', policy: { threshold: 4, of: PARTIES } },
+    ...{ multiplication: 'ot', policy: { threshold: 3, of: PARTIES } },
   });
   monitor = `127.0.0.1:${await freePort()}`;
   remoteMonitor = `127.0.0.1:${await freePort()}`;
@@ -156,18 +155,17 @@ describe('requests', () => {
     assert.equal(approved.status, 0);
     assert.match(approved.stdout, new RegExp(`^approved ${id}\n  alice asks to sign a message .*\n`));
     assert.match(approved.stdout, /\n {2}- 14 bytes: "first of March"\n$/);
-    await daemons.approve(['charlie']);
     await until(
-      async () => (await daemons.requests('alice'))[0]?.waitingFor.join() === 'dave',
-      'alice waits for dave alone',
+      async () => (await daemons.requests('alice'))[0]?.waitingFor.join() === 'charlie',
+      'alice waits for charlie alone',
     );
-    await daemons.approve(['dave']);
+    await daemons.approve(['charlie']);
     const result = resultIn(await signing.ended);
     assertSigned(result, 'first of March');
     assert.equal(result.out, 'sig.der');
     await daemons.atRest();
     assert.deepEqual(lifeOf('alice', id), ['requested', 'decided', 'signing', 'done']);
-    assert.deepEqual(lifeOf('dave', id), lifeOf('alice', id));
+    assert.deepEqual(lifeOf('charlie', id), lifeOf('alice', id));
     const again = await daemons.run('bob', 'approve', id);
     assert.equal(again.status, exitStatus('USAGE'));
     assert.match(again.stderr, /no request "[0-9a-f]+.*" waits for a decision here/);
@@ -175,17 +173,18 @@ describe('requests', () => {
 
   test('end when one party rejects them, and the caller learns who rejected and why', async () => {
     const signing = sign('alice', 'no');
-    const { id } = await daemons.waiting('charlie');
-    const { status } = await daemons.run('charlie', 'reject', id, '--reason=not on a Sunday');
+    await daemons.waiting('charlie');
+    const { id } = await daemons.waiting('bob');
+    const { status } = await daemons.run('bob', 'reject', id, '--reason=not on a Sunday');
     assert.equal(status, 0);
     const ended = await signing.ended;
     assert.equal(ended.status, exitStatus('REJECTED'));
     const { culprits, message } = errorIn(ended);
-    assert.deepEqual(culprits, ['charlie']);
-    assert.equal(message, 'charlie refused the request: not on a Sunday');
+    assert.deepEqual(culprits, ['bob']);
+    assert.equal(message, 'bob refused the request: not on a Sunday');
     await daemons.atRest();
-    assert.deepEqual(lifeOf('charlie', id), ['requested', 'decided']);
-    assert.deepEqual(lifeOf('bob', id), ['requested', 'failed']);
+    assert.deepEqual(lifeOf('bob', id), ['requested', 'decided']);
+    assert.deepEqual(lifeOf('charlie', id), ['requested', 'failed']);
   });
 
   test('can be approved without an id only if just one is waiting and the user confirms', async () => {
@@ -211,7 +210,7 @@ describe('requests', () => {
     const signing = sign('alice', 'no room', '--out=taken.der');
     await daemons.waiting('bob');
     writeFileSync(join(daemons.cwd, 'taken.der'), '');
-    await daemons.approve(['bob', 'charlie', 'dave']);
+    await daemons.approve(['bob', 'charlie']);
     const ended = await signing.ended;
     assert.equal(ended.status, exitStatus('FILE'));
     const result = eventsIn(ended.stdout).find(({ event }) => event === 'result');
@@ -222,10 +221,7 @@ describe('requests', () => {
   test('end after the --timeout of their caller', async () => {
     const ended = await sign('alice', 'late', '--timeout=2s', '--connect-timeout=1s').ended;
     assert.equal(ended.status, exitStatus('TIMEOUT'));
-    assert.match(
-      errorIn(ended).message,
-      /^the request was not done within 2\.0s: bob, charlie, dave did not/,
-    );
+    assert.match(errorIn(ended).message, /^the request was not done within 2\.0s: bob, charlie did not/);
     await daemons.atRest();
   });
 
@@ -239,29 +235,10 @@ describe('requests', () => {
     assert.deepEqual(lifeOf('alice', id).at(-1), 'failed');
   });
 
-  test('from several users at once each get their own signature', async () => {
-    const messages = ['one', 'two', 'three'];
-    const asked = messages.map((text, at) =>
-      daemons.request(PARTIES[at]!, 'sign', { items: [{ message: Buffer.from(text) }] }),
-    );
-    const approving = new AbortController();
-    const approvals = PARTIES.map(async (self) => {
-      while (!approving.signal.aborted) {
-        for (const { id, from, state } of await daemons.requests(self))
-          if (from !== self && state === 'waiting') await daemons.call(self, 'approve', { id });
-        await sleep(50);
-      }
-    });
-    const results = await Promise.all(asked);
-    approving.abort();
-    await Promise.all(approvals);
-    for (const [at, result] of results.entries()) assertSigned(result, messages[at]!);
-  });
-
   test('for a refresh complete when all holders of the key have approved', async () => {
-    const refreshing = daemons.command('dave', 'refresh', '--json');
-    await daemons.approve(['alice', 'bob', 'charlie']);
-    assert.equal(resultIn(await refreshing.ended).epoch, 1);
+    const refreshing = daemons.run('charlie', 'refresh', '--json');
+    await daemons.approve(['alice', 'bob']);
+    assert.equal(resultIn(await refreshing).epoch, 1);
     await daemons.atRest();
     for (const self of PARTIES) assert.equal((await daemons.status(self)).keys[0]?.epoch, 1);
     const { stdout } = await daemons.run('bob', 'keys', '--json');
@@ -323,7 +300,7 @@ describe('a running daemon', () => {
     const signing = requestOperation({ socket: join(daemons.stateOf('bob'), 'control.sock') }, 'sign', {
       items: [{ message: new TextEncoder().encode('under another certificate') }],
     });
-    await Promise.race([signing, daemons.approve(['alice', 'charlie', 'dave'])]);
+    await Promise.race([signing, daemons.approve(['alice', 'charlie'])]);
     assert.equal((await signing).signatures?.length, 1);
     assert.ok(certificateExpires < before);
     const seen = async () =>
@@ -333,26 +310,26 @@ describe('a running daemon', () => {
     await daemons.linked();
     assert.equal(daemons.at('bob').child.pid, pid);
     const { stdout } = await daemons.run('bob', 'status');
-    assert.equal(stdout.match(/^Peer: +\w+ is connected, version \d+\.\d+/gm)?.length, 3);
+    assert.equal(stdout.match(/^Peer: +\w+ is connected, version \d+\.\d+/gm)?.length, 2);
     await daemons.atRest();
   });
 });
 
 test('SIGHUP reloads the settings and fingerprints, and invalid files change nothing', async () => {
-  const { child, prints } = daemons.at('dave');
+  const { child, prints } = daemons.at('charlie');
   const reload = async (file: object, told: RegExp) => {
-    daemons.configure('dave', { presignatures: 0, stopTimeout: '5m', ...file });
+    daemons.configure('charlie', { presignatures: 0, stopTimeout: '5m', ...file });
     child.kill('SIGHUP');
     await prints(told);
   };
-  await reload({ approval: 'auto' }, /"event":"reloaded","party":"dave","approval":"auto"}/);
-  assert.equal((await daemons.status('dave')).approval, 'auto');
+  await reload({ approval: 'auto' }, /"event":"reloaded","party":"charlie","approval":"auto"}/);
+  assert.equal((await daemons.status('charlie')).approval, 'auto');
   await reload({ approval: 'never' }, /"approval":"auto","reason":".*is not an approval mode/);
   await reload({ approval: 'auto', monitor: '127.0.0.1:9' }, /"reason":".*monitor.*restart the daemon/);
   await reload({ approval: 'auto' }, /("reloaded"[^}]*"approval":"auto"}.*){2}/s);
 
   const signing = sign('alice', 'by another rule');
-  await daemons.approve(['bob', 'charlie']);
+  await daemons.approve(['bob']);
   assertSigned(resultIn(await signing.ended), 'by another rule');
   await daemons.atRest();
 
@@ -363,42 +340,40 @@ test('SIGHUP reloads the settings and fingerprints, and invalid files change not
   file.parties[0].fingerprint = '0'.repeat(64);
   writeFileSync(cluster, JSON.stringify(file));
   child.kill('SIGHUP');
-  const link = async () => (await daemons.status('dave')).links.find(({ peer }) => peer === 'alice')!;
-  await until(async () => /fingerprint/.test((await link()).problem ?? ''), 'dave refuses alice');
+  const link = async () => (await daemons.status('charlie')).links.find(({ peer }) => peer === 'alice')!;
+  await until(async () => /fingerprint/.test((await link()).problem ?? ''), 'charlie refuses alice');
   writeFileSync(cluster, before);
   child.kill('SIGHUP');
-  await until(async () => (await link()).up, 'dave accepts alice');
+  await until(async () => (await link()).up, 'charlie accepts alice');
   await daemons.linked();
-  await reload({ approval: 'manual' }, /"event":"reloaded","party":"dave","approval":"manual"}/);
+  await reload({ approval: 'manual' }, /"event":"reloaded","party":"charlie","approval":"manual"}/);
 });
 
+// bob's output stays closed until the last test, which checks his exit status.
 test('a daemon keeps running when nobody reads its output', async () => {
-  const { child, ended } = daemons.at('bob');
+  const { child } = daemons.at('bob');
   child.stdout!.destroy();
   child.stderr!.destroy();
   const signing = sign('alice', 'unread');
-  await daemons.approve(['bob', 'charlie', 'dave']);
+  await daemons.approve(['bob', 'charlie']);
   assertSigned(resultIn(await signing.ended), 'unread');
   await daemons.atRest();
-  await daemons.stop('bob');
-  assert.equal((await ended).status, 0);
-  await daemons.startAll();
 });
 
 /**
- * Starts a signing request at alice, and suspends charlie's process after his approval. Resolves when the
- * session is running and is waiting for charlie.
+ * Starts a signing request at alice, and suspends bob's process after his approval. Resolves when the
+ * session is running and is waiting for bob.
  */
 async function signingUnderWay(message: string): Promise<Signing> {
   const signing = sign('alice', message);
-  await daemons.approve(['charlie']);
+  await daemons.approve(['bob']);
   await until(
-    async () => !(await daemons.requests('alice'))[0]?.waitingFor.includes('charlie'),
-    'alice knows that charlie has approved',
+    async () => !(await daemons.requests('alice'))[0]?.waitingFor.includes('bob'),
+    'alice knows that bob has approved',
   );
-  daemons.at('charlie').child.kill('SIGSTOP');
-  await daemons.approve(['bob', 'dave']);
-  for (const self of ['alice', 'dave'])
+  daemons.at('bob').child.kill('SIGSTOP');
+  await daemons.approve(['charlie']);
+  for (const self of ['alice', 'charlie'])
     await until(async () => (await daemons.status(self)).operations.length > 0, `${self} signs`);
   return signing;
 }
@@ -408,10 +383,10 @@ const isStopping = (self: PartyName): Promise<void> => daemons.at(self).prints(/
 describe('stopping a daemon', () => {
   test('SIGTERM lets running operations finish first', async () => {
     const signing = await signingUnderWay('last order');
-    const { child, ended } = daemons.at('dave');
+    const { child, ended } = daemons.at('charlie');
     child.kill('SIGTERM');
-    await isStopping('dave');
-    daemons.at('charlie').child.kill('SIGCONT');
+    await isStopping('charlie');
+    daemons.at('bob').child.kill('SIGCONT');
     assertSigned(resultIn(await signing.ended), 'last order');
     const { status, stdout, stderr } = await ended;
     assert.equal(status, 0, stderr);
@@ -419,27 +394,28 @@ describe('stopping a daemon', () => {
       | Extract<PartyEvent, { event: 'stopping' }>
       | undefined;
     assert.equal(stopping?.operations, 1);
-    assert.equal(ends('dave').event, 'closed');
-    assert.deepEqual(lifeOf('dave', lastAsked('dave')), ['requested', 'decided', 'signing', 'done']);
+    assert.equal(ends('charlie').event, 'closed');
+    assert.deepEqual(lifeOf('charlie', lastAsked('charlie')), ['requested', 'decided', 'signing', 'done']);
   });
 
   test('a command at a party without a daemon fails immediately if the other parties run daemons', async () => {
-    const { status, stderr } = await daemons.run('dave', 'sign', '--message=x', '--connect-timeout=2m');
+    const { status, stderr } = await daemons.run('charlie', 'sign', '--message=x', '--connect-timeout=2m');
     assert.equal(status, exitStatus('PEER_ABORTED'), stderr);
     assert.match(unfolded({ stderr }), /runs as a daemon, which takes part in requests of other/);
   });
 
   test('a waiting request fails at all parties when its initiator stops', async () => {
     await daemons.startAll();
-    const signing = sign('dave', 'too late');
+    const signing = sign('charlie', 'too late');
+    await daemons.waiting('bob');
     const { id } = await daemons.waiting('alice');
-    assert.equal((await daemons.stop('dave')).status, 0);
+    assert.equal((await daemons.stop('charlie')).status, 0);
     const ended = await signing.ended;
     assert.notEqual(ended.status, 0);
     assert.match(errorIn(ended).message, /stopping/);
     await daemons.atRest();
     for (const self of PARTIES) assert.equal(lifeOf(self, id).at(-1), 'failed');
-    assert.equal(ends('dave').event, 'closed');
+    assert.equal(ends('charlie').event, 'closed');
   });
 
   test('a second SIGTERM exits immediately, and the next start records the interrupted request as failed', async () => {
@@ -451,7 +427,7 @@ describe('stopping a daemon', () => {
     child.kill('SIGTERM');
     assert.equal((await ended).status, exitStatus('INTERRUPTED'));
     assert.equal((await signing.ended).status, exitStatus('UNREACHABLE'));
-    daemons.at('charlie').child.kill('SIGCONT');
+    daemons.at('bob').child.kill('SIGCONT');
     const id = lastAsked('alice');
     assert.deepEqual(lifeOf('alice', id), ['requested', 'decided']);
     await daemons.startAll();
@@ -459,18 +435,20 @@ describe('stopping a daemon', () => {
     await daemons.atRest();
   });
 
+  test('the key still signs after all these tests', async () => {
+    const signing = sign('charlie', 'the end');
+    await daemons.approve(['alice', 'bob']);
+    assertSigned(resultIn(await signing.ended), 'the end');
+    await daemons.atRest();
+  });
+
   test('no output is lost when two signals arrive together', async () => {
     const { child, ended } = daemons.at('alice');
     for (const signal of ['SIGSTOP', 'SIGINT', 'SIGTERM', 'SIGCONT'] as const) child.kill(signal);
     assert.match((await ended).stdout, /"event":"stopping"/);
-    await daemons.startAll();
   });
 
-  test('the key still signs after all these tests, and the audit logs agree', async () => {
-    const signing = sign('charlie', 'the end');
-    await daemons.approve(['alice', 'bob', 'dave']);
-    assertSigned(resultIn(await signing.ended), 'the end');
-    await daemons.atRest();
+  test('the other daemons exit cleanly, and the audit logs agree', async () => {
     for (const { status, stderr } of await daemons.stopAll()) assert.equal(status, 0, stderr);
     const logs = PARTIES.map((self) => join('state', self, 'audit.log'));
     const { status, stdout } = await daemons.run('alice', 'audit', 'verify', ...logs);

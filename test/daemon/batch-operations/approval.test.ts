@@ -2,7 +2,7 @@
 // separate approvals of each key would.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
-import { after, test } from 'node:test';
+import { after, before, test } from 'node:test';
 import { RecordedApprovals } from '#src/approvals/audit/recorded-approvals.js';
 import type { ApproveAlsoValue } from '#src/config/operations.js';
 import { fromHex, randomBytes } from '#src/core/bytes.js';
@@ -34,26 +34,33 @@ import {
 } from '../../support/daemons/batch-operations.js';
 import { REQUESTS } from '../../support/daemons/control-messages.js';
 import { type DaemonSettings, failure, hasRequests, nobody } from '../../support/daemons/daemons.js';
-import { HOLDERS, type Holders, HoldersOfKey } from '../../support/daemons/holders.js';
+import { HOLDERS, Holders, HoldersOfKey } from '../../support/daemons/holders.js';
 import { assembledAt } from '../../support/daemons/params.js';
 import { until } from '../../support/until.js';
 
 const shared = new HoldersOfKey();
-after(() => shared[Symbol.dispose]());
+const copies: Holders[] = [];
+after(() => {
+  for (const { daemons } of copies) daemons.dispose();
+  shared[Symbol.dispose]();
+});
 
 const ALL = [...HOLDERS, 'dave'];
 const CHANGES = { name: 'changes', operation: 'approvals', approvals: 2 };
 const TWO = { name: 'two', operation: 'refresh', approvals: 2, consoles: 2 };
 
-/**
- * Creates the keys `one` and `two` at alice, bob and charlie, and then restarts all daemons with these
- * settings.
- */
+let original: Holders;
+before(async () => {
+  original = await shared.start({}, ALL);
+  await original.runOperation('alice', 'terms', { name: 'one' });
+  await original.runOperation('alice', 'keygen', { name: 'two', policy: { and: HOLDERS } });
+  for (const self of ALL) original.daemons.kill(self);
+});
+
+/** Starts all daemons with these settings. alice, bob and charlie hold the keys `one` and `two`. */
 async function start(settings: DaemonSettings): Promise<Holders> {
-  const holders = await shared.start({}, ALL);
-  await holders.runOperation('alice', 'terms', { name: 'one' });
-  await holders.runOperation('alice', 'keygen', { name: 'two', policy: { and: HOLDERS } });
-  for (const self of ALL) holders.daemons.kill(self);
+  const holders = new Holders(original.daemons.homes.copy(), original.sharing);
+  copies.push(holders);
   for (const self of ALL) await holders.daemons.start(self, settings);
   return holders;
 }

@@ -16,41 +16,40 @@ import { either } from '../../support/torture.js';
 
 reuseProcesses();
 
-const ALL = ['alice', 'bob', 'charlie', 'dave'];
-const WITHOUT_DAVE = ALL.slice(0, 3);
-/** The number of 3-of-4 keys that are created in addition to `cold` and `small`. */
+const ALL = ['alice', 'bob', 'charlie'];
+const WITHOUT_CHARLIE = ALL.slice(0, 2);
+/** The number of keys that are created in addition to `cold` and `small`. */
 const MANY = either(1, 48);
 const makeFolder = clusterFolders();
 let daemons: DaemonProcesses;
 
+async function keygen(holders: readonly PartyName[], ...args: string[]): Promise<void> {
+  const ended = await Promise.all(holders.map((self) => daemons.run(self, 'keygen', ...args)));
+  for (const { status, stderr } of ended) assert.equal(status, 0, stderr);
+}
+
 before(async () => {
-  const { cwd } = await makeFolder('lots', ALL, { multiplication: 'ot', policy: { threshold: 3, of: ALL } });
+  const { cwd } = await makeFolder('lots', ALL, { multiplication: 'ot', policy: { threshold: 2, of: ALL } });
   daemons = await DaemonProcesses.prepare(cwd, ALL, () => ({ approval: 'auto' }));
-  await daemons.startAll();
-  for (let n = 1; n <= MANY; n++) await daemons.request('alice', 'keygen', { name: `key-${n}` });
-  await daemons.request('alice', 'keygen', {
-    name: 'cold',
-    curve: 'secp256k1',
-    policy: { threshold: 2, of: ALL },
-  });
-  await daemons.request('alice', 'keygen', { name: 'small', policy: { threshold: 2, of: WITHOUT_DAVE } });
-  await daemons.stopAll();
+  for (let n = 1; n <= MANY; n++) await keygen(ALL, `--name=key-${n}`);
+  await keygen(ALL, '--name=cold', '--curve=secp256k1');
+  await keygen(WITHOUT_CHARLIE, '--name=small', `--policy=${JSON.stringify({ and: WITHOUT_CHARLIE })}`);
 });
 after(() => daemons.stopAll());
 
 const epochsAt = async (self: PartyName): Promise<Record<string, number>> =>
   Object.fromEntries((await daemons.call(self, 'keys', {})).keys.map(({ name, epoch }) => [name, epoch]));
 
-/** Gives dave a new machine with an empty state folder, and applies `settings` to all parties. */
-async function loseDave(settings: object): Promise<void> {
-  rmSync(daemons.stateOf('dave'), { recursive: true });
-  (await openKeystore(daemons.stateOf('dave'), { party: 'dave' }))[Symbol.dispose]();
-  for (const self of ALL) daemons.configure(self, settings);
+/** Gives charlie a new machine with an empty state folder, and applies `settings` to all parties. */
+async function loseCharlie(settings: object): Promise<void> {
+  rmSync(daemons.stateOf('charlie'), { recursive: true });
+  (await openKeystore(daemons.stateOf('charlie'), { party: 'charlie' }))[Symbol.dispose]();
+  for (const self of ALL) daemons.configure(self, { presignatures: 0, ...settings });
 }
 
 test('without daemons, the keys of an absent party are not refreshed, and the next run processes only those', async () => {
   const first = await Promise.all(
-    WITHOUT_DAVE.map((self) => daemons.run(self, 'refresh', '--all', '--connect-timeout=10s')),
+    WITHOUT_CHARLIE.map((self) => daemons.run(self, 'refresh', '--all', '--connect-timeout=10s')),
   );
   for (const { status, stdout, stderr } of first) {
     assert.equal(status, 3, stderr);
@@ -59,24 +58,26 @@ test('without daemons, the keys of an absent party are not refreshed, and the ne
   }
   const folder = join(daemons.cwd, 'backups');
   mkdirSync(folder);
-  assert.equal((await daemons.run('dave', 'backup', 'keygen', '--out', 'recovery')).status, 0);
+  assert.equal((await daemons.run('charlie', 'backup', 'keygen', '--out', 'recovery')).status, 0);
   const backups = ['--backup-to=recovery.pub.pem', '--backup-out=backups'];
   const second = await Promise.all(
-    ALL.map((self) => daemons.run(self, 'refresh', '--all', '--json', ...(self === 'dave' ? backups : []))),
+    ALL.map((self) =>
+      daemons.run(self, 'refresh', '--all', '--json', ...(self === 'charlie' ? backups : [])),
+    ),
   );
   assert.deepEqual(
     second.map(resultIn).map(({ done, skipped }) => [done, skipped]),
-    ALL.map((self) => [MANY + 1, self === 'dave' ? 0 : 1]),
+    ALL.map((self) => [MANY + 1, self === 'charlie' ? 0 : 1]),
   );
   assert.equal(readdirSync(folder).filter((file) => file.endsWith('.backup')).length, MANY + 1);
   assert.match((await daemons.run('alice', 'reshare', '--all')).stderr, /only daemons can/);
 });
 
 test('a new machine gets all its keys with one command and one approval from each operator', async () => {
-  await loseDave({ approval: 'manual' });
+  await loseCharlie({ approval: 'manual' });
   await daemons.startAll();
-  const running = daemons.run('alice', 'reshare', '--all', '--lost', 'dave');
-  const { id } = await daemons.waiting('dave');
+  const running = daemons.run('alice', 'reshare', '--all', '--lost', 'charlie');
+  const { id } = await daemons.waiting('charlie');
   const shown = (await daemons.run('bob', 'requests', id)).stdout;
   for (const text of [/key cold:/, /held then by/, /SHA256:/]) assert.match(shown, text);
   await daemons.approve(ALL.slice(1));
@@ -87,23 +88,25 @@ test('a new machine gets all its keys with one command and one approval from eac
   assert.doesNotMatch(stdout, /Waiting|Request/);
   await daemons.atRest();
   const { small, ...others } = await epochsAt('alice');
-  assert.deepEqual([small, await epochsAt('dave')], [1, others]);
+  assert.deepEqual([small, await epochsAt('charlie')], [1, others]);
   assert.equal(
-    resultIn(await daemons.run('alice', 'reshare', '--all', '--replace=dave=dave', '--json')).done,
+    resultIn(await daemons.run('alice', 'reshare', '--all', '--replace=charlie=charlie', '--json')).done,
     0,
   );
   assert.match((await daemons.run('bob', 'history')).stdout, new RegExp(`in the batch ${id.slice(0, 16)}`));
 
   const message = 'with the new share';
   const items = [{ message: new TextEncoder().encode(message) }];
-  const signing = daemons.request('dave', 'sign', { key: 'key-1', items, quorum: ALL.slice(1) });
-  await daemons.approve(['bob', 'charlie']);
+  const signing = daemons.request('charlie', 'sign', { key: 'key-1', items, quorum: ALL.slice(1) });
+  await daemons.approve(['bob']);
   assertSigned(await signing, message);
-  await daemons.stopAll();
+  await daemons.atRest();
 });
 
 test('under an approval policy, two approvers approve once, and a failing key does not stop the others', async () => {
-  await loseDave({ approval: 'policy' });
+  await daemons.stop('charlie');
+  await loseCharlie({ approval: 'policy' });
+  for (const self of WITHOUT_CHARLIE) await daemons.call(self, 'reload', {});
   const rules = ['reshare', 'refresh', 'approvals'].map((name) => ({
     name,
     operation: name,
@@ -125,9 +128,9 @@ test('under an approval policy, two approvers approve once, and a failing key do
   const partly = await approved('refresh');
   assert.match(errorIn(partly).message, new RegExp(`^${MANY + 1} of ${MANY + 2} keys are left`));
   assert.ok(eventsIn(partly.stdout).some((each) => each.event === 'lot-key' && each.state === 'done'));
-  assert.equal(resultIn(await approved('reshare', '--lost=dave')).done, MANY + 1);
-  assert.equal((await epochsAt('dave')).cold, (await epochsAt('alice')).cold);
-  const logs = WITHOUT_DAVE.map((self) => join(daemons.stateOf(self), 'audit.log'));
+  assert.equal(resultIn(await approved('reshare', '--lost=charlie')).done, MANY + 1);
+  assert.equal((await epochsAt('charlie')).cold, (await epochsAt('alice')).cold);
+  const logs = WITHOUT_CHARLIE.map((self) => join(daemons.stateOf(self), 'audit.log'));
   const verified = await daemons.run('alice', 'audit', 'verify', ...logs);
   assert.equal(verified.status, 0, verified.stdout + verified.stderr);
 });

@@ -113,7 +113,6 @@ test('a key keeps its network through an attribute change, a refresh, a resharin
   await backUp('charlie', 'renamed', 'trial.backup');
   assert.match(await run('charlie', 'backup', 'inspect', 'trial.backup'), /^Network: +regtest$/m);
   assertBound('trial.backup');
-  await daemons.stop('charlie');
   const elsewhere = '--state=state/recovered';
   await run('charlie', 'backup', 'recover', 'trial.backup', '--recovery-key=recovery.key.pem', elsewhere);
   assert.deepEqual(
@@ -124,7 +123,6 @@ test('a key keeps its network through an attribute change, a refresh, a resharin
     first,
   );
   rmSync(join(daemons.cwd, 'state/recovered'), { recursive: true });
-  await daemons.startAll();
 });
 
 test('a client chooses the network over HTTPS, and the SDK reports it', async () => {
@@ -253,7 +251,7 @@ test('if a key was imported for two networks, neither a resharing nor a recovery
 test('parties without daemons create a key only if all of them name the same network', async () => {
   await daemons.stopAll();
   const keygen = (self: string, ...more: string[]) =>
-    daemons.command(self, 'keygen', '--name=split', ...NEW_KEY, ...more).ended;
+    daemons.run(self, 'keygen', '--name=split', ...NEW_KEY, ...more);
   for (const { status, stderr } of await Promise.all([keygen('alice', '--network=signet'), keygen('bob')])) {
     assert.notEqual(status, 0);
     assert.match(stderr, /network|request/);
