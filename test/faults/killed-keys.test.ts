@@ -2,6 +2,7 @@
 // state folders. The next command must be able to use whatever they leave behind. All parties must still sign
 // under the same public key, and no share that the key needs may be lost.
 import '../support/shortcuts.js';
+import '../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,9 +16,11 @@ import { assertSigned, resultIn } from '../support/daemons/daemon-processes.js';
 import { clusterFolders, type PrintedResult } from '../support/processes/cluster-folder.js';
 import type { Ended } from '../support/processes/command.js';
 import { type Aim, KilledParties } from '../support/processes/killed-parties.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { Chance, count, either, TORTURE } from '../support/torture.js';
 
 const makeFolder = clusterFolders();
+reuseProcesses();
 
 /** A test starts no further round once it has reached this number of kills, or the time budget below. */
 const KILLS = 130;

@@ -12,8 +12,9 @@ import { isStateFolder, type StoredKey } from '#src/storage/keystore/keystore.js
 import { copyFolder } from '../storage/copy-folder.js';
 import { contents, openKeystore, PASSPHRASE } from '../storage/stored-keys.js';
 import { type Chance, either, TORTURE } from '../torture.js';
-import { type Ended, type Running, startCommand } from './command.js';
+import { type CommandOptions, type Ended, type Running, startCommand } from './command.js';
 import { KILLED_AT, type Moment } from './killed-at-call.js';
+import { runReused } from './reused-processes.js';
 
 const KILLED_AT_CALL = new URL('./killed-at-call.js', import.meta.url).href;
 
@@ -75,8 +76,8 @@ after(() => {
 });
 
 interface Trial {
-  readonly victims?: ReadonlyMap<PartyName, Kill>;
-  readonly own?: (self: PartyName) => readonly string[];
+  readonly victims: ReadonlyMap<PartyName, Kill>;
+  readonly own: (self: PartyName) => readonly string[];
 }
 
 const allEnded = (processes: readonly Process[]): Promise<Ended[]> =>
@@ -99,6 +100,14 @@ async function within(millis: number, event: Promise<unknown>): Promise<void> {
   await Promise.race([passed, event]);
   time.abort();
 }
+
+const argsOf = (self: PartyName, args: readonly string[]): string[] => [
+  ...args,
+  `--self=${self}`,
+  '--json',
+  '--timeout=5m',
+  '--connect-timeout=2m',
+];
 
 const describeKill = (kill: Kill | undefined): string => (kill ? ` (${Object.values(kill).join(' ')})` : '');
 
@@ -190,8 +199,9 @@ export class KilledParties {
     }
     const now = args();
     const start = performance.now();
-    const ended = await this.#run(parties, now, { own });
-    this.#millis.set(nameOf(now), performance.now() - start);
+    const ended = await this.#runWithoutKills(parties, now, own);
+    // The short form reuses processes, so its times say nothing about a new process.
+    if (TORTURE) this.#millis.set(nameOf(now), performance.now() - start);
     for (const [at, each] of ended.entries())
       assert.ok(isDone(each), `${parties[at]}: ${now.join(' ')}: ${each.stderr}`);
     return ended;
@@ -199,7 +209,7 @@ export class KilledParties {
 
   /** Runs a command at all of `parties` together, and asserts that it succeeds. */
   async together(parties: readonly PartyName[], ...args: readonly string[]): Promise<Ended[]> {
-    const ended = await this.#run(parties, args);
+    const ended = await this.#runWithoutKills(parties, args);
     for (const { status, stderr } of ended) assert.equal(status, 0, stderr);
     return ended;
   }
@@ -234,7 +244,7 @@ export class KilledParties {
   async #run(
     parties: readonly PartyName[],
     args: readonly string[],
-    { victims = new Map(), own = noMore }: Trial = {},
+    { victims, own }: Trial,
   ): Promise<Ended[]> {
     const launch = (self: PartyName, kill?: Kill) => this.#start(self, [...args, ...own(self)], kill);
     const processes = parties.map((self) => launch(self, victims.get(self)));
@@ -263,7 +273,23 @@ export class KilledParties {
     return ended;
   }
 
-  #start(self: PartyName, args: readonly string[], kill?: Kill): Process {
+  async #runWithoutKills(
+    parties: readonly PartyName[],
+    args: readonly string[],
+    own: Trial['own'] = noMore,
+  ): Promise<Ended[]> {
+    const ended = await Promise.all(
+      parties.map((self) => {
+        const all = [...args, ...own(self)];
+        return runReused(argsOf(self, all), this.#options()) ?? this.#start(self, all).ended;
+      }),
+    );
+    const ends = parties.map((self, at) => `${self} ${ended[at]!.status}`);
+    this.history.push(`${args.join(' ')}: ${ends.join(', ')}`);
+    return ended;
+  }
+
+  #options(kill?: Kill): CommandOptions {
     const env: NodeJS.ProcessEnv = {
       ...process.env,
       ECDSA_MPC_PASSPHRASE_FILE: join(this.#cwd, 'passphrase'),
@@ -273,8 +299,11 @@ export class KilledParties {
           [KILLED_AT]: `${kill.call} ${kill.moment}`,
         }),
     };
-    const all = [...args, `--self=${self}`, '--json', '--timeout=5m', '--connect-timeout=2m'];
-    const started = { self, ...startCommand(all, { cwd: this.#cwd, env, storedPrimes: true }) };
+    return { cwd: this.#cwd, env, storedPrimes: true };
+  }
+
+  #start(self: PartyName, args: readonly string[], kill?: Kill): Process {
+    const started = { self, ...startCommand(argsOf(self, args), this.#options(kill)) };
     running.add(started);
     const timer =
       kill && 'millis' in kill ? setTimeout(() => started.child.kill('SIGKILL'), kill.millis) : undefined;
