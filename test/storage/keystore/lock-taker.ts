@@ -7,8 +7,8 @@ import { takeLock } from '#src/storage/keystore/lock.js';
 export type Order =
   /** Take the lock at the time `at`, and hold it until the next command. */
   | { readonly take: string; readonly at: number }
-  /** Take and release the lock as often as possible, until the time `until`. */
-  | { readonly churn: string; readonly until: number };
+  /** Take and release the lock this many times, and try again while it is in use. */
+  | { readonly churn: string; readonly times: number };
 
 export interface Report {
   readonly taken: number;
@@ -38,15 +38,16 @@ async function takeAt(folder: string, time: number): Promise<Report> {
   return { taken: 1, clashes: 0, errors: [] };
 }
 
-async function churn(folder: string, until: number): Promise<Report> {
+async function churn(folder: string, times: number): Promise<Report> {
   const inside = join(folder, 'inside');
   const errors = new Set<string>();
   let [taken, clashes] = [0, 0];
-  while (Date.now() < until) {
+  while (taken < times) {
     const outcome = await tryToTake(folder);
     if (typeof outcome === 'string') {
       errors.add(outcome.replace(/\d+/g, 'N'));
-      continue;
+      if (outcome.includes('is in use')) continue;
+      break;
     }
     taken += 1;
     try {
@@ -61,6 +62,6 @@ async function churn(folder: string, until: number): Promise<Report> {
 }
 
 process.on('message', async (order: Order) => {
-  process.send!('take' in order ? await takeAt(order.take, order.at) : await churn(order.churn, order.until));
+  process.send!('take' in order ? await takeAt(order.take, order.at) : await churn(order.churn, order.times));
 });
 process.send!('ready');

@@ -20,6 +20,7 @@ import { after, test } from 'node:test';
 import { takeLock } from '#src/storage/keystore/lock.js';
 import { settled } from '../../support/settled.js';
 import { temporaryFolder } from '../../support/storage/stored-keys.js';
+import { either } from '../../support/torture.js';
 import { until } from '../../support/until.js';
 import type { Order, Report } from './lock-taker.js';
 
@@ -261,7 +262,7 @@ const FILE_SYSTEMS: readonly (readonly [where: string, options: readonly string[
 for (const [where, options] of FILE_SYSTEMS)
   test(`exactly one of several processes that race for a stale or free lock gets it, ${where}`, async () => {
     const takers = await Promise.all([1, 2, 3].map(() => startTaker(options)));
-    const rounds = 150;
+    const rounds = either(30, 150);
     const stale = { pid: 2 ** 22 + 1, host: hostname() };
     const refusals = new Set<string>();
     for (let round = 0; round < rounds; round++) {
@@ -278,14 +279,11 @@ for (const [where, options] of FILE_SYSTEMS)
   });
 
 for (const [where, options] of FILE_SYSTEMS)
-  test(`processes that repeatedly take and release a lock never hold it at the same time, ${where}`, async (t) => {
+  test(`processes that repeatedly take and release a lock never hold it at the same time, ${where}`, async () => {
     const folder = freshFolder();
     const takers = await Promise.all([1, 2, 3].map(() => startTaker(options)));
-    const until = Date.now() + 1500;
-    const reports = await Promise.all(takers.map((child) => order(child, { churn: folder, until })));
-    const taken = reports.reduce((sum, report) => sum + report.taken, 0);
-    t.diagnostic(`taken ${taken} times`);
-    assert.ok(taken > 20, String(taken));
+    const times = either(30, 500);
+    const reports = await Promise.all(takers.map((child) => order(child, { churn: folder, times })));
     for (const { clashes, errors } of reports) {
       assert.equal(clashes, 0);
       assert.deepEqual(
