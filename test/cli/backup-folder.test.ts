@@ -13,6 +13,7 @@ import { readRecipientText } from '#src/party/backups/recipient-text.js';
 import { backupToText } from '#src/protocol/backup/backup-file.js';
 import { recipientFromText } from '#src/protocol/backup/trustees-file.js';
 import { printId } from '#src/protocol/key-share.js';
+import { SHORT_PROOFS } from '../support/backups/short-proofs.js';
 import { wrapped } from '../support/input/saved-forms.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { command, LAUNCHER, unfolded } from '../support/processes/command.js';
@@ -116,9 +117,13 @@ test('trustees open all keys of one party in one round, and no share of another 
   writeFileSync(join(cwd, 'trustees.json'), JSON.stringify({ policy: { threshold: 2, of: names }, keys }));
   const [ofAlice, ofBob] = sharesOf(5n, 0) as [Shared, Shared];
   for (const shared of [ofAlice, ofBob, sharesOf(6n, 3)[0]!]) write('guarded', shared, 'trustees.json');
-  const machine = spawn(process.execPath, [LAUNCHER, ...`backup recover guarded ${as('two')}`.split(' ')], {
-    cwd,
-  });
+  const machine = spawn(
+    process.execPath,
+    [SHORT_PROOFS, LAUNCHER, ...`backup recover guarded ${as('two')}`.split(' ')],
+    {
+      cwd,
+    },
+  );
   let shown = '';
   const ended = new Promise((resolve) => machine.once('close', resolve));
   const line = await new Promise<string>((resolve, reject) => {

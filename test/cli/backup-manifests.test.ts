@@ -1,5 +1,6 @@
 // Tests backup manifests: how they are maintained, how recovery uses them, and the restore drill.
 import '../support/shortcuts.js';
+import '../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,8 +18,11 @@ import { Keystore } from '#src/storage/keystore/keystore.js';
 import { HOLDERS, HoldersOfKey } from '../support/daemons/holders.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { command } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { newRecoveryKey } from '../support/protocol/backups.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
+
+reuseProcesses();
 
 const makeCluster = clusterFolders();
 const shared = new HoldersOfKey();

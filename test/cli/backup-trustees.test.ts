@@ -9,10 +9,12 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { toHex } from '#src/core/bytes.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
+import type { CurveName } from '#src/crypto/curve/names.js';
 import { publicKeyPem } from '#src/crypto/curve/pem.js';
 import { readRecipientText } from '#src/party/backups/recipient-text.js';
 import { backupToText } from '#src/protocol/backup/backup-file.js';
 import { recipientFromText } from '#src/protocol/backup/trustees-file.js';
+import { SHORT_PROOFS } from '../support/backups/short-proofs.js';
 import { wrapped } from '../support/input/saved-forms.js';
 import { command, LAUNCHER } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
@@ -70,7 +72,7 @@ async function withTrustees(
   input: string,
   help: (request: string) => Promise<string | Buffer>,
 ) {
-  const machine = spawn(process.execPath, [LAUNCHER, 'backup', ...args], { cwd });
+  const machine = spawn(process.execPath, [SHORT_PROOFS, LAUNCHER, 'backup', ...args], { cwd });
   let shown = '';
   const ended = new Promise((resolve) => machine.once('close', resolve));
   machine.stdin.write(input);
@@ -112,7 +114,7 @@ test('two trustees open the backup, each with one command that shows what they a
   assert.equal(readFileSync(join(cwd, 'alice.share'), 'utf8'), `${toHex(shared.x)}\n`);
 });
 
-for (const curve of ['Ed25519', ...either<readonly 'BIP-340'[]>([], ['BIP-340'])] as const)
+for (const curve of either<readonly CurveName[]>([], ['Ed25519', 'BIP-340']))
   test(`trustees open the backup of a share on ${curve}`, async () => {
     const [share] = allShares(curve, BOTH) as [Shared];
     const trustees = recipientFromText(readRecipientText(join(cwd, 'trustees.json')));

@@ -5,7 +5,10 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { command, type Ended } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { openKeystore } from '../support/storage/stored-keys.js';
+
+reuseProcesses();
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const clusterFolder = clusterFolders();

@@ -12,6 +12,7 @@ import { command } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { Searched, soughtOf } from '../support/secrets/secret-search.js';
 import '../support/shortcuts.js';
+import '../support/backups/short-proofs.js';
 
 reuseProcesses();
 

@@ -32,6 +32,7 @@ import { isSigned } from '../support/protocol/signatures.js';
 import { copyFolder } from '../support/storage/copy-folder.js';
 import { COST, PASSPHRASE, secretOf } from '../support/storage/stored-keys.js';
 import '../support/shortcuts.js';
+import '../support/backups/short-proofs.js';
 import { either } from '../support/torture.js';
 
 reuseProcesses();

@@ -15,6 +15,7 @@ import { clusterFolders, eventsIn } from '#test/support/processes/cluster-folder
 import { reuseProcesses } from '#test/support/processes/reused-processes.js';
 import { until } from '#test/support/until.js';
 import '#test/support/shortcuts.js';
+import '#test/support/backups/short-proofs.js';
 import { either } from '#test/support/torture.js';
 
 reuseProcesses();
@@ -168,7 +169,7 @@ test("requests --json includes messages that did not fit into the daemon's list,
 });
 
 test('refresh reports the backups that it has superseded, only once', async () => {
-  await daemons.stopAll();
+  await daemons.stop('alice');
   await daemons.run('alice', 'backup', 'keygen', '--type=p256');
   await daemons.run('alice', 'backup', 'create', '--key=main', '--to=recovery.pub.pem', '--out=alice.backup');
   await daemons.startAll();

@@ -1,4 +1,5 @@
 /** Tests `passphrase change` and `passphrase check` at a party that has already signed. */
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

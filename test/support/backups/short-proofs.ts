@@ -3,13 +3,16 @@
  * each proof 32 instances instead of 256 or more. For tests only, because a cheat can pass such a proof.
  *
  * Backups of the two sizes do not verify or open as each other. So the file must not read backups from
- * fixtures, and its commands must run in reused processes or with stored primes. A torture run keeps the real
- * size.
+ * fixtures, and its commands must run in reused processes, with stored primes, or with {@link SHORT_PROOFS}.
+ * A torture run keeps the real size.
  */
 
 import { cutOf, encryptJob, verifyJob } from '#src/protocol/backup/pve.js';
 import { defineJob } from '#src/protocol/compute/job.js';
 import { TORTURE } from '../torture.js';
+
+/** The flag of Node.js that gives short proofs to a process of the real launcher. */
+export const SHORT_PROOFS: string = `--import=${import.meta.url}`;
 
 if (!TORTURE) {
   for (const scheme of ['rsa-oaep', 'hpke-p256', 'trustees', 'trustees-rsa'] as const)
