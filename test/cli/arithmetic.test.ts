@@ -7,11 +7,17 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { ARITHMETICS, type ArithmeticName } from '#src/core/arithmetic-choice.js';
 import type { CurveName } from '#src/crypto/curve/names.js';
+import { SHORT_PROOFS } from '../support/backups/short-proofs.js';
 import { DaemonProcesses, resultIn } from '../support/daemons/daemon-processes.js';
 import { assertSigned, doneOf, startParty } from '../support/processes/ceremonies.js';
 import { clusterFolders, eventsIn } from '../support/processes/cluster-folder.js';
 import { command, type Ended, unfolded } from '../support/processes/command.js';
 import { withoutOpenSsl } from '../support/processes/no-openssl.js';
+import { OPEN_TRANSFERS } from '../support/processes/open-transfers-env.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
+import { either } from '../support/torture.js';
+
+reuseProcesses();
 
 const PARTIES = ['alice', 'bob'];
 const makeFolder = clusterFolders();
@@ -33,8 +39,10 @@ function assertSucceeded({ status, stderr }: Ended): void {
 describe('the ceremony', () => {
   test('takes `typescript`, unless the setting or the flag says otherwise', async () => {
     const { cwd } = await makeFolder('choice', PARTIES, { multiplication: 'ot' });
+    writeRecoveryKey(cwd);
+    const alone = ['--json', '--connect-timeout=1ms', '--backup-key=safe.pub.pem'];
     const chosenBy = async (...args: string[]): Promise<string[]> =>
-      chosenIn((await command([...args, '--json', '--connect-timeout=1ms'], { cwd })).stdout);
+      chosenIn((await command([...args, ...alone], { cwd })).stdout);
     const write = (path: string, text: string): void => writeFileSync(join(cwd, path), text, { mode: 0o600 });
     assert.deepEqual(await chosenBy('--self=alice'), ['typescript']);
     assert.deepEqual(await chosenBy('--self=alice', '--arithmetic=openssl'), ['openssl']);
@@ -69,9 +77,11 @@ describe('the ceremony', () => {
     const { cwd } = await makeFolder('pure', PARTIES, { curve: 'secp256k1', multiplication: 'ot' });
     writeRecoveryKey(cwd);
     const { env, report } = withoutOpenSsl(cwd);
+    // The daemons below make real base transfers without OpenSSL.
+    const NODE_OPTIONS = [env.NODE_OPTIONS, OPEN_TRANSFERS.NODE_OPTIONS, SHORT_PROOFS].join(' ');
     const demo = await command(['demo', '--json', '--timeout=10m', '--backup-key=safe.pub.pem'], {
       cwd,
-      env: { ...process.env, ...env, SAVE_BACKUP: '1' },
+      env: { ...process.env, ...env, NODE_OPTIONS, SAVE_BACKUP: '1' },
     });
     assertSucceeded(demo);
     assert.deepEqual(chosenIn(demo.stdout), ['typescript', 'typescript']);
@@ -94,9 +104,11 @@ describe('the ceremony', () => {
 
   test('runs between parties with different arithmetics, and each verifies the backup of the other', async () => {
     const { cwd } = await makeFolder('mixed', PARTIES);
+    writeRecoveryKey(cwd);
+    const recoveryKey = either(['--backup-key=safe.pub.pem'], []);
     const options = { env: { ...process.env, SAVE_BACKUP: '1' } };
     const parties = PARTIES.map((self, k) =>
-      startParty(cwd, self, [`--arithmetic=${ARITHMETICS[k]}`], options),
+      startParty(cwd, self, [`--arithmetic=${ARITHMETICS[k]}`, ...recoveryKey], options),
     );
     assertSigned(await Promise.all(parties.map(async ({ ended }) => doneOf(await ended))));
     for (const [k, self] of PARTIES.entries()) {
@@ -137,11 +149,12 @@ describe('daemons', () => {
     assert.ok(verify(hash, Buffer.from('hello'), pem, Buffer.from(signature, 'hex')), curve);
   }
 
-  // cli/taproot signs on BIP-340 with different arithmetics.
-  for (const [multiplication, curves] of [
-    ['ot', ['P-256', 'secp256k1', 'Ed25519']],
-    ['paillier', ['secp256k1']],
-  ] as const)
+  // With different arithmetics, cli/taproot signs on BIP-340, and cli/released-paillier by Paillier.
+  const cases = either<Record<string, readonly CurveName[]>>(
+    { ot: ['secp256k1', 'Ed25519'] },
+    { ot: ['P-256', 'secp256k1', 'Ed25519'], paillier: ['secp256k1'] },
+  );
+  for (const [multiplication, curves] of Object.entries(cases))
     test(`with different arithmetics sign by ${multiplication}, also after they have swapped them`, async () => {
       const { cwd } = await makeFolder(multiplication, PARTIES, { multiplication });
       const daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({}));
