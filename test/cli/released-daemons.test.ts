@@ -23,6 +23,7 @@ import { FIXTURES, IS_RECORDING, RELEASE } from '../support/released/released-fo
 import { fieldsOf } from '../support/released/same-fields.js';
 import { restoreState } from '../support/released/state-folders.js';
 import { goBackTo, returnToToday } from '../support/released/then.js';
+import { TORTURE } from '../support/torture.js';
 
 const makeFolder = clusterFolders();
 
@@ -35,6 +36,7 @@ async function prepare(name: string): Promise<DaemonProcesses> {
 const present = `daemons-${RELEASE}`;
 const releases = new Set(readdirSync(FIXTURES).filter((name) => name.startsWith('daemons-')));
 if (IS_RECORDING) releases.add(present);
+const between = [...releases].slice(1, -1);
 
 /**
  * Releases kept a copy of each peer's spend totals after a loss. Theirs were empty, so each peer is heard.
@@ -61,7 +63,10 @@ for (const release of releases)
         daemons.configure(name, SETTINGS);
       }
     });
-    after(returnToToday);
+    after(async () => {
+      await daemons.stopAll();
+      returnToToday();
+    });
 
     /** Waits for a durable request of `self`, which must succeed, and returns its first signature. */
     async function resultOf(self: string, id: string): Promise<Readonly<Record<string, string>>> {
@@ -87,6 +92,9 @@ for (const release of releases)
       for (const [name, params, answer] of answers)
         assert.deepEqual(fieldsOf(answer, await daemons.call('alice', name as CommandName, params)), answer);
     });
+
+    // The short form continues the requests of only the oldest and the latest release.
+    if (!TORTURE && between.includes(release)) return;
 
     test('completes interrupted signings with the stored partial signatures, in both schemes', async () => {
       await daemons.startAll();

@@ -19,6 +19,7 @@ import { fieldsOf } from '../support/released/same-fields.js';
 import { restoreState } from '../support/released/state-folders.js';
 import { goBackTo, returnToToday } from '../support/released/then.js';
 import { openKeystore } from '../support/storage/stored-keys.js';
+import { TORTURE } from '../support/torture.js';
 
 // Do not use the test shortcuts when recording, because a release's fixtures must come from the full
 // protocol.
@@ -36,6 +37,8 @@ async function prepare(name: string): Promise<DaemonProcesses> {
 const present = `release-${RELEASE}`;
 const releases = new Set(readdirSync(FIXTURES).filter(isFixture));
 if (IS_RECORDING) releases.add(present);
+const [oldest] = releases;
+const latest = [...releases].at(-1);
 
 for (const release of releases)
   describe(release, () => {
@@ -51,7 +54,10 @@ for (const release of releases)
         daemons.configure(self, { approval: 'policy', presignatures: 0 });
       }
     });
-    after(returnToToday);
+    after(async () => {
+      await daemons.stopAll();
+      returnToToday();
+    });
     const backups = (): string[] => readdirSync(folder).filter((file) => file.endsWith('.backup'));
 
     test('reads the state folders unchanged', async () => {
@@ -62,8 +68,8 @@ for (const release of releases)
       }
     });
 
-    test('daemons start from the state folders, and can sign and refresh', async () => {
-      await daemons.startAll();
+    test('a daemon starts with the approval policy, approvers and clients of its state folder', async () => {
+      await daemons.start('alice');
       const policy = await daemons.call('alice', 'approval-policy', {});
       assert.equal(policy.text, read('alice/approvals.json'));
       assert.deepEqual(
@@ -79,26 +85,32 @@ for (const release of releases)
         clients.map(({ name, keys }) => [name, keys]),
         [['shop', ['wallet']]],
       );
-
-      const params = { key: 'wallet', items: [{ message: Buffer.from('hello') }] };
-      assertSigned(await daemons.request('bob', 'sign', params), 'hello');
-      assert.equal((await daemons.request('bob', 'refresh', { key: 'treasury' })).epoch, 2);
-      const { network, bitcoin } = await daemons.call('bob', 'public-key', { key: 'treasury' });
-      assert.deepEqual([network, bitcoin?.slice(0, 4)], ['mainnet', 'bc1q']);
-      if (backups().includes('edwards.backup')) await useFurtherKeys(daemons);
-      await daemons.atRest();
-      await daemons.stopAll();
-      const logs = PARTIES.map((self) => join(daemons.stateOf(self), 'audit.log'));
-      const { status, stdout } = await daemons.run('alice', 'audit', 'verify', ...logs);
-      assert.equal(status, 0, stdout);
     });
+
+    // cli/released-keys and cli/upgraded-cluster sign with the keys of the oldest releases.
+    if (TORTURE || release === latest)
+      test('daemons sign and refresh', async () => {
+        await daemons.startAll();
+        const params = { key: 'wallet', items: [{ message: Buffer.from('hello') }] };
+        assertSigned(await daemons.request('bob', 'sign', params), 'hello');
+        assert.equal((await daemons.request('bob', 'refresh', { key: 'treasury' })).epoch, 2);
+        const { network, bitcoin } = await daemons.call('bob', 'public-key', { key: 'treasury' });
+        assert.deepEqual([network, bitcoin?.slice(0, 4)], ['mainnet', 'bc1q']);
+        if (backups().includes('edwards.backup')) await useFurtherKeys(daemons);
+        await daemons.atRest();
+        await daemons.stopAll();
+        const logs = PARTIES.map((self) => join(daemons.stateOf(self), 'audit.log'));
+        const { status, stdout } = await daemons.run('alice', 'audit', 'verify', ...logs);
+        assert.equal(status, 0, stdout);
+      });
 
     test('verifies and opens the backups', async () => {
       const keyOf = (name: string) => privateKeyFromPem(Buffer.from(read(`${name}.key.pem`)));
       for (const file of backups()) {
         const backup = parseBackup(read(file));
         const self = backup.subject.party;
-        assert.equal(await verifyBackup(inlineCompute(randomBytes), backup), 'itself');
+        if (TORTURE || release === oldest || release === latest)
+          assert.equal(await verifyBackup(inlineCompute(randomBytes), backup), 'itself');
         using share = await open(backup, self, keyOf);
         const [{ sharings }] = JSON.parse(read(`${self}.json`)).contents.filter(
           ({ keyId }: { keyId: string }) => keyId === toHex(backup.subject.keyId),

@@ -14,6 +14,7 @@ import { isSigned, type ReportedKey } from '../support/protocol/signatures.js';
 import { COMMITS } from '../support/released/checkout.js';
 import { FIXTURES } from '../support/released/released-formats.js';
 import { restoreState } from '../support/released/state-folders.js';
+import { either } from '../support/torture.js';
 
 reuseProcesses();
 
@@ -24,7 +25,9 @@ const makeFolder = clusterFolders();
 /** Returns the names of the files with pairwise setups. Each name has the id of its setup. */
 const setupsIn = (state: string): string[] => readdirSync(state).filter((file) => file.endsWith('.setup'));
 
-for (const release of Object.keys(COMMITS))
+const releases = Object.keys(COMMITS);
+
+for (const release of either([releases[0]!, releases.at(-1)!], releases))
   test(`a key of version ${release} signs with its stored Paillier setup`, async () => {
     const fixture = join(FIXTURES, `paillier-${release}`);
     const { cwd } = await makeFolder(release, PARTIES, { multiplication: 'paillier' });

@@ -43,12 +43,10 @@ const POLICY = {
 
 /**
  * The releases to upgrade from, with the name that this version gives to their daemons. 0.4.0 stays, because
- * no fixture has its open JSON-RPC transactions, or its freezes and suspensions that peers have missed.
+ * no fixture has its open JSON-RPC transactions, or its freezes and suspensions that peers have missed. The
+ * short form takes only the latest release.
  */
-const ORIGINS = [
-  ['0.5.0', '0.5'],
-  ['0.4.0', '0.3 or 0.4'],
-] as const;
+const ORIGINS = [['0.5.0', '0.5'], ...either([], [['0.4.0', '0.3 or 0.4'] as const])] as const;
 type Origin = (typeof ORIGINS)[number][0];
 
 const SDKS = ['0.3.0', '0.4.0', '0.5.0'] as const;
