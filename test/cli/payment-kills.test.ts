@@ -1,8 +1,7 @@
 // Pays in the coin and in a token through real daemons and anvil, while daemons are killed and one machine is
 // lost. Each id is submitted at two parties, and every third needs two approvers, who approve whatever they
-// are asked. The long form makes 300 payments.
-import '../support/shortcuts.js';
-import '../support/backups/short-proofs.js';
+// are asked. It makes 300 payments, in the long form only: the moments of its kills cannot be repeated,
+// unlike those in simulation/product.
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, randomInt } from 'node:crypto';
 import { rmSync, writeFileSync } from 'node:fs';
@@ -17,14 +16,12 @@ import { standIn } from '../support/chain/artifacts.js';
 import { Chain, call, newAddress } from '../support/chain/chain.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
-import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { openKeystore } from '../support/storage/stored-keys.js';
-import { either } from '../support/torture.js';
-
-reuseProcesses();
+import { TORTURE } from '../support/torture.js';
 
 const NAMES = ['alice', 'bob', 'charlie'] as const;
-const [ROUNDS, PER_ROUND] = either([3, 4], [15, 20]);
+const ROUNDS = 15;
+const PER_ROUND = 20;
 /** A crash holds payments up for about a minute. A new setup can take as long on a busy machine. */
 const STANDSTILL_SECONDS = 300;
 
@@ -111,7 +108,9 @@ async function replaceMachine(self: string): Promise<void> {
   await run(self, 'backup', 'recover', 'share.backup', '--recovery-key=safe.key');
 }
 
-test('each id is paid once, although it is repeated at other parties, daemons are killed, and a machine is lost', async (t) => {
+test('each id is paid once, although it is repeated at other parties, daemons are killed, and a machine is lost', {
+  skip: !TORTURE && 'only in the long form',
+}, async (t) => {
   await daemons.startAll();
   for (const self of NAMES) await daemons.call(self, 'install-approvals', POLICY);
   await daemons.request('alice', 'keygen', { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] });
