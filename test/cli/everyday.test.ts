@@ -36,7 +36,7 @@ before(async () => {
     multiplication: 'ot',
     policy: { threshold: 3, of: PARTIES },
   });
-  daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ approval: 'manual' }));
+  daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ approval: 'manual', presignatures: 0 }));
   await daemons.startAll();
   const text = await approved('keygen --name treasury');
   assert.match(
@@ -50,6 +50,7 @@ after(() => daemons.stopAll());
 test('sign reports whom it is waiting for, and the short request id works before and after the request finishes', async () => {
   const signing = daemons.command('alice', 'sign', '--message', 'hello');
   await signing.prints(/Waiting for the operators of bob, charlie to approve\n/);
+  await daemons.waiting('bob');
   const short = /Request ([0-9a-f]{16}) /.exec(signing.stdout())![1]!;
   assert.match(
     await printed('bob', 'requests'),
@@ -97,7 +98,6 @@ test('waiting for a rejected request exits with the same status as the original 
 });
 
 test('--request shows all requests whose ids begin with the given digits', async () => {
-  await approved('sign --message one');
   const ids = new Set(
     daemons.records('alice').flatMap((record) => (record.event === 'requested' ? [record.id] : [])),
   );
@@ -127,21 +127,6 @@ test('the default output shows no epoch or policy formula, and --verbose shows b
   );
 });
 
-test("the daemon's output and the list of durable requests show keys by name", async () => {
-  await daemons.stop('bob');
-  const serving = daemons.command('bob', 'serve');
-  await serving.prints(/Serving/);
-  await until(async () => (await daemons.status('alice')).links.every(({ up }) => up), 'bob is back');
-  const id = (await printed('alice', 'sign --message later --detach')).trim();
-  await serving.prints(/Request \w{16} of alice: sign a message \(bytes\) with the key treasury\n/);
-  assert.match(await printed('alice', 'requests --lasting'), /with the key treasury\n/);
-  await printed('alice', `requests cancel ${id}`);
-  serving.child.kill('SIGTERM');
-  await serving.ended;
-  await daemons.startAll();
-  await daemons.atRest();
-});
-
 test('the list of clients says if a client may sign all message types of the keys that it creates', async () => {
   await printed('alice', 'clients add free --may keygen,sign');
   await printed('alice', 'clients add bound --may keygen,sign --kinds text');
@@ -154,7 +139,7 @@ test('the list of clients says if a client may sign all message types of the key
 test('lists many keys in full for scripts, as a table for terminals, and as a count in `status`', async () => {
   for (let at = 1; at <= FEW_KEYS; at++) {
     await Promise.all([
-      daemons.request('alice', 'keygen', { name: `key-${at}` }),
+      daemons.request('alice', 'keygen', { name: `key-${at}`, curve: 'Ed25519', kinds: ['text'] }),
       daemons.approve(['bob', 'charlie']),
     ]);
     await daemons.atRest();
@@ -165,7 +150,20 @@ test('lists many keys in full for scripts, as a table for terminals, and as a co
   assert.equal(lines.length, FEW_KEYS + 2);
   assert.match(
     lines[7]!,
-    /^key-7 +[0-9a-f]{32} +P-256 +bytes +3 of 3 \(alice, bob, charlie\) +frozen, no backup$/,
+    /^key-7 +[0-9a-f]{32} +Ed25519 +text +3 of 3 \(alice, bob, charlie\) +frozen, no backup$/,
   );
   assert.match(await printed('alice', 'status'), /\nKeys: +11: .*\nKey: +key-7, .*; frozen\nFrozen: +key-7/);
+});
+
+test("the daemon's output and the list of durable requests show keys by name", async () => {
+  await daemons.stop('bob');
+  const serving = daemons.command('bob', 'serve');
+  await serving.prints(/Serving/);
+  await until(async () => (await daemons.status('alice')).links.every(({ up }) => up), 'bob is back');
+  const id = (await printed('alice', 'sign --key treasury --message later --detach')).trim();
+  await serving.prints(/Request \w{16} of alice: sign a message \(bytes\) with the key treasury\n/);
+  assert.match(await printed('alice', 'requests --lasting'), /with the key treasury\n/);
+  await printed('alice', `requests cancel ${id}`);
+  serving.child.kill('SIGTERM');
+  await serving.ended;
 });

@@ -57,10 +57,9 @@ before(async () => {
   });
 });
 
-async function restart(self: string, next: object): Promise<void> {
-  await daemons.stop(self);
+async function reload(self: string, next: object): Promise<void> {
   daemons.configure(self, next);
-  await daemons.startAll();
+  await daemons.call(self, 'reload', {});
 }
 
 const sign = ({ kind, message }: Message) =>
@@ -76,6 +75,7 @@ const payeeOf = (number: number) => `0x${String(number).padStart(40, '0').replac
 const BATCH = safeTx(
   batchOf([PAYEE, 10n ** 18n, '0x'], [USDC, 0n, callOf('transfer', STRANGER, 5_000_000n)]),
 );
+const SIGN_BATCH = ['sign', '--kind=ethereum-typed-data', `--message=${Buffer.from(BATCH.message)}`];
 const PAYROLL = safeTx(
   batchOf(
     ...Array.from(
@@ -95,7 +95,7 @@ const ODD = typedData(
 
 test('automatic approval names the risk flags that approveAlso lacks, and signs once they are added', async () => {
   await assert.rejects(sign(BATCH), { code: 'REJECTED', message: /adds .*"delegatecalls".* to approveAlso/ });
-  await restart('bob', settings('auto', { approveAlso: ['calls', 'delegatecalls'] }));
+  await reload('bob', settings('auto', { approveAlso: ['calls', 'delegatecalls'] }));
   assert.equal((await sign(PAYROLL)).signatures?.length, 1);
   await daemons.atRest();
 });
@@ -128,7 +128,7 @@ test('the history finds each payment of a batch, with its account', async () => 
 });
 
 test('shows an operator the risk flags before anything else', async () => {
-  await restart('bob', settings('manual'));
+  await reload('bob', settings('manual'));
   const signed = sign(BATCH);
   const { id } = await until(
     async () => (await daemons.requests('bob')).find(({ grave: riskFlags }) => riskFlags),
@@ -148,18 +148,11 @@ test('shows an operator the risk flags before anything else', async () => {
   await signed;
 });
 
-test('reports risk flags for a durable request, and for a command without daemons', async () => {
-  writeFileSync(join(daemons.cwd, 'batch.json'), BATCH.message);
-  const args = ['sign', '--kind=ethereum-typed-data', '--message-file=batch.json'];
-  const id = (await printed(...args, '--detach')).trim();
+test('reports risk flags for a durable request', async () => {
+  const id = (await printed(...SIGN_BATCH, '--detach')).trim();
   const { grave: riskFlags } = await daemons.call('bob', 'request-state', { id, wait: 60_000 });
   assert.ok(riskFlags?.includes('delegatecalls'));
-  await daemons.stopAll();
-  const alone = daemons.command('bob', ...args);
-  await alone.prints(/! High risk: a smart account runs/);
-  alone.child.kill();
-  await alone.ended;
-  await daemons.startAll();
+  await daemons.atRest();
 });
 
 test('the audit log names all rules that allow a batch, and verifies even if decoded fields were too large to record', async () => {
@@ -178,7 +171,7 @@ test('the audit log names all rules that allow a batch, and verifies even if dec
   });
   for (const self of PARTIES) {
     await daemons.call(self, 'install-approvals', { text });
-    await restart(self, settings('policy'));
+    await reload(self, settings('policy'));
   }
   const kept = async (message: Message) => {
     const signed = sign(message);
@@ -202,4 +195,13 @@ test('the audit log names all rules that allow a batch, and verifies even if dec
     await printed('audit', 'verify', ...logs),
     /1 by the rules "\w+" and "\w+"[\s\S]*The logs are valid/,
   );
+});
+
+test('reports risk flags for a command without daemons', async () => {
+  await daemons.stopAll();
+  daemons.configure('bob', settings('manual'));
+  const alone = daemons.command('bob', ...SIGN_BATCH);
+  await alone.prints(/! High risk: a smart account runs/);
+  alone.child.kill();
+  await alone.ended;
 });

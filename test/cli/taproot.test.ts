@@ -1,4 +1,4 @@
-// Tests the life cycle of a BIP-340 key at three daemons, against BIP-86, bitcoinjs-lib, BDK and the script
+// Tests the life cycle of a BIP-340 key at real daemons, against BIP-86, bitcoinjs-lib, BDK and the script
 // interpreter of Bitcoin Core.
 import '../support/shortcuts.js';
 import '../support/backups/short-proofs.js';
@@ -22,11 +22,14 @@ import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { command } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { lacksWallets, startWallets } from '../support/programs/bitcoin-wallets.js';
+import { either, TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';
 
 reuseProcesses();
 
-const PARTIES = ['alice', 'bob', 'charlie'];
+const PARTIES = ['alice', 'bob', ...either([], ['charlie'])];
+/** In the short form, cli/ed25519 takes these steps for both Schnorr schemes. */
+const LONG = { skip: !TORTURE && 'only in the long form' };
 const PAYEE = 'bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080';
 const network = networks.regtest;
 const makeFolder = clusterFolders();
@@ -193,14 +196,17 @@ test('refuses to import the same private key on both curves, even if it is negat
   }
 });
 
-test('a recovered share signs a payment', async () => {
+test('a recovered share signs a payment', LONG, async () => {
   await loseAndRecover(daemons, 'bob', key.id);
   await assertPays('--quorum=alice,bob');
 });
 
-test('the key signs payments after a refresh, and after a resharing to a nested signing policy', async () => {
+test('the key signs payments after a refresh', async () => {
   await run('refresh', '--key=vault');
   await assertPays();
+});
+
+test('the key signs payments after a resharing to a nested signing policy', LONG, async () => {
   await run('reshare', '--key=vault', '--policy={"and":[{"or":["charlie","bob"]},"alice"]}');
   for (const quorum of ['alice,bob', 'alice,charlie']) await assertPays(`--quorum=${quorum}`);
 });
