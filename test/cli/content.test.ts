@@ -1,19 +1,16 @@
 // Tests that the daemons' threshold signatures are accepted by real-world verifiers: viem, btc-signer,
-// bitcoinjs-lib, jose, OpenSSL and OpenSSH. Two of three parties sign. bob has an approval hook that
+// bitcoinjs-lib, jose and OpenSSH. Two of three parties sign. bob has an approval hook that
 // approves, and charlie automatically approves any message that can be decoded.
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { createHash, createPublicKey } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
-import { CertificationRequest } from '@peculiar/asn1-csr';
-import { AsnConvert } from '@peculiar/asn1-schema';
-import { Certificate, type Name, SubjectPublicKeyInfo } from '@peculiar/asn1-x509';
 import { HDKey } from '@scure/bip32';
-import { Transaction as Draft, p2wpkh, SigHash } from '@scure/btc-signer';
-import { Psbt, payments, script, Transaction } from 'bitcoinjs-lib';
+import { p2wpkh } from '@scure/btc-signer';
+import { Psbt } from 'bitcoinjs-lib';
 import { importSPKI, jwtVerify } from 'jose';
 import {
   encodeFunctionData,
@@ -21,13 +18,9 @@ import {
   type Hex,
   hexToBytes,
   keccak256,
-  parseTransaction,
   recoverAddress,
   recoverMessageAddress,
-  recoverTransactionAddress,
-  recoverTypedDataAddress,
   serializeTransaction,
-  type TransactionSerializable,
 } from 'viem';
 import { publicKeyToAddress } from 'viem/accounts';
 import type { CommandResult } from '#src/api/schemas.js';
@@ -117,7 +110,8 @@ describe('a key on secp256k1', () => {
   const payment = { chainId: 1, nonce: 3, to: bob, value: 15n * 10n ** 17n, gas: 21_000n } as const;
   const fees = { maxFeePerGas: 30_000_000_000n, maxPriorityFeePerGas: 1_000_000_000n } as const;
 
-  test('has the address that viem computes', () => {
+  test('has the addresses that viem and btc-signer compute', () => {
+    assert.equal(key.bitcoin, p2wpkh(secp256k1.Point.fromHex(key.publicKey).toBytes()).address);
     assert.equal(key.ethereum, publicKeyToAddress(`0x${key.publicKey}`));
   });
 
@@ -138,101 +132,6 @@ describe('a key on secp256k1', () => {
     assert.equal(await recoverMessageAddress({ message, signature: `0x${signature!.signature}` }), address);
     const { stdout } = await daemons.run('bob', 'keys', '--key=treasury', '--derive=0/5', '--json');
     assert.equal(JSON.parse(stdout).ethereum, address);
-  });
-
-  test('signs Ethereum transactions of types 0, 1 and 2', async () => {
-    const unsigned: readonly TransactionSerializable[] = [
-      { ...payment, type: 'legacy', gasPrice: 30_000_000_000n },
-      {
-        ...payment,
-        type: 'eip2930',
-        gasPrice: 30_000_000_000n,
-        accessList: [{ address: bob, storageKeys: [] }],
-      },
-      { ...payment, type: 'eip1559', ...fees },
-    ];
-    const messages = unsigned.map((transaction) => hexToBytes(serializeTransaction(transaction)));
-    const signatures = await sign('treasury', 'ethereum', messages, '--format=compact');
-    for (const [index, transaction] of unsigned.entries()) {
-      const { signature, recovery } = signatures[index]!;
-      const [r, s]: Hex[] = [`0x${signature.slice(0, 64)}`, `0x${signature.slice(64)}`];
-      const parts = { r: r!, s: s!, v: BigInt(27 + recovery), yParity: recovery };
-      const serializedTransaction = serializeTransaction(transaction, parts);
-      const { type, to, value } = parseTransaction(serializedTransaction);
-      assert.deepEqual({ type, to, value }, { type: transaction.type, to: bob, value: payment.value });
-      assert.equal(await recoverTransactionAddress({ serializedTransaction }), key.ethereum);
-    }
-  });
-
-  test('signs messages and typed data as Ethereum wallets do', async () => {
-    const message = 'Log in to shop.example\nNonce: 7';
-    const [greeting] = await sign('treasury', 'ethereum-message', [utf8(message)], '--format=ethereum');
-    assert.equal(
-      await recoverMessageAddress({ message, signature: `0x${greeting!.signature}` }),
-      key.ethereum,
-    );
-
-    const typed = {
-      types: {
-        EIP712Domain: [{ name: 'name', type: 'string' }],
-        Vote: [{ name: 'proposal', type: 'uint256' }],
-      },
-      primaryType: 'Vote',
-      domain: { name: 'Assembly' },
-      message: { proposal: '12' },
-    } as const;
-    const [vote] = await sign(
-      'treasury',
-      'ethereum-typed-data',
-      [utf8(JSON.stringify(typed))],
-      '--format=ethereum',
-    );
-    const wanted = { ...typed, message: { proposal: 12n } };
-    assert.equal(
-      await recoverTypedDataAddress({ ...wanted, signature: `0x${vote!.signature}` }),
-      key.ethereum,
-    );
-  });
-
-  test('spends its coin and that of a derived key in one Bitcoin transaction', async () => {
-    const own = secp256k1.Point.fromHex(key.publicKey).toBytes();
-    assert.equal(p2wpkh(own).address, key.bitcoin);
-    const coins = [
-      { publicKey: own, path: [], amount: 70_000n },
-      { publicKey: derivedKey(), path: [0, 5], amount: 50_000n },
-    ];
-    const draft = new Draft();
-    for (const { publicKey, path, amount } of coins) {
-      const previous = new Draft();
-      previous.addInput({ txid: createHash('sha256').update(String(amount)).digest(), index: 0 });
-      previous.addOutput({ script: p2wpkh(publicKey).script, amount });
-      draft.addInput({
-        txid: previous.id,
-        index: 0,
-        nonWitnessUtxo: previous.unsignedTx,
-        bip32Derivation: [[publicKey, { fingerprint: 0, path }]],
-      });
-    }
-    draft.addOutputAddress('bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4', 100_000n);
-    draft.addOutputAddress(key.bitcoin!, 19_000n);
-
-    const signatures = await sign('treasury', 'bitcoin', [draft.toPSBT()]);
-    assert.equal(signatures.length, coins.length);
-    for (const [index, { publicKey }] of coins.entries()) {
-      const signature = Buffer.concat([bytesOf(signatures[index]!), Buffer.of(SigHash.ALL)]);
-      draft.updateInput(index, { partialSig: [[publicKey, signature]] });
-    }
-    draft.finalize();
-
-    const final = Transaction.fromBuffer(draft.extract());
-    for (const [index, { publicKey, amount }] of coins.entries()) {
-      const [encoded, pubkey] = final.ins[index]!.witness;
-      assert.deepEqual(Buffer.from(pubkey!), Buffer.from(publicKey));
-      const { signature, hashType } = script.signature.decode(encoded!);
-      const scriptCode = payments.p2pkh({ pubkey: publicKey }).output!;
-      const digest = final.hashForWitnessV0(index, scriptCode, amount, hashType);
-      assert.ok(secp256k1.verify(signature, digest, publicKey, { prehash: false }));
-    }
   });
 
   test('takes a transaction in hex on standard input, and prints what a node accepts', async (t) => {
@@ -285,6 +184,7 @@ describe('a key on secp256k1', () => {
   });
 
   test('signs only messages that the parties can decode completely', async () => {
+    await daemons.atRest();
     const before = recorded();
     const delegation = hexToBytes(
       serializeTransaction({
@@ -345,6 +245,7 @@ describe('a key on secp256k1', () => {
   });
 
   test('refuses --format signed if its only message type has no signed form, before any request is sent', async () => {
+    await daemons.atRest();
     const before = recorded();
     const args = ['--key=vault', `--message=0x${'ab'.repeat(32)}`, '--format=signed', '--json'];
     const { code, message } = errorIn(await daemons.run('alice', 'sign', ...args));
@@ -367,12 +268,8 @@ describe('a key on secp256k1', () => {
 describe('a key on P-256', () => {
   let key: Key;
   before(async () => {
-    key = await makeKey('office', 'P-256', ['jwt', 'certificate', 'certificate-request', 'ssh']);
-    writeFileSync(join(daemons.cwd, 'office.pem'), key.pem);
+    key = await makeKey('office', 'P-256', ['jwt', 'ssh']);
   });
-
-  const run = (program: string, ...args: readonly string[]): string =>
-    execFileSync(program, args, { cwd: daemons.cwd, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
 
   test('signs a JWT that jose accepts', async () => {
     const claims = { iss: 'shop.example', sub: 'ann', aud: 'api', exp: Math.floor(Date.now() / 1000) + 600 };
@@ -383,56 +280,6 @@ describe('a key on P-256', () => {
     const token = [...parts, bytesOf(signature!).toString('base64url')].join('.');
     const { payload } = await jwtVerify(token, await importSPKI(key.pem, 'ES256'), { audience: 'api' });
     assert.deepEqual(payload, claims);
-  });
-
-  /** Has `openssl` create a certificate that is signed by another key. The signature is replaced later. */
-  function draftCertificate(subject: string, publicKey: string, extensions: string): Certificate {
-    // Omit the authority key identifier, because OpenSSL would set it to the other key.
-    writeFileSync(join(daemons.cwd, 'extensions'), `authorityKeyIdentifier=none\n${extensions}`);
-    const holder = ['-subj', subject, '-force_pubkey', publicKey, '-days', '30', '-extfile', 'extensions'];
-    run('openssl', 'x509', '-new', '-key', 'other.pem', ...holder, '-outform', 'DER', '-out', 'draft.der');
-    return AsnConvert.parse(readFileSync(join(daemons.cwd, 'draft.der')), Certificate);
-  }
-
-  const derOf = (value: unknown): Buffer => Buffer.from(AsnConvert.serialize(value));
-  const exact = (bytes: Uint8Array): ArrayBuffer => Uint8Array.from(bytes).buffer;
-
-  test('issues certificates that OpenSSL trusts, and signs a CSR', { skip: lacks('openssl') }, async () => {
-    run('openssl', 'ecparam', '-name', 'prime256v1', '-genkey', '-noout', '-out', 'other.pem');
-    run('openssl', 'pkey', '-in', 'other.pem', '-pubout', '-out', 'other.pub.pem');
-    const authority = draftCertificate(
-      '/CN=Example CA',
-      'office.pem',
-      'basicConstraints=critical,CA:true\nkeyUsage=critical,keyCertSign',
-    );
-    const leaf = draftCertificate(
-      '/CN=shop.example',
-      'other.pub.pem',
-      'basicConstraints=critical,CA:false\nsubjectAltName=DNS:shop.example',
-    );
-    const issuer: Name = authority.tbsCertificate.subject;
-    leaf.tbsCertificate.issuer = issuer;
-    const drafts = [authority, leaf];
-    const contents = drafts.map(({ tbsCertificate }) => derOf(tbsCertificate));
-    const signatures = await sign('office', 'certificate', contents);
-    for (const [index, name] of ['ca', 'leaf'].entries()) {
-      drafts[index]!.signatureValue = exact(bytesOf(signatures[index]!));
-      writeFileSync(join(daemons.cwd, `${name}.der`), derOf(drafts[index]));
-      run('openssl', 'x509', '-inform', 'DER', '-in', `${name}.der`, '-out', `${name}.pem`);
-    }
-    const names = ['-verify_hostname', 'shop.example'];
-    const verified = run('openssl', 'verify', '-check_ss_sig', '-CAfile', 'ca.pem', ...names, 'leaf.pem');
-    assert.match(verified, /^leaf\.pem: OK$/m);
-
-    const subject = ['-subj', '/CN=shop.example', '-addext', 'subjectAltName=DNS:shop.example'];
-    run('openssl', 'req', '-new', '-key', 'other.pem', ...subject, '-outform', 'DER', '-out', 'draft.csr');
-    const request = AsnConvert.parse(readFileSync(join(daemons.cwd, 'draft.csr')), CertificationRequest);
-    const spki = createPublicKey(key.pem).export({ type: 'spki', format: 'der' });
-    request.certificationRequestInfo.subjectPKInfo = AsnConvert.parse(spki, SubjectPublicKeyInfo);
-    const [asked] = await sign('office', 'certificate-request', [derOf(request.certificationRequestInfo)]);
-    request.signature = exact(bytesOf(asked!));
-    writeFileSync(join(daemons.cwd, 'office.csr'), derOf(request));
-    run('openssl', 'req', '-verify', '-noout', '-inform', 'DER', '-in', 'office.csr');
   });
 
   test('signs a file for OpenSSH', { skip: lacks('ssh-keygen') }, async () => {

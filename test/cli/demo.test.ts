@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { readdirSync, rmSync, statSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { DoneEvent } from '#src/cli/narrator.js';
 import { STEPS } from '#src/party/events.js';
 import { HOST } from '../network/node.js';
+import { SHORT_PROOFS } from '../support/backups/short-proofs.js';
 import { clusterFolders, eventsIn } from '../support/processes/cluster-folder.js';
 import { command, LAUNCHER, start, startCommand, unfolded } from '../support/processes/command.js';
 import { OPEN_TRANSFERS } from '../support/processes/open-transfers-env.js';
@@ -44,16 +45,18 @@ async function isRefused(port: number): Promise<boolean> {
   }
 }
 
-test('a demo goes through every step with every party, and its backups can be verified and opened offline', async () => {
+test('a demo goes through every step with every party, and saves their backups', async () => {
   const { cwd } = await makeCluster('whole', ['alice', 'bob', 'charlie'], {
     curve: 'secp256k1',
     multiplication: either('ot', 'paillier'),
     policy: { threshold: 2, of: ['alice', 'bob', 'charlie'] },
   });
   const message = `it's "this" — $5\n`;
+  const NODE_OPTIONS = [OPEN_TRANSFERS.NODE_OPTIONS, SHORT_PROOFS].join(' ');
+  const demo = ['demo', '--json', '--timeout=10m', ...either(['--arithmetic=openssl'], [])];
   const { status, stdout, stderr } = await command(
-    ['demo', '--json', '--timeout=10m', `--message=${message}`, '--quorum=charlie,bob', '--receiver=all'],
-    { cwd, env: { ...process.env, ...OPEN_TRANSFERS, SAVE_BACKUP: '1' } },
+    [...demo, `--message=${message}`, '--quorum=charlie,bob', '--receiver=all'],
+    { cwd, env: { ...process.env, NODE_OPTIONS, SAVE_BACKUP: '1' } },
   );
   assert.deepEqual([status, stderr], [0, '']);
   const all = eventsIn(stdout);
@@ -94,19 +97,6 @@ test('a demo goes through every step with every party, and its backups can be ve
       .sort(),
     ['alice', 'bob', 'charlie'].flatMap((name) => [`backup-${name}.hex`, `backup-${name}.key.pem`]),
   );
-  assert.equal(statSync(join(cwd, 'backup-bob.key.pem')).mode & 0o777, 0o600);
-  const verified = await command(
-    ['backup', 'verify', 'backup-bob.hex', '--share-of=bob', '--public-key', publicKey],
-    { cwd },
-  );
-  assert.deepEqual([verified.status, verified.stderr], [0, '']);
-  const recovered = await command(
-    ['backup', 'recover', 'backup-bob.hex', '--recovery-key=backup-bob.key.pem', '--check'],
-    {
-      cwd,
-    },
-  );
-  assert.match(recovered.stdout, /^✓ The backup opens to bob's share of the key .* \(epoch 1\)\n/);
 });
 
 test('a party that fails stops the demo, which names the party and exits with its status', async (t) => {

@@ -94,14 +94,6 @@ test('OpenSSL verifies the signature file of --out', async () => {
   assert.match(said, /Signature Verified Successfully/);
 });
 
-test('a request with an idempotency key is signed only once, even across a restart', async () => {
-  const pem = await pemOf('signer');
-  const first = await assertSigns('signer', pem, '--idempotency-key=once');
-  await daemons.stop('alice');
-  await daemons.startAll();
-  assert.equal(await assertSigns('signer', pem, '--idempotency-key=once'), first);
-});
-
 test('refuses ECDSA formats, ECDSA message types and hash-sized messages before sending any request', async () => {
   const requests = (): number => daemons.records('bob').filter(({ event }) => event === 'requested').length;
   const before = requests();

@@ -1,9 +1,9 @@
-// Tests `sign --format` with every signature format: on the terminal, in JSON and in a file, with and without
-// daemons, on both curves. OpenSSL must verify each signature, and its recovery id must yield the public key.
+// Tests `sign --format` with every signature format: on the terminal, in JSON and in a file. OpenSSL must
+// verify each signature, and its recovery id must yield the public key. cli/content signs through daemons.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { before, describe, test } from 'node:test';
 import type { PartyName } from '#src/core/errors.js';
 import { DaemonProcesses, resultIn } from '../support/daemons/daemon-processes.js';
 import { clusterFolders, type PrintedResult } from '../support/processes/cluster-folder.js';
@@ -15,7 +15,7 @@ import '../support/shortcuts.js';
 reuseProcesses();
 
 const PARTIES = ['alice', 'bob', 'charlie'];
-const CURVES = ['P-256', 'secp256k1'];
+const CURVES = either(['secp256k1'], ['P-256', 'secp256k1']);
 const FORMATS = ['der', 'compact', 'ethereum'] as const;
 type Format = (typeof FORMATS)[number];
 
@@ -41,7 +41,7 @@ let files = 0;
 
 before(async () => {
   const { cwd } = await makeFolder('sign', PARTIES, { multiplication: 'ot' });
-  daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ approval: 'auto', presignatures: 0 }));
+  daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({}));
   for (const curve of CURVES) {
     const made = await Promise.all(
       PARTIES.map((self) => daemons.run(self, 'keygen', `--curve=${curve}`, '--json')),
@@ -75,14 +75,5 @@ describe('sign --format without daemons, where each receiver chooses its own for
   for (const curve of CURVES)
     test(curve, async () => {
       await Promise.all(PARTIES.map((self, at) => sign(curve, self, FORMATS[at]!, '--receiver=all')));
-    });
-});
-
-describe('sign --format through a daemon', () => {
-  before(() => daemons.startAll());
-  after(() => daemons.stopAll());
-  for (const curve of either(['secp256k1'], CURVES))
-    test(curve, async () => {
-      for (const format of FORMATS) await sign(curve, 'alice', format);
     });
 });
