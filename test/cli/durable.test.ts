@@ -41,8 +41,8 @@ async function detached(...args: readonly string[]): Promise<string> {
 
 async function decide(id: string, decision: 'approve' | 'reject'): Promise<void> {
   await until(
-    async () => (await daemons.requests('bob')).some((each) => each.id === id),
-    'bob has the request',
+    async () => (await daemons.requests('bob')).some((each) => each.id === id && each.state === 'waiting'),
+    'the request waits at bob',
   );
   await daemons.call('bob', decision, { id });
 }
