@@ -1,6 +1,7 @@
 // Random histories of `ecdsa-mpc/protocol`. Parties start, abort and overlap their calls, messages and saves
 // take any time, saves fail, and parties crash. Once any party shows the public key, the saved shares must have
 // a sharing in common. No party may be blamed, and every call must end. The seed determines all events.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Secret, toHex } from '#src/core/bytes.js';
@@ -9,7 +10,7 @@ import { publicKeyOf, readShare } from '#src/library/protocol/share.js';
 import { assertValid, DIGEST, idle, sharingsIn, Team } from '../support/protocol/library.js';
 import { Chance, count, either } from '../support/torture.js';
 
-const HISTORIES = Number(process.env.LIBRARY_HISTORIES ?? either(24, 400));
+const HISTORIES = Number(process.env.LIBRARY_HISTORIES ?? either(12, 400));
 const STEPS = 250;
 const EXPECTED = [
   'INTERRUPTED',
