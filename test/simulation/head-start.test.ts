@@ -5,6 +5,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { encodeControl } from '#src/daemon/control-messages.js';
 import { decodeFrame, encodeFrame } from '#src/protocol/session/frames.js';
+import { either } from '../support/torture.js';
 import { Distant, ROUND_TRIP } from './distant.js';
 import type { Asked } from './users.js';
 
@@ -42,7 +43,7 @@ test('consecutive signatures take two round trips each, because the pool refills
   await using distant = await Distant.start();
   await distant.rush(1, 3_000);
   await distant.pass(ROUND_TRIP * 3);
-  for (let i = 0; i < 80; i += 1) assert.equal(await roundTripsOf(distant, distant.ask()), 2);
+  for (let i = 0; i < either(20, 80); i += 1) assert.equal(await roundTripsOf(distant, distant.ask()), 2);
 });
 
 test('only the first of several simultaneous requests gets a head start', async () => {

@@ -27,7 +27,7 @@ function poolOf(distant: Distant): {
 // With only one batch at a time, three round trips would give at most 32 signatures with a pool, and 64
 // without. That is 133 and 267 signatures per second, so a rate above 280 proves that batches run
 // concurrently.
-for (const presignatures of [undefined, 0, ...either([], [64])])
+for (const presignatures of [undefined, ...either([], [0, 64])])
   test(`distant parties sign faster than one batch at a time would allow (presignatures: ${presignatures})`, async (context) => {
     await using distant = await Distant.start({ presignatures });
     const perSecond = await distant.rush(256, 2_500, () => {

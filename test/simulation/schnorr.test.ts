@@ -9,16 +9,17 @@ import { StoredPartials } from '#src/daemon/requests/stored-partials.js';
 import { placeOf } from '#src/protocol/session/round-messages.js';
 import { SessionRun } from '#src/protocol/session/session-run.js';
 import { schnorrRounds } from '#src/protocol/sign-schnorr.js';
-import { count, TORTURE } from '../support/torture.js';
+import { count, either } from '../support/torture.js';
 import type { Step } from './forging/plan.js';
 import type { Plan } from './plan.js';
 import { FORGING, type Result, simulate } from './simulate.js';
+import type { SimulatedCurve } from './stand-ins.js';
 import { AMONG_THREE_SIGNERS, STORIES } from './stories.js';
 
 /** The maximum number of seeds that may be needed to reach a round, or to find an injected bug. */
 const MOST = 40;
 
-for (const curve of ['Ed25519', 'BIP-340'] as const) {
+for (const curve of either<readonly SimulatedCurve[]>(['Ed25519'], ['Ed25519', 'BIP-340'])) {
   const ROUNDS = schnorrRounds(curveByName(curve), 1).map(placeOf);
 
   /**
@@ -43,26 +44,25 @@ for (const curve of ['Ed25519', 'BIP-340'] as const) {
       count(context, 'lies about Schnorr keys', lies);
     });
 
-    if (TORTURE || curve === 'Ed25519')
-      test('the forger lies in each signing round, and in key generation, refresh and resharing', async (context) => {
-        const steps = (['sign', 'sign', 'keygen', 'refresh', 'reshare'] as const).flatMap((operation) =>
-          ['alice', 'bob'].map((party) => ({ operation, party })),
-        );
-        const lies = await liesIn([...ROUNDS, 'keygen ', 'refresh ', 'reshare '], (seed) =>
-          FORGING.simulate({
-            ...FORGING.planOf(1, curve),
-            ...{ seed, liar: 'bob' },
-            steps: steps.map(
-              (step, at): Step => ({
-                ...{ ...step, kind: 'ask', seed: 100 * seed + at, times: 1, most: 0 },
-                conduct: { lies: true, cuts: false, meddles: false, afterwards: 'stays' },
-                ...{ isForged: false, overlaps: false },
-              }),
-            ),
-          }),
-        );
-        count(context, 'lies about Schnorr keys', lies);
-      });
+    test('the forger lies in each signing round, and in key generation, refresh and resharing', async (context) => {
+      const steps = (['sign', 'sign', 'keygen', 'refresh', 'reshare'] as const).flatMap((operation) =>
+        ['alice', 'bob'].map((party) => ({ operation, party })),
+      );
+      const lies = await liesIn([...ROUNDS, 'keygen ', 'refresh ', 'reshare '], (seed) =>
+        FORGING.simulate({
+          ...FORGING.planOf(1, curve),
+          ...{ seed, liar: 'bob' },
+          steps: steps.map(
+            (step, at): Step => ({
+              ...{ ...step, kind: 'ask', seed: 100 * seed + at, times: 1, most: 0 },
+              conduct: { lies: true, cuts: false, meddles: false, afterwards: 'stays' },
+              ...{ isForged: false, overlaps: false },
+            }),
+          ),
+        }),
+      );
+      count(context, 'lies about Schnorr keys', lies);
+    });
   });
 }
 

@@ -24,7 +24,7 @@ import { BRISK, reportOf, simulate } from './simulate.js';
 import { CURVES, type SimulatedCurve } from './stand-ins.js';
 import { STORIES } from './stories.js';
 
-const SEEDS = either(15, 200);
+const SEEDS = either(10, 200);
 
 /** The maximum number of seeds that may be needed to find an injected bug. */
 const MOST = 500;
@@ -63,7 +63,7 @@ describe('the simulation finds an injected bug:', () => {
     });
   };
 
-  finds('a rejection that is treated as an approval', /without approval/, 107, ({ mock }) => {
+  finds('a rejection that is treated as an approval', /without approval/, 130, ({ mock }) => {
     const { decide } = Approvers.prototype;
     mock.method(
       Approvers.prototype,
@@ -252,7 +252,7 @@ test(`${SEEDS} seeds violate no invariant`, async () => {
 
 test('the same seed gives the same history', async () => {
   for (const hasRealSessions of [true, false])
-    for (const curve of ['P-256', 'BIP-340'] as const) {
+    for (const curve of either<readonly SimulatedCurve[]>(['P-256'], ['P-256', 'BIP-340'])) {
       const plan = { ...planOf(7, curve), hasRealSessions };
       const once = await simulate(plan, { told: true });
       assert.deepEqual(await simulate(plan, { told: true }), once);

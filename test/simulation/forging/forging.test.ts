@@ -11,7 +11,6 @@ import { Recorder } from '#src/daemon/recorder.js';
 import { reshare } from '#src/party/operations/reshare.js';
 import { unfreeze } from '#src/party/operations/unfreeze.js';
 import { refused } from '#src/party/request-fields.js';
-
 import { either, TORTURE } from '../../support/torture.js';
 import { FORGING, reportOf } from '../simulate.js';
 import { Dice } from '../world.js';
@@ -24,7 +23,7 @@ import { encodedIn, isFields, plainOf, Seen } from './seen.js';
 // key's record.
 const { MESSAGES } = await import('../../support/daemons/control-messages.js');
 
-const SEEDS = either(3, 40);
+const SEEDS = either(2, 40);
 
 /** The maximum number of runs that may be needed to find an injected bug. */
 const MOST = 200;

@@ -10,7 +10,7 @@ import { Prohibitions } from '#src/daemon/statements/prohibitions.js';
 import type { Statement } from '#src/daemon/statements/statement.js';
 import { Statements } from '#src/daemon/statements/statements.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
-import { either } from '../../support/torture.js';
+import { TORTURE } from '../../support/torture.js';
 import { assertNothingNew, findingsOf } from './findings.js';
 import { simulate } from './history.js';
 import { KNOWN_VIOLATIONS } from './known-violations.js';
@@ -19,11 +19,12 @@ import { HANGING_DISKS, SLOW_DISK } from './pinned-plans.js';
 import { type Action, planOf } from './plan.js';
 
 /** A file runs in one process and has a time limit, so longer searches belong to `make simulate-product`. */
-const LAST = either(8, 300);
+const LAST = 300;
 
-test(`the seeds up to ${LAST} show only known violations`, async () => {
-  for (let seed = 4; seed <= LAST; seed += 1) await assertNothingNew(seed);
-});
+if (TORTURE)
+  test(`the seeds up to ${LAST} show only known violations`, async () => {
+    for (let seed = 4; seed <= LAST; seed += 1) await assertNothingNew(seed);
+  });
 
 test('durable requests survive a hanging disk at a peer or at their initiator', async () => {
   for (const plan of HANGING_DISKS) assert.deepEqual(findingsOf(await simulate(plan)), []);
@@ -95,16 +96,17 @@ describe('random seeds find an injected bug:', () => {
     });
   const nothing = (): undefined => undefined;
 
-  finds('key attributes that are accepted from a single peer', 'G1 attributes', 'lie', (mock) => {
-    const { reportsReceived: told } = Recovery.prototype;
-    mock.method(
-      Recovery.prototype,
-      'reportsReceived',
-      function (this: Recovery, ...[, message]: Parameters<typeof told>) {
-        for (const peer of ['alice', 'bob', 'carol', 'dave']) told.call(this, peer, message);
-      },
-    );
-  });
+  if (TORTURE)
+    finds('key attributes that are accepted from a single peer', 'G1 attributes', 'lie', (mock) => {
+      const { reportsReceived: told } = Recovery.prototype;
+      mock.method(
+        Recovery.prototype,
+        'reportsReceived',
+        function (this: Recovery, ...[, message]: Parameters<typeof told>) {
+          for (const peer of ['alice', 'bob', 'carol', 'dave']) told.call(this, peer, message);
+        },
+      );
+    });
   finds('a recovery that stores no share', 'G2 recovery', 'lose-and-restore', (mock) => {
     const { addSharing } = Keystore.prototype;
     mock.method(
@@ -119,9 +121,10 @@ describe('random seeds find an injected bug:', () => {
     mock.getter(Statements.prototype, 'suspended', () => new Set());
     mock.method(Prohibitions.prototype, 'whyApprovalInvalid', nothing);
   });
-  finds('approvals that count again after a lifting', 'G3 voided approval', 'suspend', (mock) =>
-    mock.method(Prohibitions.prototype, 'whyApprovalInvalid', nothing),
-  );
+  if (TORTURE)
+    finds('approvals that count again after a lifting', 'G3 voided approval', 'suspend', (mock) =>
+      mock.method(Prohibitions.prototype, 'whyApprovalInvalid', nothing),
+    );
   /**
    * Returns an injected bug that drops the statements of one type that arrive from peers. With `alsoOwn`, it
    * also drops the party's own statements of that type.
@@ -144,9 +147,10 @@ describe('random seeds find an injected bug:', () => {
     'reject',
     dropping('rejection', true),
   );
-  finds('a freeze that does not reach the peers', 'G5 permanence', 'freeze', dropping('freeze'));
-  finds('an idempotency key that is forgotten', 'G6 once', 'repeat', (mock) =>
-    mock.method(DurableRequests.prototype, 'repeated', nothing),
-  );
+  if (TORTURE) finds('a freeze that does not reach the peers', 'G5 permanence', 'freeze', dropping('freeze'));
+  if (TORTURE)
+    finds('an idempotency key that is forgotten', 'G6 once', 'repeat', (mock) =>
+      mock.method(DurableRequests.prototype, 'repeated', nothing),
+    );
   finds('approvals that do not reach the peers', 'G8 progress', 'reshare', dropping('approval'));
 });

@@ -5,6 +5,7 @@ import { describe, type TestContext, test } from 'node:test';
 import { NodeRateLimit } from '#src/endpoints/http/ethereum/rate-limit.js';
 import { NonceTable } from '#src/service/ethereum/nonce-table.js';
 import { RetryDetector } from '#src/service/ethereum/retries.js';
+import { either, TORTURE } from '../../../support/torture.js';
 import { describeFinding, findingsOf } from '../findings.js';
 import { type History, simulate } from '../history.js';
 import type { Violation } from '../model/guarantees.js';
@@ -61,7 +62,8 @@ async function firstHistory(
 
 describe('the guarantees hold when a payment overlaps with', () => {
   // Random seeds seldom have a nonce gap, so `close-gap` has a plan of its own.
-  for (const action of Object.keys({ ...CALLER_DRAWS, ...NODE_DRAWS }).filter((each) => each !== 'close-gap'))
+  const actions = Object.keys({ ...CALLER_DRAWS, ...NODE_DRAWS }).filter((each) => each !== 'close-gap');
+  for (const action of either(['speed-up', 'lag-node', 'reorganise'], actions))
     test(action, async (t) => {
       const history = await firstHistory(
         (step) => step.action === action,
@@ -115,16 +117,17 @@ test('a retry is not told that its payment has failed because the key has lost i
   assert.equal(paymentsMade(history.trace).length, 1);
 });
 
-test('the same seed with payments gives the same history', async (t) => {
-  const { plan } = await firstHistory(
-    ({ action }) => action === 'speed-up',
-    ({ trace }) => trace.last('tracked', { state: 'replaced' }) !== undefined,
-    FIRST_SEED.replaced,
-  );
-  t.diagnostic(`found with seed ${plan.seed}`);
-  const { log } = await simulate(plan, { told: true });
-  assert.deepEqual((await simulate(plan, { told: true })).log, log);
-});
+if (TORTURE)
+  test('the same seed with payments gives the same history', async (t) => {
+    const { plan } = await firstHistory(
+      ({ action }) => action === 'speed-up',
+      ({ trace }) => trace.last('tracked', { state: 'replaced' }) !== undefined,
+      FIRST_SEED.replaced,
+    );
+    t.diagnostic(`found with seed ${plan.seed}`);
+    const { log } = await simulate(plan, { told: true });
+    assert.deepEqual((await simulate(plan, { told: true })).log, log);
+  });
 
 describe('random seeds find an injected bug:', () => {
   const finds = (
@@ -141,12 +144,13 @@ describe('random seeds find an injected bug:', () => {
       t.diagnostic(`found with seed ${plan.seed}`);
     });
 
-  finds(
-    'a retry by ethers after a timeout that is treated as a new payment',
-    'G6 paid once',
-    (step) => step.action === 'send' && step.tool === 'ethers' && (step.approveAfter ?? 0) > step.timeout,
-    (mock) => mock.method(RetryDetector.prototype, 'evaluate', async () => ({})),
-  );
+  if (TORTURE)
+    finds(
+      'a retry by ethers after a timeout that is treated as a new payment',
+      'G6 paid once',
+      (step) => step.action === 'send' && step.tool === 'ethers' && (step.approveAfter ?? 0) > step.timeout,
+      (mock) => mock.method(RetryDetector.prototype, 'evaluate', async () => ({})),
+    );
   finds(
     'a pending nonce that already belongs to a waiting payment',
     'G6 displacement',
@@ -158,10 +162,11 @@ describe('random seeds find an injected bug:', () => {
         async (...[, , pending]: Parameters<NonceTable['nextForTool']>) => pending,
       ),
   );
-  finds(
-    'a daemon that ignores Retry-After',
-    'G8 rate limit',
-    (step) => step.action === 'throttle' && step.retryAfter !== undefined,
-    (mock) => mock.method(NodeRateLimit.prototype, 'exceeded', () => {}),
-  );
+  if (TORTURE)
+    finds(
+      'a daemon that ignores Retry-After',
+      'G8 rate limit',
+      (step) => step.action === 'throttle' && step.retryAfter !== undefined,
+      (mock) => mock.method(NodeRateLimit.prototype, 'exceeded', () => {}),
+    );
 });

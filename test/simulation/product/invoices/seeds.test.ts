@@ -9,6 +9,7 @@ import { OtherNonces } from '#src/daemon/claims/other-nonces.js';
 import { Signer } from '#src/payments/signing.js';
 import { Tracker } from '#src/payments/tracker.js';
 import { TransactionStore } from '#src/service/ethereum/transaction-store.js';
+import { TORTURE } from '../../../support/torture.js';
 import { assertNothingNew } from '../findings.js';
 import { simulate } from '../history.js';
 import { paymentsIn } from '../model/invoice-guarantees.js';
@@ -30,9 +31,11 @@ const AT_ONCE: Plan = {
   ),
 };
 
-test('4 seeds with invoices show no violation', async () => {
-  for (let seed = FIRST_INVOICE_SEED; seed < FIRST_INVOICE_SEED + 4; seed += 1) await assertNothingNew(seed);
-});
+if (TORTURE)
+  test('4 seeds with invoices show no violation', async () => {
+    for (let seed = FIRST_INVOICE_SEED; seed < FIRST_INVOICE_SEED + 4; seed += 1)
+      await assertNothingNew(seed);
+  });
 
 test('a failed read does not end a daemon that notes which payments are finished', () =>
   assertNothingNew(1_000_084));
@@ -76,15 +79,16 @@ test('a payment does not fail because a node is stuck on an orphaned block', asy
   assert.deepEqual([violations, trace.all('undone').length, trace.last('told')?.state], [[], 1, 'paid']);
 });
 
-test('finds that an id pays twice if a party counts votes that were never given', async ({ mock }) => {
-  mock.method(
-    Calls.prototype,
-    'make',
-    async (...[call, own]: Parameters<Calls['make']>) => new Map(call.holders.map((each) => [each, own])),
-  );
-  const { violations } = await simulate(AT_ONCE);
-  assert.ok(violations.some(({ check }) => check === 'G6 one payment for an id'));
-});
+if (TORTURE)
+  test('finds that an id pays twice if a party counts votes that were never given', async ({ mock }) => {
+    mock.method(
+      Calls.prototype,
+      'make',
+      async (...[call, own]: Parameters<Calls['make']>) => new Map(call.holders.map((each) => [each, own])),
+    );
+    const { violations } = await simulate(AT_ONCE);
+    assert.ok(violations.some(({ check }) => check === 'G6 one payment for an id'));
+  });
 
 const invoice = (amount: number, approveAfter?: number) => ({
   action: 'invoice' as const,

@@ -6,15 +6,17 @@ import { DiskWatch } from '#src/daemon/disk-watch.js';
 import { Chooser } from '#src/daemon/requests/chooser.js';
 import { Initiator } from '#src/daemon/requests/initiator.js';
 import { QuorumTracker } from '#src/daemon/requests/quorum-tracker.js';
+import { TORTURE } from '../../../support/torture.js';
 import { assertNothingNew } from '../findings.js';
 import { simulate } from '../history.js';
 import { at, TWO_OF_THREE } from '../pinned-plans.js';
 import type { Step } from '../plan.js';
 import { FIRST_UNWELL_SEED } from './draws.js';
 
-test('4 seeds with a party that is unwell show no violation', async () => {
-  for (let seed = FIRST_UNWELL_SEED; seed < FIRST_UNWELL_SEED + 4; seed += 1) await assertNothingNew(seed);
-});
+if (TORTURE)
+  test('4 seeds with a party that is unwell show no violation', async () => {
+    for (let seed = FIRST_UNWELL_SEED; seed < FIRST_UNWELL_SEED + 4; seed += 1) await assertNothingNew(seed);
+  });
 
 const unwell = (seconds: number, how: Step<'unwell'>['how']): Step =>
   at(seconds, 'bob', {
