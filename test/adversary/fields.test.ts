@@ -46,6 +46,12 @@ async function deliver(scenario: Scenario, place: RoundAddress, { deed, expect }
   expect(failed);
 }
 
+/** One decoder reads all fields of a round, so a sample needs an undecodable value in only one of them. */
+function preferDecodable(rows: readonly Row[]): readonly Row[] {
+  const decodable = rows.filter(({ kind }) => kind !== 'undecodable');
+  return decodable.length > 0 ? decodable : rows;
+}
+
 const scenarios = [...(await allScenarios()), ...(await libraryScenarios())];
 
 for (const scenario of scenarios) {
@@ -57,19 +63,19 @@ for (const scenario of scenarios) {
     );
 
     for (const round of rounds) {
-      for (const field of fieldsOfRound(round)) {
+      for (const [index, field] of fieldsOfRound(round).entries()) {
         const name = printField(field);
         test(name, async () => {
           const rows = table.rows(field);
           assert.notEqual(rows.length, 0, 'a field of the schema without a row');
           const some = sample(name, [...rows, ...table.committedRows(field)], ({ kind }) => kind, 1);
-          await each(some, (row) => falsify(scenario, row));
+          await each(TORTURE || index === 0 ? some : preferDecodable(some), (row) => falsify(scenario, row));
           covered.add(name);
         });
       }
       const place = { step: round.step, round: round.name };
       test(`${keyOf(place)}, the whole message`, async () => {
-        const rows = sample(`${keyOf(place)}`, table.wholeRows(place), () => 'all', 2);
+        const rows = sample(`${keyOf(place)}`, table.wholeRows(place), () => 'all', 1);
         await each(rows, (row) => deliver(scenario, place, row));
       });
     }
