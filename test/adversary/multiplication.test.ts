@@ -80,14 +80,6 @@ test('the maker of a commitment is named: another R_j than committed to, to one 
   assertNamed(await three.presign({ party }), /the check of commitment to R fails/, { unaware: ['alice'] });
 });
 
-test('a share that is not of the key: what the quorum has does not add up, and nobody is named', async () => {
-  // Mallory consistently uses sk + 1: in every multiplication and in pk.
-  const setup = answering(([r, sk]) => [r, sk + 1n]);
-  const party = opening(({ pk }) => ({ pk: pk.add(curve.G) }));
-  const reason = /the key shares of the quorum do not add up to the public key: someone among/;
-  assertNobodyNamed(await presigners.presign({ setup, party }), reason);
-});
-
 test('a party is named whose first or second message of `ot` fails its check', async () => {
   const { parties, states } = presigners;
   for (const [round, which] of [

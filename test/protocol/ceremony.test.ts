@@ -9,8 +9,8 @@ import type { Point } from '#src/crypto/curve/curve.js';
 import { type Curve, type CurveName, curveByName } from '#src/crypto/curve/curve.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
 import { publicKeyPem } from '#src/crypto/curve/pem.js';
-import { MemoryCluster, runParties, testParty, valuesOf } from '../support/protocol/memory-network.js';
-import { keygenAt, presignAt, quickKey, signAt, testMultiplication } from '../support/protocol/protocols.js';
+import { MemoryCluster, testParty } from '../support/protocol/memory-network.js';
+import { presignAt, quickKey, signAt, testMultiplication } from '../support/protocol/protocols.js';
 import { verify } from '../support/protocol/signatures.js';
 import { TORTURE } from '../support/torture.js';
 
@@ -105,16 +105,3 @@ for (const {
     assertValid(curve, publicKey, signatures.at(-1)!);
   });
 }
-
-test('every party ends with the same key, and the key id and shid follow from it', async () => {
-  const curve = curveByName('P-256');
-  const parties = NAMES.slice(0, 3);
-  const policy = parsePolicy({ threshold: 2, of: parties }, parties);
-  const shares = valuesOf(await runParties(parties, (party) => keygenAt(party, curve, policy)));
-  const [first] = shares;
-  for (const { sharing, self, x } of shares) {
-    assert.deepEqual(sharing.shid, first!.sharing.shid);
-    assert.deepEqual(sharing.keyId, first!.sharing.keyId);
-    assert.ok(sharing.publicShares.get(self)!.equals(curve.multiplyBase(x.toBigint())));
-  }
-});

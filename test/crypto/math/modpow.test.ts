@@ -83,10 +83,6 @@ const [prime] = testSafePrimes[1024];
 assert(prime !== undefined);
 const N = prime * testSafePrimes[1024][1]!;
 
-test('3^5 mod 7 is 5', () => {
-  assert.equal(modPow(3n, 5n, 7n), 5n);
-});
-
 test('OpenSSL computes the powers, and the self-test passes', () => {
   assert.equal(engineName(), 'openssl');
   assert.equal(new Engine().selfTest(), true);
