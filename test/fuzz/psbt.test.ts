@@ -19,6 +19,7 @@ import {
   signedBy,
   single,
 } from '../support/input/psbts.js';
+import { either } from '../support/torture.js';
 
 const context = { key: keyOf(own), wallets: [{ descriptor: descriptorOf() }] };
 const payment = { address: PAYEE, value: 1000n };
@@ -65,7 +66,7 @@ test('a mutated descriptor is accepted, or gives a short, printable error', () =
 test('accepts 64 inputs from a wallet of 15 keys, and refuses 65', async () => {
   const shape = { roots: Array.from({ length: 15 }, (_, at) => rootOf(7 + at)), threshold: 11 };
   const listed = { ...context, wallets: [{ descriptor: descriptorOf(shape) }] };
-  const coins = Array.from({ length: 65 }, (_, at) => shared(`m/1/${at % 8}`, shape));
+  const coins = Array.from({ length: 65 }, (_, at) => shared(`m/1/${at % either(2, 8)}`, shape));
   const { digests } = await decodeMessage('bitcoin', psbtOf(coins.slice(1), [payment]).toBuffer(), listed);
   assert.equal(digests.length, 64);
   await refused('bitcoin', psbtOf(coins, [payment]).toBuffer(), listed, /65 inputs/);

@@ -18,6 +18,7 @@ import {
 } from '../support/protocol/memory-network.js';
 import { keygenAt, presignAt, setUpAt, signAt, testMultiplication } from '../support/protocol/protocols.js';
 import { verify } from '../support/protocol/signatures.js';
+import { either } from '../support/torture.js';
 
 const parties = ['alice', 'bob', 'charlie'];
 const curve = curveByName('P-256');
@@ -36,7 +37,7 @@ const signsAt = async (
   return await signAt(party, presignature, state.share, message, quorum, operation);
 };
 
-for (const name of ['paillier', 'ot'] as const) {
+for (const name of ['paillier', ...either([], ['ot' as const])] as const) {
   test(`setup, signing, refresh and signing again by ${name}: new shares, the same key, nothing secret left`, async () => {
     const secretsBefore = Secret.live;
     const cluster = new MemoryCluster(parties);

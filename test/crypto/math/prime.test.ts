@@ -14,6 +14,7 @@ import {
 import { gcd } from '#src/crypto/math/units.js';
 import { assertBothGive, inBothArithmetics } from '../../support/protocol/arithmetics.js';
 import { testSafePrimes } from '../../support/protocol/primes.js';
+import { TORTURE } from '../../support/torture.js';
 
 const never = (): boolean => false;
 const [P, Q] = testSafePrimes[1024] as [bigint, bigint];
@@ -35,14 +36,15 @@ function assertTough({ p, factors }: ToughPrime, bits: number): void {
   for (const f of factors) assert.ok(checkPrimeSync(f) && bitLength(f) === 256);
 }
 
-test('the stored primes of the tests are distinct safe primes of their length, top two bits set', () => {
-  for (const bits of [1024, 1536] as const) {
-    const primes = testSafePrimes[bits];
-    assert.equal(new Set(primes).size, primes.length);
-    for (const p of primes)
-      assert(p >> BigInt(bits - 2) === 3n && checkPrimeSync(p) && checkPrimeSync(p >> 1n));
-  }
-});
+if (TORTURE)
+  test('the stored primes of the tests are distinct safe primes of their length, top two bits set', () => {
+    for (const bits of [1024, 1536] as const) {
+      const primes = testSafePrimes[bits];
+      assert.equal(new Set(primes).size, primes.length);
+      for (const p of primes)
+        assert(p >> BigInt(bits - 2) === 3n && checkPrimeSync(p) && checkPrimeSync(p >> 1n));
+    }
+  });
 
 test('prime factors below 2^16 are found, larger ones are not', () => {
   for (const factor of [2n, 3n, 5n, 251n, 65_521n]) assert(hasSmallFactor(P * factor));
