@@ -6,12 +6,13 @@ import { NO_BROWSER } from '../support/programs/browser.js';
 import { assertShows, blocksOf, enrol, Shell } from '../support/programs/guide.js';
 import { MODULE, NO_PROVIDER, PROVIDER } from '../support/programs/pkcs11.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
+import { TORTURE } from '../support/torture.js';
 
 const { folder, remove } = temporaryFolder();
 after(remove);
 
 test('the guide docs/integrations/authority.md works, from setup to a revoked certificate', {
-  skip: NO_BROWSER || NO_PROVIDER,
+  skip: (!TORTURE && 'runs only in the long form') || NO_BROWSER || NO_PROVIDER,
 }, async (context) => {
   const { blocks, next } = await blocksOf('integrations/authority.md');
   const shell = new Shell(folder);

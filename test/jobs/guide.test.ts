@@ -7,12 +7,13 @@ import { NO_BROWSER } from '../support/programs/browser.js';
 import { assertShows, blocksOf, enrol, Shell } from '../support/programs/guide.js';
 import { foundryProgram } from '../support/programs/installed.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
+import { TORTURE } from '../support/torture.js';
 
 const { folder, remove } = temporaryFolder();
 after(remove);
 
 test('the guide docs/integrations/treasury.md works, from setup to a swap and a payment from a Safe', {
-  skip: NO_BROWSER,
+  skip: (!TORTURE && 'runs only in the long form') || NO_BROWSER,
 }, async (context) => {
   const { blocks, next } = await blocksOf('integrations/treasury.md');
   const shell = new Shell(folder, [dirname(foundryProgram('anvil')), dirname(foundryProgram('cast'))]);
