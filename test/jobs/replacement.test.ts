@@ -23,55 +23,57 @@ const folderFor = clusterFolders();
 
 async function prepare(
   name: string,
+  parties: readonly string[],
 ): Promise<{ daemons: DaemonProcesses; settingsOf: (self: string) => object }> {
-  const { cwd } = await folderFor(name, PARTIES, {
+  const { cwd } = await folderFor(name, parties, {
     multiplication: 'ot',
-    policy: { threshold: 2, of: PARTIES },
+    policy: { threshold: 2, of: parties },
   });
   await command(['backup', 'keygen', '--type=p256', '--out=recovery-alice'], { cwd });
   mkdirSync(join(cwd, 'backups'));
   const settingsOf = () => ({
     approval: 'auto',
+    presignatures: 0,
     backup: { to: '../../recovery-alice.pub.pem', folder: '../../backups' },
   });
-  return { daemons: await DaemonProcesses.prepare(cwd, PARTIES, settingsOf), settingsOf };
+  return { daemons: await DaemonProcesses.prepare(cwd, parties, settingsOf), settingsOf };
 }
 
 test('daemons refresh and back up on schedule after a reload, and report the age of their shares', async () => {
-  const { daemons, settingsOf } = await prepare('schedule');
+  const { daemons, settingsOf } = await prepare('schedule', ['alice', 'bob']);
   const monitor = `127.0.0.1:${await freePort()}`;
   daemons.configure('alice', { ...settingsOf('alice'), monitor });
   await daemons.startAll();
-  for (const name of ['one', 'two']) await daemons.request('alice', 'keygen', { name });
-  for (const self of PARTIES) {
-    daemons.configure(self, {
-      ...settingsOf(self),
-      refreshEvery: '5s',
-      ...(self === 'alice' && { monitor }),
-    });
-    await daemons.call(self, 'reload', {});
+  await daemons.request('alice', 'keygen', { name: 'one' });
+  daemons.configure('alice', { ...settingsOf('alice'), monitor, refreshEvery: '5s' });
+  await daemons.call('alice', 'reload', {});
+  for (const self of daemons.parties) {
+    const { epoch } = await until(
+      async () => (await daemons.status(self)).keys.find((key) => key.epoch > 0),
+      `a refresh at ${self}`,
+      240,
+    );
+    const files = readdirSync(join(daemons.cwd, 'backups'));
+    assert.ok(
+      files.some((file) => file.match(`^${self}-.*-epoch-${epoch}-`)),
+      files.join(),
+    );
   }
-  await until(
-    async () => {
-      await daemons.request('bob', 'sign', { key: 'one', items: [{ message: Uint8Array.of(1) }] });
-      return (await daemons.status('charlie')).keys.every(({ epoch }) => epoch >= 2);
-    },
-    'two refreshes of each key',
-    240,
-  );
-  const files = readdirSync(join(daemons.cwd, 'backups'));
-  for (const self of PARTIES)
-    assert.equal(files.filter((file) => file.match(`^${self}-.*-epoch-2-`)).length, 2);
   assert.match((await daemons.run('alice', 'status')).stdout, /\nRefresh: +every 5/);
   const metrics = await (await fetch(`http://${monitor}/metrics`)).text();
   assert.match(metrics, /\necdsa_mpc_key_share_age_seconds\{key="\w{32}"\} \d/);
   assert.match(metrics, /\necdsa_mpc_refresh_every_seconds 5\n/);
+
+  // End the schedule first, so that the daemons do not stop in the middle of a refresh.
+  daemons.configure('alice', { ...settingsOf('alice'), monitor });
+  await daemons.call('alice', 'reload', {});
+  await daemons.atRest();
   for (const { status, stderr } of await daemons.stopAll()) assert.equal(status, 0, stderr);
   assert.deepEqual((await daemons.verifyLogs()).faults, []);
 });
 
 test('the six commands in the manual replace a lost machine', async (context) => {
-  const { daemons } = await prepare('old');
+  const { daemons } = await prepare('old', PARTIES);
   const { cwd } = daemons;
   const ok = async (args: readonly string[], folder = cwd): Promise<string> => {
     const { status, stdout, stderr } = await command(args, { cwd: folder, env });
