@@ -21,6 +21,7 @@ import {
 } from '../support/input/psbts.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
+import { TORTURE } from '../support/torture.js';
 import '../support/shortcuts.js';
 
 reuseProcesses();
@@ -28,7 +29,9 @@ reuseProcesses();
 const PARTIES = ['alice', 'bob', 'charlie'];
 const makeFolder = clusterFolders();
 
-test('a party signs multisig and P2PKH only if it allows other-scripts, and ordinary payments regardless', async () => {
+test('a party signs multisig and P2PKH only if it allows other-scripts, and ordinary payments regardless', {
+  skip: !TORTURE && 'runs only in the long form',
+}, async () => {
   const descriptor = descriptorOf({ isWrapped: true });
   const policy = { threshold: 2, of: PARTIES };
   const { cwd } = await makeFolder('psbt', PARTIES, { multiplication: 'ot', policy, wallets: [descriptor] });

@@ -23,6 +23,7 @@ import { MockProxy } from '../support/network/http-proxy.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { type Ended, LAUNCHER, REPOSITORY, start } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
+import { either } from '../support/torture.js';
 import { until } from '../support/until.js';
 
 reuseProcesses();
@@ -46,7 +47,7 @@ type Environment = Readonly<Record<string, string>>;
 const makeFolder = clusterFolders();
 let daemons: DaemonProcesses;
 let port: number;
-let common: Environment;
+let common: NodeJS.ProcessEnv;
 let socket: Environment;
 let https: Environment;
 let client: { readonly accessKeyId: string; readonly secretAccessKey: string };
@@ -130,7 +131,12 @@ before(async () => {
   await once(proxy.listen(0, '127.0.0.1'), 'listening');
   const HTTPS_PROXY = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
   const proxies = { HTTPS_PROXY, HTTP_PROXY: HTTPS_PROXY, https_proxy: '', no_proxy: '', NO_PROXY: '' };
-  common = { PATH: `${bin}:${process.env.PATH}`, HOME: cwd, ...proxies };
+  common = {
+    PATH: `${bin}:${process.env.PATH}`,
+    HOME: cwd,
+    NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE,
+    ...proxies,
+  };
   socket = { ECDSA_MPC_SOCKET: daemons.socketOf('alice') };
   https = {
     ECDSA_MPC_URL: `https://localhost:${port}`,
@@ -223,7 +229,7 @@ test('cosign signs and attests an image', { skip: skip || lacks('docker-registry
       ['verify', '--new-bundle-format=false', ...VERIFY],
     ],
   ] as const;
-  for (const [key, signing, verifying] of jobs) {
+  for (const [key, signing, verifying] of jobs.slice(0, either(1, jobs.length))) {
     const shown = await approvedBy(launch('cosign', [...signing, `--key=mpc://${key}`, image]).ended);
     assert.ok(shown.includes(`sha256:${sha256(body)}`), shown);
     await cosign(...verifying, `--key=${key}.pub`, image);

@@ -20,6 +20,9 @@ import { lacks } from '../support/input/content.js';
 import { because, crlOf, entry, ocspOf, opensslAuthority, opensslIn } from '../support/input/revocation.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { LAUNCHER } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
+
+reuseProcesses();
 
 const PARTIES = ['alice', 'bob'];
 const makeFolder = clusterFolders();

@@ -20,6 +20,9 @@ import { artifactFile, type PublishedName, published, standIn } from '../support
 import { Chain, type Contract, call, newAddress, type Transaction } from '../support/chain/chain.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
+
+reuseProcesses();
 
 export const CHAIN = 31337;
 const PARTIES = ['alice', 'bob'];
