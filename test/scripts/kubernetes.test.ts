@@ -10,6 +10,7 @@ import { installed } from '../support/programs/installed.js';
 import { NO_COPY, onCopy } from '../support/programs/machine.js';
 import { MANIFESTS, POD_FUNCTIONS } from '../support/programs/pod.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
+import { either, TORTURE } from '../support/torture.js';
 
 const { folder, remove } = temporaryFolder();
 after(remove);
@@ -40,6 +41,7 @@ test('the manifests have no unknown or missing fields, and all values have the r
   assert.equal(typeErrorsOf(), '');
   for (const { kind, apiVersion } of MANIFESTS)
     assert.equal(apiVersion, VERSIONS[kind as keyof typeof VERSIONS]);
+  if (!TORTURE) return;
   const faults = typeErrorsOf((json) =>
     json
       .replace('"fsGroup"', '"fsGrup"')
@@ -50,19 +52,19 @@ test('the manifests have no unknown or missing fields, and all values have the r
     assert.match(faults, fault);
 });
 
-test('the pod waits for confirmation that it is new, then starts, reloads, restarts, renews and recovers', {
+test('the pod waits for confirmation that it is new, starts, reloads, restarts, and in the long form renews and recovers', {
   skip: NO_COPY,
 }, async () => {
   const page = readFileSync(join(REPOSITORY, 'docs/deploy/services.md'), 'utf8').split('## Kubernetes')[1]!;
   const [functions, create, isNew, commands, reload, copy, request, renew, install, moveIn] = [
     ...page.matchAll(/^```sh\n(.*?)^```/gms),
   ].map(([, text]) => text);
-  const script = `
+  const startAndRestart = `
     ln -s ${LAUNCHER} /usr/local/bin/ecdsa-mpc
     printf '127.0.0.1 localhost\\n127.0.0.5 mpc-a.example.org\\n' >/etc/hosts
     ${POD_FUNCTIONS}
     trap 'cat /run/pod/log' EXIT
-    wait_for() { for _ in $(seq 600); do if "$@" >/dev/null 2>&1; then return; fi; kill -0 $CONTAINER; sleep 0.2; done; "$@"; exit 1; }
+    wait_for() { for _ in $(seq 300); do if "$@" >/dev/null 2>&1; then return; fi; kill -0 $CONTAINER; sleep 1; done; "$@"; exit 1; }
     mkdir /srv/parties; cd /srv/parties
     export ECDSA_MPC_PASSPHRASE_FILE=$PWD/passphrase
     ecdsa-mpc init --self alice --passphrase-file passphrase --parties alice=mpc-a.example.org:8001,bob=127.0.0.6:8002
@@ -105,8 +107,8 @@ test('the pod waits for confirmation that it is new, then starts, reloads, resta
     start_daemon
     wait_for startupProbe
     wait_for is_linked
-    echo 'step: back after a kill'
-
+    echo 'step: back after a kill'`;
+  const renewAndRecover = `
     at_ca() { (cd /srv/parties; "$@"); }
     mkdir /srv/renewal; cd /srv/renewal
     ${request}
@@ -141,11 +143,14 @@ test('the pod waits for confirmation that it is new, then starts, reloads, resta
     wait_for is_recovered
     at_ca ecdsa-mpc sign --self bob --message again
     wait_for sh -c 'ls /run/pod/state/backups/*.manifest'
-    echo 'step: recovered'
+    echo 'step: recovered'`;
+  const script = `
+    ${startAndRestart}
+    ${either('', renewAndRecover)}
     kill -TERM $(first_process); wait $CONTAINER`;
   const { status, stdout, stderr } = await onCopy(script, folder).ended;
   assert.equal(status, 0, stdout + stderr);
-  assert.equal(stdout.match(/^step: /gm)?.length, 5);
+  assert.equal(stdout.match(/^step: /gm)?.length, either(3, 5));
   assert.match(stdout, /^ann makes a passkey here: http:\/\/localhost:9001\/#/m);
   assert.match(stdout, /will be backed up in \/var\/lib\/ecdsa-mpc\/backups/);
   assert.match(stdout, /settings.json is in a read-only folder/);

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -17,6 +17,7 @@ import { REPOSITORY } from '../support/processes/command.js';
 import { newBrowser, newPage } from '../support/programs/browser.js';
 import { foundryProgram } from '../support/programs/installed.js';
 import { NPM_ENVIRONMENT } from '../support/programs/npm.js';
+import { TORTURE } from '../support/torture.js';
 
 /** Unpacks the example from the tarball, and installs the tarball for it. Returns the example's folder. */
 function install(folder: string, tarball: string): string {
@@ -25,16 +26,16 @@ function install(folder: string, tarball: string): string {
   run(folder, 'tar', '-xzf', tarball, '--strip-components=2', 'package/examples/wallet');
   const example = join(folder, 'wallet');
   cpSync(join(REPOSITORY, 'examples/wallet/package-lock.json'), join(example, 'package-lock.json'));
-  run(
-    example,
-    'npm',
-    'install',
-    tarball,
-    '--ignore-scripts',
-    '--prefer-offline',
-    '--no-audit',
-    '--loglevel=error',
-  );
+  const flags = ['--ignore-scripts', '--prefer-offline', '--no-audit', '--loglevel=error'];
+  if (TORTURE) run(example, 'npm', 'install', tarball, ...flags);
+  else {
+    // npm is slow to write the thousands of files of viem and the tarball, so it installs only the rest.
+    run(example, 'npm', 'uninstall', 'viem', ...flags);
+    const modules = join(example, 'node_modules');
+    symlinkSync(join(REPOSITORY, 'node_modules/viem'), join(modules, 'viem'));
+    run(modules, 'tar', '-xzf', tarball);
+    renameSync(join(modules, 'package'), join(modules, 'ecdsa-mpc'));
+  }
   return example;
 }
 
