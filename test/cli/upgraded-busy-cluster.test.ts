@@ -56,10 +56,10 @@ test('the old backups pass the restore drill without manifests', async () => {
 });
 
 describe('the upgraded daemons', { skip: !TORTURE && 'only in the long form' }, () => {
-  test('the commands of the upgrade page succeed with the old backup settings', async () => {
+  test('the upgrade commands of the changelog succeed with the old backup settings', async () => {
     await cluster.start();
     const page = read(REPOSITORY, 'CHANGELOG.md');
-    const steps = page.split('\n### After the upgrade from 0.3.0\n')[1]!.split('\n#')[0]!;
+    const steps = page.split('\n#### After the upgrade from 0.3.0\n')[1]!.split('\n#')[0]!;
     const commands = [...steps.matchAll(/^ *ecdsa-mpc (.*)$/gm)].map(([, line]) => line!);
     assert.equal(commands.length, 3);
     const [setup, drill, check] = commands.map((line) =>

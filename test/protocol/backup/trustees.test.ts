@@ -99,15 +99,14 @@ test('3 of 5 trustees: the backup verifies, any three open it, and it has at mos
   assert.equal(Secret.live, live);
 });
 
-if (TORTURE)
-  test('trustees open the backup of a key on Ed25519', async () => {
-    const edwards = sharedKey('Ed25519');
-    const its = read(backupOf(edwards, trusteesWith(p256)));
-    assert.ok(isVerified(its));
-    using opening = await Opening.start(its);
-    for (const index of [4, 1, 3]) opening.take(answerOf(opening, p256[index]!.privateKey, its));
-    assert.equal(shareFrom(opening), toHex(edwards.x));
-  });
+test('trustees open the backup of a key on Ed25519', async () => {
+  const edwards = sharedKey('Ed25519');
+  const its = read(backupOf(edwards, trusteesWith(p256)));
+  assert.ok(isVerified(its));
+  using opening = await Opening.start(its);
+  for (const index of [4, 1, 3]) opening.take(answerOf(opening, p256[index]!.privateKey, its));
+  assert.equal(shareFrom(opening), toHex(edwards.x));
+});
 
 if (TORTURE)
   test('five RSA keys: at most 40 KB', async () => {
