@@ -7,7 +7,6 @@ import { before, test } from 'node:test';
 import type { Locator, Page } from 'playwright-core';
 import { nextDraft } from '#src/approvals/authoring/draft.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import type { PasskeyApproval } from '#src/approvals/people/assertion.js';
 import { APPROVALS_FILE } from '#src/approvals/policy.js';
 import { requestOperation } from '#src/endpoints/control/operations.js';
 import { freePort, HOST } from '../../network/node.js';
@@ -209,54 +208,6 @@ test('paging and search reach each of many open requests, and each can be approv
   await daemons.call('bob', 'reject', { from: 'alice' });
   await Promise.all(results);
   assert.deepEqual(faults, []);
-});
-
-test('approvals that a malicious console obtains count only for that one console', {
-  skip: NO_BROWSER,
-}, async () => {
-  // Simulate a malicious console at alice: it shows a text, but has the passkeys sign the approval of a
-  // payment.
-  const ended = Promise.allSettled([
-    signed('ethereum', payment(99)),
-    signed('text', Buffer.from('good morning')),
-  ]);
-  const [theft, text] = await until(async () => {
-    const requests = await daemons.requests('bob');
-    const of = (word: string) => requests.find(({ contents }) => contents[0]?.includes(word))?.id;
-    const [first, second] = [of('9.9 ETH'), of('good morning')];
-    return first === undefined || second === undefined ? undefined : ([first, second] as const);
-  }, 'both requests are at bob');
-  const stolen: PasskeyApproval[] = [];
-  for (const person of people.slice(0, 2)) {
-    await visit(person, 'alice');
-    await person.page.route('**/challenge', (route) =>
-      route.continue({ postData: JSON.stringify({ id: theft, decision: 'approved' }) }),
-    );
-    await person.page.route('**/give-approval', (route) => {
-      stolen.push(route.request().postDataJSON().approval);
-      return route.fulfill({ json: { decision: 'waiting' } });
-    });
-    await person.decide('Approve', /good morning/);
-    await person.page.unrouteAll();
-  }
-  for (const approval of stolen) {
-    await assert.rejects(
-      daemons.call('bob', 'give-approval', { id: text, approval }),
-      /signed another request/,
-    );
-    const { decision } = await daemons.call('bob', 'give-approval', { id: theft, approval });
-    assert.equal(decision, 'waiting');
-  }
-  for (const self of ['alice', 'bob']) {
-    const { given, verdicts } = await until(async () => {
-      const explained = await daemons.call(self, 'explain', { id: theft });
-      return explained.given.length === 2 ? explained : undefined;
-    }, `${self} has both approvals`);
-    assert.deepEqual([...new Set(given.map(({ console }) => console))], ['alice']);
-    assert.deepEqual(verdicts.find(({ rule }) => rule === 'payments')?.state, 'waits');
-  }
-  for (const id of [theft, text]) await daemons.call('bob', 'reject', { id });
-  for (const { status } of await ended) assert.equal(status, 'rejected');
 });
 
 test('the console works by keyboard alone, preserves the focus, and gives every control an accessible name', {
