@@ -14,6 +14,7 @@ import { goTo, NO_BROWSER, newBrowser, newPage } from '../../support/programs/br
 const PARTIES = ['alice', 'bob'];
 const makeFolder = clusterFolders();
 let daemons: DaemonProcesses;
+let page: Page;
 const faults: string[] = [];
 
 async function openPage(context: BrowserContext, link: string, faults: string[]): Promise<Page> {
@@ -33,12 +34,12 @@ before(async () => {
     console: self === 'bob' ? { address: `${HOST}:${port}` } : undefined,
   }));
   await daemons.startAll();
+  page = await openPage(await newBrowser(), await linkOf('bob'), faults);
 });
 
 test('requests appear with their full content, and disappear when they end, without a reload', {
   skip: NO_BROWSER,
 }, async () => {
-  const page = await openPage(await newBrowser(), await linkOf('bob'), faults);
   await page.getByText('No requests are open.').waitFor();
   assert.equal(new URL(page.url()).hash, '', 'the secret of the link is not kept');
   const made = daemons.request('alice', 'keygen', { name: 'releases', kinds: ['text'] });
@@ -68,7 +69,7 @@ test('requests appear with their full content, and disappear when they end, with
 test('a deletion request explains what will be lost, and the key then shows its deletion date', {
   skip: NO_BROWSER,
 }, async () => {
-  const page = await openPage(await newBrowser(), await linkOf('bob'), faults);
+  await goTo(page, 'Requests');
   const asked = daemons.request('alice', 'delete', { key: 'releases' });
   await page.getByRole('heading', { name: /^The deletion of the key releases, 30 days after/ }).waitFor();
   await page.getByText('nobody can sign with the key or its derived keys any more').waitFor();
@@ -91,7 +92,7 @@ test('a request shows its risk warnings first', { skip: NO_BROWSER }, async () =
   });
   await daemons.approve(['bob']);
   await made;
-  const page = await openPage(await newBrowser(), await linkOf('bob'), faults);
+  await goTo(page, 'Requests');
   const { message } = ETHEREUM['a deployment']!;
   const signed = daemons.request('alice', 'sign', {
     key: 'treasury',
@@ -135,7 +136,7 @@ test('notices name a peer of another version, an expiring web certificate and a 
 });
 
 test('a narrow window needs no horizontal scrolling', { skip: NO_BROWSER }, async () => {
-  const page = await openPage(await newBrowser(320), await linkOf('bob'), faults);
+  await page.setViewportSize({ width: 320, height: 800 });
   await goTo(page, 'Keys');
   await page.getByRole('heading', { name: 'releases', exact: true }).waitFor();
   assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 320);

@@ -1,16 +1,24 @@
-// Tests the console for a team of 200 approvers in a real browser: sign-in, requests, history and
-// accessibility. `PICTURES=FOLDER` saves a picture of each screen that is checked for accessibility.
+// Tests the console for a team of 200 approvers, mostly in a real browser: sign-in, sessions, requests,
+// history and accessibility. `PICTURES=FOLDER` saves a picture of each screen that is checked for
+// accessibility.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import type { Page } from 'playwright-core';
+import type { ConsoleState } from '#src/endpoints/console/state.js';
+import { Authenticator } from '../../support/approvals/approvals.js';
 import { Approver } from '../../support/approvals/approvers.js';
 import { Team } from '../../support/approvals/team.js';
 import { PAYEE, STRANGER } from '../../support/corpus/ethereum.js';
+import { reuseProcesses } from '../../support/processes/reused-processes.js';
 import { seriousViolations } from '../../support/programs/axe.js';
 import { NO_BROWSER, PAGE_TITLES } from '../../support/programs/browser.js';
+import { either } from '../../support/torture.js';
+import { until } from '../../support/until.js';
+
+reuseProcesses();
 
 const BROWSER = { skip: NO_BROWSER };
 const faults: string[] = [];
@@ -44,8 +52,8 @@ const STRICT_BROWSER = `if ('CredentialsContainer' in window) {
 }`;
 
 before(async () => {
-  if (NO_BROWSER) return;
   team = await Team.start();
+  if (NO_BROWSER) return;
   ann = await Approver.arrive('ann', faults, team.people.get('ann'));
   ben = await Approver.arrive('ben', faults, team.people.get('ben'));
   await ann.page.setViewportSize({ width: 390, height: 800 });
@@ -275,8 +283,8 @@ test('a long history is split into pages', BROWSER, async () => {
   assert.equal(await page.getByRole('table').getByRole('link').count(), 2);
 });
 
-test('all pages can be used in a narrow and in a wide window', BROWSER, async () => {
-  for (const person of [ann, ben])
+test('all pages are accessible, and fit their window', BROWSER, async () => {
+  for (const person of either([ann], [ann, ben]))
     for (const title of PAGE_TITLES) {
       const answered = person.page.waitForResponse(/\/state\?/);
       await person.goTo(title === 'Requests' ? 'History' : 'Requests');
@@ -285,6 +293,147 @@ test('all pages can be used in a narrow and in a wide window', BROWSER, async ()
       await person.page.locator('main .card').first().waitFor();
       await assertUsable(person.page);
     }
+  assert.deepEqual(faults, []);
+});
+
+const newsOf = async (session: string) =>
+  (await (await team.call('bob', '/state?seen=0', session)).json()) as {
+    change: number;
+    state: ConsoleState;
+  };
+
+const statusOf = async (session: string): Promise<number> =>
+  (await team.call('bob', '/history-page', session)).status;
+
+/**
+ * Polls the state like an open window while `act` runs, until the session's approver is no longer active.
+ * Returns the HTTP status of the last poll.
+ */
+async function endOfPolling(session: string, act: () => Promise<unknown>): Promise<number> {
+  const follow = async (seen: number): Promise<number> => {
+    const answer = await team.call('bob', `/state?seen=${seen}`, session);
+    const { change, state } = (await answer.json()) as { change: number; state?: ConsoleState };
+    const isKnown = state?.approvals.people.some(
+      ({ name, suspended }) => name === state.person && !suspended,
+    );
+    return isKnown ? follow(change) : answer.status;
+  };
+  const [status] = await Promise.all([follow((await newsOf(session)).change), act()]);
+  return status;
+}
+
+test('200 approvers are signed in at once, and each sees how many requests wait for them', async () => {
+  const names = [...team.people.keys()];
+  const sessions: string[] = [];
+  for (const name of names) sessions.push(await team.session('bob', name));
+  const ended = team.pay(5n, PAYEE);
+  await until(async () => (await newsOf(sessions[0]!)).state.waitingForMe === 1, 'the payment waits for ann');
+  const all = await Promise.all(sessions.map(newsOf));
+  assert.deepEqual(
+    all.map(({ state }) => [state.person, state.waiting, state.waitingForMe]),
+    names.map((name, at) => [name, 1, at < 2 ? 1 : 0]),
+  );
+  await team.daemons.call('bob', 'reject', { from: 'alice' });
+  await ended;
+});
+
+test('a suspension ends a session, even during a long poll', async () => {
+  const [waiting, other] = [await team.session('bob', 'person1'), await team.session('bob', 'ann')];
+  const suspend = () => team.daemons.call('alice', 'suspend', { person: 'person1', on: true });
+  assert.equal(await endOfPolling(waiting, suspend), 403);
+  assert.equal(await statusOf(other), 200);
+});
+
+test('lifting a suspension does not restore an ended session', async () => {
+  const session = await team.session('bob', 'person2');
+  for (const on of [true, false]) await team.daemons.call('bob', 'suspend', { person: 'person2', on });
+  assert.equal(await statusOf(session), 403);
+  assert.equal(await statusOf(await team.session('bob', 'person2')), 200);
+});
+
+test('a session ends when its approver or its passkey is removed from the policy', async () => {
+  const sessions = [];
+  for (const name of ['person3', 'person4', 'person5']) sessions.push(await team.session('bob', name));
+  team.people.delete('person3');
+  team.people.set('person4', new Authenticator());
+  await team.install();
+  assert.deepEqual(await Promise.all(sessions.map(statusOf)), [403, 403, 200]);
+});
+
+test('signing out ends only that session, and a session is valid at only one console', async () => {
+  const [first, second] = [await team.session('bob', 'ann'), await team.session('bob', 'ann')];
+  await team.call('bob', '/sign-out', first, {});
+  assert.deepEqual([await statusOf(first), await statusOf(second)], [403, 200]);
+  assert.equal((await team.call('alice', '/history-page', second)).status, 403);
+  for (const path of ['/history.csv', `/history-story/${'0'.repeat(64)}`])
+    assert.equal((await team.call('bob', path)).status, 403);
+});
+
+test('without a valid passkey, the freeze routes of the sign-in page reveal nothing about keys or names', async () => {
+  for (const person of ['ann', 'nobody']) {
+    const asked = await team.call('bob', '/sign-in-challenge', '', { person });
+    const { ticket, challenge } = (await asked.json()) as { ticket: string; challenge: string };
+    const proof = { person, ...new Authenticator().sign(challenge, { origin: team.origins.bob }) };
+    const freeze = { key: 'ab'.repeat(16), id: 'ab'.repeat(16), policy: 'ab'.repeat(32), ...proof };
+    for (const [path, input] of Object.entries({ keys: { ticket, ...proof }, freeze: { freeze } }))
+      assert.match(
+        await (await team.call('bob', `/sign-in/${path}`, '', input)).text(),
+        /that passkey does not sign in/,
+      );
+  }
+});
+
+const [NAME, RULE, NOTE, REASON] = [
+  'شركة النور 24',
+  'Zahlungen über 5 €',
+  'Bob’s サーバー代 👩‍💻',
+  'Неверная сумма 🤷‍♀️',
+];
+
+test('non-English names, titles, notes and reasons appear the same in the console and in commands', {
+  skip: NO_BROWSER,
+}, async () => {
+  const { daemons } = team;
+  await team.install({
+    lists: { payees: [{ address: PAYEE, name: NAME }] },
+    rules: [
+      { name: RULE, operation: 'sign', kind: 'ethereum', approvals: 1 },
+      { name: 'Änderungen', operation: 'approvals', approvals: 1 },
+    ],
+  });
+  const assertPrints = async (texts: readonly string[], ...command: string[]): Promise<void> => {
+    const { stdout, stderr } = await daemons.run('bob', ...command);
+    const printed = (stdout + stderr).replace(/\n +> /g, '');
+    for (const text of texts) assert.ok(printed.includes(text), `${text} in ${printed}`);
+  };
+  await ann.goTo('Requests');
+  const ended = [team.pay(7_000_000n, PAYEE, `${NOTE} P\u0430y\u202e`), team.pay(8_000_000n, PAYEE)];
+  const note = `${NOTE} P\\u{430}y\\u{202e}`;
+  await ann.page.getByRole('blockquote').filter({ hasText: note }).waitFor();
+  assert.equal(await ann.page.getByRole('heading', { name: '7 USDC' }).locator('bdi').textContent(), NAME);
+  await assertPrints([note, 'النور'], 'requests');
+  await ann.decide('Reject', /7 USDC/, REASON);
+  await ann.decide('Approve', /8 USDC/);
+  assert.deepEqual(await Promise.all(ended), ['REJECTED', 'done']);
+
+  await assertPrints([`closest rule "${RULE}"`], 'sign', '--kind', 'text', '--message', 'hello');
+  const added = assertPrints(
+    ['(Müller GmbH)'],
+    'approvals',
+    'add-payee',
+    `0x${'12'.repeat(20)}`,
+    'Müller GmbH',
+  );
+  await ann.decide('Approve', /payees/);
+  await added;
+  await assertPrints(['"Müller GmbH"', NAME], 'approvals', 'show');
+  for (const command of [['history'], ['history', '--csv'], ['audit', 'show']])
+    await assertPrints([note, RULE, REASON], ...command);
+  const verified = await daemons.run('bob', 'audit', 'verify');
+  assert.equal(verified.status, 0, verified.stdout + verified.stderr);
+  await ann.page.goto(`${team.origins.alice}/#/history?text=СУММА`);
+  await ann.page.getByRole('link', { name: NAME }).click();
+  await ann.page.getByText(REASON).first().waitFor();
   assert.deepEqual(faults, []);
 });
 

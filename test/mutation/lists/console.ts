@@ -144,7 +144,7 @@ export const mutants: readonly Mutant[] = [
     name: 'a suspension does not end a session',
     file: 'endpoints/console/server',
     edits: [['signIn.mayStay(holder)', 'true']],
-    test: 'endpoints/console/team-sessions',
+    test: 'endpoints/console/team',
     named: 'lifting a suspension does not restore an ended session',
   },
   {

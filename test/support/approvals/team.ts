@@ -23,7 +23,6 @@ export class Team {
       new Authenticator(),
     ]),
   );
-  #hash: string | null = null;
 
   private constructor(
     readonly daemons: DaemonProcesses,
@@ -60,7 +59,7 @@ export class Team {
   async install(more: object = {}): Promise<void> {
     const text = JSON.stringify({
       version: 1,
-      previous: this.#hash,
+      previous: (await this.daemons.call('alice', 'approval-policy', {})).hash ?? null,
       rpId: 'localhost',
       consoles: this.origins,
       people: Object.fromEntries(
@@ -76,7 +75,6 @@ export class Team {
       ...more,
     });
     const { hash } = parseApprovalPolicy(text, 'test');
-    this.#hash = hash;
     for (const self of PARTIES) {
       writeFileSync(join(this.daemons.stateOf(self), APPROVALS_FILE), text, { mode: 0o600 });
       this.daemons.at(self).child.kill('SIGHUP');
