@@ -18,9 +18,12 @@ import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { TestNode } from '../../support/network/chain-node.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
 import { REPOSITORY } from '../../support/processes/command.js';
+import { reuseProcesses } from '../../support/processes/reused-processes.js';
 import { startAnvil } from '../../support/programs/anvil.js';
 import { either } from '../../support/torture.js';
 import { until } from '../../support/until.js';
+
+reuseProcesses();
 
 const PARTIES = ['alice', 'bob'];
 const [PAYMENTS, ACCOUNTS, KILL_EVERY] = [either(12, 300), either(3, 10), either(7, 35)];
@@ -30,6 +33,7 @@ const { cwd } = await clusterFolders()('exactly-once', PARTIES, { multiplication
 const api = { address: `127.0.0.1:${port}`, nodes: [{ chain: foundry.id, url: proxy.url }] };
 const daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
   approval: 'auto',
+  presignatures: either(0, undefined),
   api: self === 'alice' ? api : undefined,
 }));
 await daemons.startAll();

@@ -11,16 +11,18 @@ import { HttpNode } from '#src/endpoints/http/ethereum/node.js';
 import { isDefinite, send } from '#src/service/ethereum/chain-queries.js';
 import { freePort } from '../../network/node.js';
 import { installed } from '../../support/programs/installed.js';
+import { TORTURE } from '../../support/torture.js';
 import { until } from '../../support/until.js';
 
+const LONG_ONLY = !TORTURE && 'only in the long form';
 const CHAIN = 31337;
 const GWEI = 10n ** 9n;
 /** Hardhat 3 and its native chain simulator need Node.js 22. */
 const hasChain3 = Number.parseInt(process.versions.node, 10) >= 22;
 
 for (const [version, cli, config, skip] of [
-  ['hardhat2', 'internal/cli/cli.js', 'module.exports = { networks: {} };', false],
-  ['hardhat', 'dist/src/cli.js', 'export default {};', !hasChain3 && 'needs Node.js 22'],
+  ['hardhat2', 'internal/cli/cli.js', 'module.exports = { networks: {} };', LONG_ONLY],
+  ['hardhat', 'dist/src/cli.js', 'export default {};', hasChain3 ? LONG_ONLY : 'needs Node.js 22'],
 ] as const)
   test(`the responses of ${version} are classified as refused, accepted or unknown`, { skip }, async (t) => {
     const [cwd, port] = [mkdtempSync(join(tmpdir(), 'hardhat-')), await freePort()];

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { after, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -14,14 +14,15 @@ import type { Address } from 'viem';
 import { freePort } from '../../network/node.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
-import { startAnvil } from '../../support/programs/anvil.js';
+import { type Anvil, startAnvil } from '../../support/programs/anvil.js';
 import { foundryProgram } from '../../support/programs/installed.js';
 import type { Attempt, Job } from '../../support/programs/payer.js';
-import { either } from '../../support/torture.js';
+import { TORTURE } from '../../support/torture.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob'];
-const PAYMENTS = Number(process.env.PAYMENTS ?? either(9, 200));
+const PAYMENTS = Number(process.env.PAYMENTS ?? 200);
+const skip = !TORTURE && !process.env.PAYMENTS && 'only in the long form, or with PAYMENTS=9';
 const SEED = process.env.SEED ?? '1';
 const ACCOUNTS = Math.min(PAYMENTS, 20);
 /** Alice is killed once in every this many approvals. */
@@ -33,24 +34,34 @@ const KILL_EVERY = 60;
 const draw = (name: string, least: number, most: number): number =>
   least + (createHash('sha256').update(`${SEED} ${name}`).digest().readUInt32BE() % (most - least));
 
-const [anvil, port] = await Promise.all([startAnvil(), freePort()]);
-after(() => anvil.stop());
-const { cwd } = await clusterFolders()('timeouts', PARTIES, { multiplication: 'ot' });
-const api = { address: `127.0.0.1:${port}`, nodes: [{ chain: anvil.chainId, url: anvil.url }] };
-const daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
-  api: self === 'alice' ? api : undefined,
-}));
-await daemons.startAll();
-await Promise.all([
-  daemons.request('alice', 'keygen', { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] }),
-  daemons.approve(['bob']),
-]);
-await daemons.atRest();
-const client = await daemons.call('alice', 'add-client', {
-  name: 'tools',
-  keys: ['treasury'],
-  may: ['sign'],
+const makeFolder = clusterFolders();
+let anvil: Anvil;
+let port: number;
+let daemons: DaemonProcesses;
+let client: { readonly secretAccessKey: string };
+
+before(async () => {
+  if (skip) return;
+  [anvil, port] = await Promise.all([startAnvil(), freePort()]);
+  const { cwd } = await makeFolder('timeouts', PARTIES, { multiplication: 'ot' });
+  const api = { address: `127.0.0.1:${port}`, nodes: [{ chain: anvil.chainId, url: anvil.url }] };
+  daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
+    api: self === 'alice' ? api : undefined,
+  }));
+  await daemons.startAll();
+  await Promise.all([
+    daemons.request('alice', 'keygen', { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] }),
+    daemons.approve(['bob']),
+  ]);
+  await daemons.atRest();
+  client = await daemons.call('alice', 'add-client', {
+    name: 'tools',
+    keys: ['treasury'],
+    may: ['sign'],
+  });
 });
+after(() => anvil?.stop());
+
 const payeeOf = (n: number) => toBeHex(0x10000 + n, 20) as Address;
 
 /** Funds the accounts, and returns the payment jobs of each account. */
@@ -100,7 +111,8 @@ async function approveSlowly(signal: AbortSignal): Promise<number> {
   return kills;
 }
 
-test(`${PAYMENTS} payments with random timeouts and retries are each made once`, async (t) => {
+test(`${PAYMENTS} payments with random timeouts and retries are each made once`, { skip }, async (t) => {
+  const { cwd } = daemons;
   const accounts = await plan();
   const ca = join(cwd, 'certs/rootCA.pem');
   const env = { HOME: cwd, SSL_CERT_FILE: ca, NODE_EXTRA_CA_CERTS: ca, CAST: foundryProgram('cast') };

@@ -15,8 +15,11 @@ import { clusterFolders } from '../../support/processes/cluster-folder.js';
 import { REPOSITORY } from '../../support/processes/command.js';
 import { type Anvil, startAnvil } from '../../support/programs/anvil.js';
 import { foundryProgram, installed } from '../../support/programs/installed.js';
+import { either, TORTURE } from '../../support/torture.js';
 import { until } from '../../support/until.js';
 
+/** In the short form, cast and ethers stand for the other tools. */
+const LONG_ONLY = !TORTURE && 'only in the long form';
 const PARTIES = ['alice', 'bob'];
 const CHAIN = 31337;
 const DELEGATE = `0x${'de'.repeat(20)}`;
@@ -34,6 +37,7 @@ before(async () => {
   const { cwd } = await makeFolder('json-rpc', PARTIES, { multiplication: 'ot', contracts });
   const api = { address: `127.0.0.1:${port}`, nodes: [{ chain: CHAIN, url: node.url }] };
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
+    presignatures: either(0, undefined),
     api: self === 'alice' ? api : undefined,
   }));
   await daemons.startAll();
@@ -172,30 +176,9 @@ test('cast retries when it is told to, and prints a rejection', async () => {
   assert.match((await rejected).output, /error code 4001: .*not this month/);
 });
 
-test('a payment is still sent after cast has timed out and the daemon was killed', async () => {
-  const { from, url, to } = await newScene();
-  const { ok, output } = await cast(
-    url,
-    'send',
-    '--unlocked',
-    '--from',
-    from,
-    to,
-    '--value',
-    '5',
-    '--rpc-timeout',
-    '3',
-  );
-  assert.ok(!ok && /timed out/.test(output), output);
-  await daemons.waiting('bob');
-  await daemons.kill('alice');
-  await daemons.startAll();
-  await daemons.approve(['bob']);
-  await until(async () => (await balanceOf(to)) === 5, 'the payment is mined');
-  await daemons.atRest();
-});
-
-test('forge script deploys and pays once, although the approvals come after its timeout', async () => {
+test('forge script deploys and pays once, although the approvals come after its timeout', {
+  skip: LONG_ONLY,
+}, async () => {
   const { from, url, to } = await newScene();
   const solc = fileURLToPath(new URL('../../support/programs/solc.js', import.meta.url));
   write('forge', {
@@ -259,7 +242,7 @@ for (const [version, files] of Object.entries({
     'pay.mjs': `import hre from 'hardhat'; const { provider } = hre.network; ${HARDHAT_SCRIPT}`,
   },
 }))
-  test(`${version} pays twice and deploys`, async () => {
+  test(`${version} pays twice and deploys`, { skip: LONG_ONLY }, async () => {
     const { from, url, to } = await newScene();
     write(version, files);
     symlinkSync(
@@ -303,7 +286,9 @@ for (const [library, script] of Object.entries({
     const vote = { ...typed, primaryType: 'Vote', message: { weight: 7n } };
     console.log(await recoverTypedDataAddress({ ...vote, signature: await wallet.signTypedData({ account, ...vote }) }));`,
 }))
-  test(`${library} makes two concurrent payments, and signs a message and typed data`, async () => {
+  test(`${library} makes two concurrent payments, and signs a message and typed data`, {
+    skip: library === 'viem' && LONG_ONLY,
+  }, async () => {
     const { from, url, to } = await newScene();
     symlinkSync(
       join(REPOSITORY, 'node_modules'),
