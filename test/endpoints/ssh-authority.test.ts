@@ -14,7 +14,11 @@ import { policyWith } from '../support/approvals/people.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { lacks } from '../support/input/content.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
+import { either } from '../support/torture.js';
 import { until } from '../support/until.js';
+
+reuseProcesses();
 
 const PARTIES = ['alice', 'bob'];
 const [SSHD, PYTHON] = ['/usr/sbin/sshd', '/usr/bin/python3'];
@@ -28,7 +32,8 @@ after(() => {
 });
 
 const lacksModule = (name: string): string | false =>
-  spawnSync(PYTHON, ['-c', `import ${name}`]).status !== 0 && `there is no ${name} here`;
+  spawnSync(PYTHON, ['-c', `from importlib.util import find_spec; assert find_spec('${name}')`]).status !==
+    0 && `there is no ${name} here`;
 
 const at = (name: string): string => join(daemons.cwd, name);
 const textOf = (name: string): string => readFileSync(at(name), 'utf8');
@@ -123,6 +128,7 @@ describe('with real SSH tools', { skip: !existsSync(SSHD) && 'there is no sshd h
     const { cwd } = await makeFolder('authority', PARTIES, { multiplication: 'ot' });
     daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
       approval: 'policy',
+      presignatures: either(0, undefined),
       audit: { facts: true },
       sshAgent: self === 'alice' ? { socket: 'agent.sock', certificates: [join(cwd, 'offered')] } : undefined,
     }));
@@ -234,7 +240,7 @@ describe('with real SSH tools', { skip: !existsSync(SSHD) && 'there is no sshd h
     await refused(unbound, /the claimed server is not known/);
   });
 
-  for (const [name, skip, login] of [
+  const clients = [
     [
       'Dropbear',
       lacks('dbclient'),
@@ -242,7 +248,8 @@ describe('with real SSH tools', { skip: !existsSync(SSHD) && 'there is no sshd h
     ],
     ['paramiko', lacksModule('paramiko'), () => run(PYTHON, '-c', PARAMIKO_CLIENT, String(port), USER)],
     ['asyncssh', lacksModule('asyncssh'), () => run(PYTHON, '-c', ASYNCSSH_CLIENT, String(port), USER)],
-  ] as const)
+  ] as const;
+  for (const [name, skip, login] of clients.slice(0, either(1, clients.length)))
     test(`the client of ${name} logs in where a rule allows it`, { skip }, async () => {
       copyFileSync(at('plain.pub'), at('authorized_keys'));
       assert.equal(await login(), 'in\n');

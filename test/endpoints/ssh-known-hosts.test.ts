@@ -12,6 +12,7 @@ import { freePort } from '../network/node.js';
 import { policyWith } from '../support/approvals/people.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';
 
 const PARTIES = ['alice', 'bob'];
@@ -82,7 +83,9 @@ async function refused(attempt: () => Promise<string>, why: RegExp): Promise<voi
   assert.match(await told(), why);
 }
 
-describe('with OpenSSH', { skip: !existsSync(SSHD) && 'there is no sshd here' }, () => {
+const skip = existsSync(SSHD) ? !TORTURE && 'only in the long form' : 'there is no sshd here';
+
+describe('with OpenSSH', { skip }, () => {
   before(async () => {
     const { cwd } = await makeFolder('known-hosts', PARTIES, { multiplication: 'ot' });
     daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
