@@ -1,9 +1,9 @@
 // End-to-end tests in which AWS KMS clients and plain HTTPS clients sign with keys that are shared between
-// three daemons.
+// two daemons.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createPublicKey, verify } from 'node:crypto';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { Agent, createServer, request } from 'node:https';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
@@ -36,24 +36,23 @@ import { freePort } from '../network/node.js';
 import { DaemonProcesses, resultIn } from '../support/daemons/daemon-processes.js';
 import { TestAuthority } from '../support/network/certs.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { until } from '../support/until.js';
 
-const PARTIES = ['alice', 'bob', 'charlie'];
+reuseProcesses();
+
+const PARTIES = ['alice', 'bob'];
+const SETTINGS = { presignatures: 0, approval: 'auto', approveAlso: ['digests', 'delete'] };
 const makeFolder = clusterFolders();
 let daemons: DaemonProcesses;
 let port: number;
 let ca: Buffer;
 
 before(async () => {
-  const policy = { threshold: 2, of: PARTIES };
-  const { cwd } = await makeFolder('applications', PARTIES, { multiplication: 'ot', policy });
+  const { cwd } = await makeFolder('applications', PARTIES, { multiplication: 'ot' });
   port = await freePort();
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
-    presignatures: 0,
-    approveAlso: ['digests', 'delete'],
-    // Charlie's approval hook blocks for as long as the file `thinks` exists.
-    approval:
-      self === 'charlie' ? { command: ['/bin/sh', '-c', 'while [ -e thinks ]; do sleep 0.1; done'] } : 'auto',
+    ...SETTINGS,
     api: self === 'alice' ? { address: `127.0.0.1:${port}` } : undefined,
   }));
   await daemons.startAll();
@@ -61,6 +60,11 @@ before(async () => {
   await daemons.request('alice', 'keygen', { name: 'service' });
   await daemons.request('alice', 'keygen', { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] });
 });
+
+async function setApprovalAtBob(approval: 'auto' | 'manual'): Promise<void> {
+  daemons.configure('bob', approval === 'auto' ? SETTINGS : { presignatures: 0, approval });
+  await daemons.call('bob', 'reload', {});
+}
 
 interface Secrets {
   readonly accessKeyId: string;
@@ -262,20 +266,20 @@ test('a web service signs over HTTPS, and polls for a request that waits for app
   const { publicKey } = (await call('GET', '/v1/keys/service', { headers })).body;
   assert.equal(signed.body.publicKey, publicKey);
 
-  const thinks = join(daemons.stateOf('charlie'), 'thinks');
-  writeFileSync(thinks, '');
-  const params = { items: [{ message }], quorum: ['alice', 'charlie'] };
+  await setApprovalAtBob('manual');
+  const params = { items: [{ message: btoa('later') }] };
   const waiting = await call('POST', '/v1/sign', { headers, body: JSON.stringify(params) });
   assert.equal(waiting.status, 202);
   const place = `/v1/requests/${waiting.body.request}`;
   assert.deepEqual(await call('GET', place, { headers }), waiting);
-  rmSync(thinks);
+  await daemons.approve(['bob']);
   const { status, body } = await call('GET', `${place}?wait=30s`, { headers });
   assert.equal(status, 200);
   assert.deepEqual(await call('POST', '/v1/sign', { headers, body: JSON.stringify(params) }), {
     status,
     body,
   });
+  await setApprovalAtBob('auto');
   // No field in the body can select a different command, or reach keys, permissions or message types that the
   // client does not have.
   for (const [path, params, expected] of [
@@ -324,18 +328,17 @@ test('a webhook receives the result of each durable request, even if the daemon 
   const headers = bearer({ accessKeyId, secretAccessKey });
   const ask = async (path: string, params: object) =>
     (await call('POST', path, { headers, body: JSON.stringify(params) })).body;
-  const sign = (text: string, quorum: string[], more?: object) =>
-    ask('/v1/sign', { items: [{ message: Buffer.from(text).toString('base64') }], quorum, ...more });
-  assert.ok((await sign('does not last', ['alice', 'bob'])).signatures);
-  const signed = await sign('lasts', ['alice', 'bob'], { detach: true, note: 'for Zoë' });
+  const sign = (text: string, more?: object) =>
+    ask('/v1/sign', { items: [{ message: Buffer.from(text).toString('base64') }], ...more });
+  assert.ok((await sign('does not last')).signatures);
+  const signed = await sign('lasts', { detach: true, note: 'for Zoë' });
   await until(() => posts.length > 0, 'a first attempt');
-  writeFileSync(join(daemons.stateOf('charlie'), 'thinks'), '');
-  const waiting = await sign('waits', ['alice', 'charlie'], { detach: true });
+  await setApprovalAtBob('manual');
+  const waiting = await sign('waits', { detach: true });
   await daemons.kill('alice');
   status = 204;
   await daemons.start('alice');
   assert.equal((await call('DELETE', `/v1/requests/${waiting.request}`, { headers })).status, 200);
-  rmSync(join(daemons.stateOf('charlie'), 'thinks'));
 
   const taken = () => posts.filter((post) => post.headers.answer === '204');
   await until(() => taken().length === 2, 'both ends');
