@@ -9,8 +9,10 @@ import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import * as x509 from '@peculiar/x509';
-import { Psbt, payments, Transaction } from 'bitcoinjs-lib';
+import { HDKey } from '@scure/bip32';
+import { networks, Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { importSPKI, jwtVerify } from 'jose';
+import { Secret, toHex } from '#src/core/bytes.js';
 import { signPsbt } from '#src/library/bitcoinjs.js';
 import { connect, type Key, type Service } from '#src/library/connect.js';
 import { certificateKeysOf } from '#src/library/x509.js';
@@ -27,6 +29,25 @@ const KEYS: readonly (ParamsOf<'keygen'> & { readonly name: string })[] = [
   { name: 'service' },
   { name: 'tokens', kinds: ['jwt', 'text'] },
 ];
+
+const network = networks.regtest;
+const PAYEE = payments.p2wpkh({ hash: randomBytes(20), network }).address!;
+/**
+ * The two cosigners' keys. The cluster imports `ours` instead of generating a key, so that the wallet can be
+ * listed in cluster.json beforehand.
+ */
+const [ours, theirs] = [1, 2].map((seed) =>
+  HDKey.fromMasterSeed(new Uint8Array(32).fill(seed), network.bip32),
+) as [HDKey, HDKey];
+
+const fingerprintOf = ({ identifier }: HDKey): Uint8Array => identifier!.subarray(0, 4);
+const expressionOf = (root: HDKey): string => `[${toHex(fingerprintOf(root))}]${root.publicExtendedKey}`;
+const named = (root: HDKey, path: string) => ({
+  masterFingerprint: fingerprintOf(root),
+  path,
+  pubkey: root.derive(path).publicKey!,
+});
+
 const makeFolder = clusterFolders();
 let daemons: DaemonProcesses;
 /** Two connections to alice: one over the control socket, and one as a client over HTTPS. */
@@ -36,12 +57,28 @@ let socket: string;
 let environment: Readonly<Record<string, string>>;
 
 before(async () => {
-  const { cwd } = await makeFolder('library', PARTIES, { multiplication: 'ot' });
+  const cosigners = [ours, theirs].map((root) => `${expressionOf(root)}/<0;1>/*`);
+  const wallets = [{ name: 'Vault', descriptor: `wsh(sortedmulti(2,${cosigners.join(',')}))` }];
+  const { cwd } = await makeFolder('library', PARTIES, { multiplication: 'ot', wallets });
   const port = await freePort();
-  daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ presignatures: 0, approval: 'auto' }));
+  daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({
+    presignatures: 0,
+    approval: 'auto',
+    approveAlso: ['import', 'other-scripts'],
+  }));
   daemons.configure('alice', { presignatures: 0, api: { address: `127.0.0.1:${port}` } });
   await daemons.startAll();
   for (const params of KEYS) await daemons.request('alice', 'keygen', params);
+  using privateKey = Secret.own(Uint8Array.from(ours.privateKey!));
+  const chainCode = toHex(ours.chainCode!);
+  await daemons.request('alice', 'import', {
+    name: 'regtest',
+    privateKey,
+    chainCode,
+    curve: 'secp256k1',
+    kinds: ['bitcoin'],
+    network: 'regtest',
+  });
   const addClient = (name: string, keys: string[]) =>
     daemons.call('alice', 'add-client', { name, keys, may: ['sign'] });
   const app = await addClient(
@@ -104,33 +141,81 @@ test("a derived key's signature verifies against its own public key", async () =
   assert.ok(verify('sha256', Buffer.from('hello'), createPublicKey(key.publicKey), der));
 });
 
-test('bitcoinjs-lib spends coins of the key', async () => {
-  const key = await keyNamed('coins');
-  const pubkey = secp256k1.Point.fromBytes(key.point).toBytes(true);
-  const output = payments.p2wpkh({ pubkey }).output!;
+/** An input that spends 50,000 satoshi from `script`. */
+function coinAt(script: Uint8Array) {
   const previous = new Transaction();
   previous.addInput(randomBytes(32), 0);
-  previous.addOutput(output, 50_000n);
-  const psbt = new Psbt();
-  psbt.addInput({ hash: previous.getId(), index: 0, nonWitnessUtxo: previous.toBuffer() });
-  psbt.addOutput({ address: 'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4', value: 49_000n });
-  await signPsbt(psbt, key);
+  previous.addOutput(script, 50_000n);
+  return { hash: previous.getId(), index: 0, nonWitnessUtxo: previous.toBuffer() };
+}
+
+function assertSpends(psbt: Psbt): void {
   const isValid = (point: Uint8Array, hash: Uint8Array, signature: Uint8Array) =>
     secp256k1.verify(signature, hash, point, { prehash: false });
   assert.ok(psbt.validateSignaturesOfAllInputs(isValid));
-  psbt.finalizeAllInputs();
-  assert.equal(psbt.extractTransaction().outs.length, 1);
+  assert.equal(psbt.finalizeAllInputs().extractTransaction().ins.length, psbt.inputCount);
+}
+
+test('bitcoinjs-lib signs P2PKH inputs of the key and a derived key, and a P2SH-SegWit input without its redeem script', async () => {
+  const key = await services[0].key('regtest');
+  const [first, second] = [named(ours, 'm/0/1'), named(ours, 'm/0/2')];
+  const psbt = new Psbt({ network })
+    .addInput(coinAt(payments.p2pkh({ pubkey: ours.publicKey! }).output!))
+    .addInput({ ...coinAt(payments.p2pkh({ pubkey: first.pubkey }).output!), bip32Derivation: [first] })
+    .addInput({
+      ...coinAt(payments.p2sh({ redeem: payments.p2wpkh({ pubkey: second.pubkey }) }).output!),
+      bip32Derivation: [second],
+    })
+    .addOutput({ address: PAYEE, value: 149_000n });
+  await signPsbt(psbt, key);
+  assertSpends(psbt);
+});
+
+test("bitcoinjs-lib signs an input at the key's address that has only a witnessUtxo", async () => {
+  const key = await services[0].key('regtest');
+  const script = payments.p2wpkh({ address: key.bitcoinAddress!, network }).output!;
+  const psbt = new Psbt({ network })
+    .addInput({ hash: randomBytes(32), index: 0, witnessUtxo: { script, value: 50_000n } })
+    .addOutput({ address: PAYEE, value: 49_000n });
+  await signPsbt(psbt, key);
+  assertSpends(psbt);
+});
+
+test('bitcoinjs-lib signs a multisig input before or after the other cosigner', async () => {
+  const key = await services[0].key('regtest');
+  assert.equal(key.keyExpression, expressionOf(ours));
+  const bip32Derivation = [named(ours, 'm/0/4'), named(theirs, 'm/0/4')];
+  const pubkeys = bip32Derivation.map(({ pubkey }) => pubkey).toSorted(Buffer.compare);
+  const redeem = payments.p2ms({ m: 2, pubkeys });
+  const cosigner = theirs.derive('m/0/4');
+  const byThem = (psbt: Psbt) =>
+    psbt.signAllInputs({ publicKey: cosigner.publicKey!, sign: (hash) => cosigner.sign(hash) });
+  const byUs = (psbt: Psbt) => signPsbt(psbt, key);
+  for (const signers of [
+    [byThem, byUs],
+    [byUs, byThem],
+  ]) {
+    const psbt = new Psbt({ network })
+      .addInput({
+        ...coinAt(payments.p2wsh({ redeem }).output!),
+        witnessScript: redeem.output!,
+        bip32Derivation,
+      })
+      .addOutput({ address: PAYEE, value: 49_000n });
+    for (const sign of signers) await sign(psbt);
+    assertSpends(psbt);
+  }
 });
 
 test('bitcoinjs-lib gets each signature under the right public key, even if the PSBT is signed twice', async () => {
   const key = await keyNamed('coins');
   const compressed = ({ point }: Key) => secp256k1.Point.fromBytes(point).toBytes(true);
-  const named = async (path: string) => ({
+  const derived = async (path: string) => ({
     masterFingerprint: new Uint8Array(4),
     path: `m/${path}`,
     pubkey: compressed(await key.derive(path)),
   });
-  const [first, second] = [await named('0/1'), await named('0/2')];
+  const [first, second] = [await derived('0/1'), await derived('0/2')];
   const redeem = payments.p2wpkh({ pubkey: second.pubkey });
   const previous = new Transaction();
   previous.addInput(randomBytes(32), 0);
@@ -148,12 +233,7 @@ test('bitcoinjs-lib gets each signature under the right public key, even if the 
     .addOutput({ address: 'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4', value: 149_000n });
   await signPsbt(psbt, key);
   await signPsbt(psbt, key);
-  assert.ok(
-    psbt.validateSignaturesOfAllInputs((point, hash, signature) =>
-      secp256k1.verify(signature, hash, point, { prehash: false }),
-    ),
-  );
-  assert.equal(psbt.finalizeAllInputs().extractTransaction().ins.length, 3);
+  assertSpends(psbt);
 });
 
 test('@peculiar/x509 gets an error for an unsupported hash, message type or curve', async () => {
