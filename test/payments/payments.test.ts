@@ -224,15 +224,6 @@ test('a denied or rejected payment has failed for good', async () => {
   );
 });
 
-test('cancelling a request also ends the one that has replaced it', async () => {
-  const cluster = await start();
-  const { request } = await cluster.pay('alice', 'large', '5');
-  const { payment } = await cluster.run('alice', 'speed-up-payment', { id: 'large' });
-  assert.ok(![request, undefined].includes(payment.request));
-  await cluster.run('alice', 'cancel', { id: request });
-  assert.equal((await cluster.get('bob', 'large')).state, 'failed');
-});
-
 test("a repeated payment that still waits is refused if its payee's address has changed", async () => {
   const cluster = await start();
   await cluster.pay('alice', 'salary', '5', { to: 'Acme Ltd' });

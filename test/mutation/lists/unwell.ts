@@ -43,7 +43,7 @@ export const mutants: readonly Mutant[] = [
     name: 'a console that is behind takes approvals',
     file: 'service/approvals/approvals',
     edits: [['daemon.exchange.mayHaveSuccessor(request.from)', 'false']],
-    test: 'payments/unwell',
+    test: 'payments/outages',
     named: 'a party that is behind shows a request',
   },
 ];
