@@ -10,6 +10,7 @@ import { enrolmentId } from '#src/approvals/people/enrolments.js';
 import { type ApprovalPolicy, approvalPolicySchema } from '#src/approvals/policy.js';
 import { Authenticator, PAYEE, PEOPLE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 import { RULE_VALUES } from '../support/approvals/rule-values.js';
+import { either } from '../support/torture.js';
 
 const OTHER = `0x${'35'.repeat(20)}`;
 
@@ -267,7 +268,7 @@ test('for any two policies, mentions exactly the sections that differ, in printa
       assert.equal(changes.length === 0, before.policy.text === after.policy.text);
       for (const { value } of describeChange(changes, []).fields) assert.match(value, /^[ -~\n]+$/);
     }),
-    { numRuns: 200 },
+    { numRuns: either(50, 200) },
   );
 });
 

@@ -9,6 +9,7 @@ import { SPENDING_FILE } from '#src/approvals/spending/spending-file.js';
 import { folderInMemory } from '#src/storage/files/folder.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import { OwnTotals } from '../support/approvals/spending.js';
+import { either } from '../support/torture.js';
 
 const RULE = { name: 'pay', operation: 'sign', asset: 'BTC', perDay: '10', feesPerDay: '100', approvals: 0 };
 const policyOf = (more: object = {}) =>
@@ -213,5 +214,5 @@ test('after any sequence of failures, the amount that can be mined never exceeds
       }
     },
   );
-  fc.assert(histories, { seed: 1, numRuns: 300 });
+  fc.assert(histories, { seed: 1, numRuns: either(60, 300) });
 });

@@ -21,6 +21,7 @@ import {
 } from '../support/input/abi-calls.js';
 import { refused } from '../support/input/content.js';
 import { cases, refusalWith } from '../support/input/fuzz.js';
+import { either } from '../support/torture.js';
 
 const library = await loadLibrary();
 
@@ -111,7 +112,7 @@ test('decodes the arguments that viem encodes for random functions to the same v
       );
       assert.deepEqual(rest, more);
     }),
-    cases(200),
+    cases(either(60, 200)),
   );
 });
 
@@ -164,9 +165,9 @@ test('two calls that differ in any byte never have the same display fields', asy
         pairs += (await assertAllDiffer(calls, vaultWith(declaration))) - 3;
       },
     ),
-    cases(80),
+    cases(either(30, 80)),
   );
-  assert.ok(pairs > 100, `only ${pairs} changed calls were read`);
+  assert.ok(pairs > either(35, 100), `only ${pairs} changed calls were read`);
 });
 
 test('changing any byte of a payment, a function with units or a built-in function changes the display', async () => {

@@ -8,6 +8,7 @@ import { toHex } from '#src/core/bytes.js';
 import { keyOn } from '../support/input/content.js';
 import { refusalWith } from '../support/input/fuzz.js';
 import { digestOf, digestsOfLibraries, json, membersOf } from '../support/input/typed-data.js';
+import { either } from '../support/torture.js';
 
 const context = { key: keyOn('secp256k1') };
 
@@ -108,7 +109,7 @@ test('computes the same digests as viem and ethers for all types and notations',
       const decoded = await decodeMessage('ethereum-typed-data', message, context);
       assert.deepEqual(digestsOfLibraries(message), [digestOf(decoded)]);
     }),
-    { numRuns: 200, seed: 712 },
+    { numRuns: either(50, 200), seed: 712 },
   );
 });
 
@@ -125,6 +126,6 @@ test('rejects a declared domain type exactly if viem and ethers hash it differen
       if (digests.length === 1) assert.equal(digestOf(await read), digests[0]);
       else await assert.rejects(read, refusalWith('CONTENT'));
     }),
-    { numRuns: 100, seed: 712 },
+    { numRuns: either(30, 100), seed: 712 },
   );
 });
