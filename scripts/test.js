@@ -9,7 +9,7 @@ import { availableParallelism, tmpdir } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
 import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 
 /** These files start first, in this order, so that no long file runs alone at the end. */
 const LONGEST = [
@@ -114,6 +114,7 @@ subscribe('child_process', ({ process: child }) => {
 
 const stream = run({
   files,
+  execArgv: isLong ? [] : [`--import=${pathToFileURL(join(built, 'support/processes/known-imports.js'))}`],
   // Two files for each core, since many tests wait rather than compute.
   concurrency: Number(process.env.TEST_CONCURRENCY ?? Math.min(2 * availableParallelism(), 12)),
 });

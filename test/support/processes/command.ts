@@ -1,7 +1,7 @@
 /** Runs the `ecdsa-mpc` command as users do: through its launcher, in a separate process. */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { runReused } from './reused-processes.js';
+import { KNOWN_IMPORTS, runReused } from './reused-processes.js';
 
 export { beginOf, STUCK_IN } from './stuck-in.js';
 
@@ -116,7 +116,7 @@ export function startCommand(
   args: readonly string[],
   { storedPrimes = false, launcher, ...options }: CommandOptions = {},
 ): Running {
-  const flags = args.includes('serve') ? SERVICE_FLAGS : [];
+  const flags = [...(args.includes('serve') ? SERVICE_FLAGS : []), ...(storedPrimes ? KNOWN_IMPORTS : [])];
   const program = launcher ?? (storedPrimes ? STORED_PRIMES_LAUNCHER : LAUNCHER);
   return start(process.execPath, [...flags, program, ...args], {
     ...options,

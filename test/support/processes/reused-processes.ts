@@ -13,6 +13,10 @@ import type { CommandInvocation, Outcome } from './reused-launcher.js';
 
 const REUSED_LAUNCHER = new URL('./reused-launcher.js', import.meta.url);
 
+export const KNOWN_IMPORTS: readonly string[] = TORTURE
+  ? []
+  : [`--import=${new URL('./known-imports.js', import.meta.url).href}`];
+
 let isReusing = false;
 const alive = new Set<ChildProcess>();
 const idle: ChildProcess[] = [];
@@ -46,7 +50,7 @@ export function runReused(args: readonly string[], options: CommandOptions): Pro
 
 function launch(): ChildProcess {
   const child = fork(REUSED_LAUNCHER, {
-    execArgv: [],
+    execArgv: [...KNOWN_IMPORTS],
     env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined },
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     serialization: 'advanced',
