@@ -24,7 +24,8 @@ export function reportDryRun(answer: DryRunAnswer, { json }: Pick<SharedOptions,
   if (answer.decision === 'rejected')
     throw new MpcError(
       'REJECTED',
-      answer.cause ? `${answer.cause}. The request would be denied` : 'the request would be denied',
+      // The text above has begun with the cause.
+      json && answer.cause ? `${answer.cause}. The request would be denied` : 'the request would be denied',
       { hint: answer.hint },
     );
 }

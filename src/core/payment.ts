@@ -1,5 +1,5 @@
 /**
- * A payment as callers see it (docs/develop/payments.md). The SDK's public types refer to this file. It has
+ * A payment as callers see it (docs/reference/payments.md). The SDK's public types refer to this file. It has
  * no imports, so that those types do not depend on further internal files.
  */
 
@@ -114,3 +114,6 @@ export interface Payment {
       }
     | undefined;
 }
+
+/** Why a payment request is still open when nothing is wrong with it. */
+export const PAYMENTS_APPROVED = 'its payments are approved, and are signed only when they can be paid';

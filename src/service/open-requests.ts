@@ -8,6 +8,7 @@ import type { RequestDescription } from '../api/schemas.js';
 import { joined } from '../approvals/wording.js';
 import { fromHex } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
+import { PAYMENTS_APPROVED } from '../core/payment.js';
 import { severalRequests } from '../core/several-requests.js';
 import type { PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
@@ -123,8 +124,7 @@ export const waitReasonOf = (context: PublicContext, listed: ListedRequest): str
   const needsApprovers = (): boolean =>
     awaitsApprovers(context, listed) && !(valid && policyApprovals.needsNoApprover(approvalRequest(valid)));
   if (trouble !== undefined && !needsApprovers()) return trouble;
-  if (state === 'approved' && paymentRequestOf(request.content) !== undefined)
-    return 'its payments are approved, and are signed only when they can be paid';
+  if (state === 'approved' && paymentRequestOf(request.content) !== undefined) return PAYMENTS_APPROVED;
   return undefined;
 };
 

@@ -154,7 +154,7 @@ test('`approvals check` tries a payment, with the totals of a daemon or without 
     [4, /^The recipient is not allowed\. /m, '250', 'USDC', `--to=0x${'36'.repeat(20)}`, '--chain=base'],
     [0, /"sol" applies/, '1', 'SOL', '--to=Shop'],
     [0, /"btc" applies/, '1', 'BTC', '--to=Cold store'],
-    [4, /^Over today's limit: 1 BTC left\. /m, '1.1', 'BTC', '--to=Cold store'],
+    [4, /^Over today's limit: 1 BTC left\. (?!.*Over today)/ms, '1.1', 'BTC', '--to=Cold store'],
     [2, /"USDC" is on several chains/, '250', 'USDC', '--to=Acme Ltd'],
     [2, /"Shop" has no address on Bitcoin/, '1', 'BTC', '--to=Shop'],
     [2, /more than the 8 decimal places/, '0.000000001', 'BTC', '--to=Cold store'],

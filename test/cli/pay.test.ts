@@ -1,11 +1,13 @@
 // Tests what `pay` and `payments` print, and their exit statuses. The test plays the daemon on the control
 // socket, so that it decides when a payment ends and when the daemon restarts.
+
 import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { whenAborted } from '#src/core/abort-signal.js';
 import { MpcError } from '#src/core/errors.js';
+import { PAYMENTS_APPROVED } from '#src/core/payment.js';
 import { ControlServer } from '#src/endpoints/control/server.js';
 import { command, startCommand } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
@@ -70,9 +72,10 @@ function run(line: string, ...given: Answer[]) {
 
 test('the exit status of `pay` tells paid, failed, undecided and open apart', async () => {
   for (const [state, expected] of Object.entries({ paid: 0, failed: 4, undecided: 6 })) {
-    const { status, stdout } = await run(PAY, submitted('waiting'), found(state));
+    const { status, stdout, stderr } = await run(PAY, submitted('waiting'), found(state));
     assert.equal(status, expected);
-    assert.match(stdout, new RegExp(`not paid twice\n"a" waiting: why\n"a" ${state}`));
+    assert.match(stdout, new RegExp(`not paid twice\n"a" ${state}`));
+    if (state === 'failed') assert.match(stdout + stderr, /"a" failed\necdsa-mpc: .* has failed: why\n/);
   }
   const late = await run(`${PAY} --timeout 1s --json`, submitted('sent'), silent);
   assert.equal(late.status, 3);
@@ -84,6 +87,17 @@ test('the exit status of `pay` tells paid, failed, undecided and open apart', as
   assert.equal((await run(`${PAY} --detach`, submitted('failed'))).status, 4);
 });
 
+test('`pay` says why its request waits, unless that is approved and nothing is wrong', async () => {
+  const id = 'f'.repeat(64);
+  const open: Answer = () => ({ event: 'payment', payment: { ...paymentOf('a', 'waiting'), request: id } });
+  const polls = [PAYMENTS_APPROVED, 'the key is frozen'].flatMap((waitsBecause) => [
+    open,
+    () => ({ event: 'waits-for', id, rules: [], parties: [], waitsBecause }),
+  ]);
+  const { stdout } = await run(PAY, submitted('waiting'), open, ...polls, found('paid'));
+  assert.deepEqual(stdout.match(/Waiting because [^:]*/g), ['Waiting because the key is frozen']);
+});
+
 test('`pay` outlasts restarts of the daemon, before and after its answer', async () => {
   const { status, stderr } = await run(PAY, restart, submitted('sent'), restart, found('paid'));
   assert.equal(status, 0, stderr);
@@ -91,7 +105,7 @@ test('`pay` outlasts restarts of the daemon, before and after its answer', async
 });
 
 test('an interrupted `pay` says that the payment goes on', async () => {
-  answers = [submitted('waiting'), silent];
+  answers = [submitted('waiting'), found('waiting'), silent];
   const started = startCommand([...PAY.split(' '), '--self', 'alice'], { cwd });
   await started.prints(/waiting/);
   started.child.kill('SIGINT');

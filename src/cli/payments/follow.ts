@@ -5,7 +5,7 @@ import type { CommandParams, CommandResult } from '../../api/schemas.js';
 import { anyOf } from '../../core/abort-signal.js';
 import { formatDuration } from '../../core/duration.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { isSettled, type Payment } from '../../core/payment.js';
+import { isSettled, PAYMENTS_APPROVED, type Payment } from '../../core/payment.js';
 import { quotedId, stillOpenError } from '../../core/payment-error.js';
 import { folded, WIDTH } from '../../core/untrusted.js';
 import { runCommand } from '../../endpoints/control/client.js';
@@ -75,6 +75,8 @@ export class PaymentRun {
   /** The lines that were printed last about a payment's state. */
   #shown = '';
   #explained = '';
+  /** Whether the command has submitted just one payment. If that fails, the command's error says why. */
+  #paysOne = false;
 
   constructor(
     readonly self: PartyName,
@@ -104,7 +106,8 @@ export class PaymentRun {
   /** Submits payments. If the daemon goes away before it answers, submits them again when it is back. */
   async submit(call: Submitted): Promise<Payment[]> {
     await this.#findDaemon();
-    const outlook = call.payments.length === 1 ? 'the payment may go on' : 'the payments may go on';
+    this.#paysOne = call.payments.length === 1;
+    const outlook = this.#paysOne ? 'the payment may go on' : 'the payments may go on';
     try {
       const ask = async (): Promise<Payment[]> => (await this.ask('pay', call)).payments;
       return await pollUntilEnded(ask, { ...this.#polling(REPEAT), outlook, isLost: isAway });
@@ -133,9 +136,10 @@ export class PaymentRun {
       const wait = id === current ? WAIT_MILLIS : WAIT_MILLIS / 4;
       current = id;
       const { payment } = await this.ask('payment', { id, wait, ...until });
+      if (payment.state !== until.while || this.options.json) return payment;
       // A payment that has not moved for a whole wait holds up the command, so say what it waits for.
-      if (payment.state === until.while && wait === WAIT_MILLIS && !this.options.json)
-        await this.#explain(payment);
+      if (wait === WAIT_MILLIS) await this.#explain(payment);
+      else if (this.#paysOne) this.showState(payment);
       return payment;
     };
     const repeat = call && (async () => (await this.ask('pay', call)).payments);
@@ -152,7 +156,8 @@ export class PaymentRun {
 
   /** Prints the state of a payment, unless that is what was printed last. */
   showState(payment: Payment): void {
-    const [state, ...details] = stateLines(payment);
+    const reason = this.#paysOne && payment.state === 'failed' ? undefined : payment.reason;
+    const [state, ...details] = stateLines({ ...payment, reason });
     const lines = [`${quotedId(payment.id)} ${state}`, ...details.map((line) => `  ${line}`)];
     if (this.options.json) printPayment(payment);
     else if (lines.join() !== this.#shown) this.say(lines);
@@ -165,8 +170,9 @@ export class PaymentRun {
     const { state, request: id } = payment;
     if (state !== 'waiting' || id === undefined) return;
     const client = { socket: await this.#findDaemon(), signal: this.signal };
-    // The request may have ended, or be unknown here. The payment's own state tells what matters.
-    const lines = await runCommand(client, 'waits-for', { id, limits: true }).then(waitingLines, () => []);
+    // The request may be approved, have ended, or be unknown here. Then the payment's state says enough.
+    const waits = await runCommand(client, 'waits-for', { id, limits: true }).catch(() => undefined);
+    const lines = waits === undefined || waits.waitsBecause === PAYMENTS_APPROVED ? [] : waitingLines(waits);
     if (lines.join() !== this.#explained) this.say(lines.map((line) => `  ${line}`));
     this.#explained = lines.join();
   }
