@@ -117,22 +117,46 @@ async function showKey(
   { key, derive: path, ...options }: KeyListOptions,
   context: CommandContext,
 ): Promise<void> {
-  const found = await publicKeyOf({ key, path }, options, context);
-  if (options.json) return printJson(found);
-  const fields: LabelledLine[] = [
-    ['Key ID', found.keyId],
-    ['Path', found.path],
-    ['Curve', found.curve],
-    ['Public key', found.publicKey],
-    ['Solana', found.solana],
-    ['Ethereum', found.ethereum],
-    networkLine(found),
-    ...addressLines(found),
-    ['zpub', found.zpub],
-    ...walletLines(found),
-  ];
-  for (const line of textOf(fields)) printLine(line);
+  await withDaemonOrStore({ self: requireSelf(options), options, context }, async (party) => {
+    const found = await party.run('public-key', { key, path });
+    if (options.json) return printJson(found);
+    // Keys are listed in the order of their ids, so the page after this prefix has the key.
+    const { keys } = await party.run('keys', { after: found.keyId.slice(0, -1) });
+    const kinds = keys.find(({ keyId }) => keyId === found.keyId)?.kinds;
+    textOf([...publicKeyLines(found), ...(kinds ? unspendableLines(found, kinds) : [])]).forEach(printLine);
+  });
 }
+
+const CHAINS = [
+  ['solana', 'Solana'],
+  ['ethereum', 'Ethereum'],
+  ['bitcoin', 'Bitcoin'],
+] as const;
+
+/** Warns of each address from which the key cannot pay. A key that signs raw digests can pay from any. */
+const unspendableLines = (
+  found: CommandResult<'public-key'>,
+  kinds: KeyDescription['kinds'],
+): LabelledLine[] =>
+  CHAINS.filter(
+    ([kind]) => found[kind] !== undefined && !kinds.includes(kind) && !kinds.includes('digest'),
+  ).map(([, chain]) => [
+    'Note',
+    `this key signs no ${chain} transactions, so do not fund its ${chain} address`,
+  ]);
+
+const publicKeyLines = (found: CommandResult<'public-key'>): LabelledLine[] => [
+  ['Key ID', found.keyId],
+  ['Path', found.path],
+  ['Curve', found.curve],
+  ['Public key', found.publicKey],
+  ['Solana', found.solana],
+  ['Ethereum', found.ethereum],
+  networkLine(found),
+  ...addressLines(found),
+  ['zpub', found.zpub],
+  ...walletLines(found),
+];
 
 function printKeys(keys: readonly ListedKey[], self: PartyName, verbose: boolean): void {
   for (const [index, key] of keys.entries()) {

@@ -93,7 +93,9 @@ test('a key keeps its network through an attribute change, a refresh, a resharin
   const first = await shown('bob', 'trial');
   assert.deepEqual([first.network, first.bitcoin.slice(0, 6)], ['regtest', 'bcrt1q']);
   assert.match(first.descriptors.receive, /^wpkh\(\[[0-9a-f]{8}\]tpub\w+\/0\/\*\)#\w{8}$/);
-  for (const text of [await run('bob', 'keys'), await run('bob', 'keys', '--key=trial')])
+  const one = await run('bob', 'keys', '--key=trial');
+  assert.deepEqual(one.match(/signs no \w+/g), ['signs no Ethereum']);
+  for (const text of [await run('bob', 'keys'), one])
     for (const part of ['Network:       regtest', ...Object.values<string>(first.descriptors)])
       assert.ok(text.includes(part), part);
   assert.deepEqual(JSON.parse(await run('bob', 'keys', '--json')).keys[0].descriptors, first.descriptors);
