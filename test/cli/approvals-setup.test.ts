@@ -207,6 +207,10 @@ test('a change can be detached, previewed with --dry-run, or collected in a draf
   assert.deepEqual(await daemons.requests('alice'), []);
 
   await fails(run('alice', 'add-party', 'dave'), /the console of "dave" is not known/);
+  const renamed = readFileSync(join(daemons.cwd, 'cluster.json'), 'utf8').replaceAll('charlie', 'dave');
+  writeFileSync(join(daemons.cwd, 'dave.json'), renamed);
+  const guessed = await run('alice', 'add-party', 'dave', '--config=dave.json', '--dry-run');
+  assert.match(guessed.stderr, /^warning: dave has not reported its console/);
   const token = ['USDC', '--chain=1', `--address=${PAYEE}`, '--decimals=6'];
   const [usdc, usdt] = [
     'EPjFWdd5AufqSSqeM2qN1xzybapC8G4wEGGkZwyTDt1v',

@@ -143,6 +143,7 @@ test('a recovery needs only the folder, asks first, and says what must be set ag
   assert.doesNotMatch(stderr, /warning: /);
   for (const missing of ['nodes add', '"console": .*web.pem', 'notification script', 'clients add'])
     assert.match(stdout, new RegExp(missing));
+  assert.match(stdout, /certs sign.*new bundle.*start the daemon/s);
   assert.deepEqual(
     ['cluster.json', 'ssh/known_hosts', 'state/alice/approvals.json'].map((name) => read(cwd, name)),
     [files.cluster, files.knownHosts, policy],

@@ -144,3 +144,16 @@ test('bad input leaves no file behind, and --backup-to sets up backups', async (
   const { backup } = JSON.parse(read('new/state/alice/settings.json'));
   assert.equal(read(`new/state/alice/${backup.to}`), read('recovery.pub.pem'));
 });
+
+test('does not tell a party that joins a cluster to create a CA', async () => {
+  const parties = ['old', 'new'].map((name) => ({
+    name,
+    address: `${name}.example.org:8001`,
+    cert: `${name}.pem`,
+    key: `${name}.key`,
+    public_key: name === 'old' ? 'ab'.repeat(32) : undefined,
+  }));
+  writeFileSync(join(cwd, 'joined.json'), JSON.stringify({ ca_cert: 'ca.pem', parties }));
+  const { stdout, stderr } = await run('init', '--self=new', '--config=joined.json');
+  assert.match(stdout, /next:\n {2}ecdsa-mpc certs sign .*\n.*--reload/, stderr);
+});

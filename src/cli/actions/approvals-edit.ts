@@ -18,6 +18,7 @@ import { describe } from '../../content/content.js';
 import { MpcError } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { displayPath, exists, PUBLIC, putInPlace, readText } from '../../storage/files/files.js';
+import { warn } from '../backup-warnings.js';
 import { askDaemon, noDaemon } from '../daemon.js';
 import { chainIn } from '../listed-chains.js';
 import type { CommandContext, SharedOptions } from '../options.js';
@@ -198,7 +199,12 @@ export const addParty = (
     const parties = partiesOf(loadCluster(options.config));
     const { consoles } = parseAcceptedPolicy(text, APPROVALS_FILE);
     const defaultOrigin = parties.includes(name) ? defaultConsole(parties, name).origin : undefined;
-    const origin = given ?? consoles.get(name) ?? reportedOrigin ?? defaultOrigin;
+    const knownOrigin = given ?? consoles.get(name) ?? reportedOrigin;
+    const origin = knownOrigin ?? defaultOrigin;
+    if (origin !== knownOrigin)
+      warn(
+        `${name} has not reported its console, so ${origin} is assumed; if that is wrong, add --console URL`,
+      );
     if (origin !== undefined) return edits.addParty(text, { name, console: origin }, 'draft');
     throw new MpcError(
       'USAGE',

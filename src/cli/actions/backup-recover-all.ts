@@ -209,7 +209,10 @@ function finish(
     ...toSetAgain.map((what) => `  ${what}`),
     ...(request === undefined
       ? []
-      : [`made ${request}: have it signed with \`certs sign\` where the CA's key is`]),
+      : [
+          `made ${request}: have it signed with \`certs sign\` where the CA's key is`,
+          'then every party, including this one, installs its new bundle with `certs install`; add --reload where a daemon runs',
+        ]),
     ...(state === undefined || recovered.length === 0
       ? []
       : [

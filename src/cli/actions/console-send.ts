@@ -36,7 +36,7 @@ export async function allowSend(
   if (keys.length === 0) return printLine(`Send is off at the console of ${self}`);
   printLine(`Send is on at the console of ${self} for ${keys.join(', ')}`);
   printLine(
-    'A rule that needs no approvals lets any one approver pay there, unless the rule names a client.',
+    'A rule that needs no approvals lets any one approver or clerk pay there, unless the rule names a client.',
   );
 }
 

@@ -23,7 +23,7 @@ function allowSendCommand(context: CommandContext): Command {
     .description(
       'Turn on Send, Speed up and Cancel for a key at this party’s console. The running daemon applies it at once. Each ' +
         'payment needs the sender’s passkey, and the rules decide on it as on a request of this party’s operator. So a ' +
-        'rule that needs no approvals lets any one approver pay.',
+        'rule that needs no approvals lets any one approver or clerk pay.',
     )
     .argument('[key]', 'name or id of the key (default: list the keys that have Send)')
     .option('--off', 'turn Send off for the key')

@@ -199,7 +199,10 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   await page.getByText('Copied the address.').waitFor();
   assert.equal(await page.evaluate('navigator.clipboard.readText()'), account);
 
-  assert.match(await run('alice', 'console', 'allow-send', 'treasury'), /^Send is on .* for treasury\n/);
+  assert.match(
+    await run('alice', 'console', 'allow-send', 'treasury'),
+    /^Send is on .* for treasury\n.* or clerk/,
+  );
   const id = page.getByLabel('Payment id');
   const openForm = async (amount: string): Promise<void> => {
     await tap('Send…');
