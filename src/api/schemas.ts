@@ -85,7 +85,7 @@ const requestDescription = z.strictObject({
   more: z.int().optional(),
   /** True if a line in `contents` was truncated. The command `request` returns the messages in full. */
   cut: z.boolean().optional(),
-  /** All risk flags of the messages; see docs/approvals/hooks.md. Missing if there are none. */
+  /** All risk flags of the messages; see docs/reference/rules.md. Missing if there are none. */
   grave: z.array(z.string()).optional(),
   earlierRejections,
   paymentWarnings,

@@ -61,7 +61,7 @@ const words: FileErrorTexts = {
     issue.code === 'too_small'
       ? { what: `${field} is empty`, hint: 'add an entry, or remove the field if it is optional' }
       : { what: `${field} is too long`, hint: `use at most ${issue.maximum}` },
-  documentation: 'docs/approvals/approvers.md',
+  documentation: 'docs/reference/rules.md',
 };
 
 /**

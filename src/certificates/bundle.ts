@@ -45,7 +45,7 @@ const RECREATE_HINT = 'have `certs sign` create the bundle again';
 const errorTexts = {
   fieldsAt: () => Object.keys(bundleSchema.shape),
   size: (field: string) => ({ what: `${field} has another length`, hint: RECREATE_HINT }),
-  documentation: 'docs/deploy/production.md',
+  documentation: 'docs/deploy/tls.md',
 };
 
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');

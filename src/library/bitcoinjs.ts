@@ -11,7 +11,7 @@ import type { Key, OrderOptions } from './connect.js';
 /**
  * Signs all inputs of `psbt` with `key` or with keys derived from it, and adds the signatures to `psbt`. If
  * an input belongs to a derived key, it must name that key in `bip32Derivation`, or in `tapBip32Derivation`
- * for Taproot. See docs/integrations/bitcoin.md for the supported input types.
+ * for Taproot. See docs/integrations/bitcoin.md.
  */
 export async function signPsbt(psbt: Psbt, key: Key, options: OrderOptions = {}): Promise<void> {
   checkOptions(options, ['note', 'idempotencyKey']);

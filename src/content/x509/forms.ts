@@ -34,10 +34,7 @@ function elementsOf(der: Uint8Array): readonly DerElement[] {
 const isTime = (each?: DerElement): boolean => each?.tag === UTC_TIME || each?.tag === GENERALIZED_TIME;
 const isResponder = (each?: DerElement): boolean => each?.tag === TAG_1 || each?.tag === TAG_2;
 
-/**
- * Determines which kind of unsigned X.509 content `der` is, from the tags of its first members.
- * docs/reference/message-types.md has a table of these tags.
- */
+/** Determines which kind of unsigned X.509 content `der` is, from the tags of its first members. */
 export function contentTypeOf(der: Uint8Array): X509ContentType | undefined {
   const [first, second, third, fourth] = elementsOf(der);
   if (isResponder(first?.tag === TAG_0 ? second : first)) return 'OCSP response';

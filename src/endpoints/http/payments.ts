@@ -1,5 +1,5 @@
 /**
- * The routes of the REST API for payments (docs/develop/payments.md). They run the daemon's payment commands,
+ * The routes of the REST API for payments (docs/develop/rest-api.md). They run the daemon's payment commands,
  * and answer with the payment itself.
  */
 import type { Hono } from 'hono';
