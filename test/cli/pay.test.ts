@@ -72,10 +72,9 @@ function run(line: string, ...given: Answer[]) {
 
 test('the exit status of `pay` tells paid, failed, undecided and open apart', async () => {
   for (const [state, expected] of Object.entries({ paid: 0, failed: 4, undecided: 6 })) {
-    const { status, stdout, stderr } = await run(PAY, submitted('waiting'), found(state));
+    const { status, stdout } = await run(PAY, submitted('waiting'), found(state));
     assert.equal(status, expected);
-    assert.match(stdout, new RegExp(`not paid twice\n"a" ${state}`));
-    if (state === 'failed') assert.match(stdout + stderr, /"a" failed\necdsa-mpc: .* has failed: why\n/);
+    assert.match(stdout, new RegExp(`not paid twice\n"a" waiting: why\n"a" ${state}`));
   }
   const late = await run(`${PAY} --timeout 1s --json`, submitted('sent'), silent);
   assert.equal(late.status, 3);
@@ -105,7 +104,7 @@ test('`pay` outlasts restarts of the daemon, before and after its answer', async
 });
 
 test('an interrupted `pay` says that the payment goes on', async () => {
-  answers = [submitted('waiting'), found('waiting'), silent];
+  answers = [submitted('waiting'), silent];
   const started = startCommand([...PAY.split(' '), '--self', 'alice'], { cwd });
   await started.prints(/waiting/);
   started.child.kill('SIGINT');

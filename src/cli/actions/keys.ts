@@ -127,19 +127,20 @@ async function showKey(
   });
 }
 
+/** Each chain's message type, its name, and the raw message type that also covers its transactions. */
 const CHAINS = [
-  ['solana', 'Solana'],
-  ['ethereum', 'Ethereum'],
-  ['bitcoin', 'Bitcoin'],
+  ['solana', 'Solana', 'bytes'],
+  ['ethereum', 'Ethereum', 'digest'],
+  ['bitcoin', 'Bitcoin', 'digest'],
 ] as const;
 
-/** Warns of each address from which the key cannot pay. A key that signs raw digests can pay from any. */
+/** Warns of each address from which the key cannot pay. */
 const unspendableLines = (
   found: CommandResult<'public-key'>,
   kinds: KeyDescription['kinds'],
 ): LabelledLine[] =>
   CHAINS.filter(
-    ([kind]) => found[kind] !== undefined && !kinds.includes(kind) && !kinds.includes('digest'),
+    ([kind, , raw]) => found[kind] !== undefined && !kinds.includes(kind) && !kinds.includes(raw),
   ).map(([, chain]) => [
     'Note',
     `this key signs no ${chain} transactions, so do not fund its ${chain} address`,

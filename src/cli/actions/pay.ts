@@ -80,8 +80,7 @@ export const payOne = (
     const earlier = `Already submitted at ${payment.party}, ${payment.since}: it is not paid twice`;
     run.say([`Payment of ${contentOf(payment)}`, ...(Date.parse(payment.since) < began ? [earlier] : [])]);
     warnOfDuplicates(payments);
-    // The rules may not have judged a new payment yet. `follow` says that it waits if it still does.
-    if (payment.state !== 'waiting' || options.json || options.detach) run.showState(payment);
+    run.showState(payment);
     if (!options.detach) payments = await run.follow(payments, { payments: orders });
     else if (!hasEnded(payment.state)) run.say([followHint(run, ` --id ${shellWord(payment.id)} --wait`)]);
     const error = unpaidError(payments);

@@ -75,8 +75,6 @@ export class PaymentRun {
   /** The lines that were printed last about a payment's state. */
   #shown = '';
   #explained = '';
-  /** Whether the command has submitted just one payment. If that fails, the command's error says why. */
-  #paysOne = false;
 
   constructor(
     readonly self: PartyName,
@@ -106,8 +104,7 @@ export class PaymentRun {
   /** Submits payments. If the daemon goes away before it answers, submits them again when it is back. */
   async submit(call: Submitted): Promise<Payment[]> {
     await this.#findDaemon();
-    this.#paysOne = call.payments.length === 1;
-    const outlook = this.#paysOne ? 'the payment may go on' : 'the payments may go on';
+    const outlook = call.payments.length === 1 ? 'the payment may go on' : 'the payments may go on';
     try {
       const ask = async (): Promise<Payment[]> => (await this.ask('pay', call)).payments;
       return await pollUntilEnded(ask, { ...this.#polling(REPEAT), outlook, isLost: isAway });
@@ -136,10 +133,9 @@ export class PaymentRun {
       const wait = id === current ? WAIT_MILLIS : WAIT_MILLIS / 4;
       current = id;
       const { payment } = await this.ask('payment', { id, wait, ...until });
-      if (payment.state !== until.while || this.options.json) return payment;
       // A payment that has not moved for a whole wait holds up the command, so say what it waits for.
-      if (wait === WAIT_MILLIS) await this.#explain(payment);
-      else if (this.#paysOne) this.showState(payment);
+      if (payment.state === until.while && wait === WAIT_MILLIS && !this.options.json)
+        await this.#explain(payment);
       return payment;
     };
     const repeat = call && (async () => (await this.ask('pay', call)).payments);
@@ -156,8 +152,7 @@ export class PaymentRun {
 
   /** Prints the state of a payment, unless that is what was printed last. */
   showState(payment: Payment): void {
-    const reason = this.#paysOne && payment.state === 'failed' ? undefined : payment.reason;
-    const [state, ...details] = stateLines({ ...payment, reason });
+    const [state, ...details] = stateLines(payment);
     const lines = [`${quotedId(payment.id)} ${state}`, ...details.map((line) => `  ${line}`)];
     if (this.options.json) printPayment(payment);
     else if (lines.join() !== this.#shown) this.say(lines);
