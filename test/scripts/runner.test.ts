@@ -37,6 +37,7 @@ for (const [name, code] of Object.entries({
 }
 const QUICK = '# A comment.\na/\n\ninterface/interface\n';
 write('test/quick.txt', QUICK);
+write('dist/test/support/processes/known-imports.js', '');
 write('package.json', '{"type":"module"}');
 cpSync(join(REPOSITORY, 'scripts/test.js'), join(root, 'scripts/test.js'));
 
