@@ -108,6 +108,8 @@ interface Recipe {
   readonly waits?: readonly Sample[];
   /** What is denied, although everybody approves. */
   readonly denies: readonly Sample[];
+  /** The warnings that the page tells its reader to expect. */
+  readonly warns?: readonly string[];
 }
 
 /** Returns one sample for each change of a request. */
@@ -165,6 +167,14 @@ const SERVER = { kind: 'certificate', names: 'web.example.com', purposes: 'serve
 const API_SERVER = { ...SERVER, names: ['kubernetes', '10.96.0.1'], ...lasting(366) };
 const CRL = { kind: 'crl', key: 'issuing', statuses: ['good', 'revoked'], ...lasting(7) };
 const OCSP = { ...CRL, kind: 'ocsp', statuses: 'good', client: 'pkcs11', ...lasting(1) };
+const ACME_SERVER = {
+  ...SERVER,
+  key: 'acme',
+  client: 'step-ca',
+  names: 'shop.apps.example.com',
+  ...lasting(30),
+};
+const RELEASE = { kind: 'bytes', key: 'archive', client: 'builder' };
 const LOGIN = { kind: 'ssh', user: 'deploy', host: 'web.example.com' };
 const PUSH = { kind: 'ssh', grave: ['unbound-logins'], user: 'git', claimedHost: 'forge.example.com' };
 const SSH = { kind: 'ssh-certificate', type: 'user', days: 1, minutes: 480 };
@@ -346,6 +356,23 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
       [LOGIN, { at: '2026-03-01T09:00:00Z' }],
     ],
   },
+  'integrations/acme.md: Create the key and its rules': {
+    allows: [
+      [ACME_SERVER, NOBODY],
+      [{ ...CRL, key: 'acme', client: 'step-ca', ...lasting(1) }, NOBODY],
+    ],
+    warns: [
+      '"ACME revocation" signs CRLs without human approval, and a CRL can undo a revocation by omitting it',
+    ],
+    denies: each(ACME_SERVER, { names: 'mail.example.com' }, { ca: true }, { client: 'other' }, lasting(32)),
+  },
+  'integrations/apt.md: Create the key and its rule': {
+    allows: [[RELEASE]],
+    waits: [[RELEASE, ONE]],
+    denies: each(RELEASE, { kind: 'digest' }, { client: 'other' }),
+    edit: ({ rules }) =>
+      Object.assign(rules.find(({ name }) => name === 'texts and files')!, { kind: 'text' }),
+  },
   'integrations/authority.md: 2 Write the rules and enrol two approvers': {
     allows: [[{ ...SERVER, key: 'issuing' }], [{ ...SERVER, key: 'root', ca: true }], [CRL]],
     denies: each({ ...SERVER, key: 'issuing' }, { ca: true }, { names: 'example.org' }, lasting(91)),
@@ -428,7 +455,7 @@ test('the page on rules starts from the default rules', () => {
   assert.deepEqual(objectsIn(DEFAULTS)[0]!.rules, defaultDraft().rules);
 });
 
-for (const [section, { allows, waits = [], denies }] of Object.entries(RECIPES))
+for (const [section, { allows, waits = [], denies, warns = [] }] of Object.entries(RECIPES))
   test(`${section}, on top of the default rules and any earlier steps`, () => {
     const draft = defaultDraft();
     for (const step of STEPS.includes(section) ? STEPS.slice(0, STEPS.indexOf(section) + 1) : [section]) {
@@ -440,7 +467,7 @@ for (const [section, { allows, waits = [], denies }] of Object.entries(RECIPES))
     // The guides have a rule for policy changes of their own, since they do not begin with the default rules.
     assert.deepEqual(
       warnings.filter((warning) => !warning.includes('"change this file"')),
-      [],
+      warns,
     );
 
     const testsOf = (expect: string, samples: readonly Sample[], given: object) =>
