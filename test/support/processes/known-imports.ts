@@ -3,6 +3,7 @@
  * daemon's thousands of import statements, which takes a quarter of its start. This hook resolves each
  * file only once. Node.js 20 has no such hooks, and resolves as usual.
  */
+import { existsSync } from 'node:fs';
 import module, { type ResolveFnOutput, type ResolveHookContext } from 'node:module';
 
 type Resolve = (specifier: string, context: ResolveHookContext) => ResolveFnOutput;
@@ -14,7 +15,11 @@ function resolve(specifier: string, context: ResolveHookContext, next: Resolve):
   const { parentURL, conditions } = context;
   if (!parentURL?.startsWith(DIST) || ![...conditions].includes('import')) return next(specifier, context);
   const target = specifier.startsWith('.') ? new URL(specifier, parentURL).href : specifier;
-  if (!known.has(target)) known.set(target, { ...next(specifier, context), shortCircuit: true });
+  if (!known.has(target)) {
+    const isOwn = target.startsWith(DIST) && target.endsWith('.js') && existsSync(new URL(target));
+    const found = isOwn ? { url: target, format: 'module' as const } : next(specifier, context);
+    known.set(target, { ...found, shortCircuit: true });
+  }
   return known.get(target)!;
 }
 
