@@ -215,7 +215,7 @@ test("the tour ends with a paid payment and no warning, and its commands and the
 });
 
 test('without anvil, the tour ends with a signature, and says how to get anvil', {
-  skip: NO_BROWSER,
+  skip: (!TORTURE && 'only in the long form') || NO_BROWSER,
 }, async () => {
   const tour = startTour(undefined);
   const ann = await enrol(tour, []);

@@ -10,7 +10,7 @@ import { installed } from '../support/programs/installed.js';
 import { NO_COPY, onCopy } from '../support/programs/machine.js';
 import { MANIFESTS, POD_FUNCTIONS } from '../support/programs/pod.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
-import { either, TORTURE } from '../support/torture.js';
+import { TORTURE } from '../support/torture.js';
 
 const { folder, remove } = temporaryFolder();
 after(remove);
@@ -52,14 +52,14 @@ test('the manifests have no unknown or missing fields, and all values have the r
     assert.match(faults, fault);
 });
 
-test('the pod waits for confirmation that it is new, starts, reloads, restarts, and in the long form renews and recovers', {
-  skip: NO_COPY,
+test('the pod waits for confirmation that it is new, starts, reloads, restarts, renews and recovers', {
+  skip: (!TORTURE && 'only in the long form') || NO_COPY,
 }, async () => {
   const page = readFileSync(join(REPOSITORY, 'docs/deploy/services.md'), 'utf8').split('## Kubernetes')[1]!;
   const [functions, create, isNew, commands, reload, copy, request, renew, install, moveIn] = [
     ...page.matchAll(/^```sh\n(.*?)^```/gms),
   ].map(([, text]) => text);
-  const startAndRestart = `
+  const script = `
     ln -s ${LAUNCHER} /usr/local/bin/ecdsa-mpc
     printf '127.0.0.1 localhost\\n127.0.0.5 mpc-a.example.org\\n' >/etc/hosts
     ${POD_FUNCTIONS}
@@ -107,8 +107,8 @@ test('the pod waits for confirmation that it is new, starts, reloads, restarts, 
     start_daemon
     wait_for startupProbe
     wait_for is_linked
-    echo 'step: back after a kill'`;
-  const renewAndRecover = `
+    echo 'step: back after a kill'
+
     at_ca() { (cd /srv/parties; "$@"); }
     mkdir /srv/renewal; cd /srv/renewal
     ${request}
@@ -143,14 +143,11 @@ test('the pod waits for confirmation that it is new, starts, reloads, restarts, 
     wait_for is_recovered
     at_ca ecdsa-mpc sign --self bob --message again
     wait_for sh -c 'ls /run/pod/state/backups/*.manifest'
-    echo 'step: recovered'`;
-  const script = `
-    ${startAndRestart}
-    ${either('', renewAndRecover)}
+    echo 'step: recovered'
     kill -TERM $(first_process); wait $CONTAINER`;
   const { status, stdout, stderr } = await onCopy(script, folder).ended;
   assert.equal(status, 0, stdout + stderr);
-  assert.equal(stdout.match(/^step: /gm)?.length, either(3, 5));
+  assert.equal(stdout.match(/^step: /gm)?.length, 5);
   assert.match(stdout, /^ann makes a passkey here: http:\/\/localhost:9001\/#/m);
   assert.match(stdout, /will be backed up in \/var\/lib\/ecdsa-mpc\/backups/);
   assert.match(stdout, /settings.json is in a read-only folder/);
