@@ -3,4 +3,4 @@ FROM node:24-slim
 RUN --mount=type=bind,target=/package npm install --global --prefix /usr/local --offline /package/ecdsa-mpc-*.tgz
 USER 1000
 WORKDIR /var/lib/ecdsa-mpc
-ENTRYPOINT ["node", "--disable-proto=delete", "--no-addons", "/usr/local/bin/ecdsa-mpc"]
+ENTRYPOINT ["node", "--disallow-code-generation-from-strings", "--disable-proto=delete", "--no-addons", "/usr/local/bin/ecdsa-mpc"]

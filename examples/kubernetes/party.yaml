@@ -118,7 +118,7 @@ spec:
       containers:
         - name: daemon
           image: *image
-          command: [node, --disable-proto=delete, --no-addons, /usr/local/bin/ecdsa-mpc]
+          command: [node, --disallow-code-generation-from-strings, --disable-proto=delete, --no-addons, /usr/local/bin/ecdsa-mpc]
           args: [serve, --state, /var/lib/ecdsa-mpc/alice, --settings, settings.json]
           workingDir: /etc/ecdsa-mpc
           env: *env

@@ -11,8 +11,7 @@ import { Samples } from './samples.js';
 import { loadAt, WALLET } from './service.js';
 
 const GROUPS: readonly (readonly string[])[] = [
-  ['--disable-proto=delete', '--no-addons'],
-  ['--disallow-code-generation-from-strings'],
+  ['--disallow-code-generation-from-strings', '--disable-proto=delete', '--no-addons'],
   ['--frozen-intrinsics'],
 ];
 

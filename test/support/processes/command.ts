@@ -11,7 +11,11 @@ export const LAUNCHER = fileURLToPath(new URL('../../../../scripts/ecdsa-mpc.js'
 const STORED_PRIMES_LAUNCHER = fileURLToPath(new URL('./stored-primes-launcher.js', import.meta.url));
 
 /** The flags with which the systemd unit, the container and the pod start Node.js. */
-export const SERVICE_FLAGS: readonly string[] = ['--disable-proto=delete', '--no-addons'];
+export const SERVICE_FLAGS: readonly string[] = [
+  '--disallow-code-generation-from-strings',
+  '--disable-proto=delete',
+  '--no-addons',
+];
 
 const MACHINE_CAS = process.env.NODE_EXTRA_CA_CERTS;
 
