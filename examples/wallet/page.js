@@ -67,6 +67,8 @@ async function run(act) {
 
 element('create').onclick = () =>
   run(async () => {
+    // Without this, the browser may delete the share when its disk is nearly full.
+    void navigator.storage.persist();
     await show(await ask('keygen'));
     return 'The key is ready, and has test ether.';
   });

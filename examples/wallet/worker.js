@@ -56,6 +56,7 @@ async function together(socket, request, call) {
   try {
     return await call({ session, signal: refusal.signal });
   } catch (error) {
+    if (error.code === 'UNDECIDED') throw error;
     if (socket.readyState !== WebSocket.OPEN) throw new Error('the connection to the server has ended');
     throw refusal.signal.reason ?? error;
   }

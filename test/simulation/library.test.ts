@@ -1,9 +1,11 @@
 // Random histories of `ecdsa-mpc/protocol`. Parties start, abort and overlap their calls, messages and saves
-// take any time, saves fail, and parties crash. Once any party shows the public key, the saved shares must have
-// a sharing in common. No party may be blamed, and every call must end. The seed determines all events.
+// take any time, saves fail or arrive late, and parties crash. Once any party shows the public key, the saved
+// shares must have a sharing in common. No party may be blamed, and every call must end.
+// The seed determines all events.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import { Secret, toHex } from '#src/core/bytes.js';
 import { createParty, type MpcError, type Party, type Signature } from '#src/library/protocol/protocol.js';
 import { publicKeyOf, readShare } from '#src/library/protocol/share.js';
@@ -48,9 +50,13 @@ class History {
   readonly #faults: unknown[] = [];
   /** The saves that end only when nothing else happens, so that whole calls can overtake them. */
   readonly #stalled = new Set<unknown>();
+  /** A remote store writes only over the share that `save` names, and its lost writes can still arrive. */
+  readonly #isRemote: boolean;
+  readonly #lateWrites: (() => void)[] = [];
   #lastChecked = '';
 
-  constructor(chance: Chance, team: Team) {
+  constructor(chance: Chance, team: Team, isRemote: boolean) {
+    this.#isRemote = isRemote;
     this.#chance = chance;
     this.#team = team;
     this.#machines = team.names.map((name) => this.#boot({ name, saves: [] } as unknown as Machine));
@@ -67,6 +73,7 @@ class History {
       for (const machine of this.#machines) this.#stop(machine);
     }
     await Promise.all(this.#running.values());
+    for (const write of this.#lateWrites) write();
     this.#check();
   }
 
@@ -78,6 +85,7 @@ class History {
     const isStill = links.length + saving.length + this.#due.length === 0;
     const roll = chance.between(0, 200);
     if (isStill && roll % 3 === 0) this.#stalled.clear();
+    if (roll % 40 === 0) this.#lateWrites.pop()?.();
     // Crashes matter most while a share is being saved.
     if (roll < (saving.length > 0 ? 12 : 1)) this.#crash(machine);
     else if (roll === 199 || (isStill && roll % 2 === 0 && this.#running.size > 0))
@@ -96,7 +104,10 @@ class History {
     const hasShares = this.#team.disks.size === this.#machines.length;
     if (!hasShares && this.#running.size + this.#due.length > 0) return;
     // A key of which a party has no share is given up.
-    if (!hasShares) this.#team.disks.clear();
+    if (!hasShares) {
+      this.#team.disks.clear();
+      this.#lateWrites.length = 0;
+    }
     // A signing after a refresh needs a setup, which takes as long as 50 refreshes.
     const later = this.#chance.between(0, 16) === 0 ? 'sign' : 'refresh';
     const kind: Kind = hasShares ? later : 'keygen';
@@ -109,11 +120,16 @@ class History {
     const controller = new AbortController();
     const options = { session, signal: controller.signal, timeout: 600_000 };
     const [share, parties] = [this.#team.saved(name), this.#team.names];
-    const save = (bytes: Uint8Array) =>
+    const save = (bytes: Uint8Array, previous?: Uint8Array) =>
       new Promise<void>((resolve, reject) => {
+        const write = (): boolean => {
+          const fits = !this.#isRemote || isDeepStrictEqual(this.#team.disks.get(name), previous);
+          if (fits) this.#team.disks.set(name, bytes);
+          return fits;
+        };
         saves.push((outcome) => {
-          if (outcome !== 'lost') this.#team.disks.set(name, bytes);
-          if (outcome === 'written') resolve();
+          if (outcome === 'lost' && this.#isRemote) this.#lateWrites.push(write);
+          if (outcome !== 'lost' && write() && outcome === 'written') resolve();
           else reject(new Error('the disk has failed'));
         });
         if (this.#chance.between(0, 4) === 0) this.#stalled.add(saves.at(-1));
@@ -203,7 +219,7 @@ test('no history of calls, delays, failed saves and crashes loses the key', asyn
   const totals = { refreshed: 0, signed: 0, unconfirmed: 0, crashes: 0 };
   for (let k = 0; k < HISTORIES; k += 1) {
     using team = new Team(['alice', 'bob', 'carol'].slice(0, 2 + (k % 2)));
-    const history = new History(chance, team);
+    const history = new History(chance, team, k % 4 >= 2);
     await history.run();
     for (const what of Object.keys(totals) as (keyof typeof totals)[]) totals[what] += history.seen[what];
     if (history.publicKey) assert.deepEqual(await team.refresh(), history.publicKey);

@@ -96,7 +96,7 @@ export class Operations {
     using held = readShare(share, this.#self);
     const { curve, keyId, parties, epoch } = held.sharing;
     const id = printId(keyId);
-    using saving = new Saving(save);
+    using saving = new Saving(save, share);
     saving.lock(held.shares[0]!);
     checkArgument(
       epoch >= (this.#savedEpochs.get(id) ?? 0),

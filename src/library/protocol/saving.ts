@@ -1,4 +1,5 @@
 /** Saves the new share of a key generation or refresh, before and after the parties have confirmed it. */
+import { Secret } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { type KeyShare, printId } from '../../protocol/key-share.js';
 import type { Run } from '../../protocol/session/run.js';
@@ -17,9 +18,12 @@ const locked = new Set<string>();
 export class Saving implements Disposable {
   readonly #save: Save;
   #lock: string | undefined;
+  /** What the caller's storage holds. It is a copy, because the caller may wipe or transfer its own bytes. */
+  #stored: Secret | undefined;
 
-  constructor(save: Save) {
+  constructor(save: Save, stored?: Uint8Array) {
     this.#save = save;
+    this.#stored = stored && Secret.own(Uint8Array.from(stored));
   }
 
   lock({ self, sharing }: KeyShare): void {
@@ -46,12 +50,15 @@ export class Saving implements Disposable {
 
   [Symbol.dispose](): void {
     if (this.#lock !== undefined) locked.delete(this.#lock);
+    this.#stored?.dispose();
   }
 
   async #store(share: Key['share']): Promise<void> {
     const save = this.#save;
+    using previous = this.#stored;
+    this.#stored = Secret.own(share.slice());
     try {
-      await save(share);
+      await save(share, previous?.bytes.slice());
     } catch (cause) {
       const hint = 'repair the storage, and call again with what it holds';
       throw new MpcError('FILE', `save has failed: ${messageOf(cause)}`, { cause, hint });

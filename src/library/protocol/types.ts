@@ -38,8 +38,11 @@ export interface CallOptions {
 /**
  * Stores `share` in place of the key's earlier share, atomically, and resolves when it would survive a crash.
  * A call never ends while its `save` runs.
+ *
+ * `previous` is the share to be replaced, or undefined for a new key. A remote store must write only if it
+ * still holds that one, and otherwise throw: a write that has timed out could later overwrite a newer share.
  */
-export type Save = (share: Bytes) => unknown;
+export type Save = (share: Bytes, previous?: Bytes | undefined) => unknown;
 
 export interface KeygenOptions extends CallOptions {
   readonly curve: 'secp256k1' | 'P-256';

@@ -87,3 +87,14 @@ test('a call with a damaged share saves nothing, and its peer does not wait for 
   }
   assert.deepEqual(team.disks, saved);
 });
+
+test('each save names the share that it replaces, even if the caller wipes its bytes', async () => {
+  using team = new Team();
+  const saveAt = (name: string) => (bytes: Uint8Array, previous?: Uint8Array) => {
+    assert.deepEqual(previous, team.disks.get(name));
+    team.disks.set(name, bytes.slice());
+    bytes.fill(0);
+  };
+  for (const kind of ['keygenAt', 'refreshAt'] as const)
+    await Promise.all(team.each((name, call) => team[kind](name, { ...call, save: saveAt(name) })));
+});

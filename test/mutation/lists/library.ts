@@ -68,7 +68,12 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a share is confirmed before it is saved',
     file: 'library/protocol/saving',
-    edits: [['await save(share);', 'void Promise.resolve(save(share)).catch(() => {});']],
+    edits: [
+      [
+        'await save(share, previous?.bytes.slice());',
+        'void Promise.resolve(save(share, previous?.bytes.slice())).catch(() => {});',
+      ],
+    ],
     test: 'simulation/library',
     named: 'no history of calls',
   },
