@@ -63,10 +63,6 @@ export class Service implements PublicParts {
     ];
   }
 
-  get payments(): PaymentCommands | undefined {
-    return this.#parts.payments;
-  }
-
   /** Payments are built on this service, so they are attached afterwards. */
   usePayments(payments: PaymentCommands): void {
     this.#parts = { ...this.#parts, payments };

@@ -8,7 +8,13 @@ import { DAY_MILLIS } from '#src/core/duration.js';
 import type { QuorumFigure } from '#src/daemon/limits/figures.js';
 import { SILENT_MILLIS } from '#src/daemon/limits/limit-exchange.js';
 import { type LimitsMessage, MAX_FOLDERS, type SignedReport } from '#src/daemon/limits/limit-messages.js';
-import { bytesOf, digestOf, MAX_REPORT_BYTES, signedFormOf } from '#src/daemon/limits/report.js';
+import {
+  bytesOf,
+  digestOf,
+  MAX_REPORT_BYTES,
+  signedFormOf,
+  reportOf as signedReport,
+} from '#src/daemon/limits/report.js';
 import { REPORTS_FILE } from '#src/daemon/limits/stored-reports.js';
 import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { AUTHORITY, testIdentity } from '../../support/daemons/identity.js';
@@ -488,4 +494,29 @@ test('finding the time at which more is free does not add up the totals for each
   const used = context.mock.method(a.limits.totals, 'used');
   assert.ok(a.limits.totals.describe(POLICY, TOTAL, 1.8e12).next !== undefined);
   assert.ok(used.mock.callCount() < 20, `${used.mock.callCount()}`);
+});
+
+test('a report of very many entries merges them, and counts no amount for a shorter time', () => {
+  const entries = Array.from({ length: 12_000 }, (_, n) => ({
+    rule: `rule ${n % 100}`,
+    quorum: 'b,c',
+    until: 1.8e12 + Math.floor(n / 100) * SLOT_MILLIS,
+    amount: '0.5',
+  }));
+  const { folder: id, since, run, signature } = reportOf(start().c);
+  const { lines } = signedReport(
+    { identity: { id, since }, number: 1, entries, parts: [] },
+    run,
+    () => signature,
+  )!;
+  assert.ok(bytesOf(lines.keys()) <= MAX_REPORT_BYTES);
+  const merged = Array.from(lines.values(), ({ entry }) => entry);
+  const totalAt = (list: typeof merged, time: number): number =>
+    list.reduce(
+      (sum, { rule, until, amount }) => sum + (rule === 'rule 7' && until >= time ? Number(amount) : 0),
+      0,
+    );
+  assert.equal(totalAt(merged, 0), 60);
+  for (const time of new Set(entries.map(({ until }) => until)))
+    assert.ok(totalAt(merged, time) >= totalAt(entries, time));
 });
