@@ -32,7 +32,7 @@ help:
 	@echo 'make run-alice     run one party; likewise run-bob, run-charlie, run-dave'
 	@echo 'make certs         make the certificates of CONFIG that are missing'
 	@echo 'make test          run the quick tests, which need only Node.js, npm and make'
-	@echo 'make test-slow     run all other tests; .ci/run installs the programs that they need'
+	@echo 'make test-slow     run the slow tests; .ci/run installs the programs that they need'
 	@echo 'make fuzz          try 10,000 faulty inputs on everything that reads what others wrote'
 	@echo 'make simulate      try 100,000 histories of daemons with faults of every kind; SEEDS=1000 for fewer'
 	@echo 'make simulate-product  try 5,000 histories of all features together; SEEDS=200 for fewer, SEED=2 to shrink one'

@@ -2,7 +2,7 @@
 // `node scripts/test.js [substring ...]` runs only the files whose path contains one of the substrings.
 // TEST_CONCURRENCY files run at a time, and none takes longer than TEST_MINUTES (30). The output ends with
 // the sums of what tests count, the slowest files, and why tests failed. Without a substring the files of
-// test/quick.txt run, with `--slow` all others, and in the long form (TORTURE=1) both.
+// test/quick.txt run, with `--slow` all others but those of test/long.txt, and in the long form (TORTURE=1) all.
 import { subscribe } from 'node:diagnostics_channel';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
@@ -57,22 +57,29 @@ if (missing.length > 0) {
   process.exit(1);
 }
 const isLong = !['', '0'].includes(process.env.TORTURE ?? '');
-const quick = readFileSync(join(root, 'test', 'quick.txt'), 'utf8')
-  .split('\n')
-  .map((line) => line.trim())
-  .filter((line) => line !== '' && !line.startsWith('#'));
 const covers = (entry, name) => (entry.endsWith('/') ? name.startsWith(entry) : name === entry);
-const stale = quick.filter((entry) => !sources.some((name) => covers(entry, name)));
-if (stale.length > 0) {
-  console.error(
-    `test/quick.txt names tests that do not exist: ${stale.join(', ')}. Correct or remove these lines`,
-  );
-  process.exit(1);
+
+/** Returns the names of the tests that a list in test/ covers. */
+function testsIn(file) {
+  const entries = readFileSync(join(root, 'test', file), 'utf8')
+    .split('\n')
+    .map((line) => line.trim())
+    .filter((line) => line !== '' && !line.startsWith('#'));
+  const stale = entries.filter((entry) => !sources.some((name) => covers(entry, name)));
+  if (stale.length > 0) {
+    console.error(
+      `test/${file} names tests that do not exist: ${stale.join(', ')}. Correct or remove these lines`,
+    );
+    process.exit(1);
+  }
+  return new Set(sources.filter((name) => entries.some((entry) => covers(entry, name))));
 }
-const isSlow = (name) => !quick.some((entry) => covers(entry, name));
+
+const [quick, long] = [testsIn('quick.txt'), testsIn('long.txt')];
+const isSlow = (name) => !quick.has(name) && (isLong || !long.has(name));
 const isWanted = (name) =>
   wanted.length === 0
-    ? isLong || !isSlow(name)
+    ? isLong || quick.has(name)
     : wanted.some((part) => (part === '--slow' ? isSlow(name) : name.includes(part)));
 const chosen = sources.filter(isWanted);
 if (chosen.length === 0) {

@@ -28,6 +28,7 @@ for (const [name, code] of Object.entries({
       assert.equal(NPM_ENVIRONMENT.NODE_EXTRA_CA_CERTS, '/dev/null');
       t.diagnostic('count: things 3');
     })`,
+  'faults/kills': `test('survives', () => {})`,
 })) {
   write(`test/${name}.test.ts`, '');
   write(
@@ -37,6 +38,7 @@ for (const [name, code] of Object.entries({
 }
 const QUICK = '# A comment.\na/\n\ninterface/interface\n';
 write('test/quick.txt', QUICK);
+write('test/long.txt', 'faults/kills\n');
 write('dist/test/support/processes/known-imports.js', '');
 write('package.json', '{"type":"module"}');
 cpSync(join(REPOSITORY, 'scripts/test.js'), join(root, 'scripts/test.js'));
@@ -56,16 +58,16 @@ test('starts the longest files first, and finally prints the totals and the slow
   );
 });
 
-test('runs slow files only if they are named, with --slow, or in a torture run', async () => {
+test('runs the quick files, the named ones, the slow ones, or in a torture run all', async () => {
   const long = start(process.execPath, ['scripts/test.js'], { cwd: root, env: { TORTURE: '1' } }).ended;
-  const runs = await Promise.all([run(), run('package'), run('--slow'), long]);
+  const runs = await Promise.all([run(), run('package', 'kills'), run('--slow'), long]);
   assert.deepEqual(
-    runs.map(({ stdout }) => [/packs/.test(stdout), /short/.test(stdout)]),
+    runs.map(({ stdout }) => [/packs/.test(stdout), /short/.test(stdout), /survives/.test(stdout)]),
     [
-      [false, true],
-      [true, false],
-      [true, false],
-      [true, true],
+      [false, true, false],
+      [true, false, true],
+      [true, false, false],
+      [true, true, true],
     ],
   );
 });
