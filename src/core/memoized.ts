@@ -11,7 +11,9 @@ export function memoized<O extends object, K extends readonly (string | number)[
   make: (of: O, ...key: K) => T,
 ): (of: O, ...key: K) => T {
   const results = new WeakMap<O, Map<string, T>>();
-  return (of, ...key) => {
+  return (of, ...given) => {
+    // As the callback of `map` or `filter`, this also gets the index and the whole array, which are no key.
+    const key = (Array.isArray(given[1]) ? given.slice(2) : given) as K;
     const name = key.join('\n');
     const known = results.get(of)?.get(name);
     if (known !== undefined) return known;
