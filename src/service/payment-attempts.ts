@@ -5,6 +5,7 @@
 import { MpcError } from '../core/errors.js';
 import type { Payment } from '../core/payment.js';
 import { isUnknownPayment, quotedId } from '../core/payment-error.js';
+import { legible } from '../core/untrusted.js';
 import { paymentIdField } from '../party/payment-fields.js';
 
 export interface Attempts {
@@ -16,19 +17,26 @@ export interface Attempts {
 
 const isId = (text: string): boolean => paymentIdField.safeParse(text).success;
 
-/** `ask` runs the command `payment` for the account of `given`. */
-export async function attemptsOf(
-  given: Payment,
-  ask: (id: string) => Promise<{ readonly payment: Payment }>,
-): Promise<Attempts> {
-  const find = async (id: string): Promise<Payment | undefined> => {
-    try {
-      return isId(id) ? (await ask(id)).payment : undefined;
-    } catch (error) {
-      if (!isUnknownPayment(error)) throw error;
-      return undefined;
-    }
-  };
+/** Runs the command `payment` for one account. */
+type Ask = (id: string) => Promise<{ readonly payment: Payment }>;
+
+export async function findPayment(ask: Ask, id: string): Promise<Payment | undefined> {
+  try {
+    return isId(id) ? (await ask(id)).payment : undefined;
+  } catch (error) {
+    if (!isUnknownPayment(error)) throw error;
+    return undefined;
+  }
+}
+
+export const transferText = ({ amount, asset, to, chain }: Payment): string =>
+  `${amount} ${legible(asset, 64)} to ${to} on chain ${chain}`;
+
+export const retriedText = (failed: string, latest: Payment): string =>
+  `${quotedId(failed)} has failed, and its retry is ${quotedId(latest.id)} (${latest.state}): ${transferText(latest)}`;
+
+export async function attemptsOf(given: Payment, ask: Ask): Promise<Attempts> {
+  const find = (id: string): Promise<Payment | undefined> => findPayment(ask, id);
   const refuse = (why: string): never => {
     throw new MpcError('USAGE', `payment ${quotedId(given.id)} cannot be retried: ${why}`, {
       hint: 'check in `ecdsa-mpc payments` that it is not paid, and pay it under a new id',

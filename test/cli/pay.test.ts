@@ -24,6 +24,10 @@ interface Call {
 }
 type Answer = (call: Call, signal: AbortSignal) => object | Promise<object>;
 
+const unknown: Answer = ({ id }) => {
+  throw new MpcError('USAGE', `there is no payment "${id}"`);
+};
+
 let answers: Answer[] = [];
 let calls: Call[] = [];
 const listen = (): Promise<ControlServer> =>
@@ -32,7 +36,7 @@ const listen = (): Promise<ControlServer> =>
     party: 'alice',
     handle: async (call, { signal }) => {
       calls.push(call as Call);
-      return { party: 'alice', ...(await answers.shift()!(call as Call, signal)) };
+      return { party: 'alice', ...(await (answers.shift() ?? unknown)(call as Call, signal)) };
     },
   });
 let server = await listen();
@@ -215,7 +219,7 @@ test('--final waits until the block is final, also through a reorganisation', as
 async function runWith(states: Record<string, string>, line: string) {
   const answer: Answer = (call, signal) => {
     if (call.do === 'payment' && call.id in states) return found(states[call.id]!)(call, signal);
-    if (call.do === 'payment') throw new MpcError('USAGE', `there is no payment "${call.id}"`);
+    if (call.do === 'payment') return unknown(call, signal);
     const all = call.payments.map(({ id }) => paymentOf(id, states[id] ?? 'paid'));
     if (call.do === 'pay') return { event: 'payments', payments: all };
     return { event: 'pay-dry-run', known: all.filter(({ id }) => id in states), requests: [] };
@@ -248,7 +252,7 @@ test('--retry submits the first attempt that has not failed, from whichever atte
 });
 
 test('a file retries its failed rows only with --retry, and counts a paid retry without it', async () => {
-  saveFile('a;Acme;1;USDC', 'b;Acme;1;USDC');
+  saveFile('a;Acme;1;USDC', 'b;Acme;250,5;USDC');
   const [file, states] = ['pay --file payroll.csv', { a: 'paid', b: 'failed' }];
   const plain = await runWith(states, file);
   assert.deepEqual([plain.status, plain.ids], [4, ['a', 'b']]);
@@ -260,6 +264,25 @@ test('a file retries its failed rows only with --retry, and counts a paid retry 
   assert.match(later.stdout, /"b" has failed, and its retry is "b#2".*2 payments: 2 paid/s);
   saveFile('b;Acme;1;USDC', 'b#2;Acme;1;USDC');
   assert.deepEqual((await runWith({ ...states, 'b#2': 'paid' }, file)).ids, ['b', 'b#2']);
+});
+
+test('a failed payment names its latest retry, and keeps its exit status', async () => {
+  const states = { a: 'failed', 'a#2': 'failed', 'a#3': 'paid' };
+  for (const [line, expected] of [
+    ['payments a', 0],
+    ['payments a --wait', 4],
+    [PAY, 4],
+  ] as const) {
+    const { status, stdout, stderr } = await runWith(states, line);
+    assert.equal(status, expected);
+    assert.match(stdout + stderr, /its retry is "a#3" \(paid\)/);
+  }
+  assert.equal(JSON.parse((await runWith(states, 'payments a --json')).stdout).latestRetry.id, 'a#3');
+  const cutOff = await run(PAY, submitted('failed'), () =>
+    Promise.reject(new MpcError('UNREACHABLE', 'no majority')),
+  );
+  assert.equal(cutOff.status, 4);
+  assert.match(cutOff.stderr, /unknown whether "a" has been retried/);
 });
 
 test('`pay` warns of a likely duplicate, and keeps it in the last line of JSON', async () => {

@@ -8,8 +8,10 @@ import { HashIndex } from '#src/core/hash-index.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { nameOf } from '#src/daemon/claims/claim.js';
 import { EarlierRequests } from '#src/daemon/history/earlier-requests.js';
-import { DaemonsWithKey } from '../support/daemons/daemons.js';
-import { ACME, PayingDaemons } from '../support/daemons/payments.js';
+import { type AccountCommands, checkFile } from '#src/service/payment-file/checks.js';
+import { readPaymentFile } from '#src/service/payment-file/reader.js';
+import { DaemonsWithKey, nobody } from '../support/daemons/daemons.js';
+import { ACME, PayingDaemons, paymentsPolicy } from '../support/daemons/payments.js';
 import { writerIn } from '../support/storage/history.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
@@ -98,6 +100,47 @@ test('approvers at each party are warned of a duplicate, but not of a retry', as
       /^the payment "b" may be a duplicate of "a#2" [^\n]*amount$/,
     );
   assert.equal((await cluster.run('bob', 'explain', { id: again, limits: true })).paymentWarnings?.length, 1);
+});
+
+test('a retry may correct a failed row of a file, and never passes for another payment', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const other = `0x${'36'.repeat(20)}`;
+  const commands: AccountCommands = {
+    dryRun: (payments) => cluster.run('alice', 'pay-dry-run', { payments }),
+    payment: (id) => cluster.run('alice', 'payment', { id }),
+    signal: nobody().signal,
+  };
+  /** Returns the id and state under which the row would be submitted, or else its refusal. */
+  const check = async (cells: string, retry: boolean): Promise<string> => {
+    const file = readPaymentFile(Buffer.from(`id,to,amount,asset\n${cells},ETH`), 'file');
+    const checked = await checkFile(commands, file, retry);
+    if ('problems' in checked) return `${checked.refusal?.code}: ${checked.problems[0]!.message}`;
+    return `${file.rows[0]!.order.id} ${checked.dryRun.known[0]?.state ?? 'new'}: ${checked.retries[0]?.[2]}`;
+  };
+  for (const id of ['a', 'b']) {
+    cluster.reject((await cluster.pay('alice', id, '9')).request!);
+    await cluster.reaches('alice', id, 'failed');
+  }
+  assert.match(await check('a,Acme Ltd,2', false), /^DISAGREEMENT/);
+  assert.match(await check('a,Acme Ltd,2', true), /^a#2 new: .*corrects 9 ETH/);
+  assert.match(await check(`a,${other},9.0`, true), /^a#2 new/);
+  assert.match(await check(`a,${other},2`, true), /^DISAGREEMENT/);
+
+  const { request } = await cluster.pay('alice', 'a#2', '2');
+  assert.match(await check('a,Acme Ltd,9', true), /^DISAGREEMENT.*"a#2" \(waiting\)/);
+  cluster.approve(request!);
+  await cluster.reaches('alice', 'a#2', 'paid');
+  for (const retry of [false, true]) {
+    assert.match(await check('a,Acme Ltd,2', retry), /^a#2 paid/);
+    assert.match(await check('a,Acme Ltd,3', retry), /^DISAGREEMENT.*"a#2" \(paid\)/);
+  }
+  assert.match(await check('a,Acme Ltd,9', false), /^a failed.*"a#2" \(paid\)/);
+  assert.match(await check('a,Acme Ltd,9', true), /^DISAGREEMENT/);
+
+  for (const self of cluster.daemons.homes.parties)
+    cluster.daemons.at(self).context.policyApprovals.install(paymentsPolicy().replace(ACME, other));
+  await cluster.pay('alice', 'b#2', '9', { to: 'Acme Ltd' });
+  assert.match(await check('b,Acme Ltd,9', false), /^b#2 waiting/);
 });
 
 test('approvers are warned of a payment id that was in an earlier request, also without its claim', async () => {

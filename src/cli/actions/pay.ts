@@ -6,7 +6,7 @@ import { decimal, MAX_DECIMALS, roundedUp, unitsOf } from '../../content/amount.
 import { evmChainNamed } from '../../content/ethereum/assets.js';
 import { MpcError } from '../../core/errors.js';
 import { hasEnded, type Payment } from '../../core/payment.js';
-import { duplicateText, quotedId, unpaidError } from '../../core/payment-error.js';
+import { duplicateText, quotedId } from '../../core/payment-error.js';
 import { quotedText, terminalSafe } from '../../core/untrusted.js';
 import { tallyOf, totalsOf } from '../../service/ledger/totals.js';
 import {
@@ -48,12 +48,11 @@ export interface PayOptions extends AccountOptions {
 
 const commandsOf = (run: PaymentRun): AccountCommands => ({
   dryRun: (payments) => run.ask('pay-dry-run', { payments }),
-  payment: (id, key) => run.ask('payment', { id, key }),
+  payment: (id) => run.ask('payment', { id }),
   signal: run.signal,
 });
 
-const retryLines = (retries: readonly Retry[]): string[] =>
-  retries.map(([from, to]) => `${quotedId(from)} has failed, and its retry is ${quotedId(to)}`);
+const retryLines = (retries: readonly Retry[]): string[] => retries.map(([, , text]) => text);
 
 const chainOf = async (run: PaymentRun, { chain }: PayOptions): Promise<number | undefined> =>
   chain === undefined ? undefined : evmChainNamed(chain, isChainName(chain) ? await run.chains() : {});
@@ -71,8 +70,7 @@ export const payOne = (
       parseFlags(orderSchema, { id, amount, asset, to, chain, note: note || undefined, maxFee, tip }),
     ];
     const commands = commandsOf(run);
-    if (options.retry)
-      run.say(retryLines(await moveToRetries(commands, orders, await commands.dryRun(orders), true)));
+    if (options.retry) run.say(retryLines(await moveToRetries(commands, orders, true)));
     if (options.dryRun) return showDryRun(run, await commands.dryRun(orders));
     const began = Date.now();
     let payments = await run.submit({ payments: orders });
@@ -83,8 +81,7 @@ export const payOne = (
     run.showState(payment);
     if (!options.detach) payments = await run.follow(payments, { payments: orders });
     else if (!hasEnded(payment.state)) run.say([followHint(run, ` --id ${shellWord(payment.id)} --wait`)]);
-    const error = unpaidError(payments);
-    if (error !== undefined) throw error;
+    await run.checkPaid(payments);
   });
 
 function warnOfDuplicates(payments: readonly Pick<Payment, 'id' | 'duplicateOf'>[]): void {
@@ -141,8 +138,7 @@ export const payFile = (path: string, options: PayOptions, context: CommandConte
       });
     run.say([`${countOf(payments.length)}: ${tallyOf(payments)}`]);
     if (!payments.every(({ state }) => hasEnded(state))) run.say([followHint(run, '')]);
-    const error = unpaidError(payments);
-    if (error !== undefined) throw error;
+    await run.checkPaid(payments);
   });
 
 /** Prints the problems of several rows, and returns an error with the code of the daemon's `refusal`. */

@@ -2,9 +2,10 @@
 import { setFlagsFromString } from 'node:v8';
 import { MpcError } from '../../core/errors.js';
 import { hasEnded, type Payment, type PaymentState } from '../../core/payment.js';
-import { quotedId, unpaidError } from '../../core/payment-error.js';
+import { quotedId } from '../../core/payment-error.js';
 import { legible, printable } from '../../core/untrusted.js';
 import { ledgerCsv } from '../../service/ledger/csv.js';
+import { retriedText } from '../../service/payment-attempts.js';
 import { askDaemon } from '../daemon.js';
 import { type CommandContext, DEFAULT_HISTORY_LIMIT } from '../options.js';
 import {
@@ -76,9 +77,10 @@ export const list = (
 export const show = (id: string, options: PaymentsOptions, context: CommandContext): Promise<void> =>
   withPayments(options, context, async (run) => {
     const { payment } = await run.ask('payment', { id });
-    if (options.wait) return checkPaid(await untilEnded(run, payment));
-    if (options.json) printPayment(payment);
-    run.say(paymentLines(payment));
+    if (options.wait) return await run.checkPaid(await untilEnded(run, payment));
+    const retry = await run.latestRetryOf(payment);
+    if (options.json) printPayment(payment, retry);
+    run.say([...paymentLines(payment), ...(retry ? [retriedText(id, retry)] : [])]);
   });
 
 export const speedUp = (id: string, options: PaymentsOptions, context: CommandContext): Promise<void> =>
@@ -86,7 +88,7 @@ export const speedUp = (id: string, options: PaymentsOptions, context: CommandCo
     const { payment } = await run.ask('speed-up-payment', { id, ...feesOf(options) });
     run.showState(payment);
     checkReplacement(payment, 'speed-up');
-    if (options.wait) checkPaid(await run.follow([payment]));
+    if (options.wait) await run.checkPaid(await run.follow([payment]));
   });
 
 export const cancel = (id: string, options: PaymentsOptions, context: CommandContext): Promise<void> =>
@@ -105,11 +107,6 @@ function untilEnded(run: PaymentRun, payment: Payment): Promise<Payment[]> {
   run.say([`Payment of ${contentOf(payment)}`]);
   run.showState(payment);
   return run.follow([payment]);
-}
-
-function checkPaid(payments: readonly Payment[]): void {
-  const error = unpaidError(payments);
-  if (error !== undefined) throw error;
 }
 
 function checkReplacement({ id, state, replacement }: Payment, what: string): void {

@@ -8,7 +8,8 @@ import { Semaphore } from '../../core/condition.js';
 import { MpcError } from '../../core/errors.js';
 import type { Payment } from '../../core/payment.js';
 import { quotedId } from '../../core/payment-error.js';
-import { attemptsOf } from '../payment-attempts.js';
+import { searchForm } from '../../core/search.js';
+import { attemptsOf, findPayment, retriedText, transferText } from '../payment-attempts.js';
 import type { PaymentFile, RowProblem } from './reader.js';
 
 export type DryRun = PaymentResult<'pay-dry-run'>;
@@ -19,17 +20,22 @@ type Rows = PaymentFile['rows'];
 /** The daemon's commands for one account. */
 export interface AccountCommands {
   readonly dryRun: (payments: OrderParams[]) => Promise<DryRun>;
-  readonly payment: (id: string, key: string) => Promise<{ readonly payment: Payment }>;
+  readonly payment: (id: string) => Promise<{ readonly payment: Payment }>;
   readonly signal: AbortSignal;
 }
 
-/** A payment that has failed, and the id that has taken its place. */
-export type Retry = readonly [failed: string, retry: string];
+/** A payment that has failed, the id of its latest attempt, and a sentence about both. */
+export type Retry = readonly [failed: string, retry: string, text: string];
 
 export type CheckedFile =
   | { readonly dryRun: DryRun; readonly retries: readonly Retry[] }
-  /** `refusal` is the daemon's, if the file itself could be read. */
-  | { readonly problems: readonly RowProblem[]; readonly refusal: Refusal | undefined };
+  | {
+      readonly problems: readonly RowProblem[];
+      /** The daemon's refusal, if the file itself could be read. */
+      readonly refusal: Refusal | undefined;
+      /** Whether the id of a row belongs to a payment with other content. */
+      readonly hasTakenId: boolean;
+    };
 
 /** The daemon names one wrong payment in each answer, and checks all the others again for the next. */
 const MAX_DRY_RUNS = 10;
@@ -46,42 +52,81 @@ export async function checkFile(
   retry = false,
 ): Promise<CheckedFile> {
   const first = await checkRows(commands, file);
-  if ('problems' in first) return first;
-  const orders = file.rows.map(({ order }) => order);
-  const retries = await moveToRetries(commands, orders, first.dryRun, retry);
-  return retries.length === 0 ? first : { ...(await checkRows(commands, file)), retries };
+  if ('problems' in first && !first.hasTakenId) return first;
+  // The daemon refuses a corrected row under its first id, and does not say then which rows have failed.
+  const failed = 'dryRun' in first ? first.dryRun.known.filter(({ state }) => state === 'failed') : undefined;
+  const retries = await moveToRetries(
+    commands,
+    file.rows.map(({ order }) => order),
+    retry,
+    failed,
+  );
+  if (retries.length === 0) return first;
+  const second = await checkRows(commands, file);
+  if ('dryRun' in second) return { ...second, retries };
+  const problems = second.problems.map(({ row, message }): RowProblem => {
+    const id = file.rows.find((each) => each.row === row)?.order.id;
+    const [, , text] = retries.find(([from, to]) => id === from || id === to) ?? [];
+    return { row, message: text === undefined ? message : `${message}; ${text}` };
+  });
+  return { ...second, problems };
 }
 
-/** Gives the order of each failed payment the id of its latest retry, or with `mayBeNew` of its next one. */
+/**
+ * Gives the order of each failed payment the id of its latest retry, or with `mayBeNew` of its next one. The
+ * daemon compares an order with the payment of that id, so a retry never passes for another payment. Without
+ * the list of `failed` payments, each order is looked up.
+ */
 export async function moveToRetries(
-  { payment, signal }: AccountCommands,
+  commands: AccountCommands,
   orders: readonly OrderParams[],
-  { known }: DryRun,
   mayBeNew: boolean,
+  failed?: readonly Payment[],
 ): Promise<Retry[]> {
-  const byId = new Map(orders.map((order) => [order.id, order]));
+  const ids = new Set(orders.map(({ id }) => id));
   const turns = new Semaphore(PARALLEL_LOOKUPS);
-  const retryOf = async (failed: Payment): Promise<string> => {
-    using _turn = await turns.enter(signal);
-    const { latest, retryId } = await attemptsOf(failed, (id) => payment(id, failed.key));
-    if (mayBeNew) return retryId();
-    // The user may have given an id such as `ID#2` to another payment.
-    const isSame = (['amount', 'asset', 'chain', 'to'] as const).every(
-      (name) => latest[name] === failed[name],
-    );
-    return byId.has(latest.id) || !isSame ? failed.id : latest.id;
+  const move = async (order: OrderParams): Promise<Retry[]> => {
+    using _turn = await turns.enter(commands.signal);
+    const { id } = order;
+    const given = failed ? failed.find((each) => each.id === id) : await findPayment(commands.payment, id);
+    if (given?.state !== 'failed') return [];
+    const { latest, retryId } = await attemptsOf(given, commands.payment);
+    if (mayBeNew && latest.state === 'failed' && mayCorrect(order, latest)) {
+      order.id = retryId();
+      const change = (await repeats(commands, order, latest))
+        ? ''
+        : `, which corrects ${transferText(latest)}`;
+      return [[id, order.id, `${quotedId(id)} has failed, and its retry is ${quotedId(order.id)}${change}`]];
+    }
+    if (latest.id === id) return [];
+    // A file from before the correction keeps its failed row, so that its other rows can still go on.
+    if (mayBeNew || (!ids.has(latest.id) && (await repeats(commands, order, latest)))) order.id = latest.id;
+    return [[id, latest.id, retriedText(id, latest)]];
   };
-  const failed = known.filter(({ state }) => state === 'failed');
-  const moves = await Promise.all(failed.map(async (each) => [each.id, await retryOf(each)] as const));
-  const retries = moves.filter(([from, to]) => from !== to);
-  for (const [from, to] of retries) byId.get(from)!.id = to;
-  return retries;
+  return (await Promise.all(orders.map(move))).flat();
+}
+
+/** An order with another recipient and another amount is taken for another payment that reuses the id. */
+const mayCorrect = (order: OrderParams, { to, payee = to, amount }: Payment): boolean =>
+  [to, payee].some((each) => searchForm(each) === searchForm(order.to)) ||
+  Number(order.amount) === Number(amount);
+
+/** Whether the daemon takes an order for a repeat of the payment. Only it knows what the names stand for. */
+async function repeats({ dryRun }: AccountCommands, order: OrderParams, { id }: Payment): Promise<boolean> {
+  try {
+    await dryRun([{ ...order, id }]);
+    return true;
+  } catch (error) {
+    if (error instanceof MpcError && error.code === 'DISAGREEMENT') return false;
+    throw error;
+  }
 }
 
 async function checkRows(commands: AccountCommands, file: PaymentFile): Promise<CheckedFile> {
   const problems = [...file.problems];
   let { rows } = file;
   let refusal: Refusal | undefined;
+  let hasTakenId = false;
   for (let runs = 0; runs < MAX_DRY_RUNS && rows.length > 0; runs += 1)
     try {
       const dryRun = await commands.dryRun(rows.map(({ order }) => order));
@@ -94,12 +139,14 @@ async function checkRows(commands: AccountCommands, file: PaymentFile): Promise<
       if (problem === undefined && problems.length === 0) throw error;
       if (problem === undefined) break;
       refusal ??= error as MpcError;
+      hasTakenId ||= (error as MpcError).code === 'DISAGREEMENT';
       problems.push(problem);
       rows = rows.filter(({ row }) => row !== problem.row);
     }
   return {
     problems: problems.sort((a, b) => a.row - b.row),
     refusal: file.problems.length === 0 ? refusal : undefined,
+    hasTakenId,
   };
 }
 

@@ -38,6 +38,13 @@ export const mutants: readonly Mutant[] = [
     named: 'a captured speed-up or cancellation cannot be replayed',
   },
   {
+    name: 'a reused id is taken for the correction of a failed payment',
+    file: 'service/payment-file/checks',
+    test: 'payments/ids',
+    edits: [['&& mayCorrect(order, latest)', '']],
+    named: 'a retry may correct a failed row',
+  },
+  {
     name: 'an ambiguous amount is guessed',
     ...FILE,
     file: 'service/payment-file/amounts',
