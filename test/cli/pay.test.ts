@@ -76,7 +76,9 @@ function run(line: string, ...given: Answer[]) {
 
 test('the exit status of `pay` tells paid, failed, undecided and open apart', async () => {
   for (const [state, expected] of Object.entries({ paid: 0, failed: 4, undecided: 6 })) {
-    const { status, stdout } = await run(PAY, submitted('waiting'), found(state));
+    const { status, stdout, stderr } = await run(PAY, submitted('waiting'), found(state));
+    if (state === 'failed')
+      assert.deepEqual((stdout + stderr).match(/(has )?failed: why/g), ['has failed: why']);
     assert.equal(status, expected);
     assert.match(stdout, new RegExp(`not paid twice\n"a" waiting: why\n"a" ${state}`));
   }

@@ -78,8 +78,11 @@ export const payOne = (
     const earlier = `Already submitted at ${payment.party}, ${payment.since}: it is not paid twice`;
     run.say([`Payment of ${contentOf(payment)}`, ...(Date.parse(payment.since) < began ? [earlier] : [])]);
     warnOfDuplicates(payments);
-    run.showState(payment);
-    if (!options.detach) payments = await run.follow(payments, { payments: orders });
+    // The error below gives the reason of a failure.
+    const show = (each: Payment): void =>
+      run.showState(each.state === 'failed' && !options.json ? { ...each, reason: undefined } : each);
+    show(payment);
+    if (!options.detach) payments = await run.follow(payments, { payments: orders }, show);
     else if (!hasEnded(payment.state)) run.say([followHint(run, ` --id ${shellWord(payment.id)} --wait`)]);
     await run.checkPaid(payments);
   });

@@ -121,13 +121,17 @@ export class PaymentRun {
    * Prints the changes of the payments until all have ended, and returns them. The `call` is repeated
    * if the daemon does not know them.
    */
-  async follow(submitted: readonly Payment[], call?: Submitted): Promise<Payment[]> {
+  async follow(
+    submitted: readonly Payment[],
+    call?: Submitted,
+    show = (payment: Payment): void => this.showState(payment),
+  ): Promise<Payment[]> {
     const latest = new Map(submitted.map((payment) => [payment.id, payment]));
     const hint = call === undefined ? 'repeat this command to wait again' : REPEAT;
     const changed = (payment: Payment): void => {
       latest.set(payment.id, payment);
       // Of many payments, the steps between waiting and the end would bury the ends.
-      if (submitted.length === 1 || this.options.json || payment.state !== 'sent') this.showState(payment);
+      if (submitted.length === 1 || this.options.json || payment.state !== 'sent') show(payment);
     };
     const { final } = this.options;
     let current: string | undefined;
