@@ -65,6 +65,8 @@ test('an amount that could mean two numbers is refused with its row', () => {
     [',', '1,250'],
     [',', '1,250', '3.5'],
     [';', '1,250', '3,5'],
+    [',', '1,250', '2,000'],
+    [',', '1,250', '2,000.50', '3,5'],
     [',', '1.250'],
     [',', '1.250', '980'],
     [';', '1.250'],
@@ -75,6 +77,7 @@ test('an amount that could mean two numbers is refused with its row', () => {
     assert.match(first(delimiter, ...amounts), /is ambiguous: write 1250,/, amounts.join(' '));
   assert.equal(first(',', '1.250', '0.5'), '1.250');
   assert.equal(first(';', '1.250', '3.5'), '1.250');
+  assert.equal(first(',', '3,000', '1,250.50'), '3000');
   assert.equal(first(';', '0,125'), '0.125');
   assert.equal(first(';', '1234,567'), '1234.567');
   assert.equal(first(',', '1,250,000'), '1250000');

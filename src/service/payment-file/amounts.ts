@@ -31,8 +31,8 @@ export const isScientific = (text: string): boolean => /^\d([.,]\d+)?E[+-]\d+$/i
 /**
  * Returns a function that reads one of the `amounts` of a file as a plain decimal number.
  *
- * `1,250` is always refused. `1.250` is 1.25 only if another amount shows that the file has decimal points,
- * and none shows the opposite.
+ * `1.250` is 1.25 only if another amount shows that the file has decimal points, and none shows the opposite.
+ * A misread `1,250` would pay a thousand times too much, so it also needs an amount such as `1,250.50`.
  */
 export function amountReader(
   amounts: readonly string[],
@@ -41,6 +41,7 @@ export function amountReader(
     amounts.find((text) => readingsOf(text)[mark] !== undefined && readingsOf(text)[other] === undefined);
   const [withPoint, withComma] = [onlyWith('point', 'comma'), onlyWith('comma', 'point')];
   const hasPoints = withComma === undefined && withPoint !== undefined;
+  const hasGroups = amounts.some((text) => /,\d{3}[,.]/.test(text));
   return (text) => {
     const { point, comma } = readingsOf(text);
     const amount = point ?? comma;
@@ -53,7 +54,7 @@ export function amountReader(
         `has its comma or point the other way round than ${quoted(withPoint, 40)}: use one form`,
       );
     if (comma === undefined || point === undefined || point === comma) return { amount };
-    if (hasPoints && !text.includes(',')) return { amount };
+    if (hasPoints && (hasGroups || !text.includes(','))) return { amount };
     // With a fourth decimal, the mark cannot be taken for a separator of thousands.
     return refused(`is ambiguous: write ${text.replace(/\D/g, '')}, or ${text}0 if those are decimals`);
   };

@@ -48,7 +48,7 @@ export const mutants: readonly Mutant[] = [
     name: 'an ambiguous amount is guessed',
     ...FILE,
     file: 'service/payment-file/amounts',
-    edits: [["hasPoints && !text.includes(',')", 'true']],
+    edits: [["hasPoints && (hasGroups || !text.includes(','))", 'true']],
     named: 'an amount that could mean two numbers is refused',
   },
   {
