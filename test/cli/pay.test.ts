@@ -177,6 +177,13 @@ test('`payments` reaches the id "cancel", and a cancellation succeeds only if th
   assert.deepEqual(calls, [{ do: 'payments', state: 'sent' }]);
 });
 
+test('an empty ledger for one recipient comes with a warning', async () => {
+  for (const payments of [[], [paymentOf('a', 'paid')]]) {
+    const { status, stderr } = await run('payments --csv --to Akme', () => ({ event: 'payments', payments }));
+    assert.deepEqual([status, stderr.includes('check that --to "Akme"')], [0, payments.length === 0]);
+  }
+});
+
 test('--max-fee and --tip reach each order and a speed-up, and wrong values are named', async () => {
   const [flags, fees] = ['--max-fee 0.002 --tip 0', { maxFee: '0.002', tip: '0' }];
   await run(`${PAY} ${flags}`, submitted('paid'));

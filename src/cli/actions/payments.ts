@@ -3,7 +3,7 @@ import { setFlagsFromString } from 'node:v8';
 import { MpcError } from '../../core/errors.js';
 import { hasEnded, type Payment, type PaymentState } from '../../core/payment.js';
 import { quotedId } from '../../core/payment-error.js';
-import { legible, printable } from '../../core/untrusted.js';
+import { legible, printable, quoted } from '../../core/untrusted.js';
 import { ledgerCsv } from '../../service/ledger/csv.js';
 import { retriedText } from '../../service/payment-attempts.js';
 import { askDaemon } from '../daemon.js';
@@ -37,19 +37,26 @@ export const list = (
   withPayments(options, context, async (run) => {
     const filter = { state, since: options.since, until: options.until, to: options.to };
     if (options.csv) {
+      let isEmpty = true;
       // Each page is garbage at once, yet V8 would let its young generation grow by more than 100 MB.
       setFlagsFromString('--semi-space-growth-factor=1');
-      for await (const piece of ledgerCsv(
-        ({ whole, ...page }) =>
-          run.ask('payments', { ...filter, ...page, whole }).catch((error: unknown) => {
-            // After a disaster, the operator must still get what the last party knows.
-            if (!whole || !(error instanceof MpcError) || error.culprits.length === 0) throw error;
-            printToStandardError('warn', `warning: ${error.message}; ${error.hint}`);
-            return run.ask('payments', { ...filter, ...page });
-          }),
-        options.limit,
-      ))
+      for await (const piece of ledgerCsv(async ({ whole, ...page }) => {
+        const answer = await run.ask('payments', { ...filter, ...page, whole }).catch((error: unknown) => {
+          // After a disaster, the operator must still get what the last party knows.
+          if (!whole || !(error instanceof MpcError) || error.culprits.length === 0) throw error;
+          printToStandardError('warn', `warning: ${error.message}; ${error.hint}`);
+          return run.ask('payments', { ...filter, ...page });
+        });
+        isEmpty &&= answer.payments.length === 0;
+        return answer;
+      }, options.limit))
         await printPiece(piece);
+      // This is no error, because a payee may have got nothing in the period, or have left the policy.
+      if (isEmpty && options.to !== undefined)
+        printToStandardError(
+          'warn',
+          `warning: the ledger is empty: check that --to ${quoted(options.to, 80)} is the payee's whole name or address`,
+        );
       return;
     }
     const { limit = options.json ? Number.POSITIVE_INFINITY : DEFAULT_HISTORY_LIMIT } = options;
