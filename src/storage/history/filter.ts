@@ -48,6 +48,7 @@ const invalidFilterError = (name: string, value: string, what: string, hint: str
 function millisOf(text: string, limit: 'since' | 'until', now: Date): number {
   const [, count, unit] = AGO.exec(text) ?? [];
   if (unit !== undefined) return now.getTime() - Number(count) * UNIT_MILLIS[unit]!;
+  if (/^20\d\d$/.test(text)) return millisOf(`${text}-${limit === 'since' ? '01' : '12'}`, limit, now);
   const [, written, zone = 'Z'] = MOMENT.exec(text) ?? [];
   if (written === undefined) return Number.NaN;
   const start = written.toUpperCase().replace(' ', 'T').slice(0, FIRST.length);

@@ -52,6 +52,7 @@ test('filters and their combinations find the same requests as a full scan', asy
     [{ payee: PAYEE.toLowerCase(), person: 'ann' }, (n) => n % 3 !== 0 && n % 5 === 0],
     [{ state: 'rejected' }, (n) => n % 7 === 0],
     [{ key: KEY, payee: OTHER_PAYEE, person: 'ann', state: 'rejected' }, (n) => n % 210 === 0],
+    [{ since: '2026', until: '2026' }, (n) => timeOf(n).startsWith('2026')],
     [{ since: '2026-02', until: '2026-02' }, (n) => timeOf(n).startsWith('2026-02')],
     [{ since: timeOf(305), until: '2026-02-01', state: 'done' }, (n) => n >= 305 && n < 320 && n % 7 !== 0],
     [{ id: requestId(0x100).slice(0, -1) }, (n) => n >> 4 === 0x10],
