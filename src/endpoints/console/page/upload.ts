@@ -69,8 +69,11 @@ function skipped({ known }: Checked): DomContent {
       );
 }
 
+const retryLines = ({ retries }: Checked): DomContent =>
+  retries.map(([, , text]) => element('p', { class: 'small' }, readable(text)));
+
 function confirmFile(key: string, preview: Checked, pageContext: PageContext): Promise<boolean> {
-  const { name, digest, rows, continued, totals, retries, verdicts } = preview;
+  const { name, digest, rows, continued, totals, verdicts } = preview;
   const waiting = verdicts.filter(({ decision }) => decision === 'waiting').length;
   return confirmWithPasskey(
     { kind: 'send-file', key, id: digest },
@@ -84,16 +87,10 @@ function confirmFile(key: string, preview: Checked, pageContext: PageContext): P
           : element(
               'p',
               { class: 'small' },
-              `Submitted before, still waiting, and not paid twice: ${continued} of them.`,
+              `Submitted before and still waiting: ${continued} of them. Those that need no approval will now be paid, even if other rows were rejected. None is paid twice.`,
             ),
         skipped(preview),
-        retries.length === 0
-          ? undefined
-          : element(
-              'p',
-              { class: 'small' },
-              `Retries of failed payments: ${retries.map(([, id]) => id).join(', ')}`,
-            ),
+        retryLines(preview),
         ignoredLine(preview),
         dialogRows(rows),
         verdicts.at(-1)?.budgets?.length ? element('dl', {}, budgetLines(verdicts.at(-1)!)) : undefined,
@@ -168,7 +165,7 @@ export function askForFile(
         );
       }
       if (preview.rows.length === 0) {
-        show(skipped(preview));
+        show(skipped(preview), retryLines(preview));
         throw new Error('nothing in the file is new');
       }
       return (await confirmFile(key, preview, pageContext)) ? undefined : 'stay';

@@ -78,7 +78,13 @@ export async function review(call: ConsoleCall): Promise<PaymentResult<'pay-dry-
   if (retry) {
     const ask = (id: string) => call.service.run('payment', { key, id }, call.user);
     const { payment } = await ask(order.id);
-    if (payment.state === 'failed') order.id = (await attemptsOf(payment, ask)).retryId();
+    if (payment.state === 'failed') {
+      // A retry may have corrected the payment, and the daemon shows it only for its own content.
+      const { latest, retryId } = await attemptsOf(payment, ask);
+      const { amount, asset, chain, to } = latest;
+      if (latest.state !== 'failed') Object.assign(order, { amount, asset, chain, to });
+      order.id = retryId();
+    }
   }
   const result = await call.service.run(
     'pay-dry-run',
