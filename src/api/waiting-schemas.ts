@@ -51,6 +51,8 @@ export const WAITING_COMMANDS = {
       /** The id of another request that has reserved or locked the key. */
       keyTakenBy: z.string().optional(),
       waitsBecause,
+      /** Set if an approved payment request waits only for its payments. Sent only with `limits`. */
+      onlyPayments: z.literal(true).optional(),
     }),
   },
 } as const;

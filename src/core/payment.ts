@@ -114,6 +114,3 @@ export interface Payment {
       }
     | undefined;
 }
-
-/** Why a payment request is still open when nothing is wrong with it. */
-export const PAYMENTS_APPROVED = 'its payments are approved, and are signed only when they can be paid';

@@ -8,7 +8,6 @@ import type { RequestDescription } from '../api/schemas.js';
 import { joined } from '../approvals/wording.js';
 import { fromHex } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
-import { PAYMENTS_APPROVED } from '../core/payment.js';
 import { severalRequests } from '../core/several-requests.js';
 import type { PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
@@ -112,7 +111,18 @@ export function absentSignersOf(context: PublicContext, listed: ListedRequest): 
 }
 
 /** Says why a request waits, if approvers can do nothing about it. */
-export const waitReasonOf = (context: PublicContext, listed: ListedRequest): string | undefined => {
+export const waitReasonOf = (context: PublicContext, listed: ListedRequest): string | undefined =>
+  waitsOnlyForPayments(context, listed)
+    ? 'its payments are approved, and are signed only when they can be paid'
+    : obstacleOf(context, listed);
+
+/** Whether a payment request is approved, and nothing is wrong with it. */
+export const waitsOnlyForPayments = (context: PublicContext, listed: ListedRequest): boolean =>
+  listed.state === 'approved' &&
+  paymentRequestOf(listed.request.content) !== undefined &&
+  obstacleOf(context, listed) === undefined;
+
+const obstacleOf = (context: PublicContext, listed: ListedRequest): string | undefined => {
   const { request, valid, state, hold, trouble } = listed;
   const away = absentSignersOf(context, listed);
   const isApprovedForPeer = state === 'approved' && request.from !== context.self;
@@ -124,7 +134,6 @@ export const waitReasonOf = (context: PublicContext, listed: ListedRequest): str
   const needsApprovers = (): boolean =>
     awaitsApprovers(context, listed) && !(valid && policyApprovals.needsNoApprover(approvalRequest(valid)));
   if (trouble !== undefined && !needsApprovers()) return trouble;
-  if (state === 'approved' && paymentRequestOf(request.content) !== undefined) return PAYMENTS_APPROVED;
   return undefined;
 };
 

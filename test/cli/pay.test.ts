@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { whenAborted } from '#src/core/abort-signal.js';
 import { MpcError } from '#src/core/errors.js';
-import { PAYMENTS_APPROVED } from '#src/core/payment.js';
 import { ControlServer } from '#src/endpoints/control/server.js';
 import { command, startCommand } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
@@ -95,10 +94,10 @@ test('the exit status of `pay` tells paid, failed, undecided and open apart', as
 test('`pay` says why its request waits, unless that is approved and nothing is wrong', async () => {
   const id = 'f'.repeat(64);
   const open: Answer = () => ({ event: 'payment', payment: { ...paymentOf('a', 'waiting'), request: id } });
-  const polls = [PAYMENTS_APPROVED, 'the key is frozen'].flatMap((waitsBecause) => [
-    open,
-    () => ({ event: 'waits-for', id, rules: [], parties: [], waitsBecause }),
-  ]);
+  const polls = [
+    { waitsBecause: 'it is approved', onlyPayments: true },
+    { waitsBecause: 'the key is frozen' },
+  ].flatMap((why) => [open, () => ({ event: 'waits-for', id, rules: [], parties: [], ...why })]);
   const { stdout } = await run(PAY, submitted('waiting'), open, ...polls, found('paid'));
   assert.deepEqual(stdout.match(/Waiting because [^:]*/g), ['Waiting because the key is frozen']);
 });

@@ -5,7 +5,7 @@ import type { CommandParams, CommandResult } from '../../api/schemas.js';
 import { anyOf } from '../../core/abort-signal.js';
 import { formatDuration } from '../../core/duration.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { isSettled, PAYMENTS_APPROVED, type Payment } from '../../core/payment.js';
+import { isSettled, type Payment } from '../../core/payment.js';
 import { PaymentError, quotedId, stillOpenError, unpaidError } from '../../core/payment-error.js';
 import { folded, WIDTH } from '../../core/untrusted.js';
 import { runCommand } from '../../endpoints/control/client.js';
@@ -201,7 +201,7 @@ export class PaymentRun {
     const client = { socket: await this.#findDaemon(), signal: this.signal };
     // The request may be approved, have ended, or be unknown here. Then the payment's state says enough.
     const waits = await runCommand(client, 'waits-for', { id, limits: true }).catch(() => undefined);
-    const lines = waits === undefined || waits.waitsBecause === PAYMENTS_APPROVED ? [] : waitingLines(waits);
+    const lines = waits === undefined || waits.onlyPayments ? [] : waitingLines(waits);
     if (lines.join() !== this.#explained) this.say(lines.map((line) => `  ${line}`));
     this.#explained = lines.join();
   }

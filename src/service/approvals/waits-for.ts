@@ -5,7 +5,7 @@
 import type { CommandParams, CommandResult } from '../../api/schemas.js';
 import { notOpenError } from '../../daemon/statements/decisions.js';
 import { approvalRequest } from '../../daemon/validate-request.js';
-import { findRequest, waitReasonOf } from '../open-requests.js';
+import { findRequest, waitReasonOf, waitsOnlyForPayments } from '../open-requests.js';
 import type { DaemonView } from '../parts.js';
 
 /** Throws `USAGE` if no open request has this id. */
@@ -34,5 +34,6 @@ export function waitsFor(
     })),
     keyTakenBy,
     waitsBecause: limits ? waitReasonOf(context, listed) : undefined,
+    onlyPayments: (limits && waitsOnlyForPayments(context, listed)) || undefined,
   };
 }

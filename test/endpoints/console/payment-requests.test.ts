@@ -48,6 +48,8 @@ async function start(settings = {}) {
       self,
     );
     assert.match(requests[0]!.waitsBecause!, reason, self);
+    const { waitsBecause, onlyPayments = false } = await cluster.run(self, 'waits-for', { id, limits: true });
+    assert.equal(onlyPayments, /payments are approved/.test(waitsBecause!), self);
   };
   return { consoles, cluster, approve, historyAt, outbid, assertApproved };
 }
