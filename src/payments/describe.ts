@@ -244,6 +244,7 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
     if (state.is === 'closing') return `is about to fail: ${state.reason}`;
     if (state.is === 'new') return 'is being prepared';
     const asked = grantOf(state)?.asked?.request;
+    if (asked !== undefined && !daemon.durable.isOpen(asked)) return 'its request has just ended';
     if (asked !== undefined) return daemon.initiator.holdOf(asked) ? 'is being signed' : 'waits for approval';
     return state.is === 'signing' && hasHook(parts, order.key) ? 'waits for approval' : 'is being signed';
   };

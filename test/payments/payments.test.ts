@@ -213,7 +213,7 @@ test('a payment waits for its approvers, and may pay as much in fees as its rule
 
 test('a denied or rejected payment has failed for good', async () => {
   const cluster = await start();
-  await cluster.pay('alice', 'denied', '11');
+  assert.notEqual((await cluster.pay('alice', 'denied', '11')).reason, 'waits for approval');
   assert.match((await cluster.reaches('bob', 'denied', 'failed')).reason!, /amount/);
   cluster.reject((await cluster.pay('alice', 'rejected', '5')).request!);
   assert.match((await cluster.reaches('bob', 'rejected', 'failed')).reason!, /^rejected by ann/);
