@@ -149,6 +149,29 @@ export function* unwrittenLines(
   }
 }
 
+/**
+ * Yields provisional lines for the open payment requests of which rows may be signed. The newest file of the
+ * log has all open requests. Pauses and throws like {@link unwrittenLines}.
+ */
+export function* provisionalLines(folder: string): Generator<readonly NewEnd[]> {
+  for (const { file } of newestFirst(folder)) {
+    const lineBuilder = new HistoryLineBuilder();
+    let last: AuditRecord | undefined;
+    for (const block of file.forwards(0)) {
+      if (last !== undefined || block.includes('"paymentRequest"'))
+        for (const text of block.toString().split('\n')) {
+          const record = recordIn(text);
+          if (record !== undefined) lineOf(lineBuilder, record);
+          last = record ?? last;
+        }
+      yield [];
+    }
+    if (last !== undefined)
+      yield lineBuilder.provisionalEnds(last).flatMap((end) => lineBuilder.take(end) ?? []);
+    return;
+  }
+}
+
 /** How far a file of the log has been read. */
 interface ReadPosition {
   offset: number;

@@ -28,6 +28,11 @@ type EntryDraft = Omit<StoredHistoryEntry, Exclude<keyof RecordedEnd, 'id'> | 't
     readonly newName: string | undefined;
     readonly isAutomatic: boolean | undefined;
     passkeySignatures?: Set<string>;
+    /** Set for a payment request whose earlier signings, if it has any, are in a file that was not read. */
+    readonly lacksSignings: boolean;
+    hasSignings?: boolean;
+    /** The approvers whose approvals have counted for any row of a payment request. */
+    rowApprovers?: Set<string>;
   };
 
 /** A line that has not yet been given its sequence number. */
@@ -128,10 +133,7 @@ export class HistoryLineBuilder {
       else if (!this.#open.has(id)) this.#open.set(id, this.#draftOf(record));
       return undefined;
     }
-    const paymentRequest =
-      record.event === 'signing' ? this.#open.get(this.#signings.get(id) ?? '') : undefined;
-    if (paymentRequest !== undefined && paymentRequest.rules === undefined)
-      addRecordToDraft(paymentRequest, record);
+    if (record.event === 'signing') this.#addSigningOfRows(record);
     const draft = this.#open.get(id);
     if (draft === undefined) return undefined;
     addRecordToDraft(draft, record);
@@ -143,6 +145,23 @@ export class HistoryLineBuilder {
     const line = end && this.#end(draft, end, record);
     // The payment's own line has the hash and the fee of an automatic speed-up.
     return draft.isAutomatic && draft.people === undefined ? undefined : line;
+  }
+
+  /** Returns a provisional end for each open payment request of which rows may be signed. */
+  provisionalEnds(last: AuditRecord): AuditRecord[] {
+    const reason = 'the request is still open, and some of its payments may be signed';
+    return [...this.#open.values()]
+      .filter(({ hasSignings, lacksSignings }) => hasSignings || lacksSignings)
+      .map(({ id }) => ({ ...last, event: 'undecided', id, reason, unneeded: undefined }));
+  }
+
+  #addSigningOfRows({ id, rule, rules, approvers }: RecordOf<'signing'>): void {
+    const draft = this.#open.get(this.#signings.get(id) ?? '');
+    if (draft === undefined) return;
+    draft.hasSignings = true;
+    if (rule !== undefined && draft.rules === undefined) Object.assign(draft, { rule, rules });
+    if (approvers !== undefined && !draft.lacksSignings)
+      draft.rowApprovers = new Set([...(draft.rowApprovers ?? []), ...approvers]);
   }
 
   #draftOf(asked: RequestRecord): EntryDraft {
@@ -163,6 +182,7 @@ export class HistoryLineBuilder {
       keyName: asked.nonce === undefined && key !== undefined ? this.#nameOf(key) : asked.keyName,
       newName: asked.newName,
       isAutomatic: asked.payments?.[0]?.isAutomatic,
+      lacksSignings: carried?.paymentRequest !== undefined,
       lot: asked.lot,
       people: asked.lot === undefined ? undefined : this.#open.get(asked.lot)?.people,
       quorum,
@@ -208,7 +228,10 @@ export class HistoryLineBuilder {
   }
 
   #end(draft: EntryDraft, end: RecordedEnd, { time, n, hash }: AuditRecord): NewRequestLine {
-    const { id, key, messages, people } = draft;
+    const { id, key, messages, rowApprovers } = draft;
+    const people = draft.people?.filter(
+      ({ person, decision }) => decision === 'rejected' || (rowApprovers?.has(person) ?? true),
+    );
     const isAgain = this.#mayBeRejected.get(id) !== undefined;
     const mayBeSigned = end.state === 'done' || end.state === 'undecided';
     this.#open.delete(id);
@@ -316,8 +339,8 @@ function addApprover(
   const entry = { person, decision, time, reason };
   if (at < 0) draft.people = [...people, entry];
   // The approver has approved twice. Show the later approval, because the earlier one may have become
-  // invalid.
-  else if (decision === 'approved') draft.people = people.with(at, entry);
+  // invalid, unless it has been used.
+  else if (decision === 'approved' && !draft.rowApprovers?.has(person)) draft.people = people.with(at, entry);
 }
 
 function endOf(record: AuditRecord, { people }: EntryDraft): RecordedEnd | undefined {

@@ -77,7 +77,7 @@ export class MergedHistory implements Disposable {
    */
   readonly #logs = new Map<
     PartyName,
-    { ends: HistoryLineBuilder; open: Map<string, AuditRecord | undefined> }
+    { ends: HistoryLineBuilder; open: Map<string, AuditRecord | undefined>; last: AuditRecord }
   >();
   readonly #reports = new ExternalSorter();
   readonly #payments = new ExternalSorter();
@@ -85,7 +85,12 @@ export class MergedHistory implements Disposable {
   #count = 0;
 
   take(party: PartyName, record: AuditRecord): void {
-    const log = getOrInsert(this.#logs, party, () => ({ ends: new HistoryLineBuilder(), open: new Map() }));
+    const log = getOrInsert(this.#logs, party, () => ({
+      ends: new HistoryLineBuilder(),
+      open: new Map(),
+      last: record,
+    }));
+    log.last = record;
     const { event } = record;
     if (event === 'holders') for (const holder of record.holders) this.parties.add(holder);
     if (event === 'command' && record.digests) this.hasCommandSignatures = true;
@@ -117,6 +122,8 @@ export class MergedHistory implements Disposable {
    * unknown.
    */
   finish(): void {
+    for (const [party, { ends, last }] of this.#logs)
+      for (const end of ends.provisionalEnds(last)) this.take(party, end);
     for (const [party, { open }] of this.#logs)
       for (const [id, gate] of open) {
         const reason = `the log of ${party} ends while the request is running`;

@@ -21,7 +21,7 @@ import {
   textOf,
 } from './entry.js';
 import { isKeyId, type ValidatedHistoryFilter } from './filter.js';
-import { unwrittenLines } from './from-logs.js';
+import { type NewHistoryLine, provisionalLines, unwrittenLines } from './from-logs.js';
 import type { KeyNames } from './line-builder.js';
 import { monthFile, monthOf, monthsIn, newestLine } from './months.js';
 import { withOutcomes } from './payments.js';
@@ -84,7 +84,7 @@ export async function* search(
   const source = { ...options, warn };
   const { key, payee } = filter;
   const name = key === undefined || isKeyId(key) ? undefined : key;
-  const named = name === undefined ? undefined : await lastNamed(name, source);
+  const named = name === undefined ? undefined : await lastNamed(name, filter, source);
   const isMatch = matcherOf(filter, named, warn);
   if (isMatch === undefined) return;
   const keyId = named === undefined ? key : named.key;
@@ -140,9 +140,18 @@ export function matcherOf(
  * Returns the newest line about a key with this name. Prefers a line that also has the key's id, because the
  * search can then find the key's requests under its other names too.
  */
-async function lastNamed(name: string, source: HistorySearchOptions): Promise<HistoryLine | undefined> {
+async function lastNamed(
+  name: string,
+  { person }: ValidatedHistoryFilter,
+  source: HistorySearchOptions,
+): Promise<HistoryLine | undefined> {
   let lineWithoutKeyId: HistoryLine | undefined;
-  for await (const line of linesWith(() => [[fieldNeedle('keyName', `${name}"`)]], {}, false, source)) {
+  for await (const line of linesWith(
+    () => [[fieldNeedle('keyName', `${name}"`)]],
+    { person },
+    false,
+    source,
+  )) {
     if (line.keyName !== name) continue;
     if (line.key !== undefined) return line;
     lineWithoutKeyId = line;
@@ -273,18 +282,21 @@ class PaymentLines {
  */
 function* blocksOf(
   newest: AnyHistoryLine | undefined,
-  { since, until }: ValidatedHistoryFilter,
+  { since, until, person }: ValidatedHistoryFilter,
   { folder, warn, nameOf }: HistorySearchOptions,
 ): Generator<{ readonly block: Buffer; readonly path: string; readonly isLater?: boolean }> {
   const unreadable = (error: unknown): void => warn(`${asMpcError(error).message}, and was passed over`);
   const months = monthsIn(folder, unreadable).filter((month) =>
     isWithin(month, { since: since && monthOf(since) }),
   );
+  const blockOf = (lines: readonly NewHistoryLine[]): Buffer =>
+    Buffer.from(lines.map((line) => textOf({ ...line, n: 0 })).join(''));
   try {
-    for (const lines of unwrittenLines(folder, newest, nameOf)) {
-      const texts = lines.map((line) => textOf({ ...line, n: 0 }));
-      yield { block: Buffer.from(texts.join('')), path: folder };
-    }
+    // A payment request can stay open for days after it has paid rows. Whoever asks what a stolen passkey has
+    // approved must see those.
+    for (const lines of person === undefined ? [] : provisionalLines(folder))
+      yield { block: blockOf(lines.map((line) => ({ ...line, replacesEarlier: true }))), path: folder };
+    for (const lines of unwrittenLines(folder, newest, nameOf)) yield { block: blockOf(lines), path: folder };
   } catch (error) {
     unreadable(error);
   }

@@ -8,9 +8,10 @@ import { CSV_HEAD, csvRows, MERGED_CSV_HEAD } from '#src/storage/history/csv.js'
 import type { StoredHistoryEntry } from '#src/storage/history/entry.js';
 import { filterOf, type RawHistoryFilter } from '#src/storage/history/filter.js';
 import { MergedHistory } from '#src/storage/history/merged-history.js';
-import { KEY, requestId } from '../../support/storage/audit-logs.js';
+import { KEY, requestId, signing } from '../../support/storage/audit-logs.js';
 import {
   asksToPay,
+  decisionOf,
   factsOfPayment,
   found,
   logAt,
@@ -175,6 +176,33 @@ test('a search for an approver finds what they have sent, replaced or proposed a
       entries.map(({ id }) => id),
       [3, 2, 1].map((number) => requestId(number)),
     );
+});
+
+test('an open payment request is found by the approvers of its signed rows, or by all if some are unknown', async () => {
+  const id = 'a'.repeat(64);
+  const asked = asksToPay(1, {
+    id,
+    payments: [{ id: ID }],
+    paymentRequest: { folders: ['0'.repeat(16), '1'.repeat(16)], without: [] },
+  });
+  const approvals = ['ann', 'bea'].map((person) => decisionOf(person, 1, { id }));
+  const row: AuditEvent[] = [
+    asksToPay(2, { payments: [{ id: ID, request: id }] }),
+    { ...signing(2), rule: 'large', approvers: ['bea'] },
+  ];
+  const carried: AuditEvent = { ...asked, event: 'carried', approved: true, signing: false };
+  for (const [events, person, count] of [
+    [[asked, ...approvals], 'bea', 0],
+    [[asked, ...approvals, ...row], 'bea', 1],
+    [[asked, ...approvals, ...row], 'ann', 0],
+    [[carried, ...approvals], 'ann', 1],
+    [[carried, ...approvals, ...row], 'ann', 1],
+  ] as const) {
+    const folder = newFolder();
+    logAt(folder)(MAY, ...STARTED, ...events);
+    assert.equal((await found(folder, { person })).entries.length, count);
+    assert.equal((await merged({ bob: events }, { person })).length, count);
+  }
 });
 
 test('a request is found by its exact idempotency key, in one history and in the merged one', async () => {

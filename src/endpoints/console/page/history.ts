@@ -178,7 +178,7 @@ function line(row: HistoryRow): { readonly id: string; readonly cells: readonly 
     id: `ended-${row.id}`,
     cells: [
       [
-        element('a', { href: addressOf(`history/${row.id}`) }, titleOf(row)),
+        element('a', { href: addressOf(`${row.isOpen ? 'requests' : 'history'}/${row.id}`) }, titleOf(row)),
         element('p', { class: 'quiet small' }, who.join(' · ')),
         row.note
           ? element('p', { class: 'quiet small' }, 'Note: ', element('q', {}, readable(row.note)))

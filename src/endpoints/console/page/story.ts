@@ -47,7 +47,8 @@ export const stateLabel = (state: HistoryRow['state']): string =>
   state === 'undecided' ? 'Outcome unknown' : capital(state);
 
 /** Returns the words and the colour for the end of a request. */
-function endLabel({ state, isOutdated, isOnlyHere, paymentStates }: HistoryRow): [string, Tone] {
+function endLabel({ state, isOutdated, isOnlyHere, isOpen, paymentStates }: HistoryRow): [string, Tone] {
+  if (isOpen) return ['Still open', 'caution'];
   if (isOutdated) return ['Outdated', 'plain'];
   if (isOnlyHere) return [`${state === 'rejected' ? 'Refused' : stateLabel(state)} at this party`, 'caution'];
   // For the request of a payment, a green "Done" would read as paid.

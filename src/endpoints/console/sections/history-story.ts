@@ -56,6 +56,8 @@ export interface HistoryRow
   readonly isOnlyHere: boolean;
   /** The outcome of such a request, once its initiator has reported it. */
   readonly outcome: EndState | undefined;
+  /** True for a payment request that a search by approver has found before its end. */
+  readonly isOpen: boolean;
   /** Set if the request signs payments: the states that they have, as far as the history knows them. */
   readonly paymentStates: readonly NonNullable<HistoryPayment['state']>[] | undefined;
 }
@@ -178,6 +180,7 @@ export function rowOf(
     proposer: proposerIn({ operation, from, client, note }),
     sender: entry.messages?.[0]?.payment?.by,
     isOutdated: isOutdatedProposal(entry),
+    isOpen: state === 'undecided' && context.audit.unfinished().has(id),
     isOnlyHere,
     outcome: isOnlyHere ? reported : undefined,
     transaction: entry.transaction,
