@@ -35,6 +35,11 @@ const partsOf = ({
 export function totalOf(messages: readonly PayingMessage[], catalog: Chains): string | undefined {
   const parts = messages.flatMap(partsOf);
   if (parts.length < 2 && (parts[0]?.facts.to?.length ?? 0) < 2) return undefined;
+  return sumOf(messages, catalog);
+}
+
+/** Like {@link totalOf}, but also for a single payment. */
+export function sumOf(messages: readonly PayingMessage[], catalog: Chains): string | undefined {
   const paid = messages.flatMap((message) => paidBy(message, catalog)).filter(({ units }) => units > 0n);
   if (paid.length === 0) return undefined;
   // The same symbol can have another value on another chain, such as a test network.
@@ -46,7 +51,7 @@ export function totalOf(messages: readonly PayingMessage[], catalog: Chains): st
     return `${decimal(units, MAX_DECIMALS)} ${asset}${where}`;
   });
   if (totals.length > MAX_ASSETS) totals.push(countOf(totals.splice(MAX_ASSETS).length, 'more asset'));
-  const others = parts.filter(({ facts }) => !isPayment(facts)).length;
+  const others = messages.flatMap(partsOf).filter(({ facts }) => !isPayment(facts)).length;
   return totals.join(' and ') + (others === 0 ? '' : `, besides ${countOf(others, 'other action')}`);
 }
 

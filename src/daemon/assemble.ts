@@ -25,6 +25,7 @@ import { EarlierRejections } from './history/earlier-rejections.js';
 import { EarlierRequests } from './history/earlier-requests.js';
 import { KeptRequests } from './history/kept-requests.js';
 import { rememberDecision } from './history/remember.js';
+import { RowStates } from './history/row-states.js';
 import { Backups } from './keys/backups.js';
 import { ClusterLimits } from './limits/cluster-limits.js';
 import { type PeerLatencies, PipelineDepth } from './presignatures/pipeline-depth.js';
@@ -212,6 +213,9 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     ),
     earlierRejections: new EarlierRejections(parts.journal),
     earlierRequests: new EarlierRequests(store.folder, audit.unfinished(), signal),
+    rowStates: new RowStates({ self, audit, rows, clock, journal: parts.journal }, (payment) =>
+      daemon.claims.store.get(nameOf(payment)),
+    ),
     compute: peers.compute,
     isUp,
     reconnectingMillis: peers.reconnectingMillis,

@@ -23,6 +23,7 @@ import type { DiskWatch } from './disk-watch.js';
 import type { EarlierRejections } from './history/earlier-rejections.js';
 import type { EarlierRequests } from './history/earlier-requests.js';
 import type { KeptRequests } from './history/kept-requests.js';
+import type { RowStates } from './history/row-states.js';
 import type { Backups } from './keys/backups.js';
 import type { ClusterLimits } from './limits/cluster-limits.js';
 import type { PeerLinks } from './peer-states.js';
@@ -93,6 +94,7 @@ export interface DaemonContext extends Recording, PeerLinks {
   readonly kept: KeptRequests;
   readonly earlierRejections: EarlierRejections;
   readonly earlierRequests: EarlierRequests;
+  readonly rowStates: RowStates;
   readonly policyApprovals: PolicyApprovals;
   readonly limits: ClusterLimits;
   readonly rows: PaymentRows;
@@ -123,6 +125,7 @@ export interface PublicContext
       | 'backups'
       | 'kept'
       | 'earlierRequests'
+      | 'rowStates'
     >,
     Pick<
       DaemonContext,

@@ -12,6 +12,7 @@ import type { ValidRequest } from '../daemon/validate-request.js';
 import type { DecodedItem } from '../party/operation.js';
 import { termsOf } from '../party/payment-fields.js';
 import { indexesOf } from '../service/ledger/indexes.js';
+import { rowStatesOf } from '../service/ledger/request-rows.js';
 import type { Service } from '../service/service.js';
 import { unlessFileFails } from '../storage/files/files.js';
 import { checksummed } from './describe.js';
@@ -38,7 +39,7 @@ export interface Transfer {
 const REMARKS = ['warning', 'unlisted', 'hold', 'amount', 'duplicate', 'new', 'several'] as const;
 
 export interface Remark {
-  readonly is: (typeof REMARKS)[number];
+  readonly is: (typeof REMARKS)[number] | keyof typeof ENDS;
   readonly text: string;
 }
 
@@ -131,16 +132,28 @@ export function headingOf(service: Service, valid: ValidRequest | undefined): Pa
   };
 }
 
+const ENDS = { signed: 'Already signed', failed: 'Failed or cancelled' } as const;
+
 export async function rowsOfRequest(
   service: Service,
   valid: ValidRequest | undefined,
 ): Promise<PaymentRow[] | undefined> {
   const transfers = transfersOf(service, valid);
-  return transfers && (await rowsOf(service, transfers));
+  if (transfers === undefined) return undefined;
+  const ends = rowStatesOf(service.context, valid!.id).map(({ is, isCertain }): Remark | undefined =>
+    is === 'signed' || is === 'failed'
+      ? { is, text: ENDS[is] + (isCertain ? '' : `, according to ${valid!.from}`) }
+      : undefined,
+  );
+  return await rowsOf(service, transfers, ends);
 }
 
 /** Returns the rows with the gravest remarks first, and otherwise in their order. */
-export async function rowsOf(service: Service, transfers: readonly Transfer[]): Promise<PaymentRow[]> {
+export async function rowsOf(
+  service: Service,
+  transfers: readonly Transfer[],
+  ends: readonly (Remark | undefined)[] = [],
+): Promise<PaymentRow[]> {
   const { scan, duplicates } = indexesOf(service.daemon, service.context);
   await scan.finish();
   const [likely, medians] = [duplicates.of(transfers), mediansOf(transfers)];
@@ -150,14 +163,15 @@ export async function rowsOf(service: Service, transfers: readonly Transfer[]): 
   for (const [at, { warnings, ...transfer }] of transfers.entries()) {
     const { to, note, chain } = transfer;
     const [payee, times] = [labelOf(service, to), seen.get(to.toLowerCase())!];
-    const texts: Readonly<Record<Remark['is'], readonly string[] | string | false | undefined>> = {
-      warning: warnings,
-      unlisted: payee === undefined && 'Not in any list',
-      hold: payee?.includes(', on hold until ') && 'On hold',
-      ...amountRemarks(service, transfer, medians.get(`${chain} ${transfer.asset}`)!),
-      duplicate: likely[at] && duplicateRemark(likely[at]),
-      several: times > 1 && !likely[at] && `${times} payments to this address`,
-    };
+    const texts: Readonly<Record<(typeof REMARKS)[number], readonly string[] | string | false | undefined>> =
+      {
+        warning: warnings,
+        unlisted: payee === undefined && 'Not in any list',
+        hold: payee?.includes(', on hold until ') && 'On hold',
+        ...amountRemarks(service, transfer, medians.get(`${chain} ${transfer.asset}`)!),
+        duplicate: likely[at] && duplicateRemark(likely[at]),
+        several: times > 1 && !likely[at] && `${times} payments to this address`,
+      };
     const remarks = REMARKS.flatMap((is) => [texts[is] || []].flat().map((text) => ({ is, text })));
     rows.push({
       ...transfer,
@@ -165,11 +179,11 @@ export async function rowsOf(service: Service, transfers: readonly Transfer[]): 
       note: note && legibleLines(note),
       payee,
       chainName: chainName(chain, service.context.cluster),
-      remarks,
+      remarks: ends[at] ? [...remarks, ends[at]] : remarks,
     });
   }
-  const rankOf = ({ remarks: [first] }: PaymentRow): number =>
-    first ? REMARKS.indexOf(first.is) : REMARKS.length;
+  const ranks = new Map<string | undefined, number>(REMARKS.map((is, at) => [is, at]));
+  const rankOf = ({ remarks: [first] }: PaymentRow): number => ranks.get(first?.is) ?? ranks.size;
   return rows.sort((a, b) => rankOf(a) - rankOf(b));
 }
 

@@ -155,7 +155,9 @@ test('approvers are warned of a payment id that was in an earlier request, also 
     store.delete(store.get(nameOf({ key: cluster.key, path: '', id: 'a' }))!);
   }
   const second = await waiting(cluster, 'a', '3');
-  const warning = new RegExp(`^the payment id "a" is also in the request ${first.slice(0, 16)}:[^\n]*$`);
+  const warning = new RegExp(
+    `^the payment id "a" is also in the request ${first.slice(0, 16)}: it was signed[^\n]*$`,
+  );
   assert.match(await warningsAt(cluster, 'bob', second), warning);
   const folder = cluster.daemons.homes.folderOf('bob');
   const afterRestart = async (): Promise<string> => {
@@ -171,8 +173,42 @@ test('approvers are warned of a payment id that was in an earlier request, also 
   assert.match(await afterRestart(), /bob has not read all earlier payments/);
 });
 
+test('a row counts as dropped only in the named folder, after a final end, and while signed rows are kept', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const { audit, record, rowStates } = cluster.daemons.at('bob').context;
+  const real = await waiting(cluster, 'a', '2');
+  const { request } = audit.unfinished().get(real)!;
+  const stateOf = (id: string): string => rowStates.of(id, [{ key: cluster.key, path: '', id: 'a' }])[0]!.is;
+  const ended = (digit: string, state?: 'cancelled', folders = request.paymentRequest!.folders): string => {
+    const id = digit.repeat(64);
+    record({ ...request, event: 'requested', id, paymentRequest: { folders, without: [] } });
+    record({ event: 'failed', id, code: 'INTERRUPTED', reason: 'ended', state });
+    return id;
+  };
+  const [final, lost] = [ended('1', 'cancelled'), '0'.repeat(16)];
+  assert.deepEqual([final, real, ended('2'), ended('3', 'cancelled', [lost, lost])].map(stateOf), [
+    'dropped',
+    'unsigned',
+    'unsigned',
+    'unsigned',
+  ]);
+  cluster.clock.pass(50 * DAY);
+  assert.equal(stateOf(final), 'unsigned');
+});
+
+test('the rejection of a payment is shown when it comes back as a row of a file', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const first = await waiting(cluster, 'a', '2');
+  cluster.reject(first);
+  await cluster.reaches('alice', 'a', 'failed');
+  await cluster.run('alice', 'pay', { payments: [row('b', '3'), row('a#2', '2')] });
+  await cluster.pass(5_000);
+  const { request } = await cluster.run('bob', 'request', { id: (await cluster.get('alice', 'b')).request });
+  assert.equal(request.earlierRejections?.[0]?.id, first);
+});
+
 test('replacements, signings of a payment request, and other accounts share no payment id', () => {
-  const [first, second] = ['1'.repeat(64), '2'.repeat(64)];
+  const [first, second] = ['1'.repeat(64), '1'.repeat(32) + '2'.repeat(32)];
   const plain = { key: 'k', items: ['ethereum 00 1'], payments: [{ id: 'a' }] };
   const count = (earlier: object, later: object): number => {
     const unfinished = new Map([[first, { request: earlier }]]);

@@ -5,6 +5,7 @@
  */
 import { type EarlierRejection, earlierRejectionSchema } from '../../api/history-schemas.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
+import { asksToPay, type LoggedPayments } from './earlier-requests.js';
 
 /** The maximum number of rejected messages that are remembered. The oldest are dropped first. */
 const MAX_REJECTED_MESSAGES = 20_000;
@@ -12,21 +13,15 @@ const MAX_REJECTED_MESSAGES = 20_000;
 const SHOWN = 3;
 
 /**
- * The key id of a request, and its messages as the audit log lists them. Each entry of `items` describes one
- * message, and begins with `TYPE HASH`.
- */
-interface LoggedMessages {
-  readonly key?: string | undefined;
-  readonly items?: readonly string[] | undefined;
-}
-
-/**
  * Returns the table's lookup key for each message. It consists only of the signing key's id and the message
  * hash. So a rejected message is recognised even if it comes back with another message type or derivation
- * path.
+ * path. A payment has the hash of its content instead, because its nonce and fees differ in each request.
  */
-const tableKeys = ({ key, items = [] }: LoggedMessages): string[] =>
-  items.map((item) => `${key} ${item.split(' ')[1]}`);
+const tableKeys = ({ key, items = [], payments = [] }: LoggedPayments): string[] =>
+  items.map((item, at) => {
+    const tag = payments[at];
+    return `${key} ${(asksToPay(tag) && tag.terms?.content) || item.split(' ')[1]}`;
+  });
 
 export class EarlierRejections {
   readonly #table: JournalTable<EarlierRejection>;
@@ -45,7 +40,7 @@ export class EarlierRejections {
    * Stores a rejection for each of the messages. If an earlier request with the same message was rejected
    * too, the new rejection replaces the old one.
    */
-  add(rejected: LoggedMessages, rejection: EarlierRejection): void {
+  add(rejected: LoggedPayments, rejection: EarlierRejection): void {
     for (const key of tableKeys(rejected)) {
       // The same request can be rejected twice: by a second approver, or again after a restart. Keep the
       // first rejection.
@@ -65,10 +60,11 @@ export class EarlierRejections {
    * Returns the latest rejections of any of `messages`, newest first, or undefined if there are none.
    * Rejections of the request `id` itself are left out.
    */
-  of(id: string, messages: LoggedMessages): EarlierRejection[] | undefined {
+  of(id: string, messages: LoggedPayments): EarlierRejection[] | undefined {
     if (this.#keys.size === 0) return undefined;
     const found = new Map<string, EarlierRejection>();
-    for (const key of tableKeys(messages)) {
+    // The rejection of a request that was not open here comes without its payments.
+    for (const key of new Set([messages, { ...messages, payments: [] }].flatMap(tableKeys))) {
       const rejection = this.#table.get(key);
       if (rejection !== undefined && rejection.id !== id) found.set(rejection.id, rejection);
     }

@@ -4,12 +4,15 @@
  * and the history that is derived from it.
  */
 import { setImmediate } from 'node:timers/promises';
+import { getOrInsert } from '../../core/collections.js';
 import { HashIndex } from '../../core/hash-index.js';
 import { BlockFile } from '../../storage/files/blocks.js';
 import { lineIn, type StoredHistoryEntry } from '../../storage/history/entry.js';
 import { unwrittenLines } from '../../storage/history/from-logs.js';
 import { monthFile, monthsIn, newestLine } from '../../storage/history/months.js';
 import { nameOfPayment } from '../../storage/history/payments.js';
+import type { PaymentRef } from '../claims/claim.js';
+import { ID_DIGITS } from './row-states.js';
 
 /** The history is read as far back as an id is kept, which is 400 days. */
 const MONTHS = 15;
@@ -21,10 +24,11 @@ interface Tag {
   readonly id: string;
   readonly replaces?: unknown;
   readonly request?: unknown;
+  readonly terms?: { readonly content?: string | undefined } | undefined;
 }
 
-/** A request as the audit log lists it. Each of the `items` ends with its path, if it has one. */
-interface LoggedPayments {
+/** A request as the audit log lists it. Each of the `items` is `TYPE HASH BYTES`, and then any path. */
+export interface LoggedPayments {
   readonly key?: string | undefined;
   readonly items?: readonly string[] | undefined;
   readonly payments?: readonly (Tag | undefined)[] | undefined;
@@ -34,16 +38,18 @@ interface LoggedPayments {
 export const asksToPay = (tag: Tag | undefined): tag is Tag =>
   tag !== undefined && tag.replaces === undefined && tag.request === undefined;
 
-const rowsOf = ({ key, items, payments = [] }: LoggedPayments): (readonly [id: string, text: string])[] =>
+export const paymentsOf = ({ key = '', items, payments = [] }: LoggedPayments): PaymentRef[] =>
   payments.flatMap((tag, at) =>
-    asksToPay(tag) ? [[tag.id, nameOfPayment(key, items?.[at]?.split(' ')[3], tag.id)]] : [],
+    asksToPay(tag) ? { key, path: items?.[at]?.split(' ')[3] ?? '', id: tag.id } : [],
   );
 
-/** 96 bits of a request's id are too many for a requester to give two requests the same. */
-const numbersOf = (id: string): number[] => [0, 8, 16].map((at) => Number.parseInt(id.slice(at, at + 8), 16));
+const textOf = ({ key, path, id }: PaymentRef): string => nameOfPayment(key, path, id);
+
+const numbersOf = (id: string): number[] =>
+  Array.from({ length: ID_DIGITS / 8 }, (_, at) => Number.parseInt(id.slice(8 * at, 8 * at + 8), 16));
 
 export class EarlierRequests {
-  readonly #index = new HashIndex(3);
+  readonly #index = new HashIndex(ID_DIGITS / 8);
   #history: 'unread' | 'reading' | 'read' | 'unreadable' = 'unread';
 
   constructor(
@@ -55,23 +61,23 @@ export class EarlierRequests {
   }
 
   add(id: string, request: LoggedPayments): void {
-    for (const [, text] of rowsOf(request)) this.#index.add(text, numbersOf(id));
+    for (const payment of paymentsOf(request)) this.#index.add(textOf(payment), numbersOf(id));
   }
 
   /**
-   * Returns the payment ids of the request `id` that other requests have too, by the first digits of such a
+   * Returns the payments of the request `id` that other requests have too, by the first digits of such a
    * request. The first call begins to read the history. Until that is done, `isComplete` is false.
    */
   of(
     id: string,
     request: LoggedPayments,
-  ): { readonly shared: Map<string, Set<string>>; readonly isComplete: boolean } {
-    const [rows, shared] = [rowsOf(request), new Map<string, Set<string>>()];
+  ): { readonly shared: Map<string, Set<PaymentRef>>; readonly isComplete: boolean } {
+    const [rows, shared] = [paymentsOf(request), new Map<string, Set<PaymentRef>>()];
     if (rows.length > 0 && this.#history === 'unread') void this.#readHistory();
-    for (const [payment, text] of rows)
-      for (const numbers of this.#index.find(text)) {
+    for (const payment of rows)
+      for (const numbers of this.#index.find(textOf(payment))) {
         const other = numbers.map((each) => each.toString(16).padStart(8, '0')).join('');
-        if (!id.startsWith(other)) shared.set(other, (shared.get(other) ?? new Set<string>()).add(payment));
+        if (!id.startsWith(other)) getOrInsert(shared, other, () => new Set()).add(payment);
       }
     return { shared, isComplete: rows.length === 0 || this.#history === 'read' };
   }

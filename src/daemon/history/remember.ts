@@ -12,7 +12,10 @@ const isRejection = (event: AuditEventOf<'approval' | 'decided'>): boolean =>
 
 /** Called with each audit record that the daemon has just written. */
 export function rememberDecision(event: AuditEvent, context: DaemonContext, daemon: Daemon): void {
-  if (event.event === 'requested') context.earlierRequests.add(event.id, event);
+  if (event.event === 'requested') {
+    context.earlierRequests.add(event.id, event);
+    context.rowStates.add(event);
+  }
   if ((event.event === 'approval' || event.event === 'decided') && isRejection(event)) {
     const { content } =
       daemon.initiator.find(event.id)?.request ?? daemon.participant.find(event.id)?.valid ?? {};

@@ -7,6 +7,7 @@ import type { FrozenDescription } from '../../api/freeze-schemas.js';
 import { joined } from '../../approvals/wording.js';
 import type { NotificationEvent } from '../../config/notification-settings.js';
 import type { Settings } from '../../config/settings.js';
+import { sumOf } from '../../content/total.js';
 import { fromHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
 import type { FileProgress, Payment } from '../../core/payment.js';
@@ -17,6 +18,7 @@ import { nameOfKey } from '../../daemon/host.js';
 import { remainingSuspension } from '../../service/approvals/approvals.js';
 import { voidedApprovalsOf, voidedByChange, whyVoid } from '../../service/approvals/voided-by-change.js';
 import { describeFrozen } from '../../service/describe-frozen.js';
+import { rowStatesOf } from '../../service/ledger/request-rows.js';
 import { findRequest } from '../../service/open-requests.js';
 import { unlessEmpty } from '../../service/unless-empty.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
@@ -87,9 +89,12 @@ export function aboutRequest(
   const { from, client, operation, key, keyName } = context.audit.unfinished().get(id)?.request ?? {};
   const { facts, total, messages = [] } = open?.valid ?? {};
   const summary = messages.length === 1 ? messages[0]!.summary : facts?.summary;
-  const payments = messages.flatMap(({ payment, summary }) => {
+  const states = rowStatesOf(context, id);
+  const signed = messages.filter((_, at) => states[at]?.is === 'signed');
+  const countOf = (state: 'signed' | 'failed'): number => states.filter(({ is }) => is === state).length;
+  const payments = messages.flatMap(({ payment, summary }, at) => {
     const { request: _, terms: __, ...shown } = payment ?? {};
-    return 'id' in shown ? { ...shown, summary } : [];
+    return 'id' in shown ? { ...shown, summary, state: states.length > 1 ? states[at]?.is : undefined } : [];
   });
   return {
     id,
@@ -100,6 +105,16 @@ export function aboutRequest(
     total,
     payments: payments.length === 0 ? undefined : payments.slice(0, MAX_LISTED_PAYMENTS),
     morePayments: payments.slice(MAX_LISTED_PAYMENTS).length || undefined,
+    paymentCount: states.length || undefined,
+    progress:
+      states.length > 1
+        ? {
+            signed: countOf('signed'),
+            signedTotal: sumOf(signed, context.cluster),
+            failed: countOf('failed'),
+            isCertain: states.every(({ isCertain }) => isCertain),
+          }
+        : undefined,
     grave: riskFlagsIn(messages),
     note: facts?.note,
     replaces: facts?.predecessors?.at(-1),

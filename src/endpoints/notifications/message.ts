@@ -6,9 +6,22 @@ import type { PartyName } from '../../core/errors.js';
 import { type FileProgress, PAYMENT_STATES, type Payment } from '../../core/payment.js';
 import { isolated, legible } from '../../core/untrusted.js';
 import { quotesRequester, summaryWords } from '../../crypto/access/policy-words.js';
+import type { RowState } from '../../daemon/history/row-states.js';
 import type { EndState } from '../../daemon/requests/states.js';
 import type { DecodedPayment } from '../../party/operation.js';
 import { isOutdatedProposal, proposerIn } from '../../storage/audit/proposal.js';
+
+interface ListedPayment extends DecodedPayment {
+  readonly summary: string;
+  readonly state?: RowState['is'] | undefined;
+}
+
+/** How many of a request's payments are signed, or have failed unsigned. Only its signers are certain. */
+interface PaymentProgress extends Pick<RowState, 'isCertain'> {
+  readonly signed: number;
+  readonly signedTotal: string | undefined;
+  readonly failed: number;
+}
 
 /**
  * The fields that are posted to the chat service's webhook. No field may have a name that chat servers
@@ -38,8 +51,11 @@ export interface Notification {
   /** The total of each asset, if the request has several payments. */
   readonly total?: string | undefined;
   /** The first few of the payments whose transactions the request signs, and the number of the others. */
-  readonly payments?: readonly (DecodedPayment & { readonly summary: string })[] | undefined;
+  readonly payments?: readonly ListedPayment[] | undefined;
   readonly morePayments?: number | undefined;
+  /** The number of rows of a payment request. `progress` is set if it has several, and was open here. */
+  readonly paymentCount?: number | undefined;
+  readonly progress?: PaymentProgress | undefined;
   readonly payment?: Payment | undefined;
   /** The file whose payments have all ended, with the person who has sent it. */
   readonly paymentFile?: (FileProgress & Pick<Payment, 'by'>) | undefined;
@@ -108,13 +124,19 @@ const HEADINGS: Readonly<Record<Notification['event'], string>> = {
   test: 'Test notification',
 };
 
+/** A payment request is `done` if any of its rows is signed. */
+function signedHeading({ paymentCount = 1, progress }: Notification): string {
+  if (paymentCount === 1 || progress?.signed === paymentCount) return 'Request signed';
+  return progress?.isCertain ? 'Request signed in part' : 'Request signed in full or in part';
+}
+
 function headingOf(notification: Notification): string {
   const { event, operation, voided, reason } = notification;
   if (notification.paymentFile)
     return `${notification.paymentFile.earlier ? 'New rows of a file' : 'File'} ${event === 'paid' ? 'paid' : 'not paid in full'}`;
   if (voided) return 'Approval needed again';
   if (event === 'held' && reason !== undefined) return 'Approved payments wait for a signer';
-  if (event === 'done' && operation === 'sign') return 'Request signed';
+  if (event === 'done' && operation === 'sign') return signedHeading(notification);
   return isOutdatedProposal(notification) ? 'Proposal outdated' : HEADINGS[event];
 }
 
@@ -173,13 +195,37 @@ const requestText = ({ summary, operation }: Notification): string | undefined =
     ? (summary?.replace(SEVERAL_MESSAGES, '$1') ?? operation)
     : summaryWords(summary);
 
+function totalLines({ event, total, paymentCount = 1, progress }: Notification): (string | undefined)[] {
+  const { signed = 0, signedTotal, failed = 0, isCertain } = progress ?? {};
+  const isWhole = event === 'done' ? paymentCount === 1 || signed === paymentCount : signed + failed === 0;
+  if (isWhole) return [line('Total', total)];
+  const part = (label: string, count: number, sum?: string): string | undefined =>
+    count === 0
+      ? undefined
+      : line(
+          isCertain ? label : `${label} so far (unverified)`,
+          `${count} of ${paymentCount} payments${sum ? `, ${sum}` : ''}`,
+        );
+  return [
+    line('Total requested', total),
+    part('Signed', signed, signedTotal),
+    part('Failed or cancelled', failed),
+  ];
+}
+
+function paymentLabel({ event, progress }: Notification, state: ListedPayment['state']): string {
+  if (!progress?.isCertain) return 'Payment';
+  if (event === 'done') return state === 'signed' ? 'Payment' : 'Not signed';
+  return state === 'signed' ? 'Already signed' : state === 'failed' ? 'Failed' : 'Payment';
+}
+
 /** The summary of a request with one payment is that of the payment, so it is not repeated. */
-const paymentLines = ({ payments = [], morePayments }: Notification) => [
-  ...payments.flatMap(({ summary, note }) => [
-    payments.length > 1 && line('Payment', summary),
+const paymentLines = (notification: Notification) => [
+  ...(notification.payments ?? []).flatMap(({ summary, note, state }, _, all) => [
+    all.length > 1 && line(paymentLabel(notification, state), summary),
     line("Payment's note (unverified)", note),
   ]),
-  morePayments && `And ${morePayments} more.`,
+  notification.morePayments && `And ${notification.morePayments} more.`,
 ];
 
 export function chatText(notification: Notification): string {
@@ -198,7 +244,7 @@ export function chatText(notification: Notification): string {
       : line('Request', requestText(notification)),
     ...(notification.warnings ?? []).map((warning) => line('Warning', warning)),
     line('Policy hash', notification.policy),
-    line('Total', notification.total),
+    ...totalLines(notification),
     line('High risk', notification.grave?.join(', ')),
     ...(payment ? endLines(payment) : paymentLines(notification)),
     ...(paymentFile ? fileLines(paymentFile) : []),

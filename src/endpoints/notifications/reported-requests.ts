@@ -35,6 +35,7 @@ export const reportedRequestSchema = z.strictObject({
     operation: text,
     summary: text,
     total: text,
+    paymentCount: z.int().optional(),
     note: text,
     key: text,
     keyName: text,
@@ -232,7 +233,7 @@ export class ReportedRequests {
   #remember(details: NotificationDetails, change: Partial<ReportedRequest> = {}): void {
     const { context, settings } = this.#source;
     const { table } = this.#options;
-    const { id, event, from, client, operation, summary, total, note, key, keyName } = details;
+    const { id, event, from, client, operation, summary, total, paymentCount, note, key, keyName } = details;
     if (id === undefined || from === undefined) return;
     const entry = this.#entryOf(id);
     const about = {
@@ -241,6 +242,7 @@ export class ReportedRequests {
       operation,
       summary: summary && legible(summary, MAX_SUMMARY),
       total,
+      paymentCount,
       note,
       key,
       keyName,

@@ -21,7 +21,7 @@ import { notOpenError } from '../../daemon/statements/decisions.js';
 import { approvalRequest } from '../../daemon/validate-request.js';
 import { clampedDate } from '../../storage/audit/fields.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
-import { paymentWarningsOf } from '../ledger/warnings.js';
+import { earlierRejectionsOf, paymentWarningsOf } from '../ledger/warnings.js';
 import { findRequest, waitReasonOf } from '../open-requests.js';
 import type { DaemonView, PublicParts } from '../parts.js';
 import { unlessEmpty } from '../unless-empty.js';
@@ -120,7 +120,7 @@ export function explain(
   { context, daemon }: DaemonView,
   { id, limits }: CommandParams<'explain'>,
 ): CommandResult<'explain'> {
-  const { self, policyApprovals, statements, earlierRejections } = context;
+  const { self, policyApprovals, statements } = context;
   const { decision, verdicts, people } = policyApprovals.judge(openRequest(daemon, self, id));
   const listed = findRequest(daemon, self, id)!;
   const rejection = statements.decisions.rejectionOf(id);
@@ -147,7 +147,7 @@ export function explain(
     suspensions: unlessEmpty(suspensions),
     unreached: unlessEmpty(statements.reports.unreached),
     waitsBecause: limits ? waitReasonOf(context, listed) : undefined,
-    earlierRejections: earlierRejections.of(id, listed.request.facts),
+    earlierRejections: earlierRejectionsOf(context, listed),
     paymentWarnings: limits ? paymentWarningsOf(daemon, context, listed) : undefined,
   };
 }

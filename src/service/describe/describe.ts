@@ -51,7 +51,7 @@ import { printId, type Sharing } from '../../protocol/key-share.js';
 import type { ListedKey, ListedSharing, PublicStore, StoredKey } from '../../storage/keystore/keystore.js';
 import { describeFrozen } from '../describe-frozen.js';
 import { transactionsOf } from '../ethereum/transaction-store.js';
-import { paymentWarningsOf } from '../ledger/warnings.js';
+import { earlierRejectionsOf, paymentWarningsOf } from '../ledger/warnings.js';
 import {
   awaitsApprovers,
   findRequest,
@@ -301,7 +301,7 @@ export const describeForApprovers = (
   { limits }: Pick<CommandParams<'request'>, 'limits'> = {},
 ): RequestDescription => ({
   ...describeWithKeyName(context, listed),
-  earlierRejections: context.earlierRejections.of(listed.request.id, listed.request.facts),
+  earlierRejections: earlierRejectionsOf(context, listed),
   paymentWarnings: limits ? paymentWarningsOf(daemon, context, listed) : undefined,
   waitsForPeople: awaitsApprovers(context, listed) || undefined,
   waitsBecause: limits ? waitReasonOf(context, listed) : undefined,

@@ -1,8 +1,13 @@
-/** Warns approvers of payments that may be paid twice, and of ids that several requests have. */
+/** Warns approvers of payments that may be paid twice, of repeated ids, and of earlier rejections. */
+import { isDeepStrictEqual } from 'node:util';
+import type { EarlierRejection } from '../../api/history-schemas.js';
+import { joined } from '../../approvals/wording.js';
 import { duplicateText, quotedId } from '../../core/payment-error.js';
+import type { PaymentRef } from '../../daemon/claims/claim.js';
 import type { PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
 import { asksToPay } from '../../daemon/history/earlier-requests.js';
+import { paymentTagsOf } from '../../daemon/validate-request.js';
 import type { ListedRequest } from '../open-requests.js';
 import { unlessEmpty } from '../unless-empty.js';
 import { indexesOf } from './indexes.js';
@@ -14,6 +19,38 @@ const shown = (lines: readonly string[], what: string): string[] => [
   ...lines.slice(0, MAX_SHOWN),
   ...(lines.length > MAX_SHOWN ? [`there are ${lines.length - MAX_SHOWN} more ${what}`] : []),
 ];
+
+export const earlierRejectionsOf = (
+  { earlierRejections }: PublicContext,
+  { request: { id, facts, content } }: ListedRequest,
+): EarlierRejection[] | undefined => earlierRejections.of(id, { ...facts, payments: paymentTagsOf(content) });
+
+/** Warns of the payments of the request `id` that `other` has too, unless that certainly cannot pay them. */
+function repeatedIdWarning(
+  { self, rowStates }: PublicContext,
+  id: string,
+  other: string,
+  payments: readonly PaymentRef[],
+): string | [] {
+  const states = rowStates.of(other, payments);
+  const [first, ...more] = payments.filter((_, at) => states[at]!.is !== 'dropped');
+  if (first === undefined) return [];
+  const name = quotedId(first.id);
+  const ids = more.length === 0 ? `id ${name} is` : `ids ${name} and ${more.length} more are`;
+  const fact = `the payment ${ids} also in the request ${other.slice(0, 16)}`;
+  if (states.some(({ is }) => is === 'signed'))
+    return `${fact}: ${more.length === 0 ? 'it' : 'at least one'} was signed there, so this request can pay again. Call an operator`;
+  // A signer that has lost its state folder shows no warning either. But it cannot sign a request that names
+  // the lost folder.
+  const [earlier, own] = [rowStates.signersOf(other), rowStates.signersOf(id)];
+  const signersKnow =
+    earlier?.signers.includes(self) === false &&
+    isDeepStrictEqual([earlier.signers, earlier.folders], [own?.signers, own?.folders]);
+  const advice = signersKnow
+    ? `Approve only if the consoles of ${joined(earlier.signers)} show this request without a warning`
+    : 'Ask an operator before you approve';
+  return `${fact}: ${self} cannot rule out that both pay. ${advice}`;
+}
 
 /** Returns the warnings for the approvers of a request. Its content is what this party has decoded. */
 export function paymentWarningsOf(
@@ -32,11 +69,7 @@ export function paymentWarningsOf(
     },
   );
   const { shared, isComplete } = context.earlierRequests.of(id, { ...facts, payments });
-  const repeated = Array.from(shared, ([other, [id, ...more]]) => {
-    const ids =
-      more.length === 0 ? `id ${quotedId(id!)} is` : `ids ${quotedId(id!)} and ${more.length} more are`;
-    return `the payment ${ids} also in the request ${other.slice(0, 16)}: if that is signed, this one can pay again`;
-  });
+  const repeated = [...shared].flatMap(([other, both]) => repeatedIdWarning(context, id, other, [...both]));
   const { duplicates, scan } = indexesOf(daemon, context);
   const likely = duplicates
     .of(rows)

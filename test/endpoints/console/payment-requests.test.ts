@@ -108,6 +108,98 @@ test('an approved request that waits for its rows asks nobody, and can still be 
   assert.deepEqual(consoles.eventsAt('alice'), ['waiting', 'rejected', 'payment-failed']);
 });
 
+/** Approves a request for 1, 2 and 5 ETH, of which the account can pay only the first. */
+async function partlyPaid() {
+  const { consoles, cluster, approve } = await start();
+  const payments = ['1', '2', '5'].map((amount) => ({ id: `row-${amount}`, amount, asset: 'ETH', to: ACME }));
+  const [{ request: id = '' }] = (await cluster.run('alice', 'pay', { payments })).payments as [Payment];
+  await cluster.pass(10_000);
+  cluster.ledger.funds.coin = (3n * ETHER) / 2n;
+  approve(id);
+  await cluster.reaches('charlie', 'row-1', 'paid');
+  return { consoles, cluster, id };
+}
+
+test('the consoles and the chat tell the rows of a partly paid request apart', async () => {
+  const { consoles, cluster, id } = await partlyPaid();
+  await cluster.run('alice', 'cancel-payment', { id: 'row-2' });
+  await cluster.reaches('charlie', 'row-2', 'failed');
+  for (const [self, source] of Object.entries({ bob: '', charlie: ', according to alice' })) {
+    const { service } = cluster.at(self).context;
+    const rows = await rowsOfRequest(service, findRequest(service.daemon, self, id)!.valid);
+    assert.deepEqual(Object.fromEntries(rows!.map((row) => [row.id, row.remarks.at(-1)!.text])), {
+      'row-1': `Already signed${source}`,
+      'row-2': `Failed or cancelled${source}`,
+      'row-5': '3 payments to this address',
+    });
+  }
+  const lastAt = (self: string): string =>
+    consoles.posts.findLast((post) => post.party === self && post.id === id)!.text;
+  await cluster.run('alice', 'suspend', { person: 'ann', on: true });
+  await cluster.pass(10_000);
+  assert.match(lastAt('bob'), /^Approval needed again.*\nAlready signed: .*\nFailed: .*\nPayment: /s);
+  consoles.decide('charlie', 'cleo', id, 'rejected');
+  await cluster.pass(10_000);
+  for (const self of ['alice', 'bob'])
+    assert.match(
+      lastAt(self),
+      /^Request signed in part.*requested: `8 ETH`\nSigned: `1 of 3 payments, 1 ETH`.*Not signed: `a payment of 5/s,
+    );
+  assert.match(lastAt('charlie'), /^Request signed in full or in part.*Total requested/s);
+});
+
+test('the history finds a paid row by its approver, also after others have approved the rest', async () => {
+  const { consoles, cluster, id } = await partlyPaid();
+  const assertFound = async (expected: string): Promise<void> => {
+    for (const self of ['alice', 'bob']) {
+      const { requests } = await cluster.run(self, 'history', {
+        person: 'ann',
+        key: 'treasury',
+        since: '7d',
+      });
+      assert.deepEqual(
+        requests.map(
+          ({ state, people, messages }) =>
+            `${state} ${people!.map(({ person }) => person).sort()} ${messages![0]!.payment!.state}`,
+        ),
+        [expected],
+      );
+    }
+  };
+  await cluster.run('alice', 'suspend', { person: 'ann', on: true });
+  cluster.ledger.finalise();
+  await cluster.passUntil(
+    async () => (await cluster.get('bob', 'row-1')).final === true,
+    'a final block',
+    30_000,
+  );
+  await assertFound('undecided ann,bea paid');
+  cluster.ledger.funds.coin = 100n * ETHER;
+  consoles.decide('charlie', 'cleo', id);
+  await cluster.reaches('alice', 'row-5', 'paid');
+  await assertFound('done ann,bea,cleo paid');
+  assert.ok(consoles.posts.some(({ text }) => text.startsWith('Request signed at `bob`')));
+});
+
+test('only the signers of an earlier request drop the warning of the rows that it has left unsigned', async () => {
+  const { consoles, cluster } = await partlyPaid();
+  const warningsAt = async (self: string): Promise<string> =>
+    (await consoles.stateAt(self)).requests.map((each) => each.paymentWarnings ?? 'none').join();
+  await cluster.run('alice', 'speed-up-payment', { id: 'row-5' });
+  await cluster.pass(10_000);
+  await consoles.restart('bob');
+  await cluster.pass(10_000);
+  for (const self of ['alice', 'bob']) assert.equal(await warningsAt(self), 'none');
+  assert.match(
+    await warningsAt('charlie'),
+    /"row-2" and 1 more .*only if the consoles of alice and bob show/,
+  );
+  await cluster.kill('bob');
+  await cluster.run('alice', 'speed-up-payment', { id: 'row-5' });
+  await cluster.pass(10_000);
+  assert.match(await warningsAt('charlie'), /cannot rule out that both pay. Ask an operator/);
+});
+
 test('the chat says once that an approved payment waits for its signer, also after a restart', async () => {
   const { consoles, cluster, approve, assertApproved } = await start();
   const { request: id = '' } = await cluster.pay('alice', 'rent', '5');

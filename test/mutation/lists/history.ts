@@ -52,6 +52,27 @@ export const mutants: readonly Mutant[] = [
     named: 'remembers only the newest rejected messages, separately for each key',
   },
   {
+    name: 'a signer vouches for the rows of its lost folder',
+    file: 'daemon/history/row-states',
+    edits: [['folders[signers.indexOf(self)] === rows.folder', 'signers.includes(self)']],
+    test: 'payments/ids',
+    named: 'counts as dropped',
+  },
+  {
+    name: 'a request that can be sent again has dropped its rows',
+    file: 'daemon/history/row-states',
+    edits: [['audit.begun(from).has(id)', 'true']],
+    test: 'payments/ids',
+    named: 'counts as dropped',
+  },
+  {
+    name: 'a signed row gets no warning when its id is repeated',
+    file: 'daemon/history/row-states',
+    edits: [['rows.find(id, payment.id) !== undefined', 'false']],
+    test: 'payments/ids',
+    named: 'was in an earlier request',
+  },
+  {
     name: 'the ledger accepts invalid logs',
     file: 'cli/history-merge',
     edits: [['problems[0] !== undefined', 'false']],

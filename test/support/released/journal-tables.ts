@@ -8,6 +8,7 @@ import { storedRowSchema } from '#src/daemon/approvals/payment-rows.js';
 import { nonceGroupSchema, storedClaimSchema } from '#src/daemon/claims/claim-store.js';
 import { basisSchema, cursorSchema } from '#src/daemon/claims/copies.js';
 import { keptSchema } from '#src/daemon/history/kept-requests.js';
+import { namedSignersSchema } from '#src/daemon/history/row-states.js';
 import { endedSchema, openSchema } from '#src/daemon/requests/durable/store.js';
 import { entrySchema, givenUpSchema } from '#src/daemon/requests/stored-partials.js';
 import { relayedRejection } from '#src/daemon/statements/decisions.js';
@@ -42,6 +43,7 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'lasting-ended': endedSchema,
   'lasting-open': openSchema,
   'ledger pages': byteString,
+  'named signers': namedSignersSchema,
   'payment jobs': jobSchema,
   'payment replacements': replacementSchema,
   prohibitions: prohibitionEntry,

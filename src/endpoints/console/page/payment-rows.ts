@@ -31,6 +31,8 @@ const REMARKS: Readonly<Record<Remark['is'], readonly [Tone, string]>> = {
   duplicate: ['caution', 'possibly repeated'],
   new: ['plain', 'to a new payee'],
   several: ['plain', 'with the address of another'],
+  signed: ['good', 'marked as signed'],
+  failed: ['caution', 'marked as failed'],
 };
 type Kinds = readonly string[];
 

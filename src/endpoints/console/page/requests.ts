@@ -33,7 +33,8 @@ const messageCache = new Map<string, RequestContent>();
 /**
  * The `version` of each entry of `messageCache`: the hash of the approval policy, and the request's
  * summaries. An entry is fetched again when its version changes. A new policy can change how the same message
- * is shown, for example by giving an address a name.
+ * is shown, for example by giving an address a name. Payments also have the request's state, because some may
+ * have been signed when it waits again.
  */
 const fetchedWith = new WeakMap<RequestContent, string>();
 
@@ -221,8 +222,8 @@ function askToDecide(
 async function fetchMessages({ requests, approvals }: ConsoleState): Promise<void> {
   for (const id of messageCache.keys())
     if (!requests.some((request) => request.id === id)) messageCache.delete(id);
-  for (const { id, contents } of requests) {
-    const version = JSON.stringify([approvals.hash, contents]);
+  for (const { id, contents, payments, state } of requests) {
+    const version = JSON.stringify([approvals.hash, contents, payments && state]);
     if (messageCache.has(id) && fetchedWith.get(messageCache.get(id)!) === version) continue;
     try {
       const loaded = await ask<RequestContent>(`/requests/${id}`);
