@@ -14,3 +14,9 @@ test('computes a result once for each object and key', () => {
   assert.notEqual(make(one, 'a', 1), make(other, 'a', 1));
   assert.deepEqual(made, ['one a 1', 'one a 2', 'other a 1']);
 });
+
+test('the place of an object in a mapped array is no part of its key', () => {
+  const make = memoized((_: object) => ({}));
+  const item = {};
+  assert.equal(new Set([make(item), ...[item, item].map(make), ...[item].map(make)]).size, 1);
+});
