@@ -206,7 +206,7 @@ export class Queue {
       if (!claim?.isChosen) continue;
       const binding = boundOf(claim);
       const isOwn = binding !== undefined && binding.transaction === job.signed;
-      const { call, owner, needsApprovers, predecessors, isForPeer, tip } = job.stored;
+      const { call, owner, needsApprovers, predecessors, isForPeer } = job.stored;
       if (needsApprovers && binding === undefined && !withdrawn.has(call)) {
         withdrawn.add(call);
         for (const other of jobs.ofCall(job))
@@ -224,7 +224,7 @@ export class Queue {
       if (!isForPeer)
         claims.store.setProgress(job.name, {
           owner: claims.store.progressOf(job.name)?.owner ?? owner,
-          ...(ceiling && { ceiling, tip }),
+          ...(ceiling && { ceiling }),
         });
       await tracker.report(job.name);
       // Rows that need nobody may have waited for this one.

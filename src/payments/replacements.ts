@@ -7,7 +7,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { larger, roundedUp } from '../content/amount.js';
-import { cancellationOf, capOf, contentOf } from '../content/ethereum/transfer.js';
+import { cancellationOf, capOf, contentOf, isSameContent } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { fromHex } from '../core/bytes.js';
 import { groupsOf } from '../core/collections.js';
@@ -39,7 +39,7 @@ import {
   USUAL_CAP,
   within,
 } from './fees.js';
-import { coinOfChain, feeText, fundsFor, lackOf } from './funds.js';
+import { type CostedOrder, coinOfChain, type Funds, feeText, fundsFor, lackOf } from './funds.js';
 import { fromSigningOf05, signingOf05Schema } from './jobs.js';
 import { idText, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import type { Payer } from './payer.js';
@@ -91,6 +91,10 @@ interface Sent {
   /** The node's error for the transaction, and the monotonic time since which it is known to be unmined. */
   readonly nodeError?: string | undefined;
   readonly since?: number | undefined;
+}
+
+interface Pool {
+  replace(draft: Draft): MpcError | undefined;
 }
 
 interface Judged {
@@ -181,15 +185,7 @@ export class Replacements {
       const drafts: Draft[] = [];
       for (const each of all)
         drafts.push(
-          await draftOf(
-            each,
-            kind,
-            node,
-            feesAt(usual, percent, wishes.tip ?? each.progress.tip),
-            usual,
-            wishes.maxFee,
-            payer.by,
-          ),
+          await draftOf(each, kind, node, feesAt(usual, percent, wishes.tip), usual, wishes.maxFee, payer.by),
         );
       return drafts;
     };
@@ -210,7 +206,8 @@ export class Replacements {
         },
       );
     // A node would refuse the speed-up, and the transaction that it replaces is not sent again.
-    const lack = kind === 'speed-up' && lackOf(parts, funds, [{ order, maxFee: gas * capOf(fees) }], []);
+    const pool = kind === 'speed-up' ? await this.#poolOf(order, funds) : undefined;
+    const lack = pool?.replace(drafts[0]!);
     if (lack) throw lack;
     this.#drop(
       name,
@@ -230,7 +227,8 @@ export class Replacements {
       const whole = approvalRequest(await requestFor(parts, more, { client }));
       const fits = (count: number): boolean =>
         verdictOn(parts, { ...whole, messages: whole.messages.slice(0, count) }, [])?.is !== 'deny';
-      const count = Math.max(1, largestFitting(more.length, fits));
+      const unfunded = more.findIndex((draft) => pool!.replace(draft));
+      const count = Math.max(1, largestFitting(unfunded < 0 ? more.length : unfunded, fits));
       [all, best] = [[sent, ...others].slice(0, count), await this.#judge(more.slice(0, count), client)];
     }
     this.#submit(all, kind, best!, owner);
@@ -306,6 +304,38 @@ export class Replacements {
     );
   }
 
+  /**
+   * A node takes a replacement only if the account's coin covers it together with all other unmined
+   * transactions. `replace` returns the error if it does not, and otherwise counts the draft from then on.
+   */
+  async #poolOf(account: Order, funds: Funds): Promise<Pool> {
+    const parts = this.#parts;
+    const costs = new Map<number, CostedOrder>();
+    const costOf = (
+      order: Order,
+      { gas, fees }: Pick<Draft, 'gas' | 'fees'>,
+      hasAmount: boolean,
+    ): CostedOrder => ({
+      order: hasAmount ? order : { ...order, units: '0' },
+      maxFee: gas * capOf(fees),
+    });
+    for (let nonce = funds.latest; nonce < funds.latest + MAX_ITEMS; nonce += 1) {
+      const { order } = parts.claims.holderOf(account, nonce) ?? {};
+      const { proven } = (order && (await this.#sent(nameOf(order)))) ?? {};
+      if (order && proven) costs.set(nonce, costOf(order, proven, !proven.isCancellation && !order.token));
+    }
+    return {
+      replace: (draft) => {
+        const { order, nonce, content } = draft;
+        const pays = !isSameContent(content!, cancellationOf(order.from));
+        const others = [...costs].flatMap(([each, cost]) => (each === nonce ? [] : cost));
+        const lack = lackOf(parts, funds, [costOf(order, draft, pays)], others);
+        if (lack === undefined) costs.set(nonce, costOf(order, draft, pays && !order.token));
+        return lack;
+      },
+    };
+  }
+
   #pending(account: string): TrackedTransaction[] {
     const all = transactionsOf(this.#parts.service.context).activeOf(account);
     const newest = new Map(
@@ -371,12 +401,14 @@ export class Replacements {
     );
     const { fees: usual, latest } = funds;
     const stuck: (Sent & { readonly draft: Draft })[] = [];
+    let pool: Pool | undefined;
     for (const each of due.filter(({ binding }) => binding.nonce >= latest)) {
       const { order, proven, progress, nodeError = '', since = now } = each;
-      const wanted = feesAt(usual, USUAL_CAP, progress.tip);
+      const wanted = feesAt(usual, USUAL_CAP, undefined);
       const lacksTip = now >= since + STUCK_MILLIS && tipOf(proven.fees) < tipOf(wanted);
       parts.remarks.delete(nameOf(order));
-      if (!isUnderpriced(each, usual) && !lacksTip && !TOO_LITTLE_GAS.test(nodeError)) continue;
+      const lacksFees = lacksTip || isUnderpriced(each, usual);
+      if (!lacksFees && !TOO_LITTLE_GAS.test(nodeError)) continue;
       const draft = await draftOf(
         each,
         proven.isCancellation ? 'cancel' : 'speed-up',
@@ -386,23 +418,22 @@ export class Replacements {
         undefined,
         undefined,
       );
+      if (!lacksFees && draft.gas <= proven.gas) continue;
       const fee = draft.gas * capOf(draft.fees);
-      const lack = lackOf(
-        parts,
-        funds,
-        [{ order: proven.isCancellation ? { ...order, units: '0' } : order, maxFee: fee }],
-        [],
-      );
-      // Tips are really paid, so the fees never rise far beyond what the node asks for.
-      if (capOf(draft.fees) > 2n * capOf(wanted)) continue;
-      if (fee > BigInt(progress.ceiling!))
-        parts.remarks.set(
-          nameOf(order),
+      const remark = (text: string): void => void parts.remarks.set(nameOf(order), text);
+      // More gas needs a higher tip, too. Tips are really paid, so the price must stay near the estimate.
+      if (!lacksFees && priceOf(usual, String(tipOf(draft.fees))) > 2n * priceOf(usual, undefined))
+        remark('it needs more gas, and would then pay more than twice the present price: speed it up');
+      else if (fee > BigInt(progress.ceiling!))
+        remark(
           `the fees have risen above its ceiling of ${feeText(parts, order.chain, roundedUp(BigInt(progress.ceiling!)))}: wait, or speed it up`,
         );
-      else if (lack !== undefined)
-        parts.remarks.set(nameOf(order), `its fees are too low, and cannot be raised: ${lack.message}`);
-      else stuck.push({ ...each, draft });
+      else {
+        pool ??= await this.#poolOf(order, funds);
+        const lack = pool.replace(draft);
+        if (lack === undefined) stuck.push({ ...each, draft });
+        else remark(`its fees are too low, and cannot be raised: ${lack.message}`);
+      }
     }
     const keyOf = ({ binding, order, proven }: Sent): string =>
       `${originOf(binding)} ${order.token} ${proven.isCancellation}`;
@@ -524,8 +555,8 @@ export class Replacements {
 
 const originOf = ({ firstRequest, request }: NonceBinding): string => firstRequest ?? request;
 
-const isUnderpriced = ({ proven, progress }: Sent, usual: Fees): boolean =>
-  capOf(proven.fees) < priceOf(usual, progress.tip);
+const isUnderpriced = ({ proven }: Sent, usual: Fees): boolean =>
+  capOf(proven.fees) < priceOf(usual, undefined);
 
 /**
  * Drafts a replacement with the `wanted` fees, or with the lowest that a node takes if those are higher. It

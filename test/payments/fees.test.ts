@@ -168,6 +168,29 @@ test('a tip is raised only while the estimate exceeds it, and gas only if the no
   await cluster.passUntil(() => ledger.pool[0]?.gas === 48_000n, 'more gas', 5_000);
 });
 
+test("a caller's low tip binds no replacement, and is raised although the base fee has fallen", async () => {
+  const cluster = await sentPayroll({ tip: '0' });
+  const { ledger } = cluster;
+  await cluster.run('alice', 'cancel-payment', { id: 'row-1' });
+  assert.equal(ledger.pool.find(({ nonce }) => nonce === 0)!.tip, GWEI);
+  ledger.baseFee = 2n * GWEI;
+  await cluster.passUntil(() => ledger.pool.every(({ tip }) => tip === GWEI), 'the tips', 5_000);
+});
+
+test('the balance must cover a replacement together with the other unmined payments', async () => {
+  const cluster = await sentPayroll();
+  const { ledger } = cluster;
+  ledger.funds.coin = ledger.pool[0]!.gas * 410n * GWEI;
+  ledger.baseFee = 100n * GWEI;
+  await cluster.pass(20_000);
+  assert.deepEqual(
+    ledger.pool.flatMap(({ nonce, maxFee }) => (maxFee > ledger.baseFee ? nonce : [])),
+    [0],
+  );
+  assert.match((await cluster.get('alice', 'row-2')).reason!, /cannot be raised: .* open payments need/);
+  await assert.rejects(cluster.run('alice', 'speed-up-payment', { id: 'row-2' }), /open payments need/);
+});
+
 test('a hook that refuses an automatic replacement is asked ever more seldom', async () => {
   let refusals = 0;
   const approval: Approval = (request, signal) => {
