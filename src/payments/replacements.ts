@@ -2,6 +2,7 @@
  * Speeds up or cancels sent payments, for a caller or because they are stuck. Both are a new transaction with
  * the payment's nonce and higher fees. The chain takes at most one transaction for that nonce, so the holders
  * need not agree again. Up to the ceiling, the signers of the original need no further approval.
+ * Another holder therefore delegates the replacement to the party that has had the original signed.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -9,16 +10,17 @@ import { z } from 'zod';
 import { larger, roundedUp } from '../content/amount.js';
 import { cancellationOf, capOf, contentOf, isSameContent } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
+import { anyOf } from '../core/abort-signal.js';
 import { fromHex } from '../core/bytes.js';
 import { groupsOf } from '../core/collections.js';
 import { type Condition, Semaphore } from '../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
 import { MAX_ITEMS } from '../crypto/signatures/fields.js';
-import { whyNot } from '../daemon/approvals/refusal.js';
 import { boundOf, MAX_EARLIER, type NonceBinding, nameOf, type Order } from '../daemon/claims/claim.js';
+import type { Question } from '../daemon/claims/claim-messages.js';
 import type { Progress } from '../daemon/claims/progress.js';
 import type { ProvenTransaction } from '../daemon/claims/proof.js';
-import { approvalRequest, type ValidRequest } from '../daemon/validate-request.js';
+import { approvalRequest } from '../daemon/validate-request.js';
 import type { ChainNode } from '../service/ethereum/chain-node.js';
 import {
   accountOf,
@@ -27,6 +29,7 @@ import {
   transactionsOf,
 } from '../service/ethereum/transaction-store.js';
 import type { JournalTable } from '../storage/journal/journal.js';
+import { coveringSigners, hasRows, isOpenTo, type Judged, judge } from './cover.js';
 import {
   estimateGas,
   type FeeWishes,
@@ -41,13 +44,13 @@ import {
 } from './fees.js';
 import { type CostedOrder, coinOfChain, type Funds, feeText, fundsFor, lackOf } from './funds.js';
 import { fromSigningOf05, signingOf05Schema } from './jobs.js';
+import { ANSWER_MILLIS } from './lookup.js';
 import { idText, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import type { Payer } from './payer.js';
 import {
   clientOf,
   type Draft,
   failureOf,
-  isAllowed,
   largestFitting,
   requestFor,
   signedOf,
@@ -56,7 +59,6 @@ import {
   verdictOn,
   withdraw,
 } from './requests.js';
-import { areSigners, hasHook, signsUnasked } from './signers.js';
 import { type Signing, signingSchema } from './state.js';
 import { nameOfHead, type Tracker } from './tracker.js';
 
@@ -66,6 +68,9 @@ const STUCK_MILLIS = 30_000;
 const SIGNING_MILLIS = 60_000;
 /** How nodes say that a transaction has less gas than it needs, as on Arbitrum when Ethereum's fees rise. */
 const TOO_LITTLE_GAS = /gas too low|intrinsic gas|floor data gas/i;
+
+/** The longest `by` that the tag of a payment takes. */
+const MAX_CALLER_LENGTH = 64;
 
 const kindField = z.enum(['speed-up', 'cancel']);
 export type ReplacementKind = z.output<typeof kindField>;
@@ -97,10 +102,9 @@ interface Pool {
   replace(draft: Draft): MpcError | undefined;
 }
 
-interface Judged {
-  readonly request: ValidRequest;
-  readonly needsNobody: boolean;
-  readonly denial: string | undefined;
+/** Who asks for a replacement. With `peer`, it is a caller of that party. */
+interface Caller extends Pick<Payer, 'client' | 'by' | 'owner'> {
+  readonly peer?: { readonly name: PartyName; readonly client: string | undefined };
 }
 
 export class Replacements {
@@ -111,6 +115,8 @@ export class Replacements {
   /** The replacements that are not signed yet, by the name of the payment. */
   readonly #open = new Map<string, Replacement>();
   readonly #lock = new Semaphore(1);
+  /** The peers whose replacement is being prepared. Each gets one at a time, so none can occupy the lock. */
+  readonly #served = new Set<PartyName>();
   /** The accounts that may have unmined payments of this party, and those that are being checked. */
   readonly #accounts = new Set<string>();
   /** For each unmined transaction, the monotonic times of its first check and of the next. */
@@ -132,6 +138,16 @@ export class Replacements {
           : { ...stored, signing },
       );
     }
+    parts.claims.asked = async (peer, payments, question) => {
+      try {
+        return question.is === 'signed'
+          ? hasRows(parts, question.request, payments)
+          : await this.#serve(peer, nameOf(payments[0]!), question);
+      } catch (cause) {
+        if (isFault(cause)) parts.warn(cause);
+        return false;
+      }
+    };
     tracker.nonceUsed = (name) => {
       parts.remarks.delete(name);
       this.#drop(name, 'a transaction has used its nonce');
@@ -159,7 +175,7 @@ export class Replacements {
    * Asks for a replacement, unless one of this kind waits already. If a speed-up needs approvers, they get
    * one request for all payments of the same payment request whose fees are too low.
    */
-  async ask(name: string, kind: ReplacementKind, payer: Payer, wishes: FeeWishes): Promise<void> {
+  async ask(name: string, kind: ReplacementKind, payer: Caller, wishes: FeeWishes): Promise<void> {
     const parts = this.#parts;
     using _turn = await this.#lock.enter(parts.service.context.signal);
     const waiting = this.#open.get(name);
@@ -189,10 +205,11 @@ export class Replacements {
         );
       return drafts;
     };
+    const covering = await coveringSigners(parts, originOf(binding), [order]);
     let [drafts, best] = [[], undefined] as [Draft[], Judged | undefined];
     for (const percent of [USUAL_CAP, LOW_CAP]) {
       const tried = await draftsAt([sent], percent);
-      const judged = await this.#judge(tried, client);
+      const judged = await judge(parts, tried, client, covering);
       if (best === undefined || !judged.denial) [drafts, best] = [tried, judged];
       if (!judged.denial) break;
     }
@@ -209,10 +226,22 @@ export class Replacements {
     const pool = kind === 'speed-up' ? await this.#poolOf(order, funds) : undefined;
     const lack = pool?.replace(drafts[0]!);
     if (lack) throw lack;
+    if (payer.peer && !isOpenTo(parts, payer.peer.name, payer.peer.client, best!))
+      throw new MpcError('FORBIDDEN', `${payer.peer.name} must ask for this replacement itself`);
     this.#drop(
       name,
       kind === 'cancel' ? 'the payment is being cancelled' : 'the payment is sped up with other fees',
     );
+    if (!best!.needsNobody && progress.ceiling === undefined) {
+      const question = { is: kind, client: payer.client?.name, by: payer.by, ...wishes };
+      const [peer] = await parts.claims.ask([order], question, (peers) => peers.length > 0);
+      if (peer !== undefined && (await this.#isReplacedByPeer(sent, kind))) return;
+      // A peer's promise must not keep the approvers from being asked. But a denial would hide that promise.
+      if (peer !== undefined && best!.denial)
+        throw new MpcError('TIMEOUT', `${peer} has asked for the replacement, which is not signed yet`, {
+          hint: `look at the payment at ${peer}`,
+        });
+    }
     let all = [sent];
     if (kind === 'speed-up' && !best!.needsNobody && !best!.denial) {
       const others = (await this.#unmined(accountOf(order))).filter(
@@ -229,7 +258,10 @@ export class Replacements {
         verdictOn(parts, { ...whole, messages: whole.messages.slice(0, count) }, [])?.is !== 'deny';
       const unfunded = more.findIndex((draft) => pool!.replace(draft));
       const count = Math.max(1, largestFitting(unfunded < 0 ? more.length : unfunded, fits));
-      [all, best] = [[sent, ...others].slice(0, count), await this.#judge(more.slice(0, count), client)];
+      [all, best] = [
+        [sent, ...others].slice(0, count),
+        await judge(parts, more.slice(0, count), client, covering),
+      ];
     }
     this.#submit(all, kind, best!, owner);
   }
@@ -240,35 +272,46 @@ export class Replacements {
     return this.#tracker.stop(name);
   }
 
-  /** Builds the request, for the signers of the original if they need nobody for it. */
-  async #judge(drafts: readonly Draft[], client: string | undefined): Promise<Judged> {
-    const parts = this.#parts;
-    const { rows, self, isUp } = parts.service.context;
-    const [{ order, tag }] = drafts as [Draft];
-    const { signers = [] } = rows.find(tag.request!, order.id) ?? {};
-    const areThere =
-      areSigners(parts, order.key, signers) && signers.every((each) => each === self || isUp(each));
-    const request = await requestFor(parts, drafts, { client, signers: areThere ? signers : undefined });
-    const asked = approvalRequest(request);
-    const [verdict, basis] = [verdictOn(parts, asked, []), rows.basisOf(asked)];
-    const isApproved = areThere && basis?.is === 'covered' && basis.isApproved;
-    const needsNobody =
-      isAllowed(verdict) &&
-      (isApproved || ((basis?.is !== 'covered' || !basis.isApproved) && signsUnasked(parts, order.key)));
-    const open = needsNobody || !areThere ? request : await requestFor(parts, drafts, { client });
-    return {
-      request: open,
-      needsNobody,
-      denial: verdict?.is === 'deny' ? whyNot(verdict) : undefined,
-    };
+  /** Asks for a replacement for a peer's caller, if this party has had the payment signed. */
+  async #serve(
+    peer: PartyName,
+    name: string,
+    { is: kind, client, by, ...wishes }: Exclude<Question, { is: 'signed' }>,
+  ): Promise<boolean> {
+    if (this.#parts.claims.store.progressOf(name)?.ceiling === undefined || this.#served.has(peer))
+      return false;
+    // A peer may not withdraw a request on which approvers are deciding, except by cancelling the payment.
+    if (this.#open.get(name)?.kind === kind) return (wishes.maxFee ?? wishes.tip) === undefined;
+    const who = `${by ?? (client ? `the client ${client}` : 'the operator')} via ${peer}`.slice(
+      -MAX_CALLER_LENGTH,
+    );
+    this.#served.add(peer);
+    await this.ask(
+      name,
+      kind,
+      { client: undefined, owner: '', by: who, peer: { name: peer, client } },
+      wishes,
+    ).finally(() => this.#served.delete(peer));
+    return true;
   }
 
-  #submit(
-    all: readonly Sent[],
-    kind: ReplacementKind,
-    { request, needsNobody }: Judged,
-    owner: string,
-  ): void {
+  /** Waits a short time for the replacement that a peer has promised, and stores its outcome. */
+  async #isReplacedByPeer({ order, binding }: Sent, kind: ReplacementKind): Promise<boolean> {
+    const { claims, service } = this.#parts;
+    const name = nameOf(order);
+    const isReplaced = (): boolean => boundOf(claims.store.get(name))?.transaction !== binding.transaction;
+    using patience = anyOf(service.context.signal);
+    using _timer = service.context.clock.after(ANSWER_MILLIS, () =>
+      patience.abort(new MpcError('TIMEOUT', 'the wait is over')),
+    );
+    await this.#news.until(isReplaced, patience.signal).catch(() => {});
+    const sent = isReplaced() ? await this.#sent(name) : undefined;
+    if (sent?.proven.isCancellation !== (kind === 'cancel')) return false;
+    claims.store.setProgress(name, { replacement: { kind, state: 'sent', request: sent.binding.request } });
+    return true;
+  }
+
+  #submit(all: readonly Sent[], kind: ReplacementKind, { request, isCertain }: Judged, owner: string): void {
     const { claims, remarks } = this.#parts;
     const names = all.map(({ order }) => nameOf(order));
     for (const [at, signing] of signingsOf(request).entries()) {
@@ -279,12 +322,7 @@ export class Replacements {
       claims.store.setProgress(names[at]!, { replacement: { kind, state: 'waiting', request: request.id } });
     }
     try {
-      submit(
-        this.#parts,
-        request,
-        owner,
-        needsNobody && !hasHook(this.#parts, all[0]!.order.key) ? SIGNING_MILLIS : undefined,
-      );
+      submit(this.#parts, request, owner, isCertain ? SIGNING_MILLIS : undefined);
     } finally {
       this.#follow(request.id);
     }
@@ -372,9 +410,7 @@ export class Replacements {
     clock.after(TICK_MILLIS, async () => {
       if (signal.aborted) return;
       // The next tick tries again, as after an outage of the node or a freeze.
-      await this.#replaceStuck(account).catch(
-        (cause: unknown) => ['BUG', 'FILE'].includes(asMpcError(cause).code) && warn(cause),
-      );
+      await this.#replaceStuck(account).catch((cause: unknown) => isFault(cause) && warn(cause));
       this.#accounts.delete(account);
       if (this.#pending(account).length > 0) this.#watch(account);
     });
@@ -464,11 +500,18 @@ export class Replacements {
       },
     ] = all as [Sent & { draft: Draft }];
     if (owner !== '' && clientOf(parts, owner) === undefined) return;
+    const covering = await coveringSigners(
+      parts,
+      originOf(all[0]!.binding),
+      all.map((each) => each.order),
+    );
     for (let size = all.length; size > 0; size >>= 1) {
       const some = all.slice(0, size);
-      const judged = await this.#judge(
+      const judged = await judge(
+        parts,
         some.map(({ draft }) => ({ ...draft, tag: { ...draft.tag, isAutomatic: true } })),
         clientOf(parts, owner),
+        covering,
       );
       if (judged.needsNobody)
         return void (
@@ -552,6 +595,8 @@ export class Replacements {
     }
   }
 }
+
+const isFault = (cause: unknown): boolean => ['BUG', 'FILE'].includes(asMpcError(cause).code);
 
 const originOf = ({ firstRequest, request }: NonceBinding): string => firstRequest ?? request;
 

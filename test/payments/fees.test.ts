@@ -10,6 +10,7 @@ import { dataFeeOf } from '#src/payments/funds.js';
 import { hexOf, NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { always, assertAgreement, DaemonsWithKey, recordsOf } from '../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
+import { replaceMachine } from '../support/daemons/recovering.js';
 import { ETHER, GWEI, Ledger, TOKEN } from '../support/network/ledger.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
@@ -111,6 +112,58 @@ test('a covered cancellation needs neither approvers nor a rule for the own addr
   cluster.ledger.mine();
   assert.equal(cluster.ledger.paid.length, 2);
   await assertAgreement(cluster.daemons, true);
+});
+
+test('a holder that has not signed speeds up and cancels without approvers, and its caller is recorded', async () => {
+  const cluster = await sentPayroll();
+  const { ledger, daemons } = cluster;
+  const ref = { key: cluster.key, path: '', id: 'row-3' };
+  // The signing policy has no quorum with dave.
+  assert.equal(await daemons.at('alice').daemon.claims.asked('dave', [ref], { is: 'cancel' }), false);
+  const answers = [
+    await cluster.run('charlie', 'speed-up-payment', { id: 'row-1', tip: '3' }),
+    await cluster.run('charlie', 'cancel-payment', { id: 'row-2' }, { by: 'ann' }),
+  ];
+  assert.deepEqual(
+    answers.map(({ payment }) => payment.replacement!.state),
+    ['sent', 'sent'],
+  );
+  ledger.mine();
+  assert.deepEqual([ledger.mined[0]!.tip, ledger.paid.length], [3n * GWEI, 2]);
+  assert.match(
+    JSON.stringify(recordsOf(daemons, 'bob', 'requested')),
+    /the operator via charlie.*ann via charlie/,
+  );
+  await assertAgreement(daemons, true);
+});
+
+test('a holder gets no replacement from a peer that the rule or a hook could deny to itself', async () => {
+  for (const hasHook of [false, true]) {
+    const cluster = await sentPayroll({}, [hasHook ? PAYROLL : { ...PAYROLL, from: 'alice' }]);
+    if (hasHook)
+      Object.assign(cluster.daemons.at('alice').daemon.exchange.greetingOf('bob')!.signer!, {
+        mode: 'command',
+      });
+    const { payment } = await cluster.run('charlie', 'cancel-payment', { id: 'row-1' });
+    assert.match(payment.replacement!.reason!, /cancel it at the party that has sent it/);
+    assert.equal(recordsOf(cluster.daemons, 'bob', 'signing').length, 1);
+  }
+});
+
+test('after a signer has lost its state folder, a replacement waits for approvers, whatever others claim', async () => {
+  const cluster = await sentPayroll();
+  await replaceMachine(cluster.daemons, 'bob');
+  await cluster.up('bob');
+  cluster.daemons.at('charlie').daemon.claims.asked = () => Promise.resolve(true);
+  cluster.ledger.baseFee = 30n * GWEI;
+  await cluster.pass(20_000);
+  assert.match((await cluster.get('alice', 'row-1')).reason!, /higher ones need an approval/);
+  const { payment } = await cluster.run('alice', 'speed-up-payment', { id: 'row-1' });
+  await cluster.pass(70_000);
+  cluster.approve(payment.replacement!.request!, 'charlie');
+  await cluster.passUntil(() => areMinable(cluster.ledger), 'the replacements', 5_000);
+  const cancelled = await cluster.run('alice', 'cancel-payment', { id: 'row-1' });
+  assert.match(cancelled.payment.replacement!.reason!, /allow the recipient "@own"/);
 });
 
 test('a cancellation above the ceiling asks the approvers of its payment', async () => {

@@ -196,7 +196,7 @@ function rulesText({ key, rules }: Denial): string {
 interface RefusedRequest {
   readonly from: PartyName;
   readonly facts: { readonly key?: string | undefined };
-  readonly messages: readonly Pick<DecodedItem, 'facts' | 'calls'>[];
+  readonly messages: readonly Pick<DecodedItem, 'facts' | 'calls' | 'payment'>[];
 }
 
 /**
@@ -235,6 +235,14 @@ function hintOf(
     return 'see whether the key or the approval policy has changed (ecdsa-mpc status), and make a new request';
   if (refusal.type !== 'policy') return ask;
   const failures = refusal.rules[0]?.failures ?? [];
+  const { replaces, terms } = messages[0]?.payment ?? {};
+  if (
+    replaces &&
+    terms &&
+    !terms.content &&
+    failures.some(({ field }) => field === 'to' || field === 'asset')
+  )
+    return `cancel it at the party that has sent it, while its signers are running, or let a rule allow the recipient "@own" for the chain's coin; ${proposeHint(from)}`;
   // Suggest the command `add-payee` only for an address that this request really pays. Otherwise a peer could
   // make the hint recommend an address of the peer's own choice.
   const recipients = messages

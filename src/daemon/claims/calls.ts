@@ -59,7 +59,7 @@ export class Calls {
       for (const peer of awaited) post(peer, 'claim-call', { ...call, call: number });
       await synced();
       const isNeeded = (party: PartyName): boolean =>
-        call.step === 'read' || votes.size < majorityOf(call.holders) || disks.conditionOf(party) === 'ok';
+        'payments' in call || votes.size < majorityOf(call.holders) || disks.conditionOf(party) === 'ok';
       await this.#condition.until(() => ![...awaited].some(isNeeded) || isEnough(votes, awaited), signal);
       return votes;
     } finally {

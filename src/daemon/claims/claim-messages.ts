@@ -1,7 +1,8 @@
 /** The messages with which the holders of a key agree on payment ids (docs/security/protocol.md §12). */
 import { z } from 'zod';
 import { timeField } from '../../core/time-fields.js';
-import { anyPartiesField } from '../../party/request-fields.js';
+import { paymentTagSchema } from '../../party/payment-fields.js';
+import { anyPartiesField, clientNameField } from '../../party/request-fields.js';
 import { claimSchema, keyHexField as key, paymentRefSchema } from './claim.js';
 import { outcomeSchema } from './progress.js';
 
@@ -58,6 +59,23 @@ export const standingSchema = z.strictObject({
 });
 export type Standing = z.output<typeof standingSchema>;
 
+const wei = z.string().regex(/^\d{1,100}$/);
+
+/** What a holder asks before it replaces a transaction. The answer is a single vote. */
+const questionSchema = z.discriminatedUnion('is', [
+  /** Has the receiver stored the rows of this request for all the payments? */
+  z.strictObject({ is: z.literal('signed'), request: paymentTagSchema.shape.request.unwrap() }),
+  /** Will the receiver replace the first payment's transaction for this caller of the sender? */
+  z.strictObject({
+    is: z.enum(['speed-up', 'cancel']),
+    client: clientNameField.optional(),
+    by: paymentTagSchema.shape.by.unwrap().optional(),
+    maxFee: wei.optional(),
+    tip: wei.optional(),
+  }),
+]);
+export type Question = z.output<typeof questionSchema>;
+
 export const CLAIM_SCHEMAS = {
   /** Asks for the receiver's claims, for its promises, or for its acceptance. `holders` are the voters. */
   'claim-call': z.discriminatedUnion('step', [
@@ -65,6 +83,14 @@ export const CLAIM_SCHEMAS = {
       step: z.literal('read'),
       ...{ call, key, holders: anyPartiesField },
       payments: z.array(paymentRefSchema).max(MAX_BATCH),
+    }),
+    z.strictObject({
+      step: z.literal('ask'),
+      call,
+      key,
+      holders: anyPartiesField,
+      payments: z.array(paymentRefSchema).min(1).max(MAX_BATCH),
+      question: questionSchema,
     }),
     z.strictObject({ step: z.enum(['promise', 'accept']), call, key, holders: anyPartiesField, claims }),
   ]),

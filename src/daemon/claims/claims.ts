@@ -35,7 +35,7 @@ import {
   type Order,
   type PaymentRef,
 } from './claim.js';
-import { type ClaimMessage, type Copy, MAX_BATCH, type Vote } from './claim-messages.js';
+import { type ClaimMessage, type Copy, MAX_BATCH, type Question, type Vote } from './claim-messages.js';
 import { ClaimStore } from './claim-store.js';
 import { type ClaimsContext, Copies } from './copies.js';
 import { OtherNonces } from './other-nonces.js';
@@ -90,6 +90,9 @@ export class Claims implements Disposable {
   readonly led = new Map<string, number>();
   /** Called when an approver has rejected a request of the peer `from` for this payment. */
   rejected: (payment: PaymentRef, from: PartyName, reason: string) => void = () => {};
+  /** Answers the question of another holder. It never rejects. */
+  asked: (from: PartyName, payments: readonly PaymentRef[], question: Question) => Promise<boolean> = () =>
+    Promise.resolve(false);
   readonly #context: ClaimsContext;
   /** The ballots that a majority has promised, and under which this party has not proposed anything yet. */
   readonly #unused = new Map<string, { readonly ballot: Ballot; readonly adopted: Binding | undefined }>();
@@ -294,24 +297,44 @@ export class Claims implements Disposable {
     return proof;
   }
 
+  /** Asks the connected holders about payments of one key. Returns those that agree, once they are enough. */
+  async ask(
+    about: readonly PaymentRef[],
+    question: Question,
+    areEnough: (peers: PartyName[]) => boolean,
+  ): Promise<PartyName[]> {
+    const payments = about.map(({ key, path, id }) => ({ key, path, id }));
+    const { key } = payments[0]!;
+    const agreeing = (votes: Votes): PartyName[] =>
+      [...votes].flatMap(([party, [vote]]) => (vote!.agrees ? party : []));
+    const call: Call = { step: 'ask', key, holders: this.copies.holdersOf(key), payments, question };
+    const own = [{ agrees: false, isLeading: false }];
+    return agreeing(await this.calls.make(call, own, (votes) => areEnough(agreeing(votes))));
+  }
+
   /** Answers a peer's call. */
   async called(peer: PartyName, message: ClaimMessage<'claim-call'>): Promise<void> {
     const { post, limits } = this.#context;
     const { call, key } = message;
-    const refs = message.step === 'read' ? message.payments : message.claims.map(({ order }) => order);
+    const refs = 'payments' in message ? message.payments : message.claims.map(({ order }) => order);
     const votesAmong = (): PartyName[] | undefined => {
       const holders = this.copies.holdersOf(key);
       const fits = holders.join() === message.holders.join() && refs.every((each) => each.key === key);
       const mayVote = fits && holders.includes(peer) && !limits.ignored.includes(peer);
       return mayVote && this.copies.awaited(key).length === 0 ? holders : undefined;
     };
-    if (message.step !== 'read' && votesAmong() !== undefined)
+    if ('claims' in message && votesAmong() !== undefined)
       for (const claim of message.claims) {
         const rival = this.#rivalOf(message.step, claim);
         if (boundOf(rival) !== undefined) await this.prove(rival!);
       }
     const holders = votesAmong();
     if (holders === undefined) return post(peer, 'claim-votes', { call, votes: [] });
+    // The answer may need a node, and the peer's later messages must not wait for that.
+    if (message.step === 'ask')
+      return void this.asked(peer, refs, message.question).then((agrees) =>
+        post(peer, 'claim-votes', { call, votes: [{ agrees, isLeading: false }] }),
+      );
     const votes =
       message.step === 'read'
         ? message.payments.map((each) => this.#read(each))

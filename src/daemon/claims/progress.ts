@@ -53,8 +53,9 @@ export const progressSchema = z.strictObject({
    * id of the client, or '' for the operator and the console.
    */
   owner: text,
-  /** Set if this party has had the payment signed: its fee ceiling and the caller's tip, in wei. */
+  /** Set if this party has had the payment signed: its fee ceiling, in wei. */
   ceiling: text,
+  /** Unused, but stored claims may have it. */
   tip: text,
   /** The latest state that this party has reported. */
   reported: state.optional(),
