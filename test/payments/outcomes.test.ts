@@ -107,6 +107,8 @@ test('a holder reads one receipt for each payment, and finality costs calls for 
   ledger.isAutomatic = false;
   await cluster.run('alice', 'pay', { payments: rows(20) });
   await cluster.passUntil(() => ledger.pool.length === 20, 'the transactions');
+  // The sender's first round reads every mined payment, and would race with the poll of its outbox.
+  await cluster.pass(5_000);
   ledger.calls.length = 0;
   ledger.mine();
   await cluster.pass(180_000);
