@@ -248,6 +248,8 @@ export class PolicyApprovals {
     policy = this.#policy(),
     seen?: Map<string, string>,
     ahead: readonly SpendCount[] = [],
+    /** A variant of `policy` that judges in its place. The spend totals stay those of `policy`. */
+    variant = policy,
   ): Verdict {
     const { totals, spending, reserved } = this.#context.limits;
     const now = this.#context.clock.now();
@@ -274,7 +276,7 @@ export class PolicyApprovals {
     return verdictOf({
       request,
       basis,
-      policy,
+      policy: variant,
       isBehind: policy === this.file.policy && this.isBehind(request.from),
       isRecovering: this.#isRecovering(request),
       key: this.#namesOf(request),

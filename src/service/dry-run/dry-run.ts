@@ -92,9 +92,9 @@ export function currentVerdict(
   { self, policyApprovals }: PublicContext,
   request: ApprovalRequest,
   ahead?: readonly SpendCount[],
-  policy?: ApprovalPolicy,
+  variant?: ApprovalPolicy,
 ): Verdict {
-  const verdict = policyApprovals.verdictOn(request, policy, undefined, ahead);
+  const verdict = policyApprovals.verdictOn(request, undefined, undefined, ahead, variant);
   if (verdict.is !== 'wait' || verdict.until !== 'caught up') return verdict;
   throw new MpcError(
     'UNREACHABLE',
