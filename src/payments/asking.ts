@@ -26,6 +26,7 @@ import { clientOf, failureOf, isAllowed, requestFor, submit } from './requests.j
 import {
   areSigners,
   awayText,
+  frozenText,
   hasRulesOnlyAtPeers,
   signerOf,
   signersFor,
@@ -40,15 +41,17 @@ const UNKNOWN_GAS = 100_000n;
 type JobRow = Row & { readonly job: Job };
 
 export class Asking {
-  /** Called when an approved payment request has waited a while for a signer that is away. */
+  /** Called when an approved payment request has been held up for a while. */
   held: (request: string, reason: string) => void = () => {};
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
   readonly #leading: Leading;
   /** The calls that are being planned. The queues of several chains may have jobs of one call. */
   readonly #planning = new Set<string>();
-  /** The open payment requests, each with the monotonic time since which a signer has been away. */
-  readonly #watched = new WeakMap<OwnRequest, { awaySince?: number | undefined }>();
+  /** The open payment requests, each with the monotonic time since which it has been held up. */
+  readonly #watched = new WeakMap<OwnRequest, { heldSince?: number | undefined }>();
+  /** What last held up an approved row in that state. Its job forgets that when the approvals expire. */
+  readonly #obstacles = new WeakMap<State, string>();
 
   constructor(parts: PaymentParts, jobs: Jobs, leading: Leading) {
     this.#parts = parts;
@@ -79,13 +82,21 @@ export class Asking {
   /** Whether a payment has a payment request that all its signers approve at the moment. */
   isApproved(state: State): boolean {
     const request = grantOf(state)?.asked?.request;
-    return request !== undefined && this.#parts.service.daemon.initiator.holdOf(request) === 'rows';
+    const { initiator } = this.#parts.service.daemon;
+    return request !== undefined && initiator.holdOf(request) === 'rows' && !this.#isOutdated(state);
+  }
+
+  /** A request for a part of a file cannot have left out a newer rule that allows only its smaller sum. */
+  #isOutdated(state: State): boolean {
+    const { isPart = false, policy } = grantOf(state)!.asked!;
+    return isPart && policy !== this.#parts.service.context.policyApprovals.file.policy?.hash;
   }
 
   /** Looks at the payment request of these jobs, which have no open signing. */
   follow(jobs: readonly Job[]): void {
     const { daemon, context } = this.#parts.service;
-    const asked = grantOf(jobs[0]!.state)!.asked!;
+    const [{ state, order }] = jobs as [Job];
+    const asked = grantOf(state)!.asked!;
     const { request, signers } = asked;
     const own = daemon.durable.isOpen(request) ? daemon.initiator.find(request) : undefined;
     if (!daemon.durable.isOpen(request)) this.#ended(jobs);
@@ -95,26 +106,41 @@ export class Asking {
     const lost = signers.find(
       (name, at) => (signerOf(this.#parts, name)?.folder ?? folders[at]) !== folders[at],
     );
-    if (lost !== undefined) this.askAgain(request, `the state folder of ${lost} has been replaced`);
-    const away = awayText(this.#parts, asked);
-    const isHeld = away !== undefined && context.statements.decisions.approvalsOf(request).length > 0;
-    watched.awaySince =
-      isHeld && own.quorumTracker.approvals.has(context.self)
-        ? (watched.awaySince ?? context.clock.millis())
-        : undefined;
-    if (context.clock.millis() < (watched.awaySince ?? Infinity) + TAKEOVER_MILLIS) return;
-    watched.awaySince = Infinity;
-    this.held(request, away!);
+    if (lost !== undefined || this.#isOutdated(state)) {
+      this.askAgain(
+        request,
+        lost ? `the state folder of ${lost} has been replaced` : 'the approval policy has changed',
+      );
+      return;
+    }
+    const isApproved =
+      own.quorumTracker.approvals.has(context.self) &&
+      context.statements.decisions.approvalsOf(request).length > 0;
+    const common = frozenText(this.#parts, order.key, signers) ?? awayText(this.#parts, asked);
+    let reason: string | undefined;
+    for (const job of jobs) {
+      const obstacle =
+        (isApproved ? common : undefined) ?? (job.waitsSince === undefined ? undefined : job.reason);
+      if (obstacle !== undefined) this.#obstacles.set(job.state, obstacle);
+      reason ??= obstacle;
+    }
+    watched.heldSince = isApproved && reason ? (watched.heldSince ?? context.clock.millis()) : undefined;
+    if (context.clock.millis() < (watched.heldSince ?? Infinity) + TAKEOVER_MILLIS) return;
+    watched.heldSince = Infinity;
+    this.held(request, reason!);
   }
 
-  /** Replaces a payment request with a new one for its unsigned rows. */
+  /** Replaces a payment request with a new one for its unsigned rows. Any holder may be a signer again. */
   askAgain(request: string, why: string, wishes?: FeeWishes): void {
     for (const job of this.#jobs.ofRequest(request))
       if (job.state.is === 'unsigned')
-        this.#jobs.move(job, { is: 'void' }, `${why}, so its payments are asked for again`, wishes);
+        this.#jobs.move(job, { is: 'void' }, `${why}, so its payments are asked for again`, {
+          ...wishes,
+          refusedBy: undefined,
+        });
   }
 
-  #watch(own: OwnRequest): { awaySince?: number | undefined } {
+  #watch(own: OwnRequest): { heldSince?: number | undefined } {
     const wakeOnChange = async (): Promise<void> => {
       while (!own.signal.aborted) {
         await own.condition.next();
@@ -145,17 +171,26 @@ export class Asking {
     for (const job of jobs)
       if (failure === undefined || isAgain)
         this.#jobs.move(job, { is: 'void' }, '', hasNewRules ? {} : { refusedBy });
-      else this.#jobs.move(job, { is: 'failed', reason: failure.reason });
+      else {
+        const obstacle = error?.code === 'TIMEOUT' ? this.#obstacles.get(job.state) : undefined;
+        const cause = obstacle?.replace(/^waits/, 'waited').replace(/[.:] speed it up .*/i, '');
+        this.#jobs.move(job, {
+          is: 'failed',
+          reason: cause ? `${error!.message}: it ${cause}` : failure.reason,
+        });
+      }
   }
 
   async #plan(all: readonly Job[], own: readonly Job[]): Promise<void> {
     const parts = this.#parts;
-    const { clock, settings } = parts.service.context;
+    const { clock, settings, policyApprovals } = parts.service.context;
     const [{ order, stored }] = own as [Job];
     const rows = await Promise.all(
       groupsOf(all, ({ order }) => order.chain).map((jobs) => this.#rowsOf(jobs)),
     );
+    const { policy } = policyApprovals.file;
     const pieces = await this.#piecesOf(rows.flat(), clientOf(parts, stored.owner));
+    for (const job of own) job.waitsSince = undefined;
     const isUnasked =
       signsUnasked(parts, order.key) && !own.some(({ state }) => state.is === 'new' && state.mustAsk);
     const { requests, free } = requestsFor(pieces, ({ verdict }) => isUnasked && isAllowed(verdict));
@@ -174,7 +209,7 @@ export class Asking {
         },
       ] = request as [Piece<JobRow>];
       // A single payment that the rules deny becomes a request all the same, so that the denial is on record.
-      if (verdict?.is !== 'deny' || all.length === 1) await this.#ask(request, until);
+      if (verdict?.is !== 'deny' || all.length === 1) await this.#ask(request, policy?.hash, until);
       else if (isNew(first!))
         this.#jobs.move(first!.job, { is: 'failed', reason: reasonOf(verdict.refusal) });
     }
@@ -207,17 +242,23 @@ export class Asking {
     const usual = recentQuoteOf(this.#parts, jobs[0]!)?.fees ?? (await currentFees(node));
     const rows: JobRow[] = [];
     for (const job of jobs) {
-      const { order, maxFee, tip } = job.stored;
+      const { order, maxFee, tip, state } = job.stored;
+      const earlier = state.is === 'new' ? state.earlier : undefined;
       if (job.stored.gas === undefined) {
         const gas = await estimateGas(node, order.from, contentOf(order)).catch(ifFailing(() => UNKNOWN_GAS));
         this.#jobs.change(job, { gas: String(gas) });
       }
-      rows.push({ job, order, maxFee, tip, usual, gas: BigInt(job.stored.gas ?? UNKNOWN_GAS) });
+      rows.push({ job, order, maxFee, tip, usual, earlier, gas: BigInt(job.stored.gas ?? UNKNOWN_GAS) });
     }
     return rows;
   }
 
-  async #ask(pieces: readonly Piece<JobRow>[], fields: Partial<Submitted>): Promise<void> {
+  /** `policy` is the hash of the approval policy under which the pieces were planned. */
+  async #ask(
+    pieces: readonly Piece<JobRow>[],
+    policy: string | undefined,
+    fields: Partial<Submitted>,
+  ): Promise<void> {
     const parts = this.#parts;
     const all = pieces.flatMap(({ ceilings }) => [...ceilings]);
     const rows = all.filter(([{ job }]) => job.state.is === 'new' && parts.claims.hasBallot(job.name));
@@ -245,12 +286,11 @@ export class Asking {
     });
     // Approvers must not be asked for a row that was cancelled meanwhile.
     if (rows.some(([{ job }]) => job.state.is !== 'new')) return;
-    const asked = {
-      request: request.id,
-      signers: [...signers],
-      policy: parts.service.context.policyApprovals.file.policy?.hash,
-    };
-    for (const [{ job, gas }, fees] of rows) {
+    const isPart = rows.length < all.length || pieces.some((piece) => piece.isPart);
+    for (const [row, fees] of rows) {
+      const { job, gas } = row;
+      const { approvals } = pieces.find(({ ceilings }) => ceilings.has(row))!;
+      const asked = { request: request.id, signers: [...signers], policy, approvals, isPart };
       this.#jobs.move(job, { is: 'planned', grant: { ceiling: String(gas * capOf(fees)), asked } }, '', {
         ...fields,
         needsApprovers: true,

@@ -100,6 +100,7 @@ export class Changes {
       this.#jobs.move(job, { is: 'void' }, '', given);
     else if (state.is === 'unsigned') this.#queues.asking.askAgain(request!, 'it is being sped up', given);
     for (const each of this.#jobs.ofCall(job).filter((other) => other.state.is === 'new')) {
+      this.#jobs.change(each, { refusedBy: undefined });
       [each.pausedUntil, each.isPlaced] = [0, false];
       this.#jobs.wake(each);
     }

@@ -19,7 +19,6 @@ import { isCertain, type Progress as StoredProgress } from '../daemon/claims/pro
 import { bindsOrder } from '../daemon/claims/votes.js';
 import { paymentRequestOf } from '../daemon/validate-request.js';
 import { storedName } from '../party/choose-key.js';
-import { freezesOf } from '../party/freezes/freezes.js';
 import {
   accountOf,
   holdsNonce,
@@ -31,7 +30,7 @@ import { coinOfChain } from './funds.js';
 import type { Job } from './jobs.js';
 import { hashesOf } from './outcome.js';
 import { idText, type PaymentParts } from './parts.js';
-import { awayText, hasHook } from './signers.js';
+import { awayText, frozenText, hasHook } from './signers.js';
 import { grantOf, requestOf } from './state.js';
 
 type Progress = Omit<Payment, keyof ReturnType<typeof fieldsOf>>;
@@ -248,16 +247,12 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
     if (asked !== undefined) return daemon.initiator.holdOf(asked) ? 'is being signed' : 'waits for approval';
     return state.is === 'signing' && hasHook(parts, order.key) ? 'waits for approval' : 'is being signed';
   };
-  const freezes = freezesOf(context.store);
   const { content, facts } = daemon.participant.find(request ?? '')?.request ?? {};
   const signers = own
     ? grantOf(own.state)?.asked?.signers
     : content && paymentRequestOf(content) && facts?.quorum;
-  const frozenAt = [leader, ...(signers ?? [])].find((party) =>
-    party === self ? freezes.isFrozen(order.key) : freezes.isFrozenAt(party, order.key),
-  );
   const frozen =
-    frozenAt && own?.state.is !== 'closing' ? `waits, because the key is frozen at ${frozenAt}` : undefined;
+    own?.state.is === 'closing' ? undefined : frozenText(parts, order.key, [leader, ...(signers ?? [])]);
   return {
     state: 'waiting',
     reason: frozen ?? (own ? (obstacleOf(parts, own) ?? here(own)) : (job?.reason ?? remark ?? atLeader())),

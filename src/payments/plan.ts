@@ -1,10 +1,13 @@
 /**
  * Divides the payments of one call into pieces, each of which one rule allows with its sum. The rows of one
  * chain and asset are one piece, unless no rule allows that. No piece is made smaller to avoid approvers.
+ *
+ * The amounts alone decide which rules may allow a row. Fees can divide the rows further, but only under
+ * those rules, so the gas price never lowers the number of approvers.
  */
 
-import type { ApprovalPolicy } from '../approvals/policy.js';
-import { withoutLimits } from '../approvals/rules/payment-rules.js';
+import type { ApprovalPolicy, Rule } from '../approvals/policy.js';
+import { aliasesOf, withoutLimits } from '../approvals/rules/payment-rules.js';
 import { expectedRuleOf } from '../approvals/rules/rules.js';
 import { hasLimit } from '../approvals/spending/limits.js';
 import type { SpendCount } from '../approvals/spending/spend-entries.js';
@@ -13,7 +16,8 @@ import { COIN_DECIMALS } from '../content/ethereum/assets.js';
 import { contentOf } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { lowestHighFee } from '../content/outflows.js';
-import { groupsOf } from '../core/collections.js';
+import { getOrInsert, groupsOf } from '../core/collections.js';
+import { memoized } from '../core/memoized.js';
 import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
 import type { Verdict } from '../daemon/approvals/verdict.js';
 import type { Order } from '../daemon/claims/claim.js';
@@ -33,6 +37,7 @@ import {
 import type { PaymentParts } from './parts.js';
 import { type Draft, largestFitting, requestFor, verdictOn } from './requests.js';
 import { hasRulesOnlyAtPeers, signerOf, signersFor, tooFewSigners } from './signers.js';
+import type { Grant } from './state.js';
 
 /** Without a `fee` in its rule, a payment may pay this many times the present estimate. */
 const DEFAULT_CEILING = 10n;
@@ -48,6 +53,8 @@ export interface Row extends FeeWishes {
   readonly order: Order;
   readonly gas: bigint;
   readonly usual: Fees;
+  /** Set if the payment is planned again. */
+  readonly earlier?: Grant | undefined;
 }
 
 export interface Piece<R extends Row> {
@@ -58,16 +65,59 @@ export interface Piece<R extends Row> {
   readonly ahead: readonly SpendCount[];
   /** The fees with which each row reaches its ceiling. */
   readonly ceilings: ReadonlyMap<R, Fees>;
+  /** The number of approvals of the rule that is expected to allow it. */
+  readonly approvals: number | undefined;
+  /** Whether its rules were chosen for what may be a larger sum. No other rule may then allow it. */
+  readonly isPart: boolean;
+  /** Whether a limit, a budget or the present fee would deny it in a new call. */
+  readonly mustWait: boolean;
 }
 
 export const assetKeyOf = ({ order }: { readonly order: Order }): string => `${order.chain} ${order.token}`;
 
 export const isDenied = ({ verdict }: Piece<Row>): boolean => verdict?.is === 'deny';
 
+type Judge<R> = (
+  rows: readonly R[],
+  ahead: readonly SpendCount[],
+  policy?: ApprovalPolicy,
+) => ReturnType<typeof verdictOn>;
+
+/** Returns the fees with which the rules judge a row. */
+type Pricing = (row: Row) => Fees;
+
+const pricingAt =
+  (percent: bigint): Pricing =>
+  ({ usual, tip, gas, maxFee }) =>
+    within(feesAt(usual, percent, tip), gas, maxFee);
+const [usualFees, lowFees] = [pricingAt(USUAL_CAP), pricingAt(LOW_CAP)];
+const earlierFees: Pricing = (row) => within(lowFees(row), row.gas, row.earlier?.ceiling);
+
+const withoutFees = memoized(
+  (policy: ApprovalPolicy): ApprovalPolicy => ({
+    ...policy,
+    rules: policy.rules.map((rule) => ({ ...rule, fee: undefined, feesPerDay: undefined })),
+  }),
+);
+
+/** Removes what an approved row waits for: the budgets, and the limits of rules with approvers. */
+const withRoom = (policy: ApprovalPolicy): ApprovalPolicy => ({
+  ...policy,
+  rules: policy.rules.map((rule) => (rule.approvals > 0 ? withoutLimits(rule) : rule)),
+  budgets: [],
+});
+
+const withOnly = (policy: ApprovalPolicy, isKept: (rule: Rule) => boolean): ApprovalPolicy => ({
+  ...policy,
+  rules: policy.rules.filter(isKept),
+});
+
+const earlierApprovalsOf = ({ earlier }: Row): number => earlier?.asked?.approvals ?? 0;
+
 /**
  * Throws the errors that a signing call would get before any rule is applied. `wereAsked` says that the rows
- * have had a payment request before. Budgets, and the limits of rules with approvers, are then ignored,
- * because an approved row waits for room instead of failing.
+ * have had a payment request before. If only a limit, a budget or the present fee denies such rows, they are
+ * planned all the same, because they would have waited in that request.
  */
 export async function planPieces<R extends Row>(
   parts: PaymentParts,
@@ -76,12 +126,92 @@ export async function planPieces<R extends Row>(
   wereAsked = false,
 ): Promise<Piece<R>[]> {
   const { policy } = parts.service.context.policyApprovals.file;
-  const rules = policy?.rules.map((rule) => (rule.approvals > 0 ? withoutLimits(rule) : rule)) ?? [];
-  const lenient = wereAsked && policy ? { ...policy, rules, budgets: [] } : undefined;
-  const usual = await planWith(parts, rows, client, USUAL_CAP, lenient);
-  if (!usual.some(isDenied)) return usual;
-  const low = await planWith(parts, rows, client, LOW_CAP, lenient);
-  return low.filter(isDenied).length < usual.filter(isDenied).length ? low : usual;
+  const isBlind = hasRulesOnlyAtPeers(parts, rows[0]!.order.key);
+  const judges = new Map<Pricing, Promise<Judge<R>>>();
+  const judgeAt = (pricing: Pricing): Promise<Judge<R>> =>
+    getOrInsert(judges, pricing, () => judgeFor(parts, rows, client, pricing));
+  const judge = await judgeAt(usualFees);
+  const pieces: Piece<R>[] = [];
+  let counted: readonly SpendCount[] = [];
+
+  /** Adds the pieces of the first attempt in which the fewest rows are denied. */
+  const addBest = async (group: readonly R[], attempts: readonly Attempt[]): Promise<void> => {
+    let best: { made: Piece<R>[]; denied: number; ahead: readonly SpendCount[] } | undefined;
+    for (const { pricing, under, mustWait } of attempts) {
+      const priced = await judgeAt(pricing);
+      const made: Piece<R>[] = [];
+      let ahead = counted;
+      for (const [some, verdict] of cut(group, (each) => priced(each, ahead, under))) {
+        const rule = verdict && expectedRuleOf(policy!, verdict.judgement);
+        const gas = some.reduce((sum, each) => sum + each.gas, 0n);
+        const ceilings = some.map((row) => {
+          // Rules that only the peers know may allow no more than the usual fee.
+          const isTight = verdict ? verdict.is === 'deny' : isBlind && row.maxFee === undefined;
+          return [row, isTight ? pricing(row) : ceilingOf(row, pricing(row), rule?.fee, gas)] as const;
+        });
+        const isPart = some.length < group.length || earlierApprovalsOf(some[0]!) > 0;
+        made.push({
+          rows: some,
+          verdict,
+          ahead,
+          ceilings: new Map(ceilings),
+          approvals: rule?.approvals,
+          isPart,
+          mustWait,
+        });
+        ahead = verdict?.after() ?? ahead;
+      }
+      const denied = made.filter(isDenied).length;
+      if (denied < (best?.denied ?? Infinity)) best = { made, denied, ahead };
+      if (denied === 0) break;
+    }
+    pieces.push(...best!.made);
+    counted = best!.ahead;
+  };
+
+  const widest = policy && withoutFees(wereAsked ? withRoom(policy) : policy);
+  for (const alike of groupsOf(rows, (row) => `${assetKeyOf(row)} ${earlierApprovalsOf(row)}`))
+    for (const [group, verdict] of cut(alike, (some) => judge(some, counted, widest))) {
+      const byAmounts = (under: ApprovalPolicy): Verdict =>
+        withoutFees(under) === widest ? verdict! : judge(group, counted, withoutFees(under))!;
+      await addBest(group, verdict ? attemptsFor(group, policy!, wereAsked, byAmounts) : [AS_NEW]);
+    }
+  return pieces;
+}
+
+/** One way to plan rows. Without `under`, the policy in force judges them. */
+interface Attempt {
+  readonly pricing: Pricing;
+  readonly under?: ApprovalPolicy;
+  readonly mustWait: boolean;
+}
+
+const AS_NEW: Attempt = { pricing: usualFees, mustWait: false };
+
+/**
+ * Returns the ways to plan rows under the rules that allow their sum, the best first. Rows that are asked
+ * for again may be the small rest of a file, so they keep their number of approvers while a rule has as many.
+ */
+function attemptsFor(
+  rows: readonly Row[],
+  policy: ApprovalPolicy,
+  wereAsked: boolean,
+  byAmounts: (under: ApprovalPolicy) => Verdict,
+): Attempt[] {
+  for (let least = earlierApprovalsOf(rows[0]!); least >= 0; least -= 1)
+    for (const mustWait of wereAsked ? [false, true] : [false]) {
+      const tiers = least === 0 ? policy : withOnly(policy, ({ approvals }) => approvals >= least);
+      const all = mustWait ? withRoom(tiers) : tiers;
+      const verdict = byAmounts(all);
+      if (verdict.is === 'deny') continue;
+      const fitting = rows.length > 1 ? fittingRules(verdict) : undefined;
+      const under = fitting ? withOnly(all, ({ name }) => fitting.includes(name)) : all;
+      const attempts = [usualFees, lowFees].map((pricing) => ({ pricing, under, mustWait }));
+      if (rows.some(({ earlier }) => earlier)) attempts.push({ pricing: earlierFees, under, mustWait: true });
+      if (wereAsked) attempts.push({ pricing: usualFees, under: withoutFees(under), mustWait: true });
+      return attempts;
+    }
+  return [AS_NEW];
 }
 
 /** Builds a payment request only to try the rules on it. */
@@ -99,50 +229,38 @@ export async function trialFor(
   );
 }
 
-async function planWith<R extends Row>(
+async function judgeFor<R extends Row>(
   parts: PaymentParts,
   rows: readonly R[],
   client: string | undefined,
-  percent: bigint,
-  policy: ApprovalPolicy | undefined,
-): Promise<Piece<R>[]> {
-  const feesOfRow = ({ usual, tip, gas, maxFee }: R): Fees =>
-    within(feesAt(usual, percent, tip), gas, maxFee);
-  const drafts = rows.map((row, at) => ({ ...row, nonce: UNUSED_NONCE + at, fees: feesOfRow(row), tag: {} }));
-  const { policyApprovals } = parts.service.context;
+  pricing: Pricing,
+): Promise<Judge<R>> {
+  const drafts = rows.map((row, at) => ({ ...row, nonce: UNUSED_NONCE + at, fees: pricing(row), tag: {} }));
   const whole = await trialFor(parts, drafts, client, []);
   // Without their tags, the rules judge the messages like any others, with all limits.
   const messages = new Map(rows.map((row, at) => [row, { ...whole.messages[at]!, payment: undefined }]));
-  const isBlind = hasRulesOnlyAtPeers(parts, rows[0]!.order.key);
-  const pieces: Piece<R>[] = [];
-  let ahead: readonly SpendCount[] = [];
-  const judge = (some: readonly R[]): ReturnType<typeof verdictOn> =>
+  return (some, ahead, policy) =>
     verdictOn(parts, { ...whole, messages: some.map((row) => messages.get(row)!) }, ahead, policy);
-  const add = (some: readonly R[], verdict = judge(some)): void => {
-    const rule = verdict && expectedRuleOf(policyApprovals.file.policy!, verdict.judgement);
-    const gas = some.reduce((sum, each) => sum + each.gas, 0n);
-    const ceilings = some.map((row) => {
-      const fees = feesOfRow(row);
-      // Rules that only the peers know may allow no more than the usual fee.
-      const isTight = verdict ? verdict.is === 'deny' : isBlind && row.maxFee === undefined;
-      return [row, isTight ? fees : ceilingOf(row, fees, rule?.fee, gas)] as const;
-    });
-    pieces.push({ rows: some, verdict, ahead, ceilings: new Map(ceilings) });
-    ahead = verdict?.after() ?? ahead;
-  };
-  for (const ofAsset of groupsOf(rows, assetKeyOf)) {
-    const verdict = judge(ofAsset);
-    if (verdict?.is !== 'deny') add(ofAsset, verdict);
-    else
-      for (const alike of groupsOf(ofAsset, (row) => rulesOf(judge([row])!)))
-        for (let start = 0, size = alike.length; start < alike.length; start += size) {
-          const fits = (count: number): boolean => judge(alike.slice(start, start + count))!.is !== 'deny';
-          size = Math.max(1, largestFitting(alike.length - start, fits, size));
-          add(alike.slice(start, start + size));
-        }
-  }
-  return pieces;
 }
+
+/** Yields the largest runs of rows that `judge` does not deny, and each denied row alone. */
+function* cut<R, V extends Verdict | undefined>(
+  rows: readonly R[],
+  judge: (some: readonly R[]) => V,
+): Generator<[readonly R[], V]> {
+  const verdict = judge(rows);
+  if (verdict?.is !== 'deny' || rows.length === 1) return yield [rows, verdict];
+  for (const alike of groupsOf(rows, (row) => rulesOf(judge([row])!)))
+    for (let start = 0, size = alike.length; start < alike.length; start += size) {
+      const fits = (count: number): boolean => judge(alike.slice(start, start + count))!.is !== 'deny';
+      size = Math.max(1, largestFitting(alike.length - start, fits, size));
+      const some = alike.slice(start, start + size);
+      yield [some, judge(some)];
+    }
+}
+
+const fittingRules = ({ judgement }: Verdict): string[] =>
+  judgement.verdicts.flatMap(({ rule, state }) => (state === 'refuses' ? [] : rule));
 
 const rulesOf = ({ judgement }: Verdict): string =>
   judgement.verdicts.flatMap(({ rule, state }) => (state === 'refuses' ? [] : `${state} ${rule}`)).join();
@@ -191,13 +309,12 @@ export function refusingRules(
   isPart: boolean,
 ): string[] {
   const { isInForce, file } = service.context.policyApprovals;
-  const isLimited = isPart || pieces.some(isDenied);
-  const verdicts = pieces.flatMap(({ verdict }) => verdict?.judgement.verdicts ?? []);
-  const fitting = new Set(verdicts.flatMap(({ rule, state }) => (state === 'refuses' ? [] : rule)));
+  const isLimited = isPart || pieces.some(isDenied) || pieces.some((piece) => piece.isPart);
+  const fitting = new Set(pieces.flatMap(({ verdict }) => (verdict ? fittingRules(verdict) : [])));
   return ((isInForce && file.policy?.rules) || [])
     .filter(
       (rule) =>
         rule.operation === 'sign' && !fitting.has(rule.name) && (isLimited || hasLimit(rule) || rule.hours),
     )
-    .map(({ name }) => name);
+    .flatMap((rule) => aliasesOf(rule, file.policy!.rules));
 }

@@ -1,23 +1,26 @@
 /**
  * Finds the payments of an account that can be paid now, and builds their signings. A payment is *ready* if
- * a new estimate succeeds, the account can pay it, the present fee fits its ceiling, and the limits have
- * room. Otherwise it waits with that reason, and others pass it.
+ * a new estimate succeeds, the account can pay it, the present fee fits its ceiling with some headroom, and
+ * the limits have room. Otherwise it waits with that reason, and others pass it.
  */
 
 import type { SpendCount } from '../approvals/spending/spend-entries.js';
 import { roundedUp } from '../content/amount.js';
-import { capOf, contentOf } from '../content/ethereum/transfer.js';
+import { capOf, contentOf, readTransfer, transferOf } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { groupsOf } from '../core/collections.js';
+import { asMpcError } from '../core/errors.js';
 import { reasonOf, whyNot } from '../daemon/approvals/refusal.js';
 import type { Verdict } from '../daemon/approvals/verdict.js';
 import type { Order } from '../daemon/claims/claim.js';
 import { approvalRequest, type ValidRequest } from '../daemon/validate-request.js';
 import type { ChainNode } from '../service/ethereum/chain-node.js';
+import { accountOf, holdsNonce, transactionsOf } from '../service/ethereum/transaction-store.js';
 import { estimateGas, feesAt, ifFailing, LOW_CAP, priceOf, USUAL_CAP, within } from './fees.js';
 import { type CostedOrder, type Funds, feeText, lackOf } from './funds.js';
 import { type Job, type Jobs, pause, tagOf, unlessFailing } from './jobs.js';
 import { type PaymentParts, TICK_MILLIS } from './parts.js';
+import { assetKeyOf, isDenied, planPieces } from './plan.js';
 import { clientOf, isAllowed, largestFitting, requestFor, verdictOn } from './requests.js';
 import { hasHook, isByPeople } from './signers.js';
 import { grantOf } from './state.js';
@@ -61,6 +64,8 @@ export class Readiness {
   readonly #jobs: Jobs;
   /** The monotonic time of the latest try that has been planned. */
   #lastSlot = 0;
+  /** The ceiling with which a speed-up would let a row be paid, or 0, until a monotonic time. */
+  readonly #prospects = new WeakMap<Job, { readonly ceiling: bigint; readonly until: number }>();
 
   constructor(parts: PaymentParts, jobs: Jobs) {
     this.#parts = parts;
@@ -96,13 +101,10 @@ export class Readiness {
           : await estimateGas(node, order.from, contentOf(order)).catch(ifFailing((error) => error));
       }),
     );
-    const unmined = Array.from(
-      { length: first - latest },
-      (_, at) => parts.claims.holderOf(jobs[0]!.order, latest + at)?.order ?? [],
-    ).flat();
+    const unmined = await unminedOf(parts, jobs[0]!.order, latest, first);
     const taken: CostedOrder[] = [];
-    return jobs.flatMap((job, at): ReadyRow[] => {
-      const [gas, { order, tip }] = [estimates[at]!, job.stored];
+    const check = async (job: Job, at: number): Promise<ReadyRow[]> => {
+      const [gas, { order, tip, maxFee }] = [estimates[at]!, job.stored];
       const costOf = (each: Order, units: bigint): CostedOrder => ({
         order: each,
         maxFee: units * capOf(feesOf({ job, gas: units, usual }, USUAL_CAP)),
@@ -115,17 +117,56 @@ export class Readiness {
       // The node's usual words would read as if a transaction had been mined, and had reverted.
       if (typeof gas !== 'bigint')
         return this.#wait(job, `waits, because ${gas.message.replace(/: execution reverted/i, '')}`);
-      const fee = gas * priceOf(usual, tip);
+      // A transaction at its ceiling cannot be replaced, so a rise of the base fee would stop the account.
+      // That risk is taken for a caller's own highest fee at the first try, and to keep a stored nonce.
+      const isPressing = job.tried === first + at || (maxFee !== undefined && job.waitsSince === undefined);
+      const fee = gas * (isPressing ? priceOf(usual, tip) : capOf(feesAt(usual, LOW_CAP, tip)));
       if (fee > ceilingOf(job)) {
         const [now, most] = [fee, ceilingOf(job)].map((each) => feeText(parts, order.chain, roundedUp(each)));
+        const advice = await this.#adviceFor({ job, gas, usual });
         return this.#wait(
           job,
-          `waits for lower fees: it would pay ${now}, above its ceiling of ${most}. Speed it up to ask again`,
+          `waits for lower fees: it may pay ${now}, above its ceiling of ${most}${advice}`,
         );
       }
       taken.push(costOf(order, gas));
       return [{ job, gas, usual }];
-    });
+    };
+    const rows: ReadyRow[] = [];
+    for (const [at, job] of jobs.entries()) rows.push(...(await check(job, at)));
+    return rows;
+  }
+
+  /** Advises a speed-up if the row could then be paid, with a higher ceiling or under another rule. */
+  async #adviceFor({ job, gas, usual }: ReadyRow): Promise<string> {
+    const parts = this.#parts;
+    const now = parts.service.context.clock.millis();
+    if (now >= (this.#prospects.get(job)?.until ?? 0)) {
+      const asked = grantOf(job.state)?.asked;
+      const rows = (asked ? this.#jobs.ofRequest(asked.request) : [job])
+        .filter((each) => assetKeyOf(each) === assetKeyOf(job))
+        .map((each) => {
+          const { order, tip, state, gas: units = gas } = each.stored;
+          return { job: each, order, tip, usual, gas: BigInt(units), earlier: grantOf(state) };
+        });
+      if (rows.length === 0) return '';
+      const pieces = await planPieces(
+        parts,
+        rows,
+        clientOf(parts, job.stored.owner),
+        asked !== undefined,
+      ).catch((cause: unknown) => (asMpcError(cause).code === 'BUG' ? Promise.reject(cause) : []));
+      // Planning decodes all rows of the request, so one plan serves a try of each.
+      const until = now + rows.length * SLOT_MILLIS;
+      for (const row of rows) this.#prospects.set(row.job, { ceiling: 0n, until });
+      for (const { ceilings } of pieces.filter((piece) => !piece.mustWait && !isDenied(piece)))
+        for (const [row, fees] of ceilings)
+          this.#prospects.set(row.job, { ceiling: row.gas * capOf(fees), until });
+    }
+    const { ceiling = 0n } = this.#prospects.get(job) ?? {};
+    return ceiling > 0n && ceiling >= gas * capOf(feesAt(usual, LOW_CAP, job.stored.tip))
+      ? '. Speed it up to ask again'
+      : '';
   }
 
   /** Adds signings for rows that can share one. Rows that need nobody get several if they must. */
@@ -166,7 +207,7 @@ export class Readiness {
       size = largestFitting(some.length, (count) => isAllowed(judge(count)), size);
       if (size === 0 && percent === USUAL_CAP) [percent, size] = [LOW_CAP, 1];
       else if (size === 0) {
-        this.#refused(rows[0]!.job, judge(1)!);
+        await this.#refused(rows[0]!, judge(1)!);
         [rows, percent, size] = [rows.slice(1), USUAL_CAP, 1];
       } else {
         const fitting = size === some.length ? request : await draftOf(some.slice(0, size), percent);
@@ -182,7 +223,8 @@ export class Readiness {
   }
 
   /** A payment that needed nobody is judged anew. It may then ask approvers, or fail. */
-  #refused(job: Job, verdict: Verdict): void {
+  async #refused(row: ReadyRow, verdict: Verdict): Promise<void> {
+    const { job } = row;
     const asked = grantOf(job.state)?.asked;
     const { clock } = this.#parts.service.context;
     if (
@@ -196,7 +238,7 @@ export class Readiness {
       this.#jobs.move(job, { is: 'void' }, reasonOf(verdict.refusal));
     else if (verdict.refusal.type !== 'policy')
       this.#wait(job, `waits, because ${reasonOf(verdict.refusal)}`);
-    else this.#wait(job, `waits for a limit: ${whyNot(verdict)}`);
+    else this.#wait(job, `waits for a limit: ${whyNot(verdict)}${await this.#adviceFor(row)}`);
   }
 
   #wait(job: Job, reason: string): [] {
@@ -208,6 +250,29 @@ export class Readiness {
     pause(job, reason, now + Math.floor(millis / TICK_MILLIS) * TICK_MILLIS);
     return [];
   }
+}
+
+/**
+ * Returns what the account of `order` is known to pay with the nonces from `latest` to before `first`. Those
+ * are payments, and this party's transactions of JSON-RPC.
+ */
+async function unminedOf(
+  { claims, service }: PaymentParts,
+  order: Order,
+  latest: number,
+  first: number,
+): Promise<Order[]> {
+  const store = transactionsOf(service.context);
+  const orders: Order[] = [];
+  for (let nonce = latest; nonce < first; nonce += 1) {
+    const claim = claims.holderOf(order, nonce);
+    const own = claim ? [] : store.withNonce(accountOf(order), BigInt(nonce)).filter(holdsNonce);
+    const signed = own.flatMap((each) => store.signedOf(each) ?? []).at(-1);
+    const content = signed && (await readTransfer(signed, order.from));
+    if (claim) orders.push(claim.order);
+    else if (content) orders.push({ ...order, ...transferOf(content) });
+  }
+  return orders;
 }
 
 const ceilingOf = ({ state }: Job): bigint => BigInt(grantOf(state)?.ceiling ?? 0);

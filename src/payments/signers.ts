@@ -2,10 +2,11 @@
 
 import { fromHex } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
-import { isSatisfied } from '../crypto/access/policy.js';
+import { isSatisfied, reduceQuorum } from '../crypto/access/policy.js';
 import type { Greeting } from '../daemon/approvals/exchange.js';
 import { MAX_APPROVERS } from '../daemon/claims/claim.js';
 import { frozenLast } from '../party/freezes/check.js';
+import { freezesOf } from '../party/freezes/freezes.js';
 import { chooseQuorum } from '../party/quorum.js';
 import { newestOf } from '../party/sharings.js';
 import type { PaymentParts } from './parts.js';
@@ -72,7 +73,7 @@ export function areSigners({ service }: PaymentParts, key: string, signers: read
   return (
     policy !== undefined &&
     signers.every((each) => parties.includes(each)) &&
-    isSatisfied(policy, new Set(signers))
+    reduceQuorum(policy, new Set(signers))?.length === signers.length
   );
 }
 
@@ -98,6 +99,20 @@ export function awayText(parts: PaymentParts, asked: Asked): string | undefined 
   if (away.length > 0)
     return `waits for ${away.join(', ')}, which must sign it and is not connected: ${advice}`;
   return trouble && `waits for its signers, because ${trouble}: ${advice}`;
+}
+
+/** Says at which of these parties the key is frozen, if at any. */
+export function frozenText(
+  { service }: PaymentParts,
+  key: string,
+  parties: readonly PartyName[],
+): string | undefined {
+  const { self, store } = service.context;
+  const freezes = freezesOf(store);
+  const party = parties.find((each) =>
+    each === self ? freezes.isFrozen(key) : freezes.isFrozenAt(each, key),
+  );
+  return party && `waits, because the key is frozen at ${party}`;
 }
 
 export const tooFewSigners = (): MpcError =>

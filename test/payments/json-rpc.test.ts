@@ -2,6 +2,7 @@
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { contentOf } from '#src/content/ethereum/transfer.js';
 import type { Payment } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
@@ -9,7 +10,7 @@ import { type TrackedTransaction, transactionsOf } from '#src/service/ethereum/t
 import { approveAt } from '../support/approvals/people.js';
 import { DaemonsWithKey } from '../support/daemons/daemons.js';
 import { ACME, PayingDaemons, RESHARING_POLICY } from '../support/daemons/payments.js';
-import { ETHER, GWEI, Ledger } from '../support/network/ledger.js';
+import { ETHER, GWEI, Ledger, TOKEN } from '../support/network/ledger.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
 after(() => shared[Symbol.dispose]());
@@ -79,6 +80,17 @@ test("a payment keeps off the nonce of a peer's unmined transaction, also after 
       [ACME, ETHER],
     ]);
   }
+});
+
+test('a payment waits for the funds that an unmined transaction of JSON-RPC moves, and only for those', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const { ledger } = cluster;
+  [ledger.isAutomatic, ledger.funds.token] = [false, 10_000_000n];
+  await (await cluster.toolAt('alice'))(contentOf({ token: TOKEN, to: ACME, units: '5000000' }));
+  const { reason } = await cluster.pay('alice', 'large', '6', { asset: 'USDC' });
+  assert.match(reason!, /^waits for funds: .* need 5 USDC/);
+  await cluster.pay('alice', 'small', '4', { asset: 'USDC' });
+  await cluster.reaches('alice', 'small', 'sent');
 });
 
 test('a new holder keeps off the nonce of a transaction from before the resharing', async () => {

@@ -49,6 +49,20 @@ async function waitsWith(cluster: PayingDaemons, id: string, reason: RegExp): Pr
   await cluster.passUntil(hasReason, () => `${reason}: ${last}`, 5_000);
 }
 
+function heldAt(cluster: PayingDaemons): string[] {
+  const reasons: string[] = [];
+  cluster.at('alice').payments.onHeld((_, reason) => reasons.push(reason));
+  return reasons;
+}
+
+const speedUp = async (cluster: PayingDaemons, id: string): Promise<string> =>
+  (await cluster.run('alice', 'speed-up-payment', { id })).payment.request!;
+
+async function install(cluster: PayingDaemons, rules: readonly object[]): Promise<void> {
+  for (const self of PARTIES) cluster.daemons.at(self).context.policyApprovals.install(paymentsPolicy(rules));
+  await cluster.pass(10_000);
+}
+
 test('an invoice that nobody decides on delays no other, and its request has neither nonce nor gas', async () => {
   const cluster = await start();
   const disputed = await cluster.pay('alice', 'disputed', '5');
@@ -127,6 +141,7 @@ test('an approved row that cannot be paid waits, says why, is passed, and is pai
   for (const [reason, set] of obstacles) {
     const cluster = await start([{ ...PAYROLL, fee: '0.005', perMonth: '5' }, RULES[0]!]);
     const request = await submit(cluster, rows('5'));
+    const held = heldAt(cluster);
     set(cluster, true);
     cluster.approve(request);
     await waitsWith(cluster, 'row-0', reason);
@@ -134,6 +149,8 @@ test('an approved row that cannot be paid waits, says why, is passed, and is pai
     await cluster.reaches('alice', 'small', 'paid');
     await cluster.pass(60_000);
     assert.match(cluster.problemsAt('alice'), /"row-0" waits/);
+    assert.equal(held.length, 1);
+    assert.match(held[0]!, reason);
     set(cluster, false);
     assert.equal((await cluster.reaches('alice', 'row-0', 'paid')).request, request);
   }
@@ -151,11 +168,65 @@ test('approved rows wait for room in a limit, which counts their real fees and n
   await assertAgreement(cluster.daemons, true);
 });
 
+test('a speed-up takes a row from a used-up tier to the next, and is advised for that', async () => {
+  const cluster = await start([{ ...PAYROLL, name: 'routine', approvals: 1, perDay: '3' }, PAYROLL]);
+  const alice = cluster.daemons.at('alice');
+  const approveOnce = (id: string): unknown =>
+    alice.context.statements.decide(id, decisionAt(alice, 'ann', id));
+  const [first, second] = rows('2', '2');
+  const requests = [await submit(cluster, [first!]), await submit(cluster, [second!])];
+  approveOnce(requests[0]!);
+  await cluster.reaches('alice', 'row-0', 'paid');
+  approveOnce(requests[1]!);
+  await waitsWith(cluster, 'row-1', /^waits for a limit: .*Speed it up/);
+  const request = await speedUp(cluster, 'row-1');
+  approveOnce(request);
+  await cluster.pass(5_000);
+  assert.equal(await stateOf(cluster, request), 'waiting');
+  const bob = cluster.daemons.at('bob');
+  bob.context.statements.decide(request, decisionAt(bob, 'bea', request));
+  await cluster.reaches('alice', 'row-1', 'paid');
+});
+
+test('at fees that no rule allows, a speed-up is not advised and fails no row, which waits for headroom', async () => {
+  const cluster = await start([{ ...RULES[2], fee: '0.0021' }]);
+  const { ledger } = cluster;
+  const { request } = await cluster.pay('alice', 'large', '5');
+  ledger.baseFee = 700n * GWEI;
+  cluster.approve(request!);
+  await waitsWith(cluster, 'large', /^waits for lower fees: .* of 0.0021 ETH$/);
+  await speedUp(cluster, 'large');
+  await install(cluster, [{ ...RULES[2], fee: '0.002' }]);
+  cluster.approve((await cluster.get('alice', 'large')).request!);
+  ledger.baseFee = 90n * GWEI;
+  await waitsWith(cluster, 'large', /^waits for lower fees: it may pay 0.002/);
+  ledger.baseFee = 70n * GWEI;
+  await cluster.reaches('alice', 'large', 'paid');
+});
+
+test("a caller's highest fee needs headroom only after a wait, and a speed-up keeps a small payment waiting", async () => {
+  const cluster = await start();
+  const { ledger } = cluster;
+  await cluster.pay('alice', 'fresh', '1', { maxFee: '0.00024' });
+  await cluster.reaches('alice', 'fresh', 'paid');
+  ledger.baseFee = 20n * GWEI;
+  await cluster.pay('alice', 'late', '1', { maxFee: '0.00024' });
+  ledger.baseFee = 10n * GWEI;
+  await cluster.pass(15_000);
+  await waitsWith(cluster, 'late', /^waits for lower fees: .*Speed it up/);
+  ledger.baseFee = 700n * GWEI;
+  await speedUp(cluster, 'late');
+  await waitsWith(cluster, 'late', /^waits for lower fees: .* ETH$/);
+});
+
 test('a request that is rejected, cancelled or expires after a row was signed is done, and its other rows fail', async () => {
   const endings: [RegExp, (cluster: PayingDaemons, request: string) => unknown][] = [
     [/rejected by ann/, (cluster, request) => cluster.reject(request, 'charlie')],
     [/cancelled/, (cluster, id) => cluster.run('alice', 'cancel', { id }).catch(() => {})],
-    [/expired before all its payments could be paid/, ({ clock }) => clock.pass(86_400_000)],
+    [
+      /expired before all its payments could be paid: it waited for funds/,
+      ({ clock }) => clock.pass(86_400_000),
+    ],
   ];
   for (const [reason, end] of endings) {
     const cluster = await start([PAYROLL]);
@@ -164,6 +235,7 @@ test('a request that is rejected, cancelled or expires after a row was signed is
     cluster.ledger.funds.token = 1_000_000n;
     cluster.approve(request);
     await cluster.reaches('alice', 'row-0', 'paid');
+    await cluster.pass(5_000);
     await end(cluster, request);
     assert.match((await cluster.reaches('bob', 'row-1', 'failed')).reason!, reason);
     const { state, error } = await cluster.run('alice', 'request-state', { id: request });
@@ -252,6 +324,16 @@ test('a payment is asked for again if a signer has lost its state folder, or its
   }
 });
 
+test('a payment is asked for again if its signers have become more than a quorum', async () => {
+  const cluster = await PayingDaemons.start(shared, { policy: RESHARING_POLICY });
+  await cluster.reshare('alice', PARTIES, 3);
+  await cluster.pay('alice', 'large', '5');
+  await cluster.reshare('alice', PARTIES);
+  await waitsWith(cluster, 'large', /^waits for approval/);
+  cluster.approve((await cluster.get('alice', 'large')).request!);
+  await cluster.reaches('alice', 'large', 'paid');
+});
+
 test('a suspension makes a payment request wait, also if it leaves a rule out', async () => {
   const cluster = await start([
     { ...RULES[0], perDay: '2' },
@@ -299,6 +381,7 @@ test('a freeze holds an approved payment, without a nonce', async () => {
   const cluster = await start();
   const { request } = await cluster.pay('alice', 'large', '5');
   const bob = cluster.daemons.at('bob');
+  const held = heldAt(cluster);
   giveFreeze(bob, freezeAt(bob, 'ann', cluster.key));
   await cluster.pass(5_000);
   cluster.approve(request!);
@@ -308,6 +391,7 @@ test('a freeze holds an approved payment, without a nonce', async () => {
     [reason, nonce, cluster.ledger.offered],
     ['waits, because the key is frozen at alice', undefined, []],
   );
+  assert.deepEqual(held, [reason]);
 });
 
 /** Lets bob store the nonce 0 for an approved payment, and then stops him before alice has his answer. */
@@ -370,7 +454,7 @@ test('a speed-up of a row that waits neither fails it at a used-up limit, nor ke
   cluster.approve(second.request!);
   await waitsWith(cluster, 'second', /^waits for lower fees/);
   cluster.approve((await cluster.run('alice', 'speed-up-payment', { id: 'second' })).payment.request!);
-  await waitsWith(cluster, 'second', /^waits for a limit/);
+  await waitsWith(cluster, 'second', /^waits for a limit(?!.*Speed it up)/);
   for (let minutes = 0; minutes < 10; minutes += 2) await cluster.pass(120_000);
   const before = cluster.ledger.calls.filter((each) => each === 'eth_estimateGas').length;
   await cluster.pass(120_000);
@@ -440,6 +524,18 @@ test('an operator approves a payment once, without a nonce, and another is asked
   );
   assert.deepEqual(cluster.daemons.at('charlie').waiting.waiting, []);
   await assertAgreement(cluster.daemons, true);
+});
+
+test('a speed-up asks a peer again that has refused the payment before', async () => {
+  const cluster = await PayingDaemons.start(shared, { policy: undefined as never, isManual: true });
+  const { waiting } = cluster.daemons.at('bob');
+  await cluster.pay('alice', 'rent');
+  await cluster.passUntil(() => waiting.waiting.length > 0, 'a request');
+  waiting.reject(waiting.waiting[0]!);
+  await cluster.pass(5_000);
+  await cluster.kill('charlie');
+  await speedUp(cluster, 'rent');
+  await cluster.passUntil(() => waiting.waiting.length > 0, 'another request');
 });
 
 /** Up to 1.5 USDC need nobody, and more needs approvers. */
@@ -529,6 +625,37 @@ async function waitingRequests(cluster: PayingDaemons, self: string, count: numb
   }
   return requests.size;
 }
+
+test('a new or renamed rule pays no part of a file that exceeds its limit', async () => {
+  const petty = { ...RULES[1], name: 'petty', fee: '5', perDay: '3' };
+  const cluster = await start([petty, PAYROLL]);
+  await cluster.pay('alice', 'small', '2', { asset: 'USDC' });
+  await cluster.reaches('alice', 'small', 'paid');
+  const request = await submit(cluster, rows('1', '1'));
+  await install(cluster, [
+    { ...petty, name: 'renamed', totals: 'petty' },
+    { ...petty, name: 'new', perDay: '1' },
+    PAYROLL,
+  ]);
+  assert.deepEqual([await stateOf(cluster, request), cluster.ledger.paid.length], ['waiting', 1]);
+});
+
+test('a file that is cut for its fees keeps the approvers of its sum', async () => {
+  const [petty, payroll] = [PETTY[0]!, { ...PETTY[1], of: ['ann', 'bea'] }];
+  const cluster = await start([petty, payroll]);
+  cluster.ledger.baseFee = 40n * GWEI;
+  await cluster.run('alice', 'pay', { payments: rows('1', '1') });
+  for (const change of [
+    () => {},
+    () => install(cluster, [{ ...petty, name: 'renamed' }, payroll]),
+    () => speedUp(cluster, 'row-0'),
+    () => cluster.daemons.at('bob').context.statements.prohibitions.suspend('bea', true),
+  ]) {
+    await change();
+    await cluster.pass(5_000);
+    assert.equal(await waitingRequests(cluster, 'alice', 2), 2);
+  }
+});
 
 test('a party that takes over a file keeps the rows of each rule together', async () => {
   const other = `0x${'36'.repeat(20)}`;

@@ -1,13 +1,19 @@
+import { unitsOf } from '../../content/amount.js';
 import { memoized } from '../../core/memoized.js';
 import type { Rule } from '../policy.js';
 
 /**
  * A payment request is judged without hours, and without limits per day or month. Those judge each signing,
- * so an approved row waits for them.
+ * so an approved row waits for them. But a rule never allows a sum that exceeds its whole limit, because it
+ * would pay a part of a file that needs another rule's approvers.
  */
 export const withoutLimits = memoized(
   (rule: Rule): Rule => ({
     ...rule,
+    amount: [rule.perDay, rule.perMonth].reduce(
+      (least, each) => (each && (!least || unitsOf(each) < unitsOf(least)) ? each : least),
+      rule.amount,
+    ),
     hours: undefined,
     perDay: undefined,
     perMonth: undefined,
@@ -18,8 +24,13 @@ export const withoutLimits = memoized(
 /** Among the rules that a payment request leaves out, this stands for all that need no approvals. */
 export const AUTOMATIC_RULES = '*';
 
-export const isLeftOut = ({ name, approvals }: Rule, without: readonly string[]): boolean =>
-  without.includes(name) || (approvals === 0 && without.includes(AUTOMATIC_RULES));
+/** Returns a rule's name, and that of its totals, which outlasts a renaming, unless another rule has it. */
+export const aliasesOf = ({ name, totals }: Rule, rules: readonly Rule[]): string[] =>
+  totals === undefined || rules.some((each) => each.name === totals) ? [name] : [name, totals];
+
+export const isLeftOut = (rule: Rule, rules: readonly Rule[], without: readonly string[]): boolean =>
+  aliasesOf(rule, rules).some((name) => without.includes(name)) ||
+  (rule.approvals === 0 && without.includes(AUTOMATIC_RULES));
 
 /**
  * Returns the rule for a replacement of a transaction that `rule` has allowed. A cancellation pays nobody,

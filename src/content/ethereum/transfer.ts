@@ -33,6 +33,12 @@ export const contentOf = ({ token, to, units }: Transfer): TransactionContent =>
     ? { to, value: BigInt(units), data: '0x' }
     : { to: token, value: 0n, data: `${TRANSFER}${wordOf(to)}${wordOf(units)}` };
 
+/** Returns what a transaction is known to move: the token of a plain transfer, or else its coin. */
+export const transferOf = ({ to, value, data }: TransactionContent): Transfer =>
+  data.startsWith(TRANSFER) && data.length >= 138 && value === 0n
+    ? { token: to, to: `0x${data.slice(34, 74)}`, units: String(BigInt(`0x${data.slice(74, 138)}`)) }
+    : { token: undefined, to, units: String(value) };
+
 export const isSameContent = (a: TransactionContent, b: TransactionContent): boolean =>
   a.to === b.to && a.value === b.value && a.data === b.data;
 

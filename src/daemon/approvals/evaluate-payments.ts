@@ -40,11 +40,13 @@ export function evaluatePayments(
       { ...of, messages },
       { ...inputs, replaced: undefined },
     ];
-    const rules = policy.rules.filter((rule) => !isLeftOut(rule, of.paymentRequest!.without));
+    const rules = policy.rules.filter((rule) => !isLeftOut(rule, policy.rules, of.paymentRequest!.without));
     const unlimited = { ...policy, rules: rules.map(withoutLimits), budgets: [] };
     const judged = evaluatePolicy(unlimited, asked, given, plain);
-    // The whole policy gives the true reason for a denial, and may have changed since the submission.
-    return judged.decision === 'rejected' ? evaluatePolicy(policy, asked, given, plain) : judged;
+    if (judged.decision !== 'rejected') return judged;
+    // The whole policy gives the true reason for a denial, but a rule that is left out must allow nothing.
+    const explained = evaluatePolicy(policy, asked, given, plain);
+    return explained.decision === 'rejected' ? explained : judged;
   };
   switch (basis.is) {
     case 'request':

@@ -135,7 +135,7 @@ function headingOf(notification: Notification): string {
   if (notification.paymentFile)
     return `${notification.paymentFile.earlier ? 'New rows of a file' : 'File'} ${event === 'paid' ? 'paid' : 'not paid in full'}`;
   if (voided) return 'Approval needed again';
-  if (event === 'held' && reason !== undefined) return 'Approved payments wait for a signer';
+  if (event === 'held' && reason !== undefined) return 'Approved payments wait';
   if (event === 'done' && operation === 'sign') return signedHeading(notification);
   return isOutdatedProposal(notification) ? 'Proposal outdated' : HEADINGS[event];
 }

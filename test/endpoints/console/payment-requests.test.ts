@@ -213,7 +213,7 @@ test('the chat says once that an approved payment waits for its signer, also aft
   assert.deepEqual(consoles.eventsAt('alice'), ['waiting', 'held']);
   assert.match(
     consoles.posts.at(-1)!.text,
-    /^Approved payments wait for a signer at `alice`\nRequest: `a payment of 5 ETH.*waits for bob/s,
+    /^Approved payments wait at `alice`\nRequest: `a payment of 5 ETH.*waits for bob/s,
   );
   await consoles.up('bob');
   await cluster.reaches('alice', 'rent', 'paid');

@@ -127,9 +127,9 @@ export class PayingDaemons {
     return this.#running.get(self)!;
   }
 
-  /** Reshares the key to two of `holders`. The daemons need {@link RESHARING_POLICY}. */
-  async reshare(self: PartyName, holders: readonly PartyName[]): Promise<void> {
-    const params = { key: 'treasury', policy: { threshold: 2, of: [...holders] } };
+  /** Reshares the key to `holders`. The daemons need {@link RESHARING_POLICY}. */
+  async reshare(self: PartyName, holders: readonly PartyName[], threshold = 2): Promise<void> {
+    const params = { key: 'treasury', policy: { threshold, of: [...holders] } };
     const { daemon, context } = this.daemons.at(self);
     await daemon.ask(reshare.requestOf(params, context), nobody());
     await this.pass(10_000);
