@@ -28,7 +28,7 @@ import {
 import type { FinalPayment, Outcome } from '../service/ledger/archive.js';
 import { coinOfChain } from './funds.js';
 import type { Job } from './jobs.js';
-import { hashesOf } from './outcome.js';
+import { hashesOf, UNLISTED_TEXT } from './outcome.js';
 import { idText, type PaymentParts } from './parts.js';
 import { awayText, frozenText, hasHook } from './signers.js';
 import { grantOf, requestOf } from './state.js';
@@ -262,15 +262,12 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
   };
 }
 
-const UNLISTED_TEXT =
-  'an equal transaction that is not on record for this payment has used its nonce: if that was meant as a second payment, the recipient has got the amount only once';
-
 /** Returns the outcome of a payment that is closed or mined. */
 async function endOf(binding: Binding, { mined, replacement }: StoredProgress = {}): Promise<Outcome> {
   if ('closed' in binding) return { state: 'failed', reason: binding.closed, request: binding.request };
   const { nonce, approvers, firstRequest: request = binding.request } = binding;
   const { state, hash, block, time, fee: wei, final } = mined!;
-  // A peer may tell of a replacement after it was mined.
+  // Version 0.5 has stored `paid` for any equal transaction.
   const isListed = (await hashesOf(binding)).includes(hash);
   const reason = state !== 'paid' ? mined!.reason : isListed ? undefined : UNLISTED_TEXT;
   const fee = wei === undefined ? undefined : decimal(BigInt(wei), COIN_DECIMALS);

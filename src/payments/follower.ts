@@ -25,7 +25,7 @@ import {
 import { accountOf, isPending, transactionsOf } from '../service/ethereum/transaction-store.js';
 import { unlessFileFails } from '../storage/files/files.js';
 import type { JournalTable } from '../storage/journal/journal.js';
-import { confirmedIn, hashesOf, outcomeFrom, outcomeOf, provisional } from './outcome.js';
+import { confirmedIn, hashesOf, isUnlisted, outcomeFrom, outcomeOf, provisional } from './outcome.js';
 import { nodeOf, type PaymentParts, waitsForText } from './parts.js';
 
 /**
@@ -157,6 +157,18 @@ export class Follower {
       payment.account.activeAt = service.context.clock.millis();
       this.#schedule(payment.account, FIRST_MILLIS);
     } else if (claim?.isChosen) this.#events.changed(name, true).catch(warn);
+    this.#reopenIfListed(name).catch(warn);
+  }
+
+  /** Reads a payment again if a holder that was away has told of the speed-up that was mined. */
+  async #reopenIfListed(name: string): Promise<void> {
+    const { store } = this.#parts.claims;
+    const [binding, mined] = [boundOf(store.get(name)), store.progressOf(name)?.mined];
+    if (!binding || !isUnlisted(mined) || !(await hashesOf(binding)).includes(mined!.hash)) return;
+    if (!isUnlisted(store.progressOf(name)?.mined)) return;
+    store.setProgress(name, { mined: undefined });
+    this.#drop(this.#payments.get(name));
+    this.follow(name);
   }
 
   /** Reads payments at once, for a caller. */
@@ -382,7 +394,7 @@ export class Follower {
         payment.remark = 'its nonce is used, and the node does not say by which transaction';
         return false;
       }
-      if (mined?.state === 'paid' && !listed.includes(mined.hash) && missing?.length !== 0) {
+      if (isUnlisted(mined) && missing?.length !== 0) {
         payment.remark =
           missing && `an equal transaction has used its nonce, and it ${waitsForText(missing)}`;
         return missing !== undefined;
@@ -416,7 +428,7 @@ export class Follower {
         ? await readTransfer(binding.transaction, receipt.from)
         : await transferOf(node, receipt.hash);
     const fits = transfer?.from === order.from && transfer.nonce === BigInt(binding.nonce);
-    return fits ? outcomeOf(order, binding.twin, receipt, transfer) : undefined;
+    return fits ? await outcomeOf(order, binding, receipt, transfer) : undefined;
   }
 
   async #takeReports(payment: Followed, { node }: View): Promise<void> {
@@ -452,6 +464,7 @@ export class Follower {
     current.block = mined?.isReported ? undefined : mined?.block;
     if (isOver) this.#drop(current);
     if (hasChanged || isOver) await this.#events.changed(payment.name, isOver);
+    await this.#reopenIfListed(payment.name);
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * Decides the outcome of a payment, from the transaction that has used its nonce or from what peers report.
- * That transaction decides, whoever has signed it.
+ * Any transaction can make it fail, but only one that was signed for it can pay it.
  */
 import {
   contentOf,
@@ -22,17 +22,32 @@ export const hashesOf = memoized(async ({ transaction, earlier }: NonceBinding) 
   ...earlier.toReversed(),
 ]);
 
+const DISPLACED_TEXT = 'another transaction has used its nonce';
+
+export const UNLISTED_TEXT =
+  'an equal transaction that is not on record for this payment has used its nonce: if that was meant as a second payment, the recipient has got the amount only once';
+
+/** Whether this party has found an equal transaction, and could not tell that it is the payment's own. */
+export const isUnlisted = (mined: Mined | undefined): boolean =>
+  mined?.reason?.startsWith(UNLISTED_TEXT) === true && mined.state !== 'paid' && !mined.isReported;
+
 /** Returns the outcome that the receipt gives once its block is final. */
-export function outcomeOf(
+export async function outcomeOf(
   order: Order,
-  twin: string | undefined,
+  binding: NonceBinding,
   receipt: Receipt,
   content: TransactionContent,
-): Mined {
+): Promise<Mined> {
   const { hash, blockNumber: block, blockHash, gasUsed, effectiveGasPrice: price, l1Fee = 0n } = receipt;
   const fee = gasUsed === undefined || price === undefined ? undefined : String(gasUsed * price + l1Fee);
-  const { state = 'paid', reason } = problemOf(order, receipt, content) ?? doubtAbout(twin) ?? {};
-  return { state, reason, hash, block, blockHash, fee };
+  const { twin } = binding;
+  const isListed = (await hashesOf(binding)).includes(hash);
+  const unlisted: Problem | undefined = isListed ? undefined : { state: 'undecided', reason: UNLISTED_TEXT };
+  const problem = problemOf(order, receipt, content) ?? doubtAbout(twin) ?? unlisted;
+  // The ledger would otherwise charge the payment with what another transaction has cost.
+  const isForeign = problem?.reason === UNLISTED_TEXT || problem?.reason === DISPLACED_TEXT;
+  const { state = 'paid', reason } = problem ?? {};
+  return { state, reason, hash, block, blockHash, fee: isForeign ? undefined : fee };
 }
 
 /** Until the block is final, the chain could undo it and make the payment after all. */
@@ -86,7 +101,7 @@ function problemOf(order: Order, receipt: Receipt, content: TransactionContent):
     const isCancellation = isSameContent(content, { to: order.from, value: 0n, data: '0x' });
     return {
       state: 'failed',
-      reason: isCancellation ? 'it was cancelled' : 'another transaction has used its nonce',
+      reason: isCancellation ? 'it was cancelled' : DISPLACED_TEXT,
     };
   }
   if (receipt.status !== 1) return { state: 'failed', reason: 'its transaction has reverted' };

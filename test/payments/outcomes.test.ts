@@ -310,6 +310,22 @@ test('a speed-up that a party has missed is not announced as a foreign transacti
   );
 });
 
+test('a speed-up that only an absent holder knows pays the payment once that holder is back', async () => {
+  const cluster = await start();
+  await sendUnmined(cluster, 'invoice');
+  cluster.dropsFrom('charlie', 'claims', 'claim-votes');
+  const { hash } = await speedUp(cluster, 'charlie', 'invoice');
+  await cluster.kill('charlie');
+  cluster.drops = () => false;
+  cluster.ledger.mine();
+  cluster.ledger.finalise();
+  assert.deepEqual(statesIn(await finalList(cluster, 1, ['alice', 'bob'])), ['invoice undecided']);
+  await cluster.up('charlie');
+  const [payment] = await finalList(cluster, 1);
+  assert.deepEqual([payment!.state, payment!.hash, payment!.reason], ['paid', hash, undefined]);
+  assert.ok(cluster.ends.includes('alice invoice paid'));
+});
+
 test('of two speed-ups at once, the one that is mined is on record at every holder', async () => {
   const cluster = await start();
   const { ledger } = cluster;

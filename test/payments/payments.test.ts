@@ -491,6 +491,10 @@ test('a cancelled, displaced or reverted payment has failed only once its block 
   );
   const ends = await Promise.all(ids.map((id) => cluster.get('charlie', id)));
   assert.deepEqual(
+    ends.flatMap(({ id, fee }) => (fee ? [] : id)),
+    ['displaced'],
+  );
+  assert.deepEqual(
     ends.map(({ state, reason }) => `${state}: ${reason!.slice(0, 38)}`),
     [
       'failed: it was cancelled',
@@ -574,17 +578,22 @@ test('a block is final only if parent hashes lead to it, and they are fetched on
   }
 });
 
-test('a payment that an equal transaction from elsewhere has made says so', async () => {
+test('an equal transaction from elsewhere leaves a payment undecided', async () => {
   const cluster = await start();
   cluster.ledger.isAutomatic = false;
   await cluster.pay('alice', 'invoice');
   const { from } = await cluster.reaches('alice', 'invoice', 'sent');
   cluster.ledger.mineForeign(from, ACME, ETHER);
-  for (const self of PARTIES)
+  assert.equal((await cluster.get('alice', 'invoice')).state, 'sent');
+  cluster.ledger.finalise();
+  for (const self of PARTIES) {
+    const payment = await cluster.reaches(self, 'invoice', 'undecided');
     assert.match(
-      stateLines(await cluster.reaches(self, 'invoice', 'paid'))[0]!,
-      /^paid: an equal transaction that is not on record .* only once$/,
+      stateLines(payment)[0]!,
+      /^undecided: an equal transaction that is not on record .* only once$/,
     );
+    assert.equal(payment.fee, undefined);
+  }
 });
 
 test('a token is not paid if its contract has other decimals than the list', async () => {

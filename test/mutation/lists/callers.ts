@@ -77,8 +77,8 @@ export const mutants: readonly Mutant[] = [
     named: 'its contract has other decimals',
   },
   {
-    name: 'a payment by an unlisted transaction has no warning',
-    file: 'payments/describe',
+    name: 'an unlisted transaction pays a payment',
+    file: 'payments/outcome',
     edits: [['(await hashesOf(binding)).includes(hash)', 'true']],
     test: 'payments/payments',
     named: 'an equal transaction from elsewhere',
