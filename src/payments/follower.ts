@@ -447,7 +447,7 @@ export class Follower {
     mined: Mined | undefined,
     isOver: boolean,
   ): Promise<void> {
-    const { store } = this.#parts.claims;
+    const { store, otherNonces } = this.#parts.claims;
     const stored = store.progressOf(payment.name)?.mined;
     if (isCertain(stored) || (textOf(stored) !== textOf(before) && !isCertain(mined))) return;
     const hasChanged = textOf(stored) !== textOf(mined);
@@ -460,6 +460,7 @@ export class Follower {
         ...(isNews && { reported: undefined, isRecorded: undefined }),
         ...(isCertain(mined) && { reports: undefined }),
       });
+    if (isCertain(mined)) otherNonces.setFinal(payment.account.order, payment.nonce, store.keepUntil);
     const current = this.#payments.get(payment.name) ?? payment;
     current.block = mined?.isReported ? undefined : mined?.block;
     if (isOver) this.#drop(current);

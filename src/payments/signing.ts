@@ -5,11 +5,11 @@
  */
 
 import { groupsOf } from '../core/collections.js';
-import type { ErrorCode } from '../core/errors.js';
+import { type ErrorCode, MpcError } from '../core/errors.js';
 import type { Binding } from '../daemon/claims/claim.js';
 import { RESERVATION_MILLIS } from '../daemon/claims/claims.js';
 import type { ChainNode } from '../service/ethereum/chain-node.js';
-import { transactionCountOf } from '../service/ethereum/chain-queries.js';
+import { isDevelopmentNode, transactionCountOf } from '../service/ethereum/chain-queries.js';
 import type { NonceTable } from '../service/ethereum/nonce-table.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
 import type { Asking } from './asking.js';
@@ -41,7 +41,7 @@ type SigningJob = Job & { readonly state: Extract<State, { is: 'signing' }> };
 const isSigning = (job: Job): job is SigningJob => job.state.is === 'signing';
 
 export class Signer {
-  /** The monotonic time since which the node has not answered. */
+  /** The monotonic time since which the node has not answered, or has been behind. */
   nodeDownSince: number | undefined;
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
@@ -178,10 +178,19 @@ export class Signer {
 
   /** This party's node must not hold up its peers, so signed transactions are claimed even if it is down. */
   async #askNode(jobs: readonly Job[]): Promise<ChainNode> {
-    const { answers, service } = this.#parts;
+    const { answers, claims, service } = this.#parts;
     try {
       const node = nodeOf(this.#parts, this.#account.chain);
-      this.#pending = Number(await transactionCountOf(node, this.#account.from, 'pending'));
+      const pending = Number(await transactionCountOf(node, this.#account.from, 'pending'));
+      const { nonce, party } = claims.otherNonces.highestFinal(this.#account);
+      // The count is raised first, so that a failure below claims no transaction with a final nonce.
+      this.#pending = Math.max(pending, nonce + 1);
+      if (pending <= nonce && !(await isDevelopmentNode(node)))
+        throw new MpcError(
+          'UNREACHABLE',
+          `the node of chain ${node.chain} is behind: it lacks the account's nonce ${nonce}, which ${party} has seen in a final block`,
+        );
+      this.#pending = pending;
       answers.delete(accountOf(this.#account));
       if (this.nodeDownSince !== undefined) for (const job of jobs) job.reason = undefined;
       this.nodeDownSince = undefined;

@@ -93,6 +93,41 @@ test('a payment waits for the funds that an unmined transaction of JSON-RPC move
   await cluster.reaches('alice', 'small', 'sent');
 });
 
+/** Starts a cluster in which alice's transaction with the nonce 0 is final. `old` is a node from before that. */
+async function withFinalTransaction() {
+  const cluster = await PayingDaemons.start(shared);
+  const [old, send] = [cluster.ledger.stuckCopy(), await cluster.toolAt('alice')];
+  await send({});
+  cluster.ledger.finalise();
+  await cluster.passUntil(() => headsAt(cluster, 'alice')[0]!.final === true, 'the final block', 5_000);
+  return { cluster, old, send };
+}
+
+test('no final nonce is used again while the node is on an old block, also after restarts', async () => {
+  const { cluster, old, send } = await withFinalTransaction();
+  cluster.ledger.divert = () => old;
+  for (const self of ['alice', 'bob']) {
+    await cluster.kill(self);
+    await cluster.up(self);
+  }
+  for (const self of ['alice', 'bob'])
+    assert.match((await cluster.pay(self, self)).reason ?? '', /is behind: .* nonce 0, which alice has seen/);
+  void send({ value: 1n });
+  await cluster.passUntil(() => headsAt(cluster, 'alice').length === 2, 'the transaction');
+  assert.equal(headsAt(cluster, 'alice')[1]!.nonce, '1');
+  cluster.ledger.divert = () => undefined;
+  for (const self of ['alice', 'bob']) await cluster.reaches(self, self, 'paid');
+  assert.equal(cluster.ledger.paid.length, 4);
+});
+
+test('a development node that was reset is not behind', async () => {
+  const { cluster, old } = await withFinalTransaction();
+  old.client = 'anvil/v1.5.0';
+  cluster.ledger.divert = () => old;
+  await cluster.pay('alice', 'invoice');
+  assert.equal((await cluster.reaches('alice', 'invoice', 'paid')).nonce, 0);
+});
+
 test('a new holder keeps off the nonce of a transaction from before the resharing', async () => {
   const cluster = await PayingDaemons.start(shared, { policy: RESHARING_POLICY });
   [cluster.ledger.isAutomatic, cluster.ledger.showsPool] = [false, false];

@@ -113,11 +113,11 @@ export const CLAIM_SCHEMAS = {
   }),
   /**
    * Nonces of the sender's transactions other than payments, each as `KEY CHAIN ADDRESS NONCE`. With `all`,
-   * the list replaces the earlier ones.
+   * the list replaces the earlier ones. With `final`, each is its account's highest in a final block.
    */
   nonces: z.strictObject({
     names: z.array(z.string().max(200)).max(MAX_NONCES),
-    are: z.enum(['all', 'used', 'free']),
+    are: z.enum(['all', 'used', 'free', 'final']),
   }),
 } as const;
 

@@ -132,6 +132,10 @@ export const unlessRefused = <T>(answer: Promise<T>): Promise<T | undefined> =>
 export const transactionCountOf = (node: ChainNode, from: string, block: string): Promise<bigint> =>
   askNumber(node, 'eth_getTransactionCount', from, block);
 
+/** Whether the node is a local one for developers, who reset its chain, and so undo even final blocks. */
+export const isDevelopmentNode = async (node: ChainNode): Promise<boolean> =>
+  /^(anvil|HardhatNetwork|Ganache)\b/i.test(String(await unlessRefused(node.call('web3_clientVersion'))));
+
 export interface Receipt extends z.output<typeof receiptSchema> {
   readonly hash: string;
 }

@@ -6,6 +6,7 @@ import { Semaphore } from '../../core/condition.js';
 import { boundOf, type Claim, type KeyAccount } from '../../daemon/claims/claim.js';
 import type { ClientsContext } from '../clients/session.js';
 import { type ChainNode, isKnownTo } from './chain-node.js';
+import { isDevelopmentNode } from './chain-queries.js';
 import {
   accountOf,
   holdsNonce,
@@ -20,6 +21,8 @@ import {
  * nonce stays reserved only if the node knows the transaction.
  */
 const PROPAGATION_MILLIS = 10_000;
+
+const hasFinalNonce = ({ final, block }: TransactionHead): boolean => final === true && block !== undefined;
 
 export class NonceTable {
   readonly #service: ClientsContext['service'];
@@ -49,7 +52,11 @@ export class NonceTable {
       const { key, sends, stopped, paymentId } = each.head;
       return key === head.key && sends && !stopped && paymentId === undefined && holdsNonce(each);
     });
-    this.#service.daemon.claims.otherNonces.set(head, head.nonce, isUsed);
+    const { otherNonces, store } = this.#service.daemon.claims;
+    // A payment's head is also final on the word of peers, so the follower reports those nonces.
+    if (hasFinalNonce(head) && head.paymentId === undefined)
+      otherNonces.setFinal(head, Number(head.nonce), store.keepUntil);
+    otherNonces.set(head, head.nonce, isUsed);
   }
 
   paymentWith(account: KeyAccount, nonce: number | bigint, except?: string): Claim | undefined {
@@ -148,6 +155,7 @@ export class NonceTable {
     for (const each of transactions) {
       const { head } = each;
       if (holdsNonce(each)) return true;
+      if (hasFinalNonce(head) && !(await isDevelopmentNode(node))) return true;
       if (head.hash === undefined || head.state === 'refused' || head.state === 'withdrawn') continue;
       if (now < head.ended! + PROPAGATION_MILLIS || (await isKnownTo(node, head.hash))) return true;
     }

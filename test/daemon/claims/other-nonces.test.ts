@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CLAIM_SCHEMAS, MAX_NONCES } from '#src/daemon/claims/claim-messages.js';
+import type { ClaimsContext } from '#src/daemon/claims/copies.js';
 import { MAX_KEPT_NONCES, OtherNonces } from '#src/daemon/claims/other-nonces.js';
 
 const ACCOUNT = { key: 'ab'.repeat(16), chain: 1, from: `0x${'35'.repeat(20)}` };
@@ -9,7 +10,10 @@ const ACCOUNT = { key: 'ab'.repeat(16), chain: 1, from: `0x${'35'.repeat(20)}` }
 /** alice tells bob. Only `holders` hold the key, as far as bob knows. */
 function pair(holders = ['alice', 'bob']) {
   const link = { isUp: true, delivers: true };
-  const shared = { isUp: () => link.isUp, limits: { ignored: [], isOldCopy: false } };
+  const journal = {
+    table: () => ({ keys: () => [], getIfIntact: () => undefined, putLast: () => {} }),
+  } as unknown as ClaimsContext['journal'];
+  const shared = { journal, isUp: () => link.isUp, limits: { ignored: [], isOldCopy: false } };
   const bob = new OtherNonces(
     { ...shared, self: 'bob', post: () => assert.fail('no nonces') },
     () => holders,
@@ -49,6 +53,17 @@ test('only the list of a connected holder counts, and not after its restart', ()
   cut.link.isUp = false;
   restarted.bob.lost('alice');
   for (const { usedOf } of [stranger, cut, restarted]) assert.deepEqual(usedOf(0), []);
+});
+
+test('only the final nonce of a connected holder counts', () => {
+  const all = [pair(), pair(['bob', 'charlie']), pair(), pair()];
+  for (const { alice } of all) alice.setFinal(ACCOUNT, 7, 0);
+  all[2]!.link.isUp = false;
+  all[3]!.bob.lost('alice');
+  assert.deepEqual(
+    all.map(({ bob }) => bob.highestFinal(ACCOUNT).nonce),
+    [7, -1, -1, -1],
+  );
 });
 
 test('a peer cannot fill the memory with nonces', () => {

@@ -60,6 +60,20 @@ export const mutants: readonly Mutant[] = [
     named: 'does not make a payment fail',
   },
   {
+    name: 'a payment takes a final nonce from a node that is behind',
+    file: 'payments/signing',
+    edits: [['pending <= nonce &&', 'false &&']],
+    test: 'payments/json-rpc',
+    named: 'no final nonce is used again',
+  },
+  {
+    name: 'JSON-RPC takes a final nonce from a node that is behind',
+    file: 'service/ethereum/nonce-table',
+    edits: [['hasFinalNonce(head) && !(', 'false && !(']],
+    test: 'payments/json-rpc',
+    named: 'no final nonce is used again',
+  },
+  {
     name: 'outcomes: one peer confirms its own report',
     ...OUTCOMES,
     file: 'payments/outcome',

@@ -53,6 +53,7 @@ export class Ledger implements SharedNode {
   readonly offered: Sent[] = [];
   pool: Sent[] = [];
   mined: Included[] = [];
+  client = 'Geth/v1.17.12';
   height = 100;
   final = 100;
   forks: readonly number[] = [];
@@ -161,6 +162,8 @@ export class Ledger implements SharedNode {
           };
     const indexed = (): Included[] => this.mined.filter(({ block }) => block > this.prunedUpTo);
     switch (method) {
+      case 'web3_clientVersion':
+        return this.client;
       case 'eth_chainId':
         return hexOf(this.chain);
       case 'eth_blockNumber':

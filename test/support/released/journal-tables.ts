@@ -37,6 +37,7 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'folder ids': z.string(),
   'signed rows': storedRowSchema,
   'used payment requests': z.boolean(),
+  'final nonces': z.int(),
   'finished claims': z.int(),
   'kept requests': keptSchema,
   'key labels': labelsSchema,
