@@ -45,8 +45,8 @@ export function behindText(
   const isOwn = transactionsOf(context).withNonce(accountOf(order), BigInt(nonce)).some(holdsNonce);
   const peer = isOwn ? context.self : claims.otherNonces.userOf(order, nonce);
   return peer === undefined
-    ? `waits until the nonce ${nonce} is used: if it is free, the next payment takes it`
-    : `waits behind a transaction of JSON-RPC at ${peer}, which has the nonce ${nonce}: if that is stuck, cancel its request there`;
+    ? `waits until the nonce ${nonce} is used: if a node has a transaction with it, replace that with higher fees; otherwise the next payment takes it`
+    : `waits behind a transaction of JSON-RPC at ${peer}, which has the nonce ${nonce}: if that is stuck, send it again there with that nonce and higher fees, or cancel its request if it is not signed`;
 }
 
 export const ORPHAN_TEXT = 'waits, and no connected party works on it: repeat the payment, or cancel it';

@@ -71,7 +71,10 @@ test("a payment keeps off the nonce of a peer's unmined transaction, also after 
     }
     await cluster.pay('bob', 'equal');
     await cluster.pass(60_000);
-    assert.match((await cluster.get('bob', 'equal')).reason!, /of JSON-RPC at alice, which has the nonce 0/);
+    assert.match(
+      (await cluster.get('bob', 'equal')).reason!,
+      /of JSON-RPC at alice, which has the nonce 0: .* higher fees/,
+    );
     cluster.ledger.isAutomatic = true;
     cluster.ledger.mine();
     await cluster.reaches('bob', 'equal', 'paid');
