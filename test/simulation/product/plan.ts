@@ -504,7 +504,8 @@ export function planOf(seed: number): Plan {
   });
   const endsMonth = setup.limits?.perMonth !== undefined && !dice.oneIn(3);
   const monthEndsAt = endsMonth ? dice.pick(steps).at + dice.pick([-SECOND, 100, 500, SECOND]) : undefined;
-  const all = [...steps, ...pruningOf(seed, setup, steps)].sort((a, b) => a.at - b.at);
+  const rewinding = paysInvoices && seed % 20 === 16 ? [rewindingOf(seed, setup, steps)] : [];
+  const all = [...steps, ...pruningOf(seed, setup, steps), ...rewinding].sort((a, b) => a.at - b.at);
   const plan = { seed, ...setup, monthEndsAt, steps: all };
   if (isCalm) return withUnwellParty(dice, plan);
   return withBudget(isUnwell ? withUnwellParty(dice, plan) : plan, founders);
@@ -522,6 +523,14 @@ function pruningOf(seed: number, setup: Setup, steps: readonly Step[]): Step[] {
   if (first < 0 || dice.oneIn(2)) return [];
   const { party, at } = dice.pick(steps.slice(first));
   return [{ action: 'prune-backups', party, at, afterMessages: 0, ...pace(dice, setup, 10 * MINUTE) }];
+}
+
+/** Returns a step in which a node goes back to an old block. It has dice of its own, to keep the other steps. */
+function rewindingOf(seed: number, setup: Setup, steps: readonly Step[]): Step {
+  const dice = new Dice(~seed);
+  const action = dice.pick(['rewind-node', 'hide-equal-transfer'] as const);
+  const [{ party }, { at }] = [dice.pick(steps), dice.pick(steps.slice(-3))];
+  return { action, party, at: at + 10 * SECOND, afterMessages: 0, ...DRAWS[action](dice, setup) } as Step;
 }
 
 function setupOf(dice: Dice, actions: readonly Action[]): Setup {

@@ -76,6 +76,13 @@ export const INVOICE_DRAWS = {
   'forget-pool': () => ({}),
   /** A transaction that no daemon knows uses the account's next nonce. */
   'take-nonce': () => ({}),
+  /**
+   * A tool's transaction becomes final. For `millis`, the party's node then goes back to the block before it,
+   * and the party gets an invoice.
+   */
+  'rewind-node': (dice: Dice, setup: Setup) => ({ ...duration(dice), endpoint: endpointOf(setup) }),
+  /** The same with a transfer that no daemon knows, and that has the invoice's recipient and amount. */
+  'hide-equal-transfer': duration,
   /** From now on, the party's node drops the receipts and the state of final blocks. */
   'prune-node': () => ({}),
   /**

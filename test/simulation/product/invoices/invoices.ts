@@ -83,6 +83,20 @@ export class Invoices {
         const order = this.#withIds.at(-1 - (step.choice % this.#withIds.length));
         return order !== undefined && act(order, step, site);
       };
+    const payOnOldBlock = async (
+      step: { readonly millis: number },
+      site: Site,
+      transfer: (order: Order) => void,
+    ): Promise<void> => {
+      const [old, order] = [ledger.stuckCopy(), this.#add(`invoice-${this.#orders.length}`, 1, 500)];
+      transfer(order);
+      await during({ millis: 1.5 * MINUTE });
+      network.rewound.set(site.name, old);
+      const paid = this.#pay(site, [order]);
+      await during(step);
+      network.rewound.delete(site.name);
+      await paid;
+    };
     return {
       invoice: async ({ amount, count, approveAfter, party, repeats }) => {
         const orders = Array.from({ length: count }, () =>
@@ -157,6 +171,15 @@ export class Invoices {
         if (first !== undefined) ledger.mineForeign(first.from, PAYEES[1], 0n);
         network.changed();
       },
+      'rewind-node': (step, site) =>
+        payOnOldBlock(
+          step,
+          site,
+          () => void this.#transact(this.#cluster.at(step.endpoint), this.#add('', 1, 500), {}),
+        ),
+      'hide-equal-transfer': (step, site) =>
+        ledger.offered.length > 0 &&
+        payOnOldBlock(step, site, ({ wei }) => network.mineEqual(ledger.offered[0]!.from, PAYEES[0], wei)),
       'prune-node': async (_, site) => {
         network.pruned ??= site.name;
       },

@@ -26,6 +26,8 @@ export class Network {
   readonly ledger = new Ledger();
   /** The active failures of nodes, each with the chain as it was when the failure began. */
   readonly cuts = new Map<Step<'cut-node'>, Ledger>();
+  /** The nodes that have gone back to an old block. They pass no transaction on. */
+  readonly rewound = new Map<string, Ledger>();
   /** The party whose node is pruned. The others can then tell it every outcome, as G8 requires. */
   pruned: string | undefined;
   readonly #cluster: Cluster;
@@ -56,11 +58,20 @@ export class Network {
     this.#cluster.note({ type: 'base fee', party: '', gwei: Number(this.ledger.baseFee / GWEI) });
   }
 
+  /** Mines a transfer that looks like the order with this value, but was not signed for it. */
+  mineEqual(from: string, to: string, wei: bigint): void {
+    this.ledger.mineForeign(from, to, wei);
+    const { hash } = this.ledger.mined.findLast(({ value }) => value === wei)!;
+    this.#cluster.note({ type: 'equal transfer', party: '', hash, wei: String(wei) });
+    this.changed();
+  }
+
   /** Adds the chain's changes to the trace, and mines blocks until all transactions are final. */
   changed(): void {
     const { ledger } = this;
     const cluster = this.#cluster;
     const mined = new Map(ledger.mined.map(({ hash, value }) => [hash, value]));
+    for (const { hash } of cluster.trace.all('equal transfer')) mined.delete(hash);
     for (const hash of this.#noted.keys())
       if (!mined.has(hash)) cluster.note({ type: 'undone', party: '', hash });
     for (const [hash, value] of mined)
@@ -93,7 +104,9 @@ export class Network {
     let answer: object;
     this.ledger.prunedUpTo = party === this.pruned ? this.ledger.final : 0;
     try {
-      answer = { result: (isStuck ? stuck! : this.ledger).answer(method, params) };
+      answer = {
+        result: (this.rewound.get(party) ?? (isStuck ? stuck! : this.ledger)).answer(method, params),
+      };
     } catch (error) {
       if (!(error instanceof NodeRefusal)) throw error;
       answer = { error: { code: -32000, message: error.message } };

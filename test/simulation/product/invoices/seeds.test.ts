@@ -138,6 +138,22 @@ test("finds that a payment takes the nonce of a peer's transaction that its node
   assert.deepEqual(await checksFailedBy(steps), ['G8 payment beside JSON-RPC']);
 });
 
+test('finds that a payment takes a final nonce from a node that has gone back', async ({ mock }) => {
+  const steps = [at(0, 'alice', { action: 'rewind-node', endpoint: 'bob', millis: 20_000 })];
+  assert.deepEqual(await checksFailedBy(steps), []);
+  mock.method(OtherNonces.prototype, 'setFinal', () => {});
+  assert.deepEqual(await checksFailedBy(steps), ['G8 payment beside JSON-RPC']);
+});
+
+test('an equal earlier transfer does not pay a payment that has got its nonce', async () => {
+  const steps = [
+    at(0, 'alice', invoice(1)),
+    at(10, 'alice', { action: 'hide-equal-transfer', millis: 20_000 }),
+  ];
+  const { violations, trace } = await simulate({ ...AT_ONCE, latency: 10, steps });
+  assert.deepEqual([violations, trace.last('told')?.state], [[], 'undecided']);
+});
+
 test("a tool that chooses its nonce does not replace a peer's payment", async () => {
   const transact = { action: 'transact', amount: 1, approveAfter: 500, choosesNonce: true } as const;
   assert.deepEqual(await checksFailedBy([...STUCK, at(5, 'bob', transact)]), []);

@@ -107,7 +107,7 @@ const NEEDS_OPERATOR = /frozen|confirm-ids|repeat it to pay it|no connected part
 /** The actions during which every party hears of the others' nonces and stops. */
 const CONNECTED = [
   ...['invoice', 'repeat-invoice', 'look-up-invoice', 'transact', 'remove-client'],
-  ...['hide-pool', 'forget-pool', 'raise-fees'],
+  ...['hide-pool', 'forget-pool', 'raise-fees', 'rewind-node'],
 ];
 const staysConnected = (trace: Trace): boolean =>
   trace.actions().every((action) => CONNECTED.includes(action));
@@ -127,11 +127,14 @@ export const INVOICE_CHECKS = {
         yield [told, `${told.party} says that ${told.id} has failed, and it is paid: ${told.reason}`];
   },
 
-  /** A node's answer takes time, so a party may report a payment whose block has just been undone. */
+  /**
+   * A paid payment has moved its own money, so an `equal transfer` does not count. A node's answer takes time,
+   * so a party may report a payment whose block has just been undone.
+   */
   *'G6 paid is true'(trace) {
     for (const told of trace.all('told', { state: 'paid' }))
       if (!trace.last('transferred', { hash: told.hash ?? '', wei: told.wei }, told.n))
-        yield [told, `${told.party} says that ${told.id} is paid, and the chain has no such transaction`];
+        yield [told, `${told.party} says that ${told.id} is paid, and no transaction of its own is mined`];
   },
 
   *'G6 refused payment'(trace) {
@@ -288,7 +291,9 @@ export const INVOICE_CHECKS = {
       const { party, id, state, reason } = fact;
       const isPaid = onChain(trace).some((each) => idOf(trace, each) === id);
       const isUnknown = !trace.last('told', { id }) && trace.last('invoice refused', { id });
-      if (isPaid ? state !== 'paid' : state !== 'failed' && !isUnknown)
+      const { hash = '', wei = '' } = trace.last('told', { party, id }) ?? {};
+      const isInDoubt = trace.last('equal transfer', { hash, wei });
+      if (isPaid ? state !== 'paid' : state !== (isInDoubt ? 'undecided' : 'failed') && !isUnknown)
         yield [fact, `${id} is ${isPaid ? '' : 'not '}on the chain, and ${party} shows ${state}: ${reason}`];
     }
   },

@@ -33,6 +33,8 @@ export interface InvoiceObservations {
   'left alone': { id: string; state: string; isMined: boolean; reason?: string | undefined };
   /** The transaction is in a block. */
   transferred: { hash: string; wei: string };
+  /** A transaction from outside has the content of an order. It does not count as `transferred`. */
+  'equal transfer': { hash: string; wei: string };
   /** A reorganisation has removed the transaction from its block. */
   undone: { hash: string };
   /** An entry of a holder's list, before anybody has asked that holder about the payment at the end. */
