@@ -11,6 +11,7 @@ import { bindsOrder } from '../daemon/claims/votes.js';
 import { isWatched } from '../service/ethereum/transaction-store.js';
 import { paymentTestOf } from '../service/ledger/filter.js';
 import { cursorOf, type LedgerEntry } from '../service/ledger/ledger-index.js';
+import { filterOf } from '../storage/history/filter.js';
 import {
   briefOf,
   describeFinal,
@@ -167,7 +168,10 @@ export class Lookup {
     const { files } = this.#tracker;
     const { state, after, file, byFile, limit = MAX_LISTED_PAYMENTS } = params;
     const [isSelected, isWanted] = [payer.filter(params), paymentTestOf(params, service.context.clock.now())];
-    if (params.whole) await this.#catchUp(payer.keys(params));
+    if (params.whole) {
+      await this.#catchUp(payer.keys(params));
+      this.#checkNoneLost(payer.keys(params), params.since);
+    }
     await files.indexAll();
     const known = namesOf(this.#parts);
     /** Returns a wanted payment if it is final, and otherwise its name. */
@@ -220,6 +224,22 @@ export class Lookup {
         },
       );
     }
+  }
+
+  /** The ledger is made from the claims, so it is lost with them. A confirmation does not bring it back. */
+  #checkNoneLost(keys: readonly string[], since: string | undefined): void {
+    const { claims, service } = this.#parts;
+    const lostBefore = Math.max(0, ...keys.map((key) => claims.copies.lostBefore(key)));
+    const time = new Date(lostBefore).toISOString();
+    if (lostBefore === 0 || (filterOf({ since }, service.context.clock.now()).since ?? '') >= time) return;
+    throw new MpcError(
+      'USAGE',
+      `the ledger may lack payments from before ${time}, because payment ids were lost`,
+      {
+        culprits: [service.context.self],
+        hint: 'export a later period, and take those payments from an earlier export or the chain. `ecdsa-mpc payments --csv` prints what is left',
+      },
+    );
   }
 
   #names(): string[] {

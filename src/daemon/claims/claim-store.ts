@@ -12,8 +12,8 @@ import { type Claim, claimSchema, nameOf, noncesOf, type Order } from './claim.j
 import type { Copy } from './claim-messages.js';
 import { outcomeSchema, type Progress, progressSchema } from './progress.js';
 
-const DAY_MILLIS = 86_400_000;
-const KEPT_DAYS = 400;
+export const DAY_MILLIS = 86_400_000;
+export const KEPT_DAYS = 400;
 
 /** The maximum number of kept ids that one party has introduced. */
 const MAX_IDS = 1_000_000;

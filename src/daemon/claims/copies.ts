@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
+import { boundsOf } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
 import { inForce } from '../../party/sharings.js';
@@ -19,7 +20,7 @@ import type { DaemonContext } from '../context.js';
 import { connectedPeers } from '../peer-states.js';
 import { type Claim, KEY_PREFIX_LENGTH, keyPrefixOf } from './claim.js';
 import { type ClaimMessage, MAX_BATCH, MAX_KEYS, type Standing, standingSchema } from './claim-messages.js';
-import type { ClaimStore } from './claim-store.js';
+import { type ClaimStore, DAY_MILLIS, KEPT_DAYS } from './claim-store.js';
 import { isBehind, needsOf } from './standing.js';
 import { majorityOf } from './votes.js';
 
@@ -149,9 +150,15 @@ export class Copies implements Disposable {
     });
   }
 
-  /** Returns the time before which claims of the key may be lost, or 0 if the operator has confirmed that. */
-  unconfirmedLoss(key: string): number {
+  /** Returns the time before which claims of the key may be lost, or 0 if those would have expired anyway. */
+  lostBefore(key: string): number {
     const { lostBefore } = this.#standing(key);
+    return boundsOf(this.#context.clock).settled < lostBefore + KEPT_DAYS * DAY_MILLIS ? lostBefore : 0;
+  }
+
+  /** Like {@link lostBefore}, but returns 0 once the operator has confirmed the loss. */
+  unconfirmedLoss(key: string): number {
+    const lostBefore = this.lostBefore(key);
     return lostBefore > 0 && lostBefore !== this.#confirmed.getIfIntact(key) ? lostBefore : 0;
   }
 
@@ -244,7 +251,8 @@ export class Copies implements Disposable {
       if (upTo > this.#cursorOf(peer, key)) this.#cursors.put(`${peer} ${key}`, { upTo, loss: this.#loss });
       if (standing === undefined) continue;
       this.#endedAt.set(`${peer} ${key}`, this.#context.clock.millis());
-      const lostBefore = Math.min(standing.lostBefore, this.#context.clock.now().getTime());
+      // The time also identifies the loss, so it must stay as it is if the peer's clock is a little ahead.
+      const lostBefore = Math.min(standing.lostBefore, this.#context.clock.now().getTime() + DAY_MILLIS);
       if (lostBefore > this.#standing(key).lostBefore) this.#change(key, { lostBefore });
       if (!this.isBehind(key)) continue;
       this.#copiedOf(key).set(peer, standing);

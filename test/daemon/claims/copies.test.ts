@@ -150,6 +150,27 @@ test('a payment that is repeated during a loss of ids is not paid again, and eac
   assert.match((await cluster.pay('alice', 'next')).reason!, /may be lost/);
 });
 
+test('a loss that a fast clock has dated is confirmed once, and marks the ledger for 400 days', async (t) => {
+  const cluster = await heldBy(THREE);
+  await pay(cluster, 'alice');
+  const lostBefore = cluster.clock.now().getTime() + 60_000;
+  const { copies } = cluster.daemons.at('alice').daemon.claims;
+  const received = copies.received.bind(copies);
+  t.mock.method(copies, 'received', (...[peer, message]: Parameters<Copies['received']>) => {
+    for (const { standing } of message.keys ?? []) if (standing) standing.lostBefore = lostBefore;
+    return received(peer, message);
+  });
+  const exported = (since?: string) => cluster.run('alice', 'payments', { whole: true, since });
+  await assert.rejects(exported(), /may lack payments from before/);
+  await cluster.run('alice', 'confirm-payment-ids', {});
+  await cluster.pass(5_000);
+  await assert.rejects(exported('30d'), /may lack payments from before/);
+  assert.equal(problemsAt(cluster, 'alice'), '');
+  await exported(new Date(lostBefore).toISOString());
+  cluster.clock.pass(401 * 86_400_000);
+  assert.equal(copies.lostBefore(cluster.key), 0);
+});
+
 test('an ignored party does not count as copied from, although it answers', async () => {
   const cluster = await heldBy(THREE);
   await cluster.kill('charlie');
