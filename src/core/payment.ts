@@ -19,6 +19,10 @@ export const hasEnded = (state: PaymentState): boolean => state !== 'waiting' &&
 export const isSettled = ({ state, block, final }: Payment, needsFinal = false): boolean =>
   hasEnded(state) && (!needsFinal || block === undefined || final === true);
 
+/** Whether a cancellation has nothing left to do. After a loss of ids, it leaves the payment `undecided`. */
+export const isCalledOff = ({ state, hash }: Payment): boolean =>
+  state === 'failed' || (state === 'undecided' && hash === undefined);
+
 /** Another payment that has not failed, and may be for the same invoice. */
 export interface Duplicate {
   readonly id: string;

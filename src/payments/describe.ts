@@ -28,7 +28,7 @@ import {
 import type { FinalPayment, Outcome } from '../service/ledger/archive.js';
 import { coinOfChain } from './funds.js';
 import type { Job } from './jobs.js';
-import { hashesOf, UNLISTED_TEXT } from './outcome.js';
+import { closedOutcomeOf, hashesOf, UNLISTED_TEXT } from './outcome.js';
 import { idText, type PaymentParts } from './parts.js';
 import { awayText, frozenText, hasHook } from './signers.js';
 import { grantOf, requestOf } from './state.js';
@@ -174,7 +174,7 @@ export function briefOf(parts: PaymentParts, name: string, job: Job | undefined)
   if (order === undefined) return undefined;
   const fields = fieldsOf(namesOf(parts), order, order.from, order.to);
   if (binding === undefined) return { ...fields, state: 'waiting' };
-  if ('closed' in binding) return { ...fields, state: 'failed', reason: binding.closed };
+  if ('closed' in binding) return { ...fields, ...closedOutcomeOf(binding) };
   const { state = 'sent', reason, hash, time, final } = store.progressOf(name)?.mined ?? {};
   return { ...fields, state, reason, hash, minedAt: timeText(time), final, approvers: binding.approvers };
 }
@@ -264,7 +264,7 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
 
 /** Returns the outcome of a payment that is closed or mined. */
 async function endOf(binding: Binding, { mined, replacement }: StoredProgress = {}): Promise<Outcome> {
-  if ('closed' in binding) return { state: 'failed', reason: binding.closed, request: binding.request };
+  if ('closed' in binding) return { ...closedOutcomeOf(binding), request: binding.request };
   const { nonce, approvers, firstRequest: request = binding.request } = binding;
   const { state, hash, block, time, fee: wei, final } = mined!;
   // Version 0.5 has stored `paid` for any equal transaction.

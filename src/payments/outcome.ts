@@ -10,7 +10,7 @@ import {
 } from '../content/ethereum/transfer.js';
 import { transactionHash } from '../content/ethereum/unsigned.js';
 import { memoized } from '../core/memoized.js';
-import type { NonceBinding, Order } from '../daemon/claims/claim.js';
+import type { Binding, NonceBinding, Order } from '../daemon/claims/claim.js';
 import type { Mined, Report } from '../daemon/claims/progress.js';
 import { majorityOf } from '../daemon/claims/votes.js';
 import type { Receipt } from '../service/ethereum/chain-queries.js';
@@ -49,6 +49,12 @@ export async function outcomeOf(
   const { state = 'paid', reason } = problem ?? {};
   return { state, reason, hash, block, blockHash, fee: isForeign ? undefined : fee };
 }
+
+/** Returns the outcome of a payment that has no transaction. `failed` makes a caller pay again. */
+export const closedOutcomeOf = ({ closed, mayBePaid }: Exclude<Binding, NonceBinding>): Problem =>
+  mayBePaid
+    ? { state: 'undecided', reason: `${closed}, but it may have been paid before payment ids were lost` }
+    : { state: 'failed', reason: closed };
 
 /** Until the block is final, the chain could undo it and make the payment after all. */
 export const provisional = (mined: Mined): Mined =>

@@ -30,6 +30,7 @@ import { Files } from './files.js';
 import { Follower } from './follower.js';
 import type { Jobs } from './jobs.js';
 import { showProblem } from './orphans.js';
+import { closedOutcomeOf } from './outcome.js';
 import { type PaymentParts, waitsForText } from './parts.js';
 
 /** If an account's next nonce stays unused for this long, every holder sends its payment. */
@@ -235,8 +236,9 @@ export class Tracker {
     const { claims, service } = this.#parts;
     const [claim, progress] = [claims.store.get(name), claims.store.progressOf(name)];
     const { owner, mined, reported, isRecorded, announced = [] } = progress ?? {};
-    if (chosenOf(claim) === undefined) return;
-    const state = boundOf(claim) ? (mined?.state ?? 'sent') : 'failed';
+    const binding = chosenOf(claim);
+    if (binding === undefined) return;
+    const state = 'closed' in binding ? closedOutcomeOf(binding).state : (mined?.state ?? 'sent');
     if (owner === undefined ? isRecorded || (boundOf(claim) && !mined?.final) : reported === state) return;
     const payment = await describePayment(this.#parts, {
       claim,

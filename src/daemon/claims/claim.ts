@@ -90,7 +90,12 @@ export type NonceBinding = Readonly<z.output<typeof nonceBindingSchema>>;
 
 const bindingSchema = z.union([
   nonceBindingSchema,
-  z.strictObject({ closed: z.string().max(MAX_REASON), request: requestHexField.optional() }),
+  z.strictObject({
+    closed: z.string().max(MAX_REASON),
+    request: requestHexField.optional(),
+    /** Set if the id was closed while ids may have been lost, so that it may have been paid before. */
+    mayBePaid: z.literal(true).optional(),
+  }),
 ]);
 export type Binding = Readonly<z.output<typeof bindingSchema>>;
 

@@ -245,8 +245,10 @@ export class Claims implements Disposable {
       hasGap ||= !isLed && 'nonce' in binding;
       if (hasGap && 'nonce' in binding) return [];
       this.#unused.delete(name);
+      const mayBePaid = 'closed' in binding && this.copies.unconfirmedLoss(order.key) > 0;
+      const wished: Binding = mayBePaid ? { ...binding, mayBePaid } : binding;
       return isLed
-        ? [{ order: stored, promised: ballot, accepted: { ballot, binding: adopted ?? binding } }]
+        ? [{ order: stored, promised: ballot, accepted: { ballot, binding: adopted ?? wished } }]
         : [];
     });
     const { missing } = await this.#inBatches(

@@ -104,8 +104,10 @@ test('each holder waits for its operator once one of them has given up a party w
   );
   for (const id of ['invoice', 'old'])
     assert.match((await cluster.pay('bob', id)).reason!, /may be lost.*confirm-ids/);
-  assert.equal((await cluster.run('bob', 'cancel-payment', { id: 'old' })).payment.state, 'failed');
+  assert.equal((await cluster.run('bob', 'cancel-payment', { id: 'old' })).payment.state, 'undecided');
   await cluster.run('alice', 'confirm-payment-ids', {});
+  assert.match((await cluster.pay('alice', 'old')).reason!, /cancelled it, but it may have been paid before/);
+  assert.deepEqual(cluster.ends, ['bob old undecided']);
   await cluster.pass(10_000);
   assert.deepEqual([(await cluster.get('bob', 'invoice')).state, cluster.ledger.paid], ['waiting', []]);
   assert.deepEqual((await cluster.run('bob', 'confirm-payment-ids', { key: 'treasury' })).keys, [

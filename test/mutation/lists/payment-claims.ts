@@ -74,6 +74,13 @@ export const mutants: readonly Mutant[] = [
     named: 'no final nonce is used again',
   },
   {
+    name: 'a payment that is cancelled during a loss of ids can be retried',
+    file: 'daemon/claims/claims',
+    edits: [['this.copies.unconfirmedLoss(order.key) > 0', 'false']],
+    test: 'daemon/claims/copies',
+    named: 'each holder waits for its operator',
+  },
+  {
     name: 'outcomes: one peer confirms its own report',
     ...OUTCOMES,
     file: 'payments/outcome',

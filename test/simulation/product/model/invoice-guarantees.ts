@@ -292,7 +292,9 @@ export const INVOICE_CHECKS = {
       const isPaid = onChain(trace).some((each) => idOf(trace, each) === id);
       const isUnknown = !trace.last('told', { id }) && trace.last('invoice refused', { id });
       const { hash = '', wei = '' } = trace.last('told', { party, id }) ?? {};
-      const isInDoubt = trace.last('equal transfer', { hash, wei });
+      const isInDoubt =
+        trace.last('equal transfer', { hash, wei }) ??
+        (reason?.endsWith('before payment ids were lost') && trace.last('lost'));
       if (isPaid ? state !== 'paid' : state !== (isInDoubt ? 'undecided' : 'failed') && !isUnknown)
         yield [fact, `${id} is ${isPaid ? '' : 'not '}on the chain, and ${party} shows ${state}: ${reason}`];
     }
