@@ -2,7 +2,7 @@
 
 import type { PaymentParams } from '../api/payment-schemas.js';
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
-import type { Payment } from '../core/payment.js';
+import { isCalledOff, type Payment } from '../core/payment.js';
 import { boundOf } from '../daemon/claims/claim.js';
 import { isPending, transactionsOf } from '../service/ethereum/transaction-store.js';
 import type { User } from '../service/parts.js';
@@ -49,7 +49,7 @@ export class Changes {
       payment = await this.#close(name, payer, signal);
       if (payment.state === 'waiting') return payment;
     }
-    if (kind === 'cancel' && payment.state === 'failed') return payment;
+    if (kind === 'cancel' && isCalledOff(payment)) return payment;
     const job = this.#jobs.get(name);
     if (kind === 'speed-up' && job !== undefined && job.state.is !== 'watching')
       return await this.#askAgain(job, wishesOf(params), signal);
@@ -170,7 +170,7 @@ export class Changes {
           hint: 'to keep a payment from being mined: ecdsa-mpc payments cancel ID',
         },
       );
-    const other = sent[0]?.head.paymentId ?? closed.find(({ state }) => state !== 'failed')?.id;
+    const other = sent[0]?.head.paymentId ?? closed.find((each) => !isCalledOff(each))?.id;
     if (other !== undefined)
       throw new MpcError('USAGE', `the cancellation has not ended the payment ${idText(other)}`, {
         hint: 'look at it before you pay again: ecdsa-mpc payments ID',

@@ -1,7 +1,7 @@
 /** `ecdsa-mpc payments`, its subcommands, and `ecdsa-mpc balances`. */
 import { setFlagsFromString } from 'node:v8';
 import { MpcError } from '../../core/errors.js';
-import { hasEnded, type Payment, type PaymentState } from '../../core/payment.js';
+import { hasEnded, isCalledOff, type Payment, type PaymentState } from '../../core/payment.js';
 import { quotedId } from '../../core/payment-error.js';
 import { legible, printable, quoted } from '../../core/untrusted.js';
 import { ledgerCsv } from '../../service/ledger/csv.js';
@@ -106,7 +106,7 @@ export const cancel = (id: string, options: PaymentsOptions, context: CommandCon
     if (options.wait) payment = (await run.follow([payment]))[0]!;
     if (!hasEnded(payment.state))
       run.say(['It is cancelled only once it has failed. Until then it may be paid.']);
-    else if (payment.state !== 'failed')
+    else if (!isCalledOff(payment))
       throw new MpcError('USAGE', `it is too late to cancel payment ${quotedId(id)}: it is ${payment.state}`);
   });
 
