@@ -419,7 +419,10 @@ export class Daemon implements Disposable {
     'policy-change': (from, body) => this.exchange.missed(from, body),
     'backed-up': (from, body) => this.coverage.received(from, body),
     attributes: (from, body) => this.attributes.received(from, body),
-    epochs: (from, body) => this.epochs.received(from, body),
+    epochs: (from, body) => {
+      this.epochs.received(from, body);
+      this.initiator.answers.sharesAnnounced(from, body);
+    },
     recovering: (from, body) => this.recovery.asked(from, body),
     'terms-held': (from, body) => this.recovery.reportsReceived(from, body),
     limits: (from, body) => this.#options.context.limits.exchange.received(from, body),

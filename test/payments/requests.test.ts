@@ -7,12 +7,13 @@ import type { Payment } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { nameOf } from '#src/daemon/claims/claim.js';
+import { reshare } from '#src/party/operations/reshare.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import { freezeAt } from '../support/approvals/freezes.js';
 import { decisionAt } from '../support/approvals/people.js';
 import { giveFreeze } from '../support/approvals/statements.js';
-import { always, assertAgreement, DaemonsWithKey, recordsOf } from '../support/daemons/daemons.js';
+import { always, assertAgreement, DaemonsWithKey, nobody, recordsOf } from '../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RESHARING_POLICY, RULES } from '../support/daemons/payments.js';
 import { replaceMachine } from '../support/daemons/recovering.js';
 import { ETHER, GWEI } from '../support/network/ledger.js';
@@ -332,6 +333,32 @@ test('a payment is asked for again if its signers have become more than a quorum
   await waitsWith(cluster, 'large', /^waits for approval/);
   cluster.approve((await cluster.get('alice', 'large')).request!);
   await cluster.reaches('alice', 'large', 'paid');
+});
+
+test('a holder that does not sign can reject an approved request after restarts, or its replacement', async () => {
+  for (const isReplaced of [false, true]) {
+    const cluster = await PayingDaemons.start(shared, { policy: RESHARING_POLICY });
+    const request = (await cluster.pay('alice', 'large', '5')).request!;
+    cluster.ledger.baseFee = 5_000n * GWEI;
+    await cluster.pass(20_000);
+    cluster.approve(request);
+    await waitsWith(cluster, 'large', /lower fees/);
+    if (isReplaced) {
+      await replaceMachine(cluster.daemons, 'charlie', { from: 'nothing' });
+      await cluster.up('charlie');
+      const { daemon, context } = cluster.daemons.at('alice');
+      const { withheld } = daemon.initiator.find(request)!.quorumTracker;
+      await cluster.passUntil(() => withheld.has('charlie'), 'the refusal');
+      await daemon.ask(reshare.requestOf({ key: 'treasury', lost: ['charlie'] }, context), nobody());
+    } else for (const self of ['alice', 'charlie']) await cluster.kill(self).then(() => cluster.up(self));
+    const { participant } = cluster.daemons.at('charlie').daemon;
+    await cluster.passUntil(
+      () => !!participant.find(request)?.valid,
+      `the request (replaced: ${isReplaced})`,
+    );
+    cluster.reject(request, 'charlie');
+    await cluster.reaches('alice', 'large', 'failed');
+  }
 });
 
 test('a suspension makes a payment request wait, also if it leaves a rule out', async () => {

@@ -6,8 +6,8 @@
  * - It is *put last* after a failed attempt, and another quorum is tried.
  * - It *counts as down* while it is disconnected, or has a {@link Trouble}. Another quorum takes over if
  *   there is one, and otherwise the request waits.
- * - It is *excluded* for good (`withheld` in the code) if it refuses the request, or fails a check of the
- *   protocol. If no quorum is left, the request ends.
+ * - It is *excluded* (`withheld` in the code) if it refuses the request, or fails a check of the protocol.
+ *   If no quorum is left, the request ends.
  *
  * A signer *releases* its partial signature when it sends or uses it, and releases at most one for a request.
  * An *interrupted* attempt (`cutOff` in the code) has failed after this party stored its partial signature on

@@ -387,15 +387,17 @@ export class Initiator {
 
   /**
    * Starts this party's own decision, and sends the request to the peers. A request that waits for approvers
-   * goes to every holder.
+   * goes to every holder. So does one that they have approved before a restart, since they can still
+   * reject it.
    */
   #ask(own: OwnRequest): void {
-    const { self, isUp, policyApprovals } = this.#context;
+    const { self, isUp, audit, policyApprovals } = this.#context;
     const { quorumTracker } = own;
     const { id } = own.request;
     if (own.commitState === 'partial-released') quorumTracker.approve(self, 'any');
     else this.#decideHere(own);
-    if (policyApprovals.isWaiting(id)) quorumTracker.askAll(isUp);
+    if (policyApprovals.isWaiting(id) || audit.unfinished().get(id)?.approvals.length)
+      quorumTracker.askAll(isUp);
     for (const peer of quorumTracker.asked.keys()) this.#announcer.announce(own, peer);
     this.#chooser.consider(own);
     this.#tryHeadStart(own);

@@ -133,6 +133,23 @@ export class PeerAnswers {
     this.#reconnectTimers.set(peer, timer);
   }
 
+  /**
+   * Handles the message in which `peer` announces its shares. A replaced machine refuses every request until
+   * a resharing gives it a share. It is then asked again, so that its console shows what approvers decide on.
+   */
+  sharesAnnounced(peer: PartyName, { isAnswer, keys }: ControlBody<'epochs'>): void {
+    if (isAnswer) return;
+    const held = new Set<string | undefined>(keys.map(({ key }) => toHex(key)));
+    for (const own of this.#own.values()) {
+      const { quorumTracker, request, ending, hasEnded } = own;
+      if (!quorumTracker.isToAll || !held.has(request.facts.key) || ending || hasEnded) continue;
+      if (!quorumTracker.readmit(peer)) continue;
+      own.stopTimer('absent');
+      if (quorumTracker.asked.has(peer)) this.#announcer.announce(own, peer);
+      this.#chooser.consider(own);
+    }
+  }
+
   /** Called when the disk of `peer` starts to hang or works again. */
   diskChanged(peer: PartyName): void {
     this.#quickPeers.delete(peer);

@@ -111,7 +111,7 @@ export class QuorumTracker {
     return this.#released;
   }
 
-  /** How many times a peer has approved and then gone back to waiting for approvers. */
+  /** How many times a peer has gone back to waiting after its approval or refusal. */
   get lapses(): number {
     return this.#lapses;
   }
@@ -195,6 +195,17 @@ export class QuorumTracker {
     // Do not overwrite an earlier refusal by this peer. A refusal also makes the running attempt fail, and
     // that attempt's error says less than the refusal.
     if (!this.#withheld.has(peer)) this.#withheld.set(peer, withheld);
+  }
+
+  /**
+   * Ends the exclusion of `peer` if it has refused without judging the request, which did not fit its keys.
+   * Returns whether it has. The number of tries is limited, so that a peer cannot fill the output.
+   */
+  readmit(peer: PartyName): boolean {
+    const { refusal } = this.#withheld.get(peer) ?? {};
+    if ((refusal !== 'not-holder' && refusal !== 'check') || this.#lapses >= MAX_ATTEMPTS) return false;
+    this.#lapses += 1;
+    return this.#withheld.delete(peer);
   }
 
   forgetAnswer(party: PartyName): void {

@@ -4,7 +4,7 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
 import { BusyError } from '#src/daemon/busy-error.js';
-import { encodeControl } from '#src/daemon/control-messages.js';
+import { encodeControl, MAX_ATTEMPTS } from '#src/daemon/control-messages.js';
 import { AttemptGate } from '#src/daemon/requests/gate.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { reshare } from '#src/party/operations/reshare.js';
@@ -269,6 +269,31 @@ test('an approval triggers a review of its own request, and a suspension a revie
   clock.pass(10);
   clock.pass(10);
   assert.equal(mock.callCount(), 91);
+});
+
+test('announcing a share undoes no rejection, and repeats a request only so often', async () => {
+  const { sharing, alice, bob } = await start();
+  const { initiator } = alice.daemon;
+  for (const type of ['operator', 'not-holder'] as const) {
+    const ended = failure(alice.daemon.ask(signContent(sharing), nobody()));
+    const id = await waitingAt(bob);
+    const refusal = {
+      id: Buffer.from(id, 'hex'),
+      approved: false,
+      reason: '',
+      refusal: { type, reason: '' },
+    };
+    const keys = [{ key: sharing.keyId, held: { oldest: 0, newest: 0 } }];
+    let repeats = 0;
+    for (let turn = 0; turn <= MAX_ATTEMPTS; turn += 1) {
+      initiator.answers.answer('charlie', id, refusal);
+      initiator.answers.sharesAnnounced('charlie', { isAnswer: false, keys });
+      if (!initiator.find(id)!.quorumTracker.withheld.has('charlie')) repeats += 1;
+    }
+    assert.equal(repeats, type === 'operator' ? 0 : MAX_ATTEMPTS);
+    initiator.cancel(id);
+    await Promise.all([ended, hasRequests(bob, 0)]);
+  }
 });
 
 test('a peer that alternates between waiting and approving cannot fill the output', async () => {

@@ -58,9 +58,16 @@ export const mutants: readonly Mutant[] = [
     named: 'a holder outside a named quorum shows the request, but does not ask its operator',
   },
   {
+    name: 'announcing a share undoes any refusal',
+    file: 'daemon/requests/quorum-tracker',
+    edits: [["refusal !== 'not-holder'", 'false']],
+    test: 'daemon/requests/reviews',
+    named: 'announcing a share',
+  },
+  {
     name: 'holders outside the quorum are asked for every request',
     file: 'daemon/requests/initiator',
-    edits: [['if (policyApprovals.isWaiting(id))', 'if (true)']],
+    edits: [['if (policyApprovals.isWaiting(id) ||', 'if (true ||']],
     test: 'daemon/requests/one-id',
     named: 'a request that needs no approvers is sent only to the proposed quorum',
   },
