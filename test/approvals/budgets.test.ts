@@ -161,7 +161,7 @@ test('a budget counts inner calls, allowances and attached coin, but no fees', a
   for (const decoded of [await readSent(exec(batch)), await readTyped(safeTx(batch))]) {
     assert.equal(usedBy({}, decoded), '7');
     assert.equal(usedBy({ assets: DOLLARS }, decoded), '5');
-    assert.equal(usedBy({ to: 'Acme Ltd' }, decoded), '1');
+    assert.equal(usedBy({ to: 'Acme Ltd' }, decoded), '5');
     assert.equal(usedBy({ to: ROUTER }, decoded), '4');
   }
   assert.equal(usedBy({}, await readSent({ ...multicall(swap(), swap()), value: ETHER })), '1');
@@ -182,16 +182,15 @@ test('a budget sees the calls that a rule without `allow` does not see', async (
   assert.match(await signing(2n, { verifyingContract: SAFE }), /1 ETH left/, 'an old Safe names no chain');
 });
 
-test('one matching recipient counts the whole amount, also on hold or as an argument', async () => {
+test('one matching recipient counts the whole amount, also on hold, and so does an unknown one', async () => {
   const lists = { payees: [{ ...ACME, notBefore: '2099-01-01T00:00:00Z' }] };
   for (const to of ['Acme Ltd', '@payees', BOB]) {
     const party = new Party(policyOf([{ to }], undefined, { lists }));
     party.sign(paying('9', { to: [STRANGER] }), paying('2', { to: [STRANGER, BOB] }));
     assert.equal(party.used(), '2', to);
   }
-  const swapping = (receiver: typeof BOB) => readSent({ ...swap(receiver), value: ETHER });
-  assert.equal(usedBy({ to: BOB }, await swapping(BOB)), '1');
-  assert.equal(usedBy({ to: BOB }, await swapping(STRANGER)), '0');
+  assert.equal(usedBy({ to: BOB }, await readSent({ ...swap(STRANGER), value: ETHER })), '1');
+  assert.match(new Party(policyOf([{ to: BOB }])).sign(paying('4', { to: undefined })), /3 ETH left/);
 });
 
 test('an unknown amount is denied, unless it takes a payment back', () => {

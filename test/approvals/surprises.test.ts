@@ -270,14 +270,15 @@ test('warns about each rule that could move the assets of a budget uncounted', (
   assert.equal(unseen({ ...call, function: 'approveHash' }), 'approveHash');
   for (const flag of ['deployments', 'delegations', 'delegatecalls', 'self-calls', 'unread-bytes'])
     assert.equal(unseen({ kind: 'ethereum', allow: [flag] }), flag);
-  for (const rule of [{}, order]) assert.match(unseen(rule)!, /^typed data/);
-  assert.match(unseen({ ...order, account: VAULT }, { assets: [ETH] })!, /^typed data/);
+  for (const rule of [{}, order, { ...order, type: 'Permit' }, { ...order, type: 'SafeTx' }])
+    for (const asset of [USDC, ETH]) assert.match(unseen(rule, { assets: [asset] })!, /^typed data/);
+  assert.equal(unseen({ kind: 'ethereum', allow: ['unread-bytes'] }, { assets: [ETH] }), 'unread-bytes');
   for (const [rule, budget] of [
     [{ kind: 'digest', key: 'other' }],
     [{ ...call, function: 'deposit' }],
     [call, { assets: [ETH] }],
     [{ ...order, chain: 10 }],
-    [{ ...order, type: 'Permit' }],
+    [{ ...order, ...USDC, type: 'Permit' }],
     [{ ...USDC, allow: ['calls', 'delegatecalls'] }],
     [{ kind: ['text', 'ethereum'] }],
     [{ names: 'example.com' }],

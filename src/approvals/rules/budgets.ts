@@ -32,12 +32,11 @@ export const unitOfBudget = ({ assets }: Budget): string =>
 
 /**
  * Whether the call pays a recipient that the budget covers. Recipients on hold are included, since their
- * payments would otherwise escape the budget. If the recipient is not decoded, any argument could be it.
+ * payments would otherwise escape the budget. A recipient that is not decoded could be anybody.
  */
 function isPaid({ to: wanted }: Budget, facts: DecodedFields, { lists }: ApprovalPolicy): boolean {
-  if (wanted === undefined) return true;
-  const recipients = facts.to ?? Object.values(facts.arguments ?? {}).flat();
-  return [...recipients, facts.contract ?? []].flat().some((each) => allows(wanted, each, lists, asAddress));
+  if (wanted === undefined || facts.to === undefined) return true;
+  return [...facts.to, facts.contract ?? []].flat().some((each) => allows(wanted, each, lists, asAddress));
 }
 
 /** Cancelling a signed transfer authorisation names an asset, but pays nothing. */

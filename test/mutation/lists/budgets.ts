@@ -52,9 +52,11 @@ export const mutants: readonly Mutant[] = [
     named: 'one matching recipient',
   },
   {
-    name: 'a budget misses a recipient among the arguments',
+    name: 'a budget misses an unknown recipient',
     file: 'approvals/rules/budgets',
-    edits: [['facts.arguments ?? {}', '{}']],
+    edits: [
+      ['wanted === undefined || facts.to === undefined)', 'wanted && !facts.to) return false; if (!wanted)'],
+    ],
     test: 'approvals/budgets',
     named: 'one matching recipient',
   },

@@ -4,7 +4,6 @@ import type { RiskFlag } from '../../../content/risk-flags.js';
 import { memoized } from '../../../core/memoized.js';
 import { seenAs } from '../../lists.js';
 import type { ApprovalPolicy, Budget, Rule } from '../../policy.js';
-import { itemsOf } from '../../rules/comparisons.js';
 import { mayShareKey } from '../../rules/key-names.js';
 import { joined, joinedAbridged, titled } from '../../wording.js';
 import { entriesOf } from './call-warnings.js';
@@ -62,12 +61,9 @@ interface UnseenWay {
 }
 
 const UNSEEN_FLAGS: readonly RiskFlag[] = ['deployments', 'delegations', 'delegatecalls', 'self-calls'];
-/** The types of typed data whose payments are decoded. */
-const DECODED_TYPES =
-  /^(Permit(Single|Batch|(Batch)?(Witness)?TransferFrom)?|(Transfer|Receive)WithAuthorization|CancelAuthorization|SafeTx|PackedUserOperation)$/;
 
 function* unseenWaysOf(rule: Rule, policy: ApprovalPolicy): Generator<UnseenWay> {
-  const { kind, allow = [], asset, type, function: called } = rule;
+  const { kind, allow = [], asset, function: called } = rule;
   const signs = (name: NonNullable<Rule['kind']>[number]): boolean => kind?.includes(name) ?? true;
   if (kind?.includes('digest')) yield { what: 'raw digests', moves: () => true };
   const isTyped = signs('ethereum-typed-data');
@@ -77,7 +73,7 @@ function* unseenWaysOf(rule: Rule, policy: ApprovalPolicy): Generator<UnseenWay>
   // The key's own coin leaves only as the value of a transaction, which is counted.
   const isMovable = (each: Asset): boolean =>
     isOnChain(each) && (rule.account !== undefined || each.asset !== coinOf(each.chain!, policy));
-  if (allow.includes('unread-bytes')) yield { what: 'unread-bytes', moves: isMovable };
+  if (allow.includes('unread-bytes')) yield { what: 'unread-bytes', moves: isOnChain };
   // A rule with an asset allows only messages that are decoded as payments of it.
   if (asset !== undefined) return;
   for (const what of allow) if (UNSEEN_FLAGS.includes(what)) yield { what, moves: isOnChain };
@@ -89,12 +85,9 @@ function* unseenWaysOf(rule: Rule, policy: ApprovalPolicy): Generator<UnseenWay>
   };
   if (allow.includes('calls') && called?.includes('approveHash'))
     yield { what: 'approveHash', moves: isOnChain };
-  const isUndecoded =
-    type === undefined || itemsOf(type, policy.lists).some((each) => !DECODED_TYPES.test(each));
-  if (
-    isTyped &&
-    isUndecoded &&
-    (called ?? rule.to ?? rule.fee ?? rule.feesPerDay ?? rule.codeHash) === undefined
-  )
-    yield { what: 'typed data that is no payment, such as orders', moves: isMovable };
+  // Only a condition on a decoded field proves that typed data is decoded. Its `type` does not: the Safe may
+  // be unlisted, or a permit may name no chain. Such a message has no `account` either, and can move a
+  // Safe's coin.
+  if (isTyped && (called ?? rule.to ?? rule.fee ?? rule.feesPerDay ?? rule.codeHash) === undefined)
+    yield { what: 'typed data that is not decoded as a payment', moves: isOnChain };
 }
