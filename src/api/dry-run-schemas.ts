@@ -52,6 +52,8 @@ export const DRY_RUN_COMMANDS = {
       summary: z.string(),
       /** For a denial: its nearest cause, with which `summary` begins. */
       cause: z.string().optional(),
+      /** Sentences on the budgets that it would exceed together with the open payment requests. */
+      warnings: z.array(z.string()).optional(),
       /** Unless the request is denied: each limit of a budget that it would use, and what would be left. */
       budgets: z
         .array(

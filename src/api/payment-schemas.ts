@@ -146,7 +146,7 @@ export const PAYMENT_COMMANDS = {
     },
     waitsFor: 'peers',
     params: orders,
-    result: many,
+    result: many.extend({ warnings: DRY_RUN_COMMANDS['dry-run'].result.shape.warnings }),
   },
   /** Says what `pay` would do, and throws the same errors. Creates nothing. */
   'pay-dry-run': {

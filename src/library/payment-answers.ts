@@ -46,6 +46,7 @@ const verdict = z.looseObject({
   summary: text,
   cause: text.optional(),
   budgets: z.array(budget).optional(),
+  warnings: z.array(text).optional(),
   rules: z.array(rule),
 });
 

@@ -82,6 +82,8 @@ export interface PaymentDryRun {
       readonly summary: string;
       /** For a denial: its nearest cause, with which `summary` begins. */
       readonly cause?: string | undefined;
+      /** Sentences on the budgets that it would exceed together with the open payment requests. */
+      readonly warnings?: readonly string[] | undefined;
       /** The limits of budgets that the request would use. `left` is after it and the requests before it. */
       readonly budgets?:
         | readonly {

@@ -25,8 +25,10 @@ import { storedName } from '../party/choose-key.js';
 import type { ClientsContext } from '../service/clients/session.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
 import { Transactions } from '../service/ethereum/transactions.js';
+import { budgetWarningsOf } from '../service/ledger/budget-warnings.js';
 import { indexesOf } from '../service/ledger/indexes.js';
 import type { User } from '../service/parts.js';
+import { unlessEmpty } from '../service/unless-empty.js';
 import { unlessFileFails } from '../storage/files/files.js';
 import type { Asking } from './asking.js';
 import { Changes } from './changes.js';
@@ -153,10 +155,16 @@ export class Payments {
   }
 
   readonly #handlers: Handlers = {
-    pay: async (params, payer, user) => ({
-      ...this.#head('payments'),
-      payments: this.#parts.indexes.duplicates.mark(await this.#pay(params, payer, user), payer.filter({})),
-    }),
+    pay: async (params, payer, user) => {
+      const { indexes, service } = this.#parts;
+      const payments = indexes.duplicates.mark(await this.#pay(params, payer, user), payer.filter({}));
+      const requests = payments.flatMap(({ state, request }) => (state === 'waiting' && request) || []);
+      return {
+        ...this.#head('payments'),
+        payments,
+        warnings: unlessEmpty(budgetWarningsOf(service, requests)),
+      };
+    },
     'pay-dry-run': async (params, payer, user) => {
       const submission = await this.#submissionOf(params, payer);
       await submission.check(() => {}, true);

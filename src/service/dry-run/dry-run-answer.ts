@@ -14,7 +14,7 @@ import type { Verdict } from '../../daemon/approvals/verdict.js';
 export type DryRunAnswer = CommandResult<'dry-run'>;
 export type DryRunOutcome = Pick<
   DryRunAnswer,
-  'policy' | 'decision' | 'summary' | 'cause' | 'budgets' | 'rules' | 'people' | 'hint'
+  'policy' | 'decision' | 'summary' | 'cause' | 'budgets' | 'warnings' | 'rules' | 'people' | 'hint'
 >;
 
 /** The maximum number of refusing rules in an answer. */

@@ -20,8 +20,10 @@ import { storedName } from '../../party/choose-key.js';
 import { sign } from '../../party/operations/sign.js';
 import { inForce } from '../../party/sharings.js';
 import { decodeItems } from '../../party/signing/messages.js';
+import { plannedBudgetWarnings } from '../ledger/budget-warnings.js';
 import { requesterContextOf } from '../operations/handle-request.js';
 import type { ServiceParts, User } from '../parts.js';
+import { unlessEmpty } from '../unless-empty.js';
 import { answerOf, type DryRunAnswer, type DryRunOutcome, outcomeOf } from './dry-run-answer.js';
 import { requestUnder, triedKeyIn } from './dry-run-draft.js';
 import { sampleOf } from './sample-payment.js';
@@ -71,13 +73,10 @@ export async function dryRunOf(
     return answer({ decision: 'rejected', summary, rules: [], people: [], hint: INSTALL_HINT }, []);
   }
   const others = daemon.exchange.peersWithOtherPolicy();
+  const uses = policyApprovals.budgetUsesOf(request, policy);
+  const outcome = outcomeOf(currentVerdict(context, request, ahead), policy, request, uses);
   return answer(
-    outcomeOf(
-      currentVerdict(context, request, ahead),
-      policy,
-      request,
-      policyApprovals.budgetUsesOf(request, policy),
-    ),
+    { ...outcome, warnings: unlessEmpty(plannedBudgetWarnings(parts, policy, outcome.budgets ?? [], ahead)) },
     others.length === 0
       ? []
       : [`the other signers agree, although another approval policy, or none, is at ${others.join(', ')}`],
