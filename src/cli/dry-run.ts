@@ -63,5 +63,6 @@ export function* dryRunLines(answer: DryRunAnswer): Generator<string> {
     const [charged, rest, most] = [amount, left, limit].map(withThousandsSeparators);
     yield `  budget ${titled(budget)} would be charged ${charged} ${unit}, leaving ${rest} of ${most} ${period === 'day' ? 'today' : 'this month'}`;
   }
+  for (const warning of answer.warnings ?? []) yield `warning: ${warning}`;
   for (const assumption of assumptions) yield `assumed: ${assumption}`;
 }

@@ -104,6 +104,14 @@ test('every dry run says what a budget would be charged, and what would be left'
   ]);
 });
 
+test('`pay` warns if waiting payments need the same budget', async () => {
+  const says = /warning: with this request, waiting payments need 3\.5 ETH/;
+  await run(...pay('2', 'early'), '--detach');
+  assert.match((await run(...pay('1.5', 'late'), '--dry-run')).stdout, says);
+  assert.match((await run(...pay('1.5', 'late'), '--detach')).stderr, says);
+  for (const id of ['early', 'late']) assert.equal((await run('payments', 'cancel', id)).status, 0);
+});
+
 test('a denial by a limit or a budget begins with its cause', async () => {
   for (const [amount, to, cause] of [
     ['2.5', OFFICE, "Over today's limit: 2 ETH left. "],
@@ -173,6 +181,7 @@ test('`approvals add-budget` proposes a budget', async () => {
     [/the budget has no limit/, '--chain=base'],
     [/--month-zone needs --per-month/, '--per-day=1', '--month-zone=UTC'],
     [/write digits with a decimal point/, '--per-month=20,000'],
+    [/ambiguous: write 20000, or 20\.0000/, '--per-month=20.000'],
     [/no chain "bose".*did you mean base/s, '--per-month=1', '--chain=bose'],
   ] as const) {
     const { status, stderr } = await add(...args);

@@ -53,6 +53,31 @@ test('a used-up budget denies new payments at every party, and an approved row w
   await assertAgreement(cluster.daemons, true);
 });
 
+test('a warning says when waiting payments together exceed a budget, without paid or cancelled rows', async () => {
+  const cluster = await PayingDaemons.start(shared, { policy: policyOf('10') });
+  const call = (...amounts: string[]) => ({
+    payments: amounts.map((amount) => ({ id: amount, amount, asset: 'ETH', to: ACME })),
+  });
+  const tried = async (self: string, ...amounts: string[]): Promise<string[] | undefined> =>
+    (await cluster.run(self, 'pay-dry-run', call(...amounts))).requests[0]!.verdict.warnings;
+  const invoice = await cluster.run('bob', 'pay', call('5'));
+  assert.equal(invoice.warnings, undefined);
+  assert.equal(await tried('alice', '2', '3'), undefined);
+  const warnings = await tried('alice', '3', '4');
+  assert.match(String(warnings), /need 12 ETH, but the budget "ether" has 10 ETH left this month/);
+  const file = await cluster.run('alice', 'pay', call('3', '4'));
+  assert.deepEqual(file.warnings, warnings);
+  const explained = await cluster.run('charlie', 'explain', { id: file.payments[0]!.request, limits: true });
+  assert.deepEqual(explained.paymentWarnings, warnings);
+  cluster.approve(invoice.payments[0]!.request!);
+  await cluster.reaches('bob', '5', 'paid');
+  cluster.approve(file.payments[0]!.request!);
+  await cluster.reaches('charlie', '3', 'paid');
+  assert.match(String(await tried('charlie', '1')), /need 5 ETH, .* has 2 ETH left/);
+  await cluster.run('alice', 'cancel-payment', { id: '4' });
+  assert.equal(await tried('charlie', '1'), undefined);
+});
+
 test('a budget beside a limit costs no further question to the peers', async () => {
   const rules = [{ ...RULES[0], perDay: '9' }];
   const counts = [];

@@ -24,6 +24,10 @@ const phrasesOption = (text: string, earlier: string[] = []): string[] => [
 
 function amountOption(text: string, before: unknown): string {
   if (before !== undefined) throw new InvalidArgumentError('give this option once');
+  if (/^[1-9]\d{0,2}\.\d{3}$/.test(text))
+    throw new InvalidArgumentError(
+      `it is ambiguous: write ${text.replace('.', '')}, or ${text}0 if those are decimals`,
+    );
   if (/^(0|[1-9]\d*)(\.\d+)?$/.test(text)) return text;
   throw new InvalidArgumentError('write digits with a decimal point and nothing else, such as 20000 or 0.5');
 }

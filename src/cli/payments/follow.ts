@@ -108,7 +108,11 @@ export class PaymentRun {
     await this.#findDaemon();
     const outlook = call.payments.length === 1 ? 'the payment may go on' : 'the payments may go on';
     try {
-      const ask = async (): Promise<Payment[]> => (await this.ask('pay', call)).payments;
+      const ask = async (): Promise<Payment[]> => {
+        const { payments, warnings = [] } = await this.ask('pay', call);
+        for (const warning of warnings) warn(warning);
+        return payments;
+      };
       return await pollUntilEnded(ask, { ...this.#polling(REPEAT), outlook, isLost: isAway });
     } catch (error) {
       if (!this.signal.aborted) throw error;

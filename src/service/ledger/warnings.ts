@@ -10,6 +10,7 @@ import { asksToPay } from '../../daemon/history/earlier-requests.js';
 import { paymentTagsOf } from '../../daemon/validate-request.js';
 import type { ListedRequest } from '../open-requests.js';
 import { unlessEmpty } from '../unless-empty.js';
+import { budgetWarningsOf } from './budget-warnings.js';
 import { indexesOf } from './indexes.js';
 
 /** The maximum number of warnings of one kind that a request shows. */
@@ -78,6 +79,7 @@ export function paymentWarningsOf(
   const warnings = [
     ...shown(repeated, 'such requests'),
     ...shown(likely, 'likely duplicates'),
+    ...shown(budgetWarningsOf({ daemon, context }, [id]), 'such budgets'),
     ...(isUnsure
       ? [`${context.self} has not read all earlier payments yet, so it may miss a duplicate`]
       : []),

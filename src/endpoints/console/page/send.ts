@@ -14,7 +14,7 @@ import { feeCeiling, money, recipient, roundedFee } from './money.js';
 import type { PageContext } from './page.js';
 import { signAsPerson } from './passkeys.js';
 import { readable } from './text.js';
-import { fact } from './words.js';
+import { capital, fact } from './words.js';
 
 type DryRun = PaymentResult<'pay-dry-run'>;
 
@@ -170,6 +170,9 @@ export const budgetLines = ({ budgets = [] }: DryRun['requests'][number]['verdic
     ]),
   );
 
+export const warningNotices = ({ warnings = [] }: DryRun['requests'][number]['verdict']): DomContent =>
+  warnings.map((text) => notice('caution', readable(`${capital(text)}.`)));
+
 /** A denied payment would use up its id, so the form reports the denial instead of submitting the payment. */
 function denial({ summary, cause, rules }: DryRun['requests'][number]['verdict']): Error {
   if (cause !== undefined) return new Error(`${cause}. The payment would be denied`);
@@ -218,6 +221,7 @@ function confirmToSend(
           ruleLines(verdict),
           budgetLines(verdict),
         ),
+        warningNotices(verdict),
         duplicateOf &&
           notice(
             'caution',

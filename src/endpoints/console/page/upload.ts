@@ -8,7 +8,7 @@ import { type DomContent, element, update } from './elements.js';
 import { totalText } from './money.js';
 import type { PageContext } from './page.js';
 import { dialogRows } from './payment-rows.js';
-import { budgetLines, confirmWithPasskey } from './send.js';
+import { budgetLines, confirmWithPasskey, warningNotices } from './send.js';
 import { readable } from './text.js';
 import { capital, count } from './words.js';
 
@@ -94,6 +94,10 @@ function confirmFile(key: string, preview: Checked, pageContext: PageContext): P
         ignoredLine(preview),
         dialogRows(rows),
         verdicts.at(-1)?.budgets?.length ? element('dl', {}, budgetLines(verdicts.at(-1)!)) : undefined,
+        verdicts
+          .filter(({ warnings }) => warnings)
+          .slice(-1)
+          .map(warningNotices),
         waiting > 0
           ? notice('plain', `Approvers get ${count(waiting, 'request')}. Sending is no approval.`)
           : undefined,
