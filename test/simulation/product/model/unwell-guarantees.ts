@@ -41,7 +41,8 @@ function* duePayments(trace: Trace, unwell: Fact<'unwell'>) {
     const due = Math.max(time, ...rows.map((each) => dueAt(trace, each)?.time ?? Infinity));
     // A console confirms an approval, and passes it on, only when its disk has it.
     const givenThere = asked.flatMap(({ id }) => trace.all('approved', { id, party: unwell.party }));
-    const isUnconfirmed = ['slow', 'full'].includes(unwell.how) && givenThere.some(({ n }) => n > unwell.n);
+    const isUnconfirmed =
+      ['slow', 'full'].includes(unwell.how) && givenThere.some((each) => each.time >= unwell.time);
     // A full disk never gets it, and the approver sees an error.
     if (isUnconfirmed && unwell.how === 'full') continue;
     // A change of the policy voids the approvals so far.
