@@ -196,7 +196,7 @@ test('a row counts as dropped only in the named folder, after a final end, and w
   assert.equal(stateOf(final), 'unsigned');
 });
 
-test('the rejection of a payment is shown when it comes back as a row of a file', async () => {
+test('the rejection of a payment is shown when it comes back in a file, until people approve it', async () => {
   const cluster = await PayingDaemons.start(shared);
   const first = await waiting(cluster, 'a', '2');
   cluster.reject(first);
@@ -205,6 +205,11 @@ test('the rejection of a payment is shown when it comes back as a row of a file'
   await cluster.pass(5_000);
   const { request } = await cluster.run('bob', 'request', { id: (await cluster.get('alice', 'b')).request });
   assert.equal(request.earlierRejections?.[0]?.id, first);
+  cluster.approve(request.id);
+  await cluster.reaches('alice', 'a#2', 'paid');
+  const id = await waiting(cluster, 'next month', '2');
+  for (const self of ['alice', 'bob', 'charlie'])
+    assert.equal((await cluster.run(self, 'request', { id })).request.earlierRejections, undefined, self);
 });
 
 test('replacements, signings of a payment request, and other accounts share no payment id', () => {

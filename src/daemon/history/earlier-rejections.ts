@@ -57,6 +57,14 @@ export class EarlierRejections {
   }
 
   /**
+   * Forgets the rejections of payments that people have since approved. A salary has the same content every
+   * month, so one rejected payroll would otherwise mark all later ones.
+   */
+  forget(approved: LoggedPayments): void {
+    for (const key of tableKeys(approved)) if (this.#keys.delete(key)) this.#table.delete(key);
+  }
+
+  /**
    * Returns the latest rejections of any of `messages`, newest first, or undefined if there are none.
    * Rejections of the request `id` itself are left out.
    */

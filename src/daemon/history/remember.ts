@@ -21,6 +21,10 @@ export function rememberDecision(event: AuditEvent, context: DaemonContext, daem
       daemon.initiator.find(event.id)?.request ?? daemon.participant.find(event.id)?.valid ?? {};
     if (content?.operation === 'approvals') daemon.exchange.proposalRejected(content.text);
   }
+  if (event.event === 'decided' && event.decision === 'approved') {
+    const { request, approvals = [] } = context.audit.unfinished().get(event.id) ?? {};
+    if (request?.paymentRequest && approvals.length > 0) context.earlierRejections.forget(request);
+  }
   if (event.event !== 'approval' && event.event !== 'rejection') return;
   const { id, person, decision, reason } = event;
   const read = daemon.initiator.find(id)?.request ?? daemon.participant.find(id)?.valid;

@@ -78,8 +78,8 @@ export function paymentWarningsOf(
   const isUnsure = !isComplete || (rows.length > 0 && !scan.isComplete);
   const warnings = [
     ...shown(repeated, 'such requests'),
-    ...shown(likely, 'likely duplicates'),
     ...shown(budgetWarningsOf({ daemon, context }, [id]), 'such budgets'),
+    ...shown(likely, 'likely duplicates'),
     ...(isUnsure
       ? [`${context.self} has not read all earlier payments yet, so it may miss a duplicate`]
       : []),
