@@ -5,7 +5,7 @@ import { hasEnded, isCalledOff, type Payment, type PaymentState } from '../../co
 import { quotedId } from '../../core/payment-error.js';
 import { legible, printable, quoted } from '../../core/untrusted.js';
 import { ledgerCsv } from '../../service/ledger/csv.js';
-import { retriedText } from '../../service/payment-attempts.js';
+import { attemptsOf, retriedText } from '../../service/payment-attempts.js';
 import { askDaemon } from '../daemon.js';
 import { type CommandContext, DEFAULT_HISTORY_LIMIT } from '../options.js';
 import {
@@ -92,7 +92,14 @@ export const show = (id: string, options: PaymentsOptions, context: CommandConte
 
 export const speedUp = (id: string, options: PaymentsOptions, context: CommandContext): Promise<void> =>
   withPayments(options, context, async (run) => {
-    const { payment } = await run.ask('speed-up-payment', { id, ...feesOf(options) });
+    const { payment } = await run
+      .ask('speed-up-payment', { id, ...feesOf(options) })
+      .catch(async (error: unknown) => {
+        const isRefused = error instanceof MpcError && error.code === 'USAGE';
+        const found = isRefused && (await run.ask('payment', { id }).catch(() => undefined));
+        if (found) await checkNotRetried(run, found.payment);
+        throw error;
+      });
     run.showState(payment);
     checkReplacement(payment, 'speed-up');
     if (options.wait) await run.checkPaid(await run.follow([payment]));
@@ -101,6 +108,7 @@ export const speedUp = (id: string, options: PaymentsOptions, context: CommandCo
 export const cancel = (id: string, options: PaymentsOptions, context: CommandContext): Promise<void> =>
   withPayments(options, context, async (run) => {
     let { payment } = await run.ask('cancel-payment', { id });
+    await checkNotRetried(run, payment);
     run.showState(payment);
     checkReplacement(payment, 'cancellation');
     if (options.wait) payment = (await run.follow([payment]))[0]!;
@@ -109,6 +117,21 @@ export const cancel = (id: string, options: PaymentsOptions, context: CommandCon
     else if (!isCalledOff(payment))
       throw new MpcError('USAGE', `it is too late to cancel payment ${quotedId(id)}: it is ${payment.state}`);
   });
+
+/**
+ * Throws if a failed payment has a retry that is open or paid, or if that is unknown. The command does not
+ * act on the retry, because `ID#2` may be an unrelated payment of a program that was written for version 0.5.
+ */
+async function checkNotRetried(run: PaymentRun, payment: Payment): Promise<void> {
+  if (payment.state !== 'failed') return;
+  const { latest } = await attemptsOf(payment, (id) => run.ask('payment', { id, key: payment.key }));
+  if (isCalledOff(latest)) return;
+  throw new MpcError('USAGE', retriedText(payment.id, latest), {
+    hint: hasEnded(latest.state)
+      ? 'it is too late to change the retry'
+      : `the retry goes on: repeat this command with the id ${quotedId(latest.id)}`,
+  });
+}
 
 function untilEnded(run: PaymentRun, payment: Payment): Promise<Payment[]> {
   run.say([`Payment of ${contentOf(payment)}`]);
