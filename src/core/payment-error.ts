@@ -6,7 +6,9 @@ import { legible, quoted } from './untrusted.js';
 export const quotedId = (id: string): string => quoted(id, Number.POSITIVE_INFINITY);
 
 export function duplicateText(id: string, { id: other, from, since, same }: Duplicate): string {
-  const why = same === 'id' ? 'whose id differs only in case' : 'which has the same payee, asset and amount';
+  const sameId =
+    from === undefined ? 'whose id differs only in case' : 'another account that has used this id';
+  const why = same === 'id' ? sameId : 'which has the same payee, asset and amount';
   const account = from === undefined ? '' : ` from ${from}`;
   return `the payment ${quotedId(id)} may be a duplicate of ${quotedId(other)}${account} (${since.slice(0, 10)}), ${why}`;
 }

@@ -29,7 +29,10 @@ export interface Duplicate {
   /** The address that pays it, if that is another account. */
   readonly from?: string | undefined;
   readonly since: string;
-  /** `content`: the same payee, asset and amount within 30 days. `id`: the ids differ only in case. */
+  /**
+   * `content`: the same payee, asset and amount within 30 days. `id`: the ids differ only in case, or the
+   * account `from` has used this id for the same payee.
+   */
   readonly same: 'content' | 'id';
 }
 

@@ -46,7 +46,7 @@ export class Changes {
     let payment = await this.#lookup.current(name);
     payer.checkMayChange(payment);
     if (kind === 'cancel' && payment.state === 'waiting') {
-      payment = await this.#close(name, payer, signal);
+      payment = await this.#close(name, payer, signal, 'it');
       if (payment.state === 'waiting') return payment;
     }
     if (kind === 'cancel' && isCalledOff(payment)) return payment;
@@ -109,14 +109,15 @@ export class Changes {
   }
 
   /** Makes a waiting payment fail, unless it turns out to be sent. Returns its new state. */
-  #close(name: string, payer: Payer, signal: AbortSignal): Promise<Payment> {
+  #close(name: string, payer: Payer, signal: AbortSignal, what: 'it' | 'its request'): Promise<Payment> {
     const { claims, service } = this.#parts;
     const order = this.#jobs.get(name)?.order ?? claims.store.get(name)!.order;
     const job = this.#queues.submit({ order }, payer, name);
     const who =
       payer.by ??
       (payer.client ? `the client ${payer.client.name}` : `the operator of ${service.context.self}`);
-    this.#jobs.move(job, { is: 'cancelled', reason: `${who} has cancelled it` });
+    // The retry of a file tells by these words which rows to skip.
+    this.#jobs.move(job, { is: 'cancelled', reason: `${who} has cancelled ${what}` });
     return this.#lookup.until(name, ({ state }) => state !== 'waiting', ANSWER_MILLIS, signal);
   }
 
@@ -150,7 +151,9 @@ export class Changes {
       ({ stored: { state, predecessors } }) =>
         predecessors?.includes(request) || requestOf(state) === request,
     );
-    const closed = await Promise.all(jobs.map(({ name }) => this.#close(name, payer, user.signal)));
+    const closed = await Promise.all(
+      jobs.map(({ name }) => this.#close(name, payer, user.signal, 'its request')),
+    );
     const sent = transactionsOf(parts.service.context).all.filter(
       ({ head }) =>
         head.paymentId !== undefined && (head.request === request || head.predecessors?.includes(request)),

@@ -302,6 +302,35 @@ test('a failed payment names its latest retry, and keeps its exit status', async
   assert.match(cutOff.stderr, /unknown whether "a" has been retried/);
 });
 
+test('`cancel` and `speed-up` of a failed payment fail, and name its open or paid retry', async () => {
+  const refused =
+    (code: MpcError['code']): Answer =>
+    () =>
+      Promise.reject(new MpcError(code, 'no'));
+  for (const [verb, ...given] of [
+    ['cancel', found('failed'), found('waiting')],
+    ['cancel', found('failed'), found('paid')],
+    ['speed-up', refused('USAGE'), found('failed'), found('sent')],
+  ] as const) {
+    const { status, stdout, stderr } = await run(`payments ${verb} a`, ...given);
+    assert.deepEqual([status, stdout], [2, '']);
+    assert.match(stderr, /its retry is "a#2"/);
+  }
+  assert.equal((await run('payments cancel a', found('failed'), found('failed'))).status, 0);
+  assert.equal((await run('payments cancel a', found('failed'), refused('UNREACHABLE'))).status, 3);
+});
+
+test('a single --retry submits nothing that another account has paid', async () => {
+  const duplicateOf = { id: 'a', from: '0x3', since, same: 'id' };
+  const { stderr } = await run(`${PAY} --retry`, unknown, (call, signal) =>
+    JSON.parse(
+      JSON.stringify(dryRun({ ...call, payments: [...call.payments, ...call.payments] }, signal)),
+      (_, value) => (value?.gas ? { ...value, duplicateOf } : value),
+    ),
+  );
+  assert.match(stderr, /"a" from 0x3.*nothing was sent/s);
+});
+
 test('`pay` warns of a likely duplicate, and keeps it in the last line of JSON', async () => {
   const duplicateOf = { id: 'A', since, same: 'id' };
   const marked =

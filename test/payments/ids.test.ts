@@ -78,7 +78,7 @@ test('a client is not told of a duplicate in an account that it may not see', as
   const { clients } = cluster.daemons.at('alice');
   clients.add({ name: 'all', keys: ['treasury'], may: ['sign'] });
   clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'], path: ['0/*'] });
-  const params = { path: '0/1', payments: [row('a', '0.5')] };
+  const params = { path: '0/1', payments: [row('secret', '0.5')] };
   const seenBy = async (client: string) => [
     (await cluster.run('alice', 'pay-dry-run', params, { client })).requests[0]?.payments[0]?.duplicateOf?.id,
     (await cluster.run('alice', 'pay', params, { client })).payments[0]!.duplicateOf?.id,
@@ -102,21 +102,55 @@ test('approvers at each party are warned of a duplicate, but not of a retry', as
   assert.equal((await cluster.run('bob', 'explain', { id: again, limits: true })).paymentWarnings?.length, 1);
 });
 
-test('a retry may correct a failed row of a file, and never passes for another payment', async () => {
-  const cluster = await PayingDaemons.start(shared);
-  const other = `0x${'36'.repeat(20)}`;
+function checkerOf(cluster: PayingDaemons, account: object = {}) {
   const commands: AccountCommands = {
-    dryRun: (payments) => cluster.run('alice', 'pay-dry-run', { payments }),
-    payment: (id) => cluster.run('alice', 'payment', { id }),
+    dryRun: (payments) => cluster.run('alice', 'pay-dry-run', { ...account, payments }),
+    payment: (id) => cluster.run('alice', 'payment', { ...account, id }),
     signal: nobody().signal,
   };
   /** Returns the id and state under which the row would be submitted, or else its refusal. */
-  const check = async (cells: string, retry: boolean): Promise<string> => {
-    const file = readPaymentFile(Buffer.from(`id,to,amount,asset\n${cells},ETH`), 'file');
+  return async (cells: string, retry: boolean, asset = 'ETH'): Promise<string> => {
+    const file = readPaymentFile(Buffer.from(`id,to,amount,asset\n${cells},${asset}`), 'file');
     const checked = await checkFile(commands, file, retry);
     if ('problems' in checked) return `${checked.refusal?.code}: ${checked.problems[0]!.message}`;
     return `${file.rows[0]!.order.id} ${checked.dryRun.known[0]?.state ?? 'new'}: ${checked.retries[0]?.[2]}`;
   };
+}
+
+test('the retry of a file skips a cancelled row', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  for (const id of ['a', 'a#2']) {
+    await cluster.pay('alice', id, '2');
+    await cluster.run('alice', 'cancel-payment', { id });
+    assert.match(
+      await checkerOf(cluster)('a,Acme Ltd,2', true),
+      new RegExp(`^${id} failed: "${id}" was cancelled`),
+    );
+  }
+  await cluster.run('alice', 'cancel', { id: await waiting(cluster, 'b', '3') });
+  assert.match(await checkerOf(cluster)('b,Acme Ltd,3', true), /^b#2 new/);
+});
+
+test('a retry refuses an id that is open or paid in another account', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const [check, other] = [checkerOf(cluster, { path: '0/1' }), `0x${'36'.repeat(20)}`];
+  for (const id of ['a', 'b']) {
+    cluster.reject((await cluster.pay('alice', id, '9')).request!);
+    await cluster.reaches('alice', id, 'failed');
+  }
+  assert.doesNotMatch(await check('a,Acme Ltd,9', true), /duplicate/);
+  await cluster.pay('alice', 'a#2', '2', { to: other });
+  for (const to of [ACME, other])
+    assert.match(await check(`a,${to},9`, true), /^DISAGREEMENT.*"a#2" from 0x.*another account/);
+  assert.doesNotMatch(await check('a,Acme Ltd,9', false), /duplicate/);
+  await cluster.run('alice', 'pay', { path: '0/1', payments: [row('b', '3')] });
+  assert.match(await checkerOf(cluster)('b,Acme Ltd,9', true), /^DISAGREEMENT.*"b#2".*"b" from 0x/);
+});
+
+test('a retry may correct a failed row of a file, and never passes for another payment', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const other = `0x${'36'.repeat(20)}`;
+  const check = checkerOf(cluster);
   for (const id of ['a', 'b']) {
     cluster.reject((await cluster.pay('alice', id, '9')).request!);
     await cluster.reaches('alice', id, 'failed');
@@ -125,6 +159,9 @@ test('a retry may correct a failed row of a file, and never passes for another p
   assert.match(await check('a,Acme Ltd,2', true), /^a#2 new: .*corrects 9 ETH/);
   assert.match(await check(`a,${other},9.0`, true), /^a#2 new/);
   assert.match(await check(`a,${other},2`, true), /^DISAGREEMENT/);
+  assert.match(await check(`a,${other},9`, true, 'USDC'), /^DISAGREEMENT/);
+  assert.match(await check('c,Nobody,1', false), /^USAGE/);
+  await assert.rejects(checkerOf(cluster, { key: 'none' })('c,Acme Ltd,1', false), { code: 'USAGE' });
 
   const { request } = await cluster.pay('alice', 'a#2', '2');
   assert.match(await check('a,Acme Ltd,9', true), /^DISAGREEMENT.*"a#2" \(waiting\)/);

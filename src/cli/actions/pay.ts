@@ -12,6 +12,7 @@ import { tallyOf, totalsOf } from '../../service/ledger/totals.js';
 import {
   type AccountCommands,
   checkFile,
+  checkNotPaidElsewhere,
   checkVerdicts,
   type DryRun,
   fileNameOf,
@@ -70,7 +71,11 @@ export const payOne = (
       parseFlags(orderSchema, { id, amount, asset, to, chain, note: note || undefined, maxFee, tip }),
     ];
     const commands = commandsOf(run);
-    if (options.retry) run.say(retryLines(await moveToRetries(commands, orders, true)));
+    if (options.retry) {
+      const retries = await moveToRetries(commands, orders, 'all');
+      checkNotPaidElsewhere(await commands.dryRun(orders));
+      run.say(retryLines(retries));
+    }
     if (options.dryRun) return showDryRun(run, await commands.dryRun(orders));
     const began = Date.now();
     let payments = await run.submit({ payments: orders });

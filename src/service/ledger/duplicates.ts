@@ -1,12 +1,12 @@
 /**
- * Finds payments that may be paid twice under different ids. That decides nothing. Each party searches its
- * own claims, through an index in memory.
+ * Finds payments that may be paid twice under different ids, or from different accounts. Each party searches
+ * its own claims, through an index in memory.
  */
 import { decimal } from '../../content/amount.js';
 import type { Clock } from '../../core/clock.js';
 import { HashIndex, quickHash } from '../../core/hash-index.js';
 import type { Duplicate, Payment } from '../../core/payment.js';
-import { boundOf, type Order } from '../../daemon/claims/claim.js';
+import { boundOf, nameOf, type Order } from '../../daemon/claims/claim.js';
 import type { ClaimStore } from '../../daemon/claims/claim-store.js';
 import { bindsOrder } from '../../daemon/claims/votes.js';
 import { unlessFileFails } from '../../storage/files/files.js';
@@ -26,6 +26,13 @@ const TEXTS = {
   content: ({ chain, to, amount, asset }) => `content ${chain} ${to.toLowerCase()} ${amount} ${asset}`,
 } satisfies Record<Duplicate['same'], (row: Row) => string>;
 
+/** The suffixes of an id's first attempts. A higher number is more likely part of an invoice's number. */
+const ATTEMPTS = ['', '#2', '#3', '#4', '#5', '#6', '#7', '#8', '#9'];
+const stemOf = (id: string): string => id.replace(/#[2-9]$/, '');
+
+/** What the attempts to pay one invoice from several accounts have in common. */
+const invoiceOf = ({ id, to }: Pick<Row, 'id' | 'to'>): string => `invoice ${to} ${stemOf(id)}`.toLowerCase();
+
 const rowOf = ({ from, id, chain, asset, units, decimals, to }: Order): Row => ({
   from,
   id,
@@ -41,7 +48,7 @@ export class Duplicates {
   readonly #store: ClaimStore;
   readonly #clock: Clock;
   readonly #names: string[] = [];
-  /** An entry has a position in `#names`, then the content's hash for an id, or else the time in seconds. */
+  /** An entry has a position in `#names`, then the content's hash for an id, or the seconds for a content. */
   readonly #index = new HashIndex(2);
 
   constructor(store: ClaimStore, clock: Clock) {
@@ -65,7 +72,9 @@ export class Duplicates {
         const text = TEXTS[same](row);
         const isNear = (time: number): boolean => same === 'id' || Math.abs(time - since) <= WINDOW_MILLIS;
         const before = earlier.get(text);
-        const other = before && isNear(before.since) ? before : this.#find(same, text, isNear, isOther);
+        const other =
+          (same === 'id' ? this.#inOtherAccount(row, isOther) : undefined) ??
+          (before && isNear(before.since) ? before : this.#find(same, text, isNear, isOther));
         earlier.set(text, { from: row.from.toLowerCase(), id: row.id, since });
         const from = other?.from === row.from.toLowerCase() ? undefined : other?.from;
         found[at] ??= other && { id: other.id, from, since: new Date(other.since).toISOString(), same };
@@ -94,6 +103,26 @@ export class Duplicates {
     return undefined;
   }
 
+  /** Returns the open or paid attempt of another account that has tried to pay this id to this payee. */
+  #inOtherAccount(row: Row, isOther: (order: Order) => boolean): Order | undefined {
+    const invoice = invoiceOf(row);
+    let read = 0;
+    for (const [position] of this.#index.find(invoice)) {
+      if (++read > MAX_READ) break;
+      const tried = unlessFileFails(() => this.#store.get(this.#names[position!]!))?.order;
+      if (!tried || tried.from === row.from.toLowerCase() || !isOther(tried) || invoiceOf(tried) !== invoice)
+        continue;
+      // A retry may have corrected the payee.
+      for (const suffix of ATTEMPTS) {
+        const order = unlessFileFails(() =>
+          this.#unlessFailed(nameOf({ ...tried, id: stemOf(tried.id) + suffix })),
+        );
+        if (order) return order;
+      }
+    }
+    return undefined;
+  }
+
   #unlessFailed(name: string): Order | undefined {
     const claim = this.#store.get(name);
     if (claim === undefined || !bindsOrder(claim) || (claim.isChosen && !boundOf(claim))) return undefined;
@@ -109,6 +138,7 @@ export class Duplicates {
       if (other === check && this.#names[position!] === name) return;
     const position = this.#names.push(name) - 1;
     this.#index.add(id, [position, check]);
+    this.#index.add(invoiceOf(row), [position, 0]);
     // The window of a request that has waited for approvers begins earlier than today's.
     if (order.since > this.#clock.now().getTime() - 2 * WINDOW_MILLIS)
       this.#index.add(content, [position, Math.floor(order.since / 1000)]);

@@ -7,7 +7,7 @@ import type { OrderParams, PaymentResult } from '../../api/payment-schemas.js';
 import { Semaphore } from '../../core/condition.js';
 import { MpcError } from '../../core/errors.js';
 import type { Payment } from '../../core/payment.js';
-import { quotedId } from '../../core/payment-error.js';
+import { duplicateText, quotedId } from '../../core/payment-error.js';
 import { searchForm } from '../../core/search.js';
 import { attemptsOf, findPayment, retriedText, transferText } from '../payment-attempts.js';
 import type { PaymentFile, RowProblem } from './reader.js';
@@ -51,18 +51,18 @@ export async function checkFile(
   file: PaymentFile,
   retry = false,
 ): Promise<CheckedFile> {
-  const first = await checkRows(commands, file);
+  const first = await checkRows(commands, file, retry);
   if ('problems' in first && !first.hasTakenId) return first;
   // The daemon refuses a corrected row under its first id, and does not say then which rows have failed.
   const failed = 'dryRun' in first ? first.dryRun.known.filter(({ state }) => state === 'failed') : undefined;
   const retries = await moveToRetries(
     commands,
     file.rows.map(({ order }) => order),
-    retry,
+    retry ? 'uncancelled' : 'none',
     failed,
   );
   if (retries.length === 0) return first;
-  const second = await checkRows(commands, file);
+  const second = await checkRows(commands, file, retry);
   if ('dryRun' in second) return { ...second, retries };
   const problems = second.problems.map(({ row, message }): RowProblem => {
     const id = file.rows.find((each) => each.row === row)?.order.id;
@@ -73,14 +73,14 @@ export async function checkFile(
 }
 
 /**
- * Gives the order of each failed payment the id of its latest retry, or with `mayBeNew` of its next one. The
- * daemon compares an order with the payment of that id, so a retry never passes for another payment. Without
- * the list of `failed` payments, each order is looked up.
+ * Gives the order of each failed payment the id of its latest retry, or of its next one if it is among those
+ * to `renew`. The daemon compares an order with the payment of that id, so a retry never passes for another
+ * payment. Without the list of `failed` payments, each order is looked up.
  */
 export async function moveToRetries(
   commands: AccountCommands,
   orders: readonly OrderParams[],
-  mayBeNew: boolean,
+  renew: 'all' | 'uncancelled' | 'none',
   failed?: readonly Payment[],
 ): Promise<Retry[]> {
   const ids = new Set(orders.map(({ id }) => id));
@@ -91,6 +91,8 @@ export async function moveToRetries(
     const given = failed ? failed.find((each) => each.id === id) : await findPayment(commands.payment, id);
     if (given?.state !== 'failed') return [];
     const { latest, retryId } = await attemptsOf(given, commands.payment);
+    const isSkipped = renew === 'uncancelled' && wasCancelledSingly(latest);
+    const mayBeNew = renew !== 'none' && !isSkipped;
     if (mayBeNew && latest.state === 'failed' && mayCorrect(order, latest)) {
       order.id = retryId();
       const change = (await repeats(commands, order, latest))
@@ -98,18 +100,46 @@ export async function moveToRetries(
         : `, which corrects ${transferText(latest)}`;
       return [[id, order.id, `${quotedId(id)} has failed, and its retry is ${quotedId(order.id)}${change}`]];
     }
-    if (latest.id === id) return [];
+    if (latest.id === id && !isSkipped) return [];
     // A file from before the correction keeps its failed row, so that its other rows can still go on.
     if (mayBeNew || (!ids.has(latest.id) && (await repeats(commands, order, latest)))) order.id = latest.id;
-    return [[id, latest.id, retriedText(id, latest)]];
+    return [[id, latest.id, isSkipped ? skippedText(latest) : retriedText(id, latest)]];
   };
   return (await Promise.all(orders.map(move))).flat();
 }
 
+/**
+ * Whether somebody has cancelled this payment by its id, before or after it was sent. The holders store only
+ * the reason of a failure, and version 0.5 has used the same words.
+ */
+const wasCancelledSingly = ({ state, reason = '' }: Payment): boolean =>
+  state === 'failed' && /^(it was cancelled|[^:]+ has cancelled it)(;|$)/.test(reason);
+
+const skippedText = ({ id }: Payment): string =>
+  `${quotedId(id)} was cancelled, so the file does not retry it: delete its row, or retry that payment by itself`;
+
+const ELSEWHERE = {
+  code: 'DISAGREEMENT',
+  hint: 'an id belongs to one paying address: retry with the key of that payment, or leave it out. To pay both, use a new id',
+} as const satisfies Refusal;
+
+/** Returns the new payments whose id is open or paid in another account. */
+const paidElsewhere = ({ requests }: DryRun): { readonly id: string; readonly message: string }[] =>
+  requests
+    .flatMap(({ payments }) => payments)
+    .flatMap(({ id, duplicateOf: other }) =>
+      other?.same === 'id' && other.from !== undefined ? { id, message: duplicateText(id, other) } : [],
+    );
+
+export function checkNotPaidElsewhere(dryRun: DryRun): void {
+  const [paid] = paidElsewhere(dryRun);
+  if (paid) throw new MpcError(ELSEWHERE.code, `${paid.message}; nothing was sent`, ELSEWHERE);
+}
+
 /** An order with another recipient and another amount is taken for another payment that reuses the id. */
-const mayCorrect = (order: OrderParams, { to, payee = to, amount }: Payment): boolean =>
+const mayCorrect = (order: OrderParams, { to, payee = to, amount, asset }: Payment): boolean =>
   [to, payee].some((each) => searchForm(each) === searchForm(order.to)) ||
-  Number(order.amount) === Number(amount);
+  (Number(order.amount) === Number(amount) && searchForm(order.asset) === searchForm(asset));
 
 /** Whether the daemon takes an order for a repeat of the payment. Only it knows what the names stand for. */
 async function repeats({ dryRun }: AccountCommands, order: OrderParams, { id }: Payment): Promise<boolean> {
@@ -122,7 +152,7 @@ async function repeats({ dryRun }: AccountCommands, order: OrderParams, { id }: 
   }
 }
 
-async function checkRows(commands: AccountCommands, file: PaymentFile): Promise<CheckedFile> {
+async function checkRows(commands: AccountCommands, file: PaymentFile, retry: boolean): Promise<CheckedFile> {
   const problems = [...file.problems];
   let { rows } = file;
   let refusal: Refusal | undefined;
@@ -130,12 +160,16 @@ async function checkRows(commands: AccountCommands, file: PaymentFile): Promise<
   for (let runs = 0; runs < MAX_DRY_RUNS && rows.length > 0; runs += 1)
     try {
       const dryRun = await commands.dryRun(rows.map(({ order }) => order));
+      for (const { id, message } of retry ? paidElsewhere(dryRun) : []) {
+        problems.push({ row: rows.find(({ order }) => order.id === id)!.row, message });
+        refusal ??= ELSEWHERE;
+      }
       problems.push(...(await deniedRows(commands, dryRun, rows)));
       if (problems.length === 0) return { dryRun, retries: [] };
       refusal ??= { code: 'REJECTED', hint: undefined };
       break;
     } catch (error) {
-      const problem = problemOf(error, rows);
+      const problem = (await isAboutAccount(commands, error, rows)) ? undefined : problemOf(error, rows);
       if (problem === undefined && problems.length === 0) throw error;
       if (problem === undefined) break;
       refusal ??= error as MpcError;
@@ -148,6 +182,17 @@ async function checkRows(commands: AccountCommands, file: PaymentFile): Promise<
     refusal: file.problems.length === 0 ? refusal : undefined,
     hasTakenId,
   };
+}
+
+/**
+ * Whether the refusal of a single row is about the account, such as a missing key. The daemon checks the
+ * account first, so only then does it refuse a call that has the row twice in the same words.
+ */
+async function isAboutAccount({ dryRun }: AccountCommands, error: unknown, rows: Rows): Promise<boolean> {
+  if (rows.length > 1 || !(error instanceof MpcError) || error.code !== 'USAGE') return false;
+  return (
+    (await dryRun([rows[0]!.order, rows[0]!.order]).catch(({ message }: Error) => message)) === error.message
+  );
 }
 
 /** Returns the row that the daemon has refused. It names a payment only if the call has several. */

@@ -48,6 +48,13 @@ async function start(change: (file: PolicyFile) => unknown = () => {}) {
     async run(name, params, { by, client }) {
       commands.push({ name, params, by, client });
       if (chain.isDown) throw new MpcError('UNREACHABLE', 'the node is down');
+      if (name === 'payment') {
+        const payment = chain.payments.find(
+          (each) => 'id' in each && each.id === (params as { id: string }).id,
+        );
+        if (payment === undefined) throw new MpcError('USAGE', 'there is no payment with that id');
+        return { payment } as never;
+      }
       return { payments: chain.payments, balances: [], requests: [] } as never;
     },
     cancelFor: async () => false,
@@ -101,6 +108,15 @@ test('a confirmed action runs its command in the name of the approver, and of no
     { name: 'speed-up-payment', params: { key, id: ORDER.id }, ...caller },
     { name: 'cancel-payment', params: { key, id: ORDER.id }, ...caller },
   ]);
+});
+
+test('Retry does not offer a payment whose correction has failed too', async () => {
+  const { key, call, chain } = await start();
+  const corrected = { ...ORDER, id: 'invoice-1#2', amount: '25' };
+  chain.payments.push({ ...ORDER, state: 'failed' }, { ...corrected, state: 'failed' });
+  const retry = (order: object) => call('POST /payments/review', 'ann', { key, ...order, retry: true });
+  await assert.rejects(retry(ORDER), /its retry is "invoice-1#2" \(failed\): 25 USDC/);
+  await retry(corrected);
 });
 
 test('Send is off until the settings name the key, by its name or its id', async () => {

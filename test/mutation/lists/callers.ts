@@ -45,6 +45,20 @@ export const mutants: readonly Mutant[] = [
     named: 'a retry may correct a failed row',
   },
   {
+    name: 'the retry of a file revives a cancelled row',
+    file: 'service/payment-file/checks',
+    test: 'payments/ids',
+    edits: [[' && wasCancelledSingly(latest)', ' && false']],
+    named: 'skips a cancelled row',
+  },
+  {
+    name: 'a retry pays what another account has paid',
+    file: 'service/payment-file/checks',
+    test: 'payments/ids',
+    edits: [['retry ? paidElsewhere(dryRun) : []', '[]']],
+    named: 'open or paid in another account',
+  },
+  {
     name: 'an ambiguous amount is guessed',
     ...FILE,
     file: 'service/payment-file/amounts',

@@ -227,7 +227,9 @@ function confirmToSend(
             'caution',
             `This may be a duplicate of the payment ${duplicateOf.id} of ${duplicateOf.since.slice(0, 10)}, `,
             duplicateOf.same === 'id'
-              ? 'whose id differs only in case.'
+              ? duplicateOf.from
+                ? 'for which another account has used this id.'
+                : 'whose id differs only in case.'
               : 'which has the same payee, asset and amount.',
           ),
         verdict.decision === 'approved'

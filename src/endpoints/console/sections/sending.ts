@@ -10,13 +10,15 @@ import { orderSchema as anyOrderSchema, type PaymentResult } from '../../../api/
 import { labelsAt } from '../../../approvals/authoring/holds.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { decimal, MAX_DECIMALS, roundedUp, unitsOf } from '../../../content/amount.js';
+import { MpcError } from '../../../core/errors.js';
 import type { Payment } from '../../../core/payment.js';
 import { hash } from '../../../core/transcript.js';
 import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { type NonceChallenge, newNonce, signedNonceSchema } from '../../../service/approvers/nonces.js';
 import { checkConfirmation, type Sender, senderOf } from '../../../service/approvers/sender.js';
 import { parse } from '../../../service/parse.js';
-import { attemptsOf } from '../../../service/payment-attempts.js';
+import { attemptsOf, retriedText } from '../../../service/payment-attempts.js';
+import { checkNotPaidElsewhere } from '../../../service/payment-file/checks.js';
 import { checkedFile, fullKeyField as key } from './uploads.js';
 
 /** The console offers no choice of fees, and its challenge does not cover one. */
@@ -83,6 +85,8 @@ export async function review(call: ConsoleCall): Promise<PaymentResult<'pay-dry-
       const { latest, retryId } = await attemptsOf(payment, ask);
       const { amount, asset, chain, to } = latest;
       if (latest.state !== 'failed') Object.assign(order, { amount, asset, chain, to });
+      else if (latest.id !== order.id)
+        throw new MpcError('USAGE', retriedText(order.id, latest), { hint: 'tap Retry on that payment' });
       order.id = retryId();
     }
   }
@@ -91,6 +95,7 @@ export async function review(call: ConsoleCall): Promise<PaymentResult<'pay-dry-
     { key, payments: [order] },
     { ...call.user, by: person },
   );
+  if (retry) checkNotPaidElsewhere(result);
   const requests = result.requests.map(({ payments, verdict }) => ({
     payments: payments.map((payment) => ({
       ...withLabel(payment, policy),
