@@ -317,7 +317,14 @@ test('`cancel` and `speed-up` of a failed payment fail, and name its open or pai
     assert.match(stderr, /its retry is "a#2"/);
   }
   assert.equal((await run('payments cancel a', found('failed'), found('failed'))).status, 0);
-  assert.equal((await run('payments cancel a', found('failed'), refused('UNREACHABLE'))).status, 3);
+  const unrelated: Answer = () => ({
+    event: 'payment',
+    payment: { ...paymentOf('a#2', 'paid'), to: '0x9', amount: '9' },
+  });
+  assert.equal((await run('payments cancel a', found('failed'), unrelated)).status, 0);
+  const unsure = await run('payments cancel a', found('failed'), refused('UNREACHABLE'));
+  assert.equal(unsure.status, 0);
+  assert.match(unsure.stderr, /unknown whether "a" has been retried/);
 });
 
 test('a single --retry submits nothing that another account has paid', async () => {

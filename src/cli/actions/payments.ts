@@ -5,7 +5,7 @@ import { hasEnded, isCalledOff, type Payment, type PaymentState } from '../../co
 import { quotedId } from '../../core/payment-error.js';
 import { legible, printable, quoted } from '../../core/untrusted.js';
 import { ledgerCsv } from '../../service/ledger/csv.js';
-import { attemptsOf, retriedText } from '../../service/payment-attempts.js';
+import { retriedText } from '../../service/payment-attempts.js';
 import { askDaemon } from '../daemon.js';
 import { type CommandContext, DEFAULT_HISTORY_LIMIT } from '../options.js';
 import {
@@ -119,13 +119,13 @@ export const cancel = (id: string, options: PaymentsOptions, context: CommandCon
   });
 
 /**
- * Throws if a failed payment has a retry that is open or paid, or if that is unknown. The command does not
- * act on the retry, because `ID#2` may be an unrelated payment of a program that was written for version 0.5.
+ * Throws if a failed payment has a retry that is open or paid. The command does not act on the retry, because
+ * `ID#2` may be an unrelated payment of a program that was written for version 0.5.
  */
 async function checkNotRetried(run: PaymentRun, payment: Payment): Promise<void> {
-  if (payment.state !== 'failed') return;
-  const { latest } = await attemptsOf(payment, (id) => run.ask('payment', { id, key: payment.key }));
-  if (isCalledOff(latest)) return;
+  const latest = await run.latestRetryOf(payment);
+  if (latest === undefined || isCalledOff(latest)) return;
+  if (latest.to !== payment.to && latest.amount !== payment.amount) return;
   throw new MpcError('USAGE', retriedText(payment.id, latest), {
     hint: hasEnded(latest.state)
       ? 'it is too late to change the retry'
