@@ -240,7 +240,7 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
     return isUndecided ? 'waits for approval' : `waits until ${leader} has had it signed`;
   };
   const here = ({ state }: Job): string => {
-    if (state.is === 'closing') return `is about to fail: ${state.reason}`;
+    if (state.is === 'closing') return `is about to end: ${state.reason}`;
     if (state.is === 'new') return 'is being prepared';
     const asked = grantOf(state)?.asked?.request;
     if (asked !== undefined && !daemon.durable.isOpen(asked)) return 'its request has just ended';

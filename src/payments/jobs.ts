@@ -50,6 +50,8 @@ const submittedSchema = z.strictObject({
   refusedBy: z.array(z.string()).optional(),
   /** Set if nobody has submitted the payment here: this party only closes it, and does not report its end. */
   isForPeer: z.literal(true).optional(),
+  /** Set if it was closing when the operator confirmed a loss of ids. It then ends as `undecided`. */
+  mayBePaid: z.literal(true).optional(),
 });
 export type Submitted = Readonly<z.output<typeof submittedSchema>>;
 

@@ -1,5 +1,13 @@
 /** Keeps the payments of a key waiting while an id that looks new may have been paid before. */
+import { fromHex } from '../core/bytes.js';
+import { asMpcError, MpcError } from '../core/errors.js';
+import type { Payment } from '../core/payment.js';
+import { boundOf, type KeyAccount } from '../daemon/claims/claim.js';
+import { addressOf } from '../daemon/claims/proof.js';
 import { lostIdsText } from '../service/describe/payment-id-problems.js';
+import { transactionCountOf } from '../service/ethereum/chain-queries.js';
+import { accountOf } from '../service/ethereum/transaction-store.js';
+import type { Jobs } from './jobs.js';
 import { type PaymentParts, waitsForText } from './parts.js';
 
 /** Returns why no payment of the key may be signed, be claimed or expire now. Cancellations can go on. */
@@ -15,4 +23,64 @@ export function whyPaymentsWait(
   }
   const lostBefore = copies.unconfirmedLoss(key);
   return lostBefore > 0 ? `waits, because ${lostIdsText(service.context, key, lostBefore)}` : undefined;
+}
+
+/** Returns the warning for a call with several payments, whose summary does not show their reasons. */
+export function lossWarningsOf({ claims, service }: PaymentParts, payments: readonly Payment[]): string[] {
+  const key = payments.find(({ state }) => state === 'waiting')?.key;
+  if (key === undefined || payments.length === 1) return [];
+  const lostBefore = claims.copies.unconfirmedLoss(key);
+  return lostBefore === 0 ? [] : [lostIdsText(service.context, key, lostBefore)];
+}
+
+/** Runs just before the loss of ids of these keys is confirmed. Throws if it is too early for that. */
+export async function prepareConfirmation(
+  parts: PaymentParts,
+  jobs: Jobs,
+  keys: readonly string[],
+): Promise<void> {
+  for (const key of keys) {
+    const from = await addressOf(parts.service.context.store.key(fromHex(key)!)!, '');
+    const known: KeyAccount[] = [
+      ...parts.nodes.chains.map((chain) => ({ key, from, chain })),
+      ...jobs.all.flatMap(({ order }) => (order.key === key ? order : [])),
+    ];
+    const accounts = new Map(known.map((each) => [accountOf(each), each]));
+    for (const account of accounts.values()) await checkUnmined(parts, account);
+  }
+  // The operator vouches only for the payments that go on, and not for those that have begun to close.
+  for (const job of jobs.all)
+    if (job.state.is === 'closing' && keys.includes(job.order.key)) jobs.change(job, { mayBePaid: true });
+}
+
+/**
+ * Throws if the account may have an unmined payment whose id is lost. The operator does not find it on the
+ * chain, and its repeat would take the next nonce. A transaction of JSON-RPC explains no nonce, because it
+ * may be the replacement of such a payment, and either of the two can still be mined.
+ */
+async function checkUnmined({ nodes, claims }: PaymentParts, account: KeyAccount): Promise<void> {
+  const { chain, from } = account;
+  const node = nodes.of(chain);
+  if (node === undefined) return;
+  const countAt = (block: string): Promise<number> =>
+    transactionCountOf(node, from, block).then(Number, (cause: unknown) => {
+      throw new MpcError(
+        'UNREACHABLE',
+        `nothing is confirmed, because ${from} may have unmined transactions on chain ${chain}: ${asMpcError(cause).message}`,
+        {
+          hint: 'repeat the command when the node answers, or check the account yourself and remove the node: ecdsa-mpc nodes remove NODE',
+        },
+      );
+    });
+  // With this order, a transaction that is mined between the two calls is noticed, too.
+  const [mined, pending] = [await countAt('latest'), await countAt('pending')];
+  for (let nonce = mined; nonce < pending; nonce += 1)
+    if (boundOf(claims.holderOf(account, nonce))?.nonce !== nonce)
+      throw new MpcError(
+        'USAGE',
+        `nothing is confirmed, because ${from} has an unmined transaction with the nonce ${nonce} on chain ${chain}, which may be a payment whose id is lost`,
+        {
+          hint: 'wait until it is mined, or replace it through JSON-RPC; then compare the waiting payments with the chain again, and repeat the command',
+        },
+      );
 }

@@ -36,6 +36,7 @@ import { checksummed } from './describe.js';
 import { balancesOf } from './funds.js';
 import { Jobs } from './jobs.js';
 import { ANSWER_MILLIS, Lookup } from './lookup.js';
+import { lossWarningsOf, prepareConfirmation } from './lost-ids.js';
 import { Orphans } from './orphans.js';
 import type { ChainNodes, PaymentParts } from './parts.js';
 import { Payer } from './payer.js';
@@ -105,6 +106,7 @@ export class Payments {
     this.#queues = new Queues(this.#parts, this.#jobs, this.#tracker);
     this.#changes = new Changes(this.#parts, this.#jobs, this.#queues, this.#lookup, this.#replacements);
     claims.rejected = (payment, from, reason) => this.#changes.closeForPeer(nameOf(payment), from, reason);
+    claims.confirming = (keys) => prepareConfirmation(this.#parts, this.#jobs, keys);
     service.usePayments({
       run: (name, params, user) => this.#handlers[name](params, new Payer(service, user), user),
       cancelFor: (request, user) => this.#changes.cancelFor(request, user),
@@ -162,7 +164,10 @@ export class Payments {
       return {
         ...this.#head('payments'),
         payments,
-        warnings: unlessEmpty(budgetWarningsOf(service, requests)),
+        warnings: unlessEmpty([
+          ...budgetWarningsOf(service, requests),
+          ...lossWarningsOf(this.#parts, payments),
+        ]),
       };
     },
     'pay-dry-run': async (params, payer, user) => {

@@ -241,7 +241,8 @@ export class Queue {
     const wishes = jobs.flatMap(({ state, order, stored }, at): [Job, Binding][] => {
       if (state.is !== 'closing') return [];
       const request = state.request ?? peerRequestOf(order) ?? stored.predecessors?.at(-1);
-      return [[jobs[at]!, { closed: legible(state.reason, MAX_REASON - 10), request }]];
+      const binding: Binding = { closed: legible(state.reason, MAX_REASON - 10), request };
+      return [[jobs[at]!, stored.mayBePaid ? { ...binding, mayBePaid: true } : binding]];
     });
     await this.#with.leading.decide(new Map(wishes));
   }

@@ -112,8 +112,7 @@ export const cancel = (id: string, options: PaymentsOptions, context: CommandCon
     run.showState(payment);
     checkReplacement(payment, 'cancellation');
     if (options.wait) payment = (await run.follow([payment]))[0]!;
-    if (!hasEnded(payment.state))
-      run.say(['It is cancelled only once it has failed. Until then it may be paid.']);
+    if (!hasEnded(payment.state)) run.say(['It is not cancelled yet, and may still be paid.']);
     else if (!isCalledOff(payment))
       throw new MpcError('USAGE', `it is too late to cancel payment ${quotedId(id)}: it is ${payment.state}`);
   });

@@ -93,6 +93,9 @@ export class Claims implements Disposable {
   /** Answers the question of another holder. It never rejects. */
   asked: (from: PartyName, payments: readonly PaymentRef[], question: Question) => Promise<boolean> = () =>
     Promise.resolve(false);
+  /** Called just before the operator's confirmation of lost ids takes effect. It rejects to prevent that. */
+  confirming: (keys: readonly string[]) => Promise<void> = () =>
+    Promise.reject(new MpcError('UNREACHABLE', 'this daemon makes no payments yet'));
   readonly #context: ClaimsContext;
   /** The ballots that a majority has promised, and under which this party has not proposed anything yet. */
   readonly #unused = new Map<string, { readonly ballot: Ballot; readonly adopted: Binding | undefined }>();
@@ -235,6 +238,9 @@ export class Claims implements Disposable {
   ): Promise<readonly PartyName[]> {
     const { self, post, isUp } = this.#context;
     const open = wishes.filter(({ order }) => !this.store.get(nameOf(order))?.isChosen);
+    const hasLoss = (): boolean => open.length > 0 && this.copies.unconfirmedLoss(open[0]!.order.key) > 0;
+    // The operator may confirm the loss while the holders are being asked.
+    const hadLoss = hasLoss();
     const led = await this.lead(open.filter(({ order }) => !this.hasBallot(nameOf(order))));
     let hasGap = false;
     const proposed = open.flatMap(({ order, binding }): Claim[] => {
@@ -245,7 +251,7 @@ export class Claims implements Disposable {
       hasGap ||= !isLed && 'nonce' in binding;
       if (hasGap && 'nonce' in binding) return [];
       this.#unused.delete(name);
-      const mayBePaid = 'closed' in binding && this.copies.unconfirmedLoss(order.key) > 0;
+      const mayBePaid = 'closed' in binding && (hadLoss || hasLoss());
       const wished: Binding = mayBePaid ? { ...binding, mayBePaid } : binding;
       return isLed
         ? [{ order: stored, promised: ballot, accepted: { ballot, binding: adopted ?? wished } }]

@@ -1,6 +1,7 @@
 /** Describes for `status` what keeps payment ids from working normally, and what the operator can do. */
 
 import type { CommandParams, CommandResult, Status } from '../../api/schemas.js';
+import { MpcError } from '../../core/errors.js';
 import type { Copies } from '../../daemon/claims/copies.js';
 import type { PublicContext } from '../../daemon/context.js';
 import { chooseKey, storedName } from '../../party/choose-key.js';
@@ -15,25 +16,36 @@ export function lostIdsText(
   lostBefore: number,
 ): string {
   const name = storedName(store, key) ?? key;
-  return `payment ids of the key ${name} from before ${new Date(lostBefore).toISOString()} may be lost, so a repeated payment could be paid again. An operator must cancel the waiting payments that are on the chain, and then run \`ecdsa-mpc payments confirm-ids --key ${name} --self ${self}\``;
+  return `payment ids of the key ${name} from before ${new Date(lostBefore).toISOString()} may be lost, so a repeated payment could be paid again. An operator must let pending transactions be mined, cancel the waiting payments that are on the chain, and then run \`ecdsa-mpc payments confirm-ids --key ${name} --self ${self}\``;
 }
 
 /** Lets payments go on at this party after a loss of ids. Without `key`, it does so for all keys. */
-export function confirmPaymentIds(
+export async function confirmPaymentIds(
   { context: { self, store, record, sync }, daemon }: Pick<PublicParts, 'context' | 'daemon'>,
   params: CommandParams<'confirm-payment-ids'>,
-): CommandResult<'confirm-payment-ids'> {
+): Promise<CommandResult<'confirm-payment-ids'>> {
   const { copies } = daemon.claims;
   const wanted = params.key === undefined ? undefined : printId(chooseKey(store, params.key).keyId);
-  const keys = copies.troubled().flatMap(({ listed, lostBefore }) => {
+  const losses = copies.troubled().flatMap(({ listed, awaited, lostBefore }) => {
     const key = printId(listed.keyId);
-    if (lostBefore === 0 || key !== (wanted ?? key)) return [];
+    if (key !== (wanted ?? key)) return [];
+    if (awaited.length === 0) return { key, lostBefore };
+    throw new MpcError(
+      'UNREACHABLE',
+      `nothing is confirmed, because ${self} must first copy the payment ids of the key ${listed.terms.name ?? key} from ${awaited.join(', ')}`,
+      {
+        hint: `repeat the command when their daemons run; if one is gone for good: ${IGNORE} PARTY`,
+      },
+    );
+  });
+  const keys = losses.map(({ key }) => key);
+  await daemon.claims.confirming(keys);
+  for (const { key, lostBefore } of losses) {
     // The record comes first, so that no payment goes on without it.
     record({ event: 'payment-ids-confirmed', key, lostBefore: new Date(lostBefore).toISOString() });
     sync();
     copies.confirmLoss(key, lostBefore);
-    return key;
-  });
+  }
   return { event: 'payment-ids-confirmed', party: self, keys };
 }
 

@@ -8,8 +8,9 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { Copies } from '#src/daemon/claims/copies.js';
 import { paymentIdProblems } from '#src/service/describe/payment-id-problems.js';
 import { DaemonsWithKey } from '../../support/daemons/daemons.js';
-import { PayingDaemons, RESHARING_POLICY } from '../../support/daemons/payments.js';
+import { ACME, PayingDaemons, RESHARING_POLICY } from '../../support/daemons/payments.js';
 import { replaceMachine } from '../../support/daemons/recovering.js';
+import { Ledger } from '../../support/network/ledger.js';
 
 const THREE = ['alice', 'bob', 'charlie'];
 const four = new DaemonsWithKey([...THREE, 'dave'], 2, curveByName('secp256k1'));
@@ -24,6 +25,20 @@ async function heldBy(holders: string[]): Promise<PayingDaemons> {
 async function pay(cluster: PayingDaemons, self: string): Promise<void> {
   await cluster.pay(self, 'invoice');
   await cluster.reaches(self, 'invoice', 'paid');
+}
+
+async function loseJournals(cluster: PayingDaemons, selves: string[]): Promise<void> {
+  for (const self of selves) {
+    await cluster.kill(self);
+    const folder = cluster.daemons.homes.folderOf(self);
+    for (const name of readdirSync(folder)) if (name.startsWith('journal-')) rmSync(join(folder, name));
+  }
+}
+
+async function loseAllIds(cluster: PayingDaemons): Promise<void> {
+  await loseJournals(cluster, THREE);
+  for (const self of THREE) await cluster.up(self);
+  await cluster.pass(5_000);
 }
 
 function problemsAt({ daemons }: PayingDaemons, self: string): string {
@@ -127,17 +142,10 @@ test('each holder waits for its operator once one of them has given up a party w
 test('a payment that is repeated during a loss of ids is not paid again, and each loss needs a confirmation', async () => {
   const cluster = await heldBy(THREE);
   await pay(cluster, 'alice');
-  const loseJournals = async (selves: string[]): Promise<void> => {
-    for (const self of selves) {
-      await cluster.kill(self);
-      const folder = cluster.daemons.homes.folderOf(self);
-      for (const name of readdirSync(folder)) if (name.startsWith('journal-')) rmSync(join(folder, name));
-    }
-  };
-  await loseJournals(THREE);
+  await loseJournals(cluster, THREE);
   await cluster.up('alice');
   assert.match((await cluster.pay('alice', 'invoice')).reason!, /^waits for bob, charlie/);
-  assert.deepEqual((await cluster.run('alice', 'confirm-payment-ids', {})).keys, []);
+  await assert.rejects(cluster.run('alice', 'confirm-payment-ids', {}), /first copy .* from bob, charlie/);
   for (const self of ['bob', 'charlie']) await cluster.up(self);
   await cluster.pass(20_000);
   cluster.clock.pass(31 * 86_400_000);
@@ -146,10 +154,56 @@ test('a payment that is repeated during a loss of ids is not paid again, and eac
   assert.equal(cluster.ledger.paid.length, 1);
   await cluster.run('alice', 'cancel-payment', { id: 'invoice' });
   await cluster.run('alice', 'confirm-payment-ids', {});
-  await loseJournals(['bob', 'charlie']);
+  await loseJournals(cluster, ['bob', 'charlie']);
   for (const self of ['bob', 'charlie']) await cluster.up(self);
   await cluster.pass(20_000);
   assert.match((await cluster.pay('alice', 'next')).reason!, /may be lost/);
+});
+
+test('a loss of ids is not confirmed while a lost payment may be unmined', async () => {
+  const cluster = await heldBy(THREE);
+  const { ledger } = cluster;
+  const confirm = (self: string) => cluster.run(self, 'confirm-payment-ids', {});
+  ledger.isAutomatic = false;
+  await cluster.pay('alice', 'invoice');
+  await cluster.passUntil(() => ledger.pool.length > 0, 'the transaction');
+  await loseAllIds(cluster);
+  await assert.rejects(confirm('alice'), /unmined transaction with the nonce 0 on chain 1/);
+  const { maxFee, tip } = ledger.pool[0]!;
+  const send = await cluster.toolAt('alice');
+  void send({ nonce: 0n, maxFeePerGas: 2n * maxFee, maxPriorityFeePerGas: 2n * tip });
+  await cluster.passUntil(() => ledger.pool[0]!.tip > tip, 'the replacement');
+  await assert.rejects(confirm('alice'), /unmined transaction with the nonce 0/);
+  ledger.mine();
+  ledger.fails = () => Ledger.DOWN;
+  await assert.rejects(confirm('charlie'), /may have unmined transactions .* cannot be reached/);
+  cluster.withoutNode.add('charlie');
+  assert.deepEqual((await confirm('charlie')).keys, [cluster.key]);
+  ledger.fails = () => undefined;
+  await confirm('alice');
+  await cluster.pay('alice', 'next');
+  await cluster.passUntil(() => ledger.pool.length > 0, 'a transaction with a claim');
+  const derived = { path: '0/1', payments: [{ id: 'other', amount: '1', asset: 'ETH', to: ACME }] };
+  const { from } = (await cluster.run('bob', 'pay', derived)).payments[0]!;
+  ledger.pool.push({ ...ledger.pool[0]!, from: from.toLowerCase(), nonce: 0 });
+  await assert.rejects(confirm('bob'), new RegExp(`${from} has an unmined`, 'i'));
+  ledger.pool.pop();
+  assert.deepEqual((await confirm('bob')).keys, [cluster.key]);
+});
+
+test('a cancellation that the confirmation overtakes ends as undecided, and a later one as failed', async () => {
+  const cluster = await heldBy(THREE);
+  await loseAllIds(cluster);
+  const payments = ['old', 'kept'].map((id) => ({ id, amount: '1', asset: 'ETH', to: ACME }));
+  assert.match(String((await cluster.run('alice', 'pay', { payments })).warnings), /may be lost/);
+  for (const self of ['bob', 'charlie']) await cluster.kill(self);
+  await cluster.run('alice', 'cancel-payment', { id: 'old' });
+  await cluster.run('alice', 'confirm-payment-ids', {});
+  await cluster.run('alice', 'cancel-payment', { id: 'kept' });
+  await cluster.kill('alice');
+  for (const self of THREE) await cluster.up(self);
+  await cluster.passUntil(() => cluster.ends.length === 2, 'both ends');
+  assert.deepEqual(cluster.ends.toSorted(), ['alice kept failed', 'alice old undecided']);
 });
 
 test('a loss that a fast clock has dated is confirmed once, and marks the ledger for 400 days', async (t) => {

@@ -47,6 +47,20 @@ export const mutants: readonly Mutant[] = [
     named: 'repeated during a loss of ids',
   },
   {
+    name: 'a loss of ids is confirmed while a lost payment is unmined',
+    file: 'payments/lost-ids',
+    edits: [['nonce < pending', 'false']],
+    test: 'daemon/claims/copies',
+    named: 'may be unmined',
+  },
+  {
+    name: 'a cancellation that the confirmation of a loss overtakes can be retried',
+    file: 'payments/queue',
+    edits: [['stored.mayBePaid', 'false']],
+    test: 'daemon/claims/copies',
+    named: 'confirmation overtakes',
+  },
+  {
     name: 'the confirmation of one loss of ids counts for the next',
     ...COPIES,
     edits: [['lostBefore !== this.#confirmed.getIfIntact(key)', '!this.#confirmed.has(key)']],
@@ -76,7 +90,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a payment that is cancelled during a loss of ids can be retried',
     file: 'daemon/claims/claims',
-    edits: [['this.copies.unconfirmedLoss(order.key) > 0', 'false']],
+    edits: [['hadLoss || hasLoss()', 'false']],
     test: 'daemon/claims/copies',
     named: 'each holder waits for its operator',
   },

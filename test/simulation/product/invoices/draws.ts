@@ -41,6 +41,11 @@ export const INVOICE_DRAWS = {
   'cancel-invoice': choice,
   /** The operator cancels the invoice's first request, which a later one may have replaced. */
   'cancel-invoice-request': choice,
+  /**
+   * After a loss of ids, the operator cancels the waiting payments that are on the chain, and confirms. The
+   * operator overlooks unmined transactions, and starts again if the daemon refuses.
+   */
+  'confirm-ids': () => ({}),
   /** A tool sends a transaction without an id from the same account, through one party's JSON-RPC. */
   transact: (dice: Dice, setup: Setup) => ({
     party: endpointOf(setup),

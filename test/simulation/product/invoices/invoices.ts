@@ -123,6 +123,16 @@ export class Invoices {
         if (await succeeds(cluster, party, cluster.at(party).command('cancel', { id })))
           cluster.note({ type: 'invoice withdrawn', party, wei: String(order.wei) });
       }),
+      'confirm-ids': async (_, site) => {
+        const cluster = this.#cluster;
+        for (let tries = 0; tries < 10 && this.#isOpen(site); tries += 1) {
+          for (const payment of (await site.command('payments', { state: 'waiting' })).payments)
+            if (ledger.paid.some(([, wei]) => wei === weiOf(payment)))
+              await this.#ask(site, 'cancel-payment', payment.id);
+          if (await succeeds(cluster, site.name, site.command('confirm-payment-ids', {}))) return;
+          await during({ millis: MINUTE / 2 });
+        }
+      },
       transact: ({ amount, approveAfter, choosesNonce }, site) => {
         const chosen = {
           nonce: BigInt(ledger.mined.length),

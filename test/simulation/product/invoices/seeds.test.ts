@@ -9,6 +9,7 @@ import { OtherNonces } from '#src/daemon/claims/other-nonces.js';
 import { Signer } from '#src/payments/signing.js';
 import { Tracker } from '#src/payments/tracker.js';
 import { TransactionStore } from '#src/service/ethereum/transaction-store.js';
+import { Service } from '#src/service/service.js';
 import { TORTURE } from '../../../support/torture.js';
 import { assertNothingNew } from '../findings.js';
 import { simulate } from '../history.js';
@@ -107,6 +108,30 @@ async function checksFailedBy(steps: Plan['steps']): Promise<string[]> {
   const { violations } = await simulate({ ...AT_ONCE, latency: 10, steps });
   return [...new Set(violations.map(({ check }) => check))];
 }
+
+test('finds that an id pays twice if its loss is confirmed while its transaction is unmined', async ({
+  mock,
+}) => {
+  const steps = [
+    at(0, 'alice', invoice(1)),
+    at(1, 'alice', { ...RAISE, gwei: 30, millis: 80_000 }),
+    at(3, 'alice', { action: 'lose-all', millis: 1_000, onlyQuorum: false }),
+    at(30, 'bob', { action: 'repeat-invoice', choice: 0, isChanged: false }),
+    at(40, 'bob', { action: 'confirm-ids' }),
+    at(120, 'bob', invoice(1)),
+  ];
+  assert.deepEqual(await checksFailedBy(steps), []);
+  const { usePayments } = Service.prototype;
+  mock.method(
+    Service.prototype,
+    'usePayments',
+    function (this: Service, ...given: Parameters<typeof usePayments>) {
+      this.daemon.claims.confirming = async () => {};
+      usePayments.apply(this, given);
+    },
+  );
+  assert.deepEqual(await checksFailedBy(steps), ['G6 one payment for an id']);
+});
 
 test('finds that a payment is sent although it was stopped during a freeze', async ({ mock }) => {
   const steps = [

@@ -295,6 +295,9 @@ export const INVOICE_CHECKS = {
       const isInDoubt =
         trace.last('equal transfer', { hash, wei }) ??
         (reason?.endsWith('before payment ids were lost') && trace.last('lost'));
+      // No party can know of a payment that was sent before all machines were lost.
+      const isForgotten = trace.last('offered', { wei }, trace.last('step', { action: 'lose-all' })?.n ?? 0);
+      if (isForgotten && isInDoubt && state === 'undecided') continue;
       if (isPaid ? state !== 'paid' : state !== (isInDoubt ? 'undecided' : 'failed') && !isUnknown)
         yield [fact, `${id} is ${isPaid ? '' : 'not '}on the chain, and ${party} shows ${state}: ${reason}`];
     }
