@@ -19,12 +19,12 @@ import {
   isInFinalBlock,
   type Receipt,
   receiptOfNonce,
-  transactionCountOf,
   transferOf,
 } from '../service/ethereum/chain-queries.js';
 import { accountOf, isPending, transactionsOf } from '../service/ethereum/transaction-store.js';
 import { unlessFileFails } from '../storage/files/files.js';
 import type { JournalTable } from '../storage/journal/journal.js';
+import { minedCountOf } from './lag.js';
 import { confirmedIn, hashesOf, isUnlisted, outcomeFrom, outcomeOf, provisional } from './outcome.js';
 import { nodeOf, type PaymentParts, waitsForText } from './parts.js';
 
@@ -63,7 +63,7 @@ interface FollowedAccount {
   readonly payments: Set<Followed>;
   /** The number of the latest block that is known to be final. */
   final: number;
-  /** Why the node has not answered. */
+  /** Why the node has not answered, or that it is behind. */
   trouble?: string | undefined;
   /** The monotonic times of the latest payment, and of the next question for final blocks. */
   activeAt: number;
@@ -77,6 +77,8 @@ interface View {
   /** Undefined if the node does not work. */
   node: ChainNode | undefined;
   readonly next: number;
+  /** Whether the node is behind, so that the nonces from `next` on may be used. */
+  readonly lags?: boolean;
   /** Whether a caller waits for the result. */
   readonly isAsked: boolean;
   /** A receipt that the node has just given to the outbox. */
@@ -247,6 +249,7 @@ export class Follower {
       if (account.payments.size > 0) return this.#schedule(account, pause ?? SLOW_MILLIS);
       if (this.#accounts.get(nameOfAccount(account.order)) !== account) return;
       this.#accounts.delete(nameOfAccount(account.order));
+      this.#showLag(account.order, undefined);
       await this.#events.reached(account.order, undefined);
     };
     const handle = clock.after(millis, () => {
@@ -289,17 +292,24 @@ export class Follower {
     try {
       const node = nodeOf(this.#parts, order.chain);
       using _turn = isAsked ? undefined : await node.turn('polls');
-      const next = Number(await transactionCountOf(node, order.from, 'latest'));
+      const { latest: next, lag } = await minedCountOf(this.#parts, order);
       if (asksFinal && [...account.payments].some(({ nonce }) => nonce < next))
         account.final = await finalBlock(node);
-      if (account.trouble !== undefined) for (const each of account.payments) each.retry = undefined;
-      account.trouble = undefined;
-      this.#parts.answers.set(accountOf(order), next);
-      return { node, next, isAsked, maySearch: true };
+      if (account.trouble !== lag?.message) for (const each of account.payments) each.retry = undefined;
+      account.trouble = lag?.message;
+      this.#showLag(order, lag?.message);
+      this.#parts.answers.set(accountOf(order), lag ? 'down' : next);
+      return { node, next, lags: lag !== undefined, isAsked, maySearch: true };
     } catch (cause) {
       this.#noteFailure(account, cause);
       return { node: undefined, next: 0, isAsked, maySearch: false };
     }
+  }
+
+  #showLag(order: Order, text: string | undefined): void {
+    const { problems } = transactionsOf(this.#parts.service.context);
+    if (text === undefined) problems.delete(`lag ${nameOfAccount(order)}`);
+    else problems.set(`lag ${nameOfAccount(order)}`, `${order.from}: ${text}`);
   }
 
   async #isProven({ name }: Followed): Promise<boolean> {
@@ -368,7 +378,7 @@ export class Follower {
     if (!claim || !binding || !account.payments.has(payment)) return true;
     if (node === undefined) return false;
     payment.remark = undefined;
-    if (nonce >= next && payment.block === undefined) return true;
+    if (nonce >= next && payment.block === undefined) return !view.lags;
     if (!claim.isChosen) return false;
     const confirmed = confirmedIn(reports, claims.copies.holdersOf(claim.order.key));
     // Showing that a block is final takes many calls. In a round, all payments first get their state.
@@ -431,13 +441,17 @@ export class Follower {
     return fits ? await outcomeOf(order, binding, receipt, transfer) : undefined;
   }
 
-  async #takeReports(payment: Followed, { node }: View): Promise<void> {
+  async #takeReports(payment: Followed, { node, next }: View): Promise<void> {
     const { claims } = this.#parts;
     const { mined: before, reports = [] } = claims.store.progressOf(payment.name) ?? {};
-    const taken = outcomeFrom(reports, claims.copies.holdersOf(payment.account.order.key));
-    // While the node is down, only a final report is stored, and the payment is checked again later.
-    if (taken !== undefined && (taken.final || node !== undefined))
-      await this.#store(payment, before, taken, taken.final === true && node !== undefined);
+    const holders = claims.copies.holdersOf(payment.account.order.key);
+    const isUsed = node !== undefined && payment.nonce < next;
+    // One peer can make a healthy node count as behind, so its report alone must not outrank that node.
+    if (node !== undefined && !isUsed && !confirmedIn(reports, holders)) return;
+    const taken = outcomeFrom(reports, holders);
+    // While the node is down or behind, only a final report is stored, and the payment is checked again later.
+    if (taken !== undefined && (taken.final || isUsed))
+      await this.#store(payment, before, taken, taken.final === true && isUsed);
   }
 
   /** Stores an outcome, unless another look has stored one since `before` was read. */
@@ -476,5 +490,6 @@ const textOf = (mined: Mined | undefined): string =>
   JSON.stringify(mined ?? {}, Object.keys(mined ?? {}).sort());
 
 /** Whether the chain has, or may have, moved on from what is stored for the payment. */
-const isBehind = ({ nonce, block, account }: Followed, { node, next }: View): boolean =>
-  node === undefined || (block === undefined ? nonce < next : nonce >= next || block <= account.final);
+const isBehind = ({ nonce, block, account }: Followed, { node, next, lags = false }: View): boolean =>
+  node === undefined ||
+  (block === undefined ? lags || nonce < next : nonce >= next || block <= account.final);

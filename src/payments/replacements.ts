@@ -44,6 +44,7 @@ import {
 } from './fees.js';
 import { type CostedOrder, coinOfChain, type Funds, feeText, fundsFor, lackOf } from './funds.js';
 import { fromSigningOf05, signingOf05Schema } from './jobs.js';
+import { lagOf } from './lag.js';
 import { ANSWER_MILLIS } from './lookup.js';
 import { idText, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import type { Payer } from './payer.js';
@@ -188,6 +189,9 @@ export class Replacements {
       throw new MpcError('USAGE', `the payment ${idText(order.id)} is being cancelled`, {
         hint: 'to raise the fees of the cancellation, cancel the payment again',
       });
+    // A peer must not be able to prevent a cancellation by naming a false final nonce.
+    const lag = kind === 'speed-up' && (await lagOf(parts, order));
+    if (lag) throw lag;
     const node = nodeOf(parts, order.chain);
     const funds = await fundsFor(parts, [
       kind === 'cancel' ? { ...order, ...coinOfChain(parts, order.chain), token: undefined } : order,
@@ -436,6 +440,7 @@ export class Replacements {
       due.map(({ order }) => order),
     );
     const { fees: usual, latest } = funds;
+    const lag = await lagOf(parts, due[0]!.order);
     const stuck: (Sent & { readonly draft: Draft })[] = [];
     let pool: Pool | undefined;
     for (const each of due.filter(({ binding }) => binding.nonce >= latest)) {
@@ -443,6 +448,7 @@ export class Replacements {
       const wanted = feesAt(usual, USUAL_CAP, undefined);
       const lacksTip = now >= since + STUCK_MILLIS && tipOf(proven.fees) < tipOf(wanted);
       parts.remarks.delete(nameOf(order));
+      if (lag && !proven.isCancellation) continue;
       const lacksFees = lacksTip || isUnderpriced(each, usual);
       if (!lacksFees && !TOO_LITTLE_GAS.test(nodeError)) continue;
       const draft = await draftOf(

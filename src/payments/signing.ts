@@ -5,7 +5,7 @@
  */
 
 import { groupsOf } from '../core/collections.js';
-import { type ErrorCode, MpcError } from '../core/errors.js';
+import type { ErrorCode } from '../core/errors.js';
 import type { Binding } from '../daemon/claims/claim.js';
 import { RESERVATION_MILLIS } from '../daemon/claims/claims.js';
 import type { ChainNode } from '../service/ethereum/chain-node.js';
@@ -16,6 +16,7 @@ import type { Asking } from './asking.js';
 import { REST_OF_FILE_TEXT } from './describe.js';
 import { type Funds, fundsFor } from './funds.js';
 import { type Job, type Jobs, pause, unlessFailing } from './jobs.js';
+import { lagError, lagOf, minedCountOf } from './lag.js';
 import type { Leading } from './leading.js';
 import { type ChainAccount, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import { type Prepared, Readiness, recentQuoteOf, signingKeyOf } from './ready.js';
@@ -185,11 +186,10 @@ export class Signer {
       const { nonce, party } = claims.otherNonces.highestFinal(this.#account);
       // The count is raised first, so that a failure below claims no transaction with a final nonce.
       this.#pending = Math.max(pending, nonce + 1);
-      if (pending <= nonce && !(await isDevelopmentNode(node)))
-        throw new MpcError(
-          'UNREACHABLE',
-          `the node of chain ${node.chain} is behind: it lacks the account's nonce ${nonce}, which ${party} has seen in a final block`,
-        );
+      if (pending <= nonce && !(await isDevelopmentNode(node))) throw lagError(node.chain, nonce, party);
+      // A node that has stopped following the chain may still count final transactions in its pool.
+      const lag = await lagOf(this.#parts, this.#account);
+      if (lag) throw lag;
       this.#pending = pending;
       answers.delete(accountOf(this.#account));
       if (this.nodeDownSince !== undefined) for (const job of jobs) job.reason = undefined;
@@ -276,8 +276,7 @@ export class Signer {
     const [head] = due as [Job];
     const most = Math.min(due.length, MAX_UNMINED);
     const { first, count } = await this.#nonces.freeForPayments(node, this.#account, this.#pending!, most);
-    if (first >= this.#latest + MAX_UNMINED)
-      this.#latest = Number(await transactionCountOf(node, this.#account.from, 'latest'));
+    if (first >= this.#latest + MAX_UNMINED) this.#latest = (await minedCountOf(parts, this.#account)).latest;
     if (first >= this.#latest + MAX_UNMINED) {
       const payment = this.#nonces.paymentWith(this.#account, this.#latest)?.order.id;
       for (const job of due) {

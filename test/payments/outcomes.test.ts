@@ -268,6 +268,43 @@ test("a holder's own node outranks a peer's word, before and after the holder ha
   assert.match(recordsOf(cluster.daemons, 'charlie', 'payment').at(-1)!, /"state":"failed"/);
 });
 
+test('a holder whose node has stalled with a payment in its pool says so, and takes a confirmed outcome', async () => {
+  const cluster = await start();
+  const { ledger } = cluster;
+  const pool = [await sendUnmined(cluster, 'invoice')];
+  cluster.ownNodes.set('alice', Object.assign(ledger.stuckCopy(), { pool }));
+  ledger.mine();
+  ledger.finalise();
+  await finalList(cluster, 1);
+  assert.match(cluster.problemsAt('alice'), /is behind/);
+  await assert.rejects(cluster.run('alice', 'cancel-payment', { id: 'invoice' }), /it is paid/);
+  const next = await cluster.pay('alice', 'next');
+  assert.deepEqual([next.nonce, next.nodeIsDown], [undefined, true]);
+  cluster.ownNodes.clear();
+  await cluster.reaches('alice', 'next', 'sent');
+  assert.doesNotMatch(cluster.problemsAt('alice'), /is behind/);
+});
+
+test("a peer's false final nonce neither pays a payment nor prevents its cancellation", async () => {
+  const cluster = await start();
+  const { hash, from } = await sendUnmined(cluster, 'invoice');
+  const { order } = storeAt(cluster, 'bob').get(nameIn(cluster, 'invoice'))!;
+  lie(cluster, 'invoice', 'paid', hash);
+  cluster.daemons.at('bob').daemon.claims.otherNonces.setFinal(order, 9, 0);
+  await cluster.pass(1_000);
+  // So far, the node could be one block behind.
+  assert.equal((await cluster.get('alice', 'invoice')).nodeIsDown, undefined);
+  await cluster.pass(15_000);
+  const { state, reason } = await cluster.get('alice', 'invoice');
+  assert.match(`${state}: ${reason}`, /^sent: it may be mined already, .* is behind/);
+  await assert.rejects(cluster.run('alice', 'speed-up-payment', { id: 'invoice' }), /is behind/);
+  await cluster.run('alice', 'cancel-payment', { id: 'invoice' });
+  await cluster.passUntil(() => cluster.ledger.pool[0]!.to === from, 'the cancellation');
+  cluster.ledger.mine();
+  cluster.ledger.finalise();
+  await cluster.reaches('alice', 'invoice', 'failed');
+});
+
 test("a claim with another payment's transaction is not paid by its receipt, or by a peer's word", async () => {
   const cluster = await start();
   cluster.withoutNode.add('charlie');

@@ -95,6 +95,12 @@ export const mutants: readonly Mutant[] = [
     named: 'each holder waits for its operator',
   },
   {
+    name: 'outcomes: a peer that calls the node behind is believed alone',
+    ...OUTCOMES,
+    edits: [['!confirmedIn(reports, holders)', 'false']],
+    named: 'false final nonce',
+  },
+  {
     name: 'outcomes: one peer confirms its own report',
     ...OUTCOMES,
     file: 'payments/outcome',

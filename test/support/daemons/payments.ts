@@ -62,6 +62,8 @@ class PausingClock extends TestClock {
 
 export class PayingDaemons {
   readonly ledger = new Ledger();
+  /** The parties that use another node than `ledger`. */
+  readonly ownNodes = new Map<PartyName, Ledger>();
   readonly clock = new PausingClock();
   /** The ends that each party has reported, as `PARTY ID STATE`. */
   readonly ends: string[] = [];
@@ -108,7 +110,8 @@ export class PayingDaemons {
     const context = assembledAt(started);
     const nodes = {
       chains: [1],
-      of: (chain: number) => (chain === 1 && !this.withoutNode.has(self) ? ledger : undefined),
+      of: (chain: number) =>
+        chain === 1 && !this.withoutNode.has(self) ? (this.ownNodes.get(self) ?? ledger) : undefined,
     };
     const payments = context.addPayments({ nodes, warn: (error) => this.warnings.push(error) });
     payments.onEnd(({ id, state }) => this.ends.push(`${self} ${id} ${state}`));
