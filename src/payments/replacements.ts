@@ -8,7 +8,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { larger, roundedUp } from '../content/amount.js';
-import { cancellationOf, capOf, contentOf, isSameContent } from '../content/ethereum/transfer.js';
+import { cancellationOf, capOf, contentOf, isSameContent, parsePlain } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { anyOf } from '../core/abort-signal.js';
 import { fromHex } from '../core/bytes.js';
@@ -69,6 +69,8 @@ const STUCK_MILLIS = 30_000;
 const SIGNING_MILLIS = 60_000;
 /** How nodes say that a transaction has less gas than it needs, as on Arbitrum when Ethereum's fees rise. */
 const TOO_LITTLE_GAS = /gas too low|intrinsic gas|floor data gas/i;
+/** How nodes say that they keep another transaction with the nonce, such as a simultaneous speed-up. */
+const OUTBID = /replacement.*(underpriced|too low|not ?allowed)|could not replace/i;
 
 /** The longest `by` that the tag of a payment takes. */
 const MAX_CALLER_LENGTH = 64;
@@ -87,6 +89,9 @@ type Replacement = Omit<z.output<typeof replacementSchema>, 'signing'> & { reado
 
 /** Nodes take a replacement only if it raises each fee by a tenth, and some ask for an eighth. */
 const raised = (wei: bigint): bigint => wei + wei / 8n + 1n;
+
+const outbids = (fees: Fees, other: Fees): boolean =>
+  capOf(fees) >= raised(capOf(other)) && tipOf(fees) >= raised(tipOf(other));
 
 /** A sent payment whose transaction this party has checked. */
 interface Sent {
@@ -450,7 +455,8 @@ export class Replacements {
       parts.remarks.delete(nameOf(order));
       if (lag && !proven.isCancellation) continue;
       const lacksFees = lacksTip || isUnderpriced(each, usual);
-      if (!lacksFees && !TOO_LITTLE_GAS.test(nodeError)) continue;
+      const isOutbid = proven.isCancellation && OUTBID.test(nodeError);
+      if (!lacksFees && !isOutbid && !TOO_LITTLE_GAS.test(nodeError)) continue;
       const draft = await draftOf(
         each,
         proven.isCancellation ? 'cancel' : 'speed-up',
@@ -460,12 +466,16 @@ export class Replacements {
         undefined,
         undefined,
       );
-      if (!lacksFees && draft.gas <= proven.gas) continue;
+      if (!lacksFees && !isOutbid && draft.gas <= proven.gas) continue;
       const fee = draft.gas * capOf(draft.fees);
       const remark = (text: string): void => void parts.remarks.set(nameOf(order), text);
       // More gas needs a higher tip, too. Tips are really paid, so the price must stay near the estimate.
       if (!lacksFees && priceOf(usual, String(tipOf(draft.fees))) > 2n * priceOf(usual, undefined))
-        remark('it needs more gas, and would then pay more than twice the present price: speed it up');
+        remark(
+          isOutbid
+            ? 'the node keeps a transaction with higher fees: cancel it again'
+            : 'it needs more gas, and would then pay more than twice the present price: speed it up',
+        );
       else if (fee > BigInt(progress.ceiling!))
         remark(
           `the fees have risen above its ceiling of ${feeText(parts, order.chain, roundedUp(BigInt(progress.ceiling!)))}: wait, or speed it up`,
@@ -571,7 +581,9 @@ export class Replacements {
       const replacement = this.#open.get(name);
       if (replacement?.signing.request !== request) continue;
       const { kind, signing, stops = 0, owner = '' } = replacement;
-      const [[signed] = [], before] = [await signedOf(parts, [signing]), await this.#sent(name)];
+      const [signed] = (await signedOf(parts, [signing])) ?? [];
+      const plain = signed === undefined ? undefined : await parsePlain(fromHex(signed.slice(2))!);
+      const before = await this.#sent(name);
       if (this.#open.get(name) !== replacement) continue;
       const claim = claims.store.get(name);
       // Another party may have cancelled the payment while the speed-up waited for approvers.
@@ -585,6 +597,14 @@ export class Replacements {
         continue;
       }
       const binding = boundOf(claim)!;
+      if (binding.transaction !== before.binding.transaction) return await this.#finish(request);
+      // Nodes would keep the present transaction, and a later cancellation would outbid the wrong one.
+      if (binding.transaction !== signed && !outbids(plain!.fees, before.proven.fees)) {
+        this.#end(name, { state: 'failed', reason: 'another replacement has raised the fees meanwhile' });
+        if (kind === 'cancel' && !before.proven.isCancellation)
+          await this.#cancelAgain(name, owner).catch((cause: unknown) => isFault(cause) && parts.warn(cause));
+        continue;
+      }
       if (binding.transaction !== signed)
         claims.replace(claim!, {
           ...binding,
@@ -599,6 +619,13 @@ export class Replacements {
       this.#watch(accountOf(claim!.order));
       if (this.#open.get(name) === replacement) this.#end(name, { state: 'sent' });
     }
+  }
+
+  async #cancelAgain(name: string, owner: string): Promise<void> {
+    const client = this.#parts.service.clients.withId(owner);
+    if (owner !== '' && client === undefined) return;
+    await this.stop(name);
+    await this.ask(name, 'cancel', { client, owner, by: undefined }, {});
   }
 }
 

@@ -11,7 +11,7 @@ import { hexOf, NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { always, assertAgreement, DaemonsWithKey, recordsOf } from '../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
 import { replaceMachine } from '../support/daemons/recovering.js';
-import { ETHER, GWEI, Ledger, TOKEN } from '../support/network/ledger.js';
+import { ETHER, GWEI, Ledger, type Sent, TOKEN } from '../support/network/ledger.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
 after(() => shared[Symbol.dispose]());
@@ -177,6 +177,35 @@ test('a cancellation above the ceiling asks the approvers of its payment', async
     'the cancellation',
   );
   await assertAgreement(cluster.daemons, true);
+});
+
+test('of the replacements that are outbid while they wait, a speed-up fails, and a cancellation is asked for again', async () => {
+  const cluster = await sentPayroll({ maxFee: '0.002' });
+  const [{ ledger }, id] = [cluster, 'row-1'];
+  const pooled = (): Sent => ledger.pool.find(({ nonce }) => nonce === 0)!;
+  const outbid = async (command: 'speed-up-payment' | 'cancel-payment', tip: bigint): Promise<void> => {
+    const lower = await cluster.run('bob', command, { id });
+    const higher = await cluster.run('alice', 'speed-up-payment', { id, tip: `${tip}` });
+    for (const { payment } of [higher, lower]) {
+      cluster.approve(payment.replacement!.request!);
+      await cluster.pass(5_000);
+    }
+    assert.equal((await cluster.get('bob', id)).hash, pooled().hash);
+  };
+  ledger.baseFee = 30n * GWEI;
+  await outbid('speed-up-payment', 100n);
+  assert.equal((await cluster.get('bob', id)).replacement!.state, 'failed');
+  await outbid('cancel-payment', 200n);
+  cluster.approve((await cluster.get('bob', id)).replacement!.request!);
+  await cluster.passUntil(() => pooled().data === '0x', 'the cancellation');
+});
+
+test('a cancellation ends up outbidding a transaction that only the node has', async () => {
+  const cluster = await sentPayroll();
+  const { ledger } = cluster;
+  ledger.pool = ledger.pool.map((sent) => ({ ...sent, tip: (sent.tip * 9n) / 8n }));
+  await cluster.run('alice', 'cancel-payment', { id: 'row-1' });
+  await cluster.passUntil(() => ledger.pool.some(({ data }) => data === '0x'), 'the cancellation', 5_000);
 });
 
 test('the operator speeds up and cancels a payment that the rules allow only for its client', async () => {
