@@ -253,9 +253,11 @@ export class Replacements {
     }
     let all = [sent];
     if (kind === 'speed-up' && !best!.needsNobody && !best!.denial) {
-      const others = (await this.#unmined(accountOf(order))).filter(
+      const others = (await this.#sentFrom(order, funds.latest)).filter(
         (each) =>
           each.order.id !== order.id &&
+          !each.binding.stops &&
+          !this.#open.has(nameOf(each.order)) &&
           originOf(each.binding) === originOf(binding) &&
           each.order.token === order.token &&
           !each.proven.isCancellation &&
@@ -351,6 +353,17 @@ export class Replacements {
     );
   }
 
+  /** Returns the account's payments from the nonce `first` on, whichever party has sent them. */
+  async #sentFrom(account: Order, first: number): Promise<Sent[]> {
+    const all: Sent[] = [];
+    for (let nonce = first; nonce < first + MAX_ITEMS; nonce += 1) {
+      const { order } = this.#parts.claims.holderOf(account, nonce) ?? {};
+      const sent = order && (await this.#sent(nameOf(order)));
+      if (sent) all.push(sent);
+    }
+    return all;
+  }
+
   /**
    * A node takes a replacement only if the account's coin covers it together with all other unmined
    * transactions. `replace` returns the error if it does not, and otherwise counts the draft from then on.
@@ -366,11 +379,8 @@ export class Replacements {
       order: hasAmount ? order : { ...order, units: '0' },
       maxFee: gas * capOf(fees),
     });
-    for (let nonce = funds.latest; nonce < funds.latest + MAX_ITEMS; nonce += 1) {
-      const { order } = parts.claims.holderOf(account, nonce) ?? {};
-      const { proven } = (order && (await this.#sent(nameOf(order)))) ?? {};
-      if (order && proven) costs.set(nonce, costOf(order, proven, !proven.isCancellation && !order.token));
-    }
+    for (const { order, binding, proven } of await this.#sentFrom(account, funds.latest))
+      costs.set(binding.nonce, costOf(order, proven, !proven.isCancellation && !order.token));
     return {
       replace: (draft) => {
         const { order, nonce, content } = draft;
@@ -394,10 +404,7 @@ export class Replacements {
   }
 
   /** Returns the payments that this party is sending, and that are neither stopped nor being replaced. */
-  async #unmined(
-    account: string,
-    isWanted: (tracked: TrackedTransaction) => boolean = () => true,
-  ): Promise<Sent[]> {
+  async #unmined(account: string, isWanted: (tracked: TrackedTransaction) => boolean): Promise<Sent[]> {
     const all: Sent[] = [];
     for (const tracked of this.#pending(account)) {
       const name = nameOfHead(tracked.head);

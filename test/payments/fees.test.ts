@@ -68,7 +68,7 @@ test('a stuck payroll is replaced in one request, without approvers, and adds no
   await assertAgreement(daemons, true);
 });
 
-test('above the ceiling a payment says so, and one speed-up asks approvers for its whole file', async () => {
+test('above the ceiling a payment says so, and one speed-up at any holder asks approvers for its whole file', async () => {
   const cluster = await sentPayroll({ maxFee: '0.004' });
   const { ledger } = cluster;
   ledger.baseFee = 100n * GWEI;
@@ -80,7 +80,7 @@ test('above the ceiling a payment says so, and one speed-up asks approvers for i
   assert.ok(ledger.offered.every(({ maxFee }) => maxFee === 21n * GWEI));
   const requests = new Set<string | undefined>();
   for (const id of ['row-2', 'row-1', 'row-3'])
-    requests.add((await cluster.run('alice', 'speed-up-payment', { id })).payment.replacement!.request);
+    requests.add((await cluster.run('charlie', 'speed-up-payment', { id })).payment.replacement!.request);
   assert.equal(requests.size, 1);
   cluster.approve([...requests][0]!);
   await cluster.passUntil(() => areMinable(ledger), 'the replacements', 5_000);
