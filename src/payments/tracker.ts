@@ -3,6 +3,7 @@
  * At first, only the party that has got a payment sends it. That party can be lost, so any holder sends a
  * transaction whose nonce stays unused.
  */
+import { capOf } from '../content/ethereum/transfer.js';
 import { transactionHash } from '../content/ethereum/unsigned.js';
 import { pause } from '../core/clock.js';
 import type { PartyName } from '../core/errors.js';
@@ -26,15 +27,18 @@ import {
 import { recordable } from '../storage/audit/fields.js';
 import { paymentRecord } from '../storage/audit/payment-record.js';
 import { archive, describePayment, peerRequests, STOPPED_TEXT, trackedOf } from './describe.js';
+import { currentFees, priceOf } from './fees.js';
 import { Files } from './files.js';
 import { Follower } from './follower.js';
 import type { Jobs } from './jobs.js';
 import { showProblem } from './orphans.js';
 import { closedOutcomeOf } from './outcome.js';
-import { type PaymentParts, waitsForText } from './parts.js';
+import { nodeOf, type PaymentParts, waitsForText } from './parts.js';
 
 /** If an account's next nonce stays unused for this long, every holder sends its payment. */
 const STALLED_MILLIS = 90_000;
+/** After this long, every holder compares that payment's fees with the present ones. */
+const STUCK_MILLIS = 30_000;
 
 const [ARCHIVED_AT_ONCE, PAUSE_MILLIS] = [256, 20];
 
@@ -93,10 +97,11 @@ export class Tracker {
       this.#stopIfClientRemoved(tracked.head);
       if (isWatched(tracked)) this.follower.follow(nameOfHead(tracked.head));
     }
-    claims.store.watchers.add((_, claim) => {
+    claims.store.watchers.add((name, claim) => {
       this.#jobs.news.changed();
       const binding = claim.isChosen && boundOf(claim);
       if (!binding || (binding.revision === 0 && !binding.stops)) return;
+      this.#parts.remarks.delete(name);
       const tracked = trackedOf(this.#parts, claim.order, binding.nonce);
       if (tracked === undefined) return;
       // A peer may have stopped or replaced the transaction. This party must not go on sending it. A stopped
@@ -300,8 +305,25 @@ export class Tracker {
     );
     if (first === undefined || next === undefined) return void this.#stalled.delete(account);
     if (this.#stalled.get(account)?.next !== next) this.#stalled.set(account, { next, since: now });
-    if (now < this.#stalled.get(account)!.since + STALLED_MILLIS) return;
+    const waited = now - this.#stalled.get(account)!.since;
+    if (waited >= STUCK_MILLIS) await this.#remarkOnFees(first);
+    if (waited < STALLED_MILLIS) return;
     for (let nonce = next; boundAt(nonce) && !boundOf(boundAt(nonce))!.stops; nonce += 1)
       await this.continueAt(order, nonce);
+  }
+
+  /** The party that knows the payment's ceiling has its own remarks, in `replacements.ts`. */
+  async #remarkOnFees(claim: Claim): Promise<void> {
+    const { answers, claims, remarks } = this.#parts;
+    const [{ order }, name] = [claim, nameOf(claim.order)];
+    if (claims.store.progressOf(name)?.ceiling !== undefined) return;
+    const proven = answers.get(accountOf(order)) === 'down' ? undefined : await claims.prove(claim);
+    const usual = proven && (await currentFees(nodeOf(this.#parts, order.chain)).catch(() => undefined));
+    if (proven && usual && capOf(proven.fees) < priceOf(usual, undefined))
+      remarks.set(
+        name,
+        `its fees are too low: wait, or ${proven.isCancellation ? 'cancel it again' : 'speed it up'}`,
+      );
+    else remarks.delete(name);
   }
 }

@@ -78,6 +78,8 @@ test('above the ceiling a payment says so, and one speed-up at any holder asks a
     /^the fees have risen above its ceiling of 0.004 ETH/,
   );
   assert.ok(ledger.offered.every(({ maxFee }) => maxFee === 21n * GWEI));
+  await cluster.pass(20_000);
+  assert.match((await cluster.get('charlie', 'row-1')).reason!, /^its fees are too low/);
   const requests = new Set<string | undefined>();
   for (const id of ['row-2', 'row-1', 'row-3'])
     requests.add((await cluster.run('charlie', 'speed-up-payment', { id })).payment.replacement!.request);
