@@ -386,6 +386,22 @@ test('of two speed-ups at once, the one that is mined is on record at every hold
   }
 });
 
+test('of three speed-ups at once, every holder keeps the dearest, and the hashes of the others', async () => {
+  const cluster = await start();
+  await sendUnmined(cluster, 'invoice');
+  cluster.drops = ({ frame }) => 'subject' in frame && frame.subject.startsWith('claim');
+  for (const [at, self] of PARTIES.entries())
+    await cluster.run(self, 'speed-up-payment', { id: 'invoice', tip: `${4 * (at + 1)}` });
+  const claimAt = (self: string) => storeAt(cluster, self).get(nameIn(cluster, 'invoice'))!;
+  const dearest = boundOf(claimAt('charlie'))!.transaction;
+  cluster.drops = () => false;
+  for (const self of PARTIES) {
+    await cluster.daemons.at(self).daemon.claims.read([claimAt(self).order], true);
+    const { transaction, earlier } = boundOf(claimAt(self))!;
+    assert.deepEqual([transaction, earlier.length], [dearest, 3]);
+  }
+});
+
 test('records and messages end with the hash that is on the chain, also if it returns to an earlier one', async () => {
   const cluster = await start();
   const { ledger } = cluster;

@@ -14,7 +14,6 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { transactionHash } from '../../content/ethereum/unsigned.js';
 import { fromHex } from '../../core/bytes.js';
 import { slicesOf } from '../../core/collections.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -41,7 +40,16 @@ import { type ClaimsContext, Copies } from './copies.js';
 import { OtherNonces } from './other-nonces.js';
 import { isCertain, type Report } from './progress.js';
 import { addressOf, type ProvenTransaction, proofOf } from './proof.js';
-import { accept, bindingToAdopt, bindsOrder, isSameValue, majorityOf, merge, promise } from './votes.js';
+import {
+  accept,
+  bindingToAdopt,
+  bindsOrder,
+  isSameValue,
+  majorityOf,
+  merge,
+  outranks,
+  promise,
+} from './votes.js';
 
 /** `missing` names the holders that are waited for. It is empty if a majority has answered. */
 export interface Outcomes<T> {
@@ -511,19 +519,20 @@ export class Claims implements Disposable {
     // A forged replacement would otherwise get a true claim deleted (see `prove`).
     const isReplacement =
       known && isSameValue(known, copy) && boundOf(known)?.transaction !== boundOf(copy)?.transaction;
-    if (isReplacement && (await this.#proofOf(copy)) === undefined) return true;
-    const both = isReplacement
-      ? [known, copy].map((each) => transactionHash(boundOf(each)!.transaction))
-      : [];
-    const hashes = isReplacement ? await Promise.all(both) : [];
+    const theirs = isReplacement ? await this.#proofOf(copy) : undefined;
+    if (isReplacement && theirs === undefined) return true;
+    const ours = isReplacement ? await this.#cachedProofOf(known) : undefined;
     const stored = this.store.get(name);
+    if (boundOf(stored)?.transaction !== boundOf(known)?.transaction)
+      return await this.#take({ ...copy, outcome }, from);
     if (stored === undefined && !this.store.hasRoomFor(from)) return false;
-    const merged = merge(stored, copy);
-    // Two parties may each have replaced the transaction. The one that loses here may still be mined.
-    const loser = !merged.isChosen
-      ? undefined
-      : hashes[boundOf(merged)?.transaction === boundOf(copy)?.transaction ? 0 : 1];
-    this.store.put(loser === undefined ? merged : withEarlier(merged, loser), from);
+    const merged = merge(stored, copy, theirs && (!ours || outranks(theirs, ours)));
+    // Several parties may each have replaced the transaction. One that has lost anywhere may still be mined.
+    const loser = boundOf(merged)?.transaction === boundOf(copy)?.transaction ? ours : theirs;
+    const forms = merged.isChosen && stored && isSameValue(stored, copy) ? [stored, copy] : [];
+    const lost = forms.flatMap((each) => boundOf(each)?.earlier ?? []);
+    if (merged.isChosen && loser) lost.unshift(loser.hash);
+    this.store.put(lost.reduce(withEarlier, merged), from);
     if (outcome !== undefined && boundOf(merged) && isSameValue(merged, copy))
       this.#noteReport(name, from, outcome);
     return true;

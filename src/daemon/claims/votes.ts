@@ -5,7 +5,9 @@
  *
  * Each function that a holder applies returns its new claim, or undefined if it refuses.
  */
+import { capOf } from '../../content/ethereum/transfer.js';
 import { type Ballot, type Binding, boundOf, type Claim, compareBallots, isSameOrder } from './claim.js';
+import type { ProvenTransaction } from './proof.js';
 
 export const majorityOf = (holders: readonly unknown[]): number => Math.floor(holders.length / 2) + 1;
 
@@ -46,12 +48,13 @@ export function accept(stored: Claim | undefined, asked: Claim): Claim | undefin
 
 /**
  * Adds what another holder has stored. The result promises no less than both, and reports the value with the
- * highest ballot. That is always safe, because a copy is never counted as a vote in phase 2.
+ * highest ballot. That is always safe, because a copy is never counted as a vote in phase 2. `winsTie` says
+ * whether the copy's transaction {@link outranks} the stored one.
  */
-export function merge(stored: Claim | undefined, copy: Claim): Claim {
+export function merge(stored: Claim | undefined, copy: Claim, winsTie = false): Claim {
   if (stored === undefined) return copy;
   if (stored.isChosen) {
-    const isReplaced = isSameValue(stored, copy) && isLater(copy, stored);
+    const isReplaced = isSameValue(stored, copy) && isLater(copy, stored, winsTie);
     return isReplaced ? { ...stored, accepted: copy.accepted } : stored;
   }
   if (copy.isChosen && copy.accepted !== undefined) return copy;
@@ -74,11 +77,25 @@ export function merge(stored: Claim | undefined, copy: Claim): Claim {
 }
 
 /** Orders the forms of one binding: a stop comes after its transaction, and before any replacement. */
-function isLater(one: Claim, other: Claim): boolean {
+function isLater(one: Claim, other: Claim, winsTie: boolean): boolean {
   const [a, b] = [boundOf(one), boundOf(other)];
   return (
-    a !== undefined && b !== undefined && (a.revision - b.revision || (a.stops ?? 0) - (b.stops ?? 0)) > 0
+    a !== undefined &&
+    b !== undefined &&
+    (a.revision - b.revision || (a.stops ?? 0) - (b.stops ?? 0) || Number(winsTie)) > 0
   );
+}
+
+/**
+ * Orders two simultaneous replacements alike at every holder. A cancellation wins, because its stop must not
+ * be undone. Otherwise the higher fee wins, which is the one that the next replacement must outbid.
+ */
+export function outranks(a: ProvenTransaction, b: ProvenTransaction): boolean {
+  const tipOf = ({ fees }: ProvenTransaction): bigint =>
+    'gasPrice' in fees ? fees.gasPrice : fees.maxPriorityFeePerGas;
+  if (a.isCancellation !== b.isCancellation) return a.isCancellation;
+  const lead = tipOf(a) - tipOf(b) || capOf(a.fees) - capOf(b.fees);
+  return lead === 0n ? a.hash > b.hash : lead > 0n;
 }
 
 /** Returns the claims that have accepted something, the highest ballot first. */
