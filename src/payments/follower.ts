@@ -447,9 +447,13 @@ export class Follower {
     const holders = claims.copies.holdersOf(payment.account.order.key);
     const isUsed = node !== undefined && payment.nonce < next;
     // One peer can make a healthy node count as behind, so its report alone must not outrank that node.
-    if (node !== undefined && !isUsed && !confirmedIn(reports, holders)) return;
+    // Nor may a holder confirm it that only repeats it, for lack of a node.
+    const seen = reports.filter(({ party }) =>
+      claims.otherNonces.isFinalAt(party, payment.account.order, payment.nonce),
+    );
+    if (node !== undefined && !isUsed && !confirmedIn(seen, holders)) return;
     const taken = outcomeFrom(reports, holders);
-    // While the node is down or behind, only a final report is stored, and the payment is checked again later.
+    // While the node is down or behind, only a final report is stored, and is checked again later.
     if (taken !== undefined && (taken.final || isUsed))
       await this.#store(payment, before, taken, taken.final === true && isUsed);
   }

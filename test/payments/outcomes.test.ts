@@ -290,6 +290,8 @@ test("a peer's false final nonce neither pays a payment nor prevents its cancell
   const { hash, from } = await sendUnmined(cluster, 'invoice');
   const { order } = storeAt(cluster, 'bob').get(nameIn(cluster, 'invoice'))!;
   lie(cluster, 'invoice', 'paid', hash);
+  cluster.withoutNode.add('charlie');
+  assert.equal((await cluster.get('charlie', 'invoice')).state, 'paid');
   cluster.daemons.at('bob').daemon.claims.otherNonces.setFinal(order, 9, 0);
   await cluster.pass(1_000);
   // So far, the node could be one block behind.

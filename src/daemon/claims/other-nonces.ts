@@ -84,6 +84,11 @@ export class OtherNonces {
     return highest;
   }
 
+  /** Whether the peer has said that its own node shows the nonce in a final block. */
+  isFinalAt(peer: PartyName, account: KeyAccount, nonce: number): boolean {
+    return nonce <= (this.#finalAt.get(peer)?.get(prefixOf(account)) ?? -1);
+  }
+
   #isHeeded(peer: PartyName, { key }: KeyAccount): boolean {
     const { isUp, limits } = this.#context;
     return isUp(peer) && !limits.ignored.includes(peer) && this.#holdersOf(key).includes(peer);

@@ -97,7 +97,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'outcomes: a peer that calls the node behind is believed alone',
     ...OUTCOMES,
-    edits: [['!confirmedIn(reports, holders)', 'false']],
+    edits: [['!confirmedIn(seen,', '!confirmedIn(reports,']],
     named: 'false final nonce',
   },
   {
