@@ -2,6 +2,7 @@
 import { MpcError, type PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import { nonceNameOf } from '../daemon/claims/claim.js';
+import type { SharedNode } from '../service/ethereum/chain-node.js';
 import { isDevelopmentNode, transactionCountOf } from '../service/ethereum/chain-queries.js';
 import { type ChainAccount, nodeOf, type PaymentParts } from './parts.js';
 
@@ -28,7 +29,7 @@ export async function minedCountOf(parts: PaymentParts, account: ChainAccount): 
   if (latest <= nonce && !lags.has(name))
     lags.set(name, { nonce, dueAt: parts.service.context.clock.millis() + LAG_MILLIS });
   const isBehind = isOverdue(parts, account) && !(await isDevelopmentNode(node));
-  return { latest, lag: isBehind ? lagError(account.chain, nonce, party) : undefined };
+  return { latest, lag: isBehind ? leaveNode(node, nonce, party) : undefined };
 }
 
 const isOverdue = (parts: PaymentParts, account: ChainAccount): boolean =>
@@ -38,8 +39,11 @@ const isOverdue = (parts: PaymentParts, account: ChainAccount): boolean =>
 export const lagOf = async (parts: PaymentParts, account: ChainAccount): Promise<MpcError | undefined> =>
   isOverdue(parts, account) ? (await minedCountOf(parts, account)).lag : undefined;
 
-export const lagError = (chain: number, nonce: number, party: PartyName): MpcError =>
-  new MpcError(
+/** Has another node take over from one that lacks a final nonce, and returns the error for this try. */
+export function leaveNode(node: SharedNode, nonce: number, party: PartyName): MpcError {
+  node.reportBehind();
+  return new MpcError(
     'UNREACHABLE',
-    `the node of chain ${chain} is behind: it lacks the account's nonce ${nonce}, which ${party} has seen in a final block`,
+    `the node of chain ${node.chain} is behind: it lacks the account's nonce ${nonce}, which ${party} has seen in a final block`,
   );
+}

@@ -16,7 +16,7 @@ import type { Asking } from './asking.js';
 import { REST_OF_FILE_TEXT } from './describe.js';
 import { type Funds, fundsFor } from './funds.js';
 import { type Job, type Jobs, pause, unlessFailing } from './jobs.js';
-import { lagError, lagOf, minedCountOf } from './lag.js';
+import { lagOf, leaveNode, minedCountOf } from './lag.js';
 import type { Leading } from './leading.js';
 import { type ChainAccount, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import { type Prepared, Readiness, recentQuoteOf, signingKeyOf } from './ready.js';
@@ -186,7 +186,7 @@ export class Signer {
       const { nonce, party } = claims.otherNonces.highestFinal(this.#account);
       // The count is raised first, so that a failure below claims no transaction with a final nonce.
       this.#pending = Math.max(pending, nonce + 1);
-      if (pending <= nonce && !(await isDevelopmentNode(node))) throw lagError(node.chain, nonce, party);
+      if (pending <= nonce && !(await isDevelopmentNode(node))) throw leaveNode(node, nonce, party);
       // A node that has stopped following the chain may still count final transactions in its pool.
       const lag = await lagOf(this.#parts, this.#account);
       if (lag) throw lag;

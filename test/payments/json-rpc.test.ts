@@ -106,15 +106,17 @@ async function withFinalTransaction() {
   return { cluster, old, send };
 }
 
-test('no final nonce is used again while the node is on an old block, also after restarts', async () => {
+test('no final nonce is used again while the node is on an old block, also after restarts', async (t) => {
   const { cluster, old, send } = await withFinalTransaction();
   cluster.ledger.divert = () => old;
+  const reports = t.mock.method(cluster.ledger, 'reportBehind');
   for (const self of ['alice', 'bob']) {
     await cluster.kill(self);
     await cluster.up(self);
   }
   for (const self of ['alice', 'bob'])
     assert.match((await cluster.pay(self, self)).reason ?? '', /is behind: .* nonce 0, which alice has seen/);
+  assert.ok(reports.mock.callCount() > 0);
   void send({ value: 1n });
   await cluster.passUntil(() => headsAt(cluster, 'alice').length === 2, 'the transaction');
   assert.equal(headsAt(cluster, 'alice')[1]!.nonce, '1');

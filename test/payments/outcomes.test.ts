@@ -101,14 +101,16 @@ test('every holder lists and records a final payment alike, and a list asks no n
   await assertAgreement(daemons);
 });
 
-test('a holder reads one receipt for each payment, and finality costs calls for each block', async () => {
+test('a holder reads one receipt for each payment, and finality costs calls for each block', async (t) => {
   const cluster = await start();
   const { ledger } = cluster;
   ledger.isAutomatic = false;
   await cluster.run('alice', 'pay', { payments: rows(20) });
   await cluster.passUntil(() => ledger.pool.length === 20, 'the transactions');
-  // The sender's first round reads every mined payment, and would race with the poll of its outbox.
-  await cluster.pass(5_000);
+  // The sender's follower has a round every 15 seconds. One that comes between the block and the poll of the
+  // outbox reads the receipts too, so the block follows straight after a round.
+  const rounds = t.mock.method(cluster.daemons.at('alice').daemon.claims.otherNonces, 'highestFinal');
+  await cluster.passUntil(() => rounds.mock.callCount() > 0, 'a round of the follower');
   ledger.calls.length = 0;
   ledger.mine();
   await cluster.pass(180_000);

@@ -22,6 +22,8 @@ export interface SharedNode extends ChainNode {
    * take a turn before the last check that the transaction may be sent, and dispose of it after the answer.
    */
   turn(lane: string): Promise<Disposable>;
+  /** Lets the chain's next node take over, if there is one, because the present one lacks final blocks. */
+  reportBehind(): void;
 }
 
 /** A JSON-RPC error that a node has returned. */

@@ -5,7 +5,7 @@ import { after, beforeEach, test } from 'node:test';
 import { payableCoinOf } from '#src/content/ethereum/assets.js';
 import type { MpcError } from '#src/core/errors.js';
 import { NODE_TIMEOUT_MILLIS, shownUrl } from '#src/endpoints/http/ethereum/node.js';
-import { SLOW_MILLIS } from '#src/endpoints/http/ethereum/node-group.js';
+import { BEHIND_MILLIS, SLOW_MILLIS } from '#src/endpoints/http/ethereum/node-group.js';
 import { CHECK_MILLIS, findChain, Nodes } from '#src/endpoints/http/ethereum/nodes.js';
 import { Quota } from '#src/service/clients/quota.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
@@ -82,6 +82,19 @@ test('a slow node delays one call, and the calls stay with the next node until t
   assert.deepEqual(warnings, [
     'node 1 of chain 1 is slow, so node 2 takes over',
     'node 2 of chain 1 answers with status 500, so node 1 takes over',
+  ]);
+});
+
+test('a node that is behind gives way to the next, however many accounts report it', async () => {
+  const group = nodesOf(first, second).of(1)!;
+  for (const each of [group, group, nodesOf(first).of(1)!]) each.reportBehind();
+  await group.call('eth_gasPrice');
+  assert.deepEqual([callsOf(first), callsOf(second)], [[], ['eth_gasPrice']]);
+  clock.pass(BEHIND_MILLIS);
+  group.reportBehind();
+  assert.deepEqual(warnings, [
+    'node 1 of chain 1 is behind, so node 2 takes over',
+    'node 2 of chain 1 is behind, so node 1 takes over',
   ]);
 });
 

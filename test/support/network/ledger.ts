@@ -87,6 +87,8 @@ export class Ledger implements SharedNode {
     return this.mined.filter(({ status, from, to }) => status === 1 && to !== from).map(transferOf);
   }
 
+  reportBehind(): void {}
+
   async turn(): Promise<Disposable> {
     return { [Symbol.dispose]: () => {} };
   }

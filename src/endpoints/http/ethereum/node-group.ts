@@ -26,6 +26,8 @@ import { Lanes } from './rate-limit.js';
 export const SLOW_MILLIS = 3_000;
 /** The turns that one lane may hold. When a node begins to refuse a burst, only these are under way. */
 export const MAX_TURNS = 16;
+/** Several accounts can find one node behind, and their late reports must not count against the next node. */
+export const BEHIND_MILLIS = 60_000;
 
 export interface Member {
   /** The node's number in the settings. Messages use it, because the URL may be secret. */
@@ -51,6 +53,7 @@ export class NodeGroup implements SharedNode {
   readonly #changed = new Condition();
   #members: readonly Member[] = [];
   #current: HttpNode | undefined;
+  #behindAt = -Infinity;
 
   /** `warn` is called when another node takes over. */
   constructor(chain: number, context: NodeContext, warn: (reason: string) => void) {
@@ -100,6 +103,14 @@ export class NodeGroup implements SharedNode {
       await limit?.turn(lane, signal);
       if (!limit?.isPaused) return turn;
     }
+  }
+
+  reportBehind(): void {
+    const [last, next] = this.inTurn;
+    const now = this.#context.clock.millis();
+    if (next === undefined || now < this.#behindAt + BEHIND_MILLIS) return;
+    [this.#current, this.#behindAt] = [next.node, now];
+    this.#warn(`node ${last!.number} of chain ${this.chain} is behind, so node ${next.number} takes over`);
   }
 
   /**
