@@ -50,10 +50,19 @@ test('a payment that was counted for a nonce which it has lost is planned with t
 test('an approved payment says that its key is frozen at a named signer', () => assertNothingNew(1_006_102));
 
 test('a signer does not call a payment request done if a rejection has stopped its signing', async () => {
-  const { violations, trace } = await simulate(planOf(3_006_180));
+  const plan = planOf(3_006_180);
+  const [paying] = plan.steps as [Step];
+  // A first run finds the moment at which a signer passes its gate. The other cosigner then gets the rejection.
+  const { trace: calm } = await simulate({ ...plan, steps: [paying] });
+  const [gate, began] = [calm.all('signing')[0]!, calm.all('invoiced')[0]!];
+  const rejecting: Step = {
+    ...at(0, gate.party === 'bob' ? 'alice' : 'bob', { action: 'reject', approver: 'cleo', choice: 1 }),
+    at: paying.at + gate.time - began.time,
+  };
+  const { violations, trace } = await simulate({ ...plan, steps: [paying, rejecting] });
   assert.deepEqual(violations, []);
   const { subject: id } = trace.all('prohibited', { what: 'rejection' })[0]!;
-  const lastWords = ['dave', 'bob'].map((party) => trace.last('posted', { id, party })!.says);
+  const lastWords = ['dave', gate.party].map((party) => trace.last('posted', { id, party })!.says);
   assert.deepEqual(lastWords, ['rejected', 'undecided']);
 });
 
