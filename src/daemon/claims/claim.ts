@@ -50,6 +50,11 @@ export const orderSchema = paymentRefSchema.extend({
   client: clientNameField.optional(),
   by: z.string().max(64).optional(),
   since: timeField,
+  /** Set if approval was asked for it together with other payments: the sum of their `units` and its own. */
+  sum: z
+    .string()
+    .regex(/^[1-9]\d{0,81}$/)
+    .optional(),
   /** Of its `rows`, the `earlier` ones had been submitted in another way, and do not have this file's id. */
   file: z
     .strictObject({ id: keyHexField, name: fileNameField, row: rowField, rows: rowField, earlier: rowField })
