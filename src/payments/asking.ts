@@ -2,10 +2,12 @@
 
 import { AUTOMATIC_RULES } from '../approvals/rules/payment-rules.js';
 import { longestLifetimeOf } from '../config/settings.js';
+import { decimal } from '../content/amount.js';
 import { capOf, contentOf } from '../content/ethereum/transfer.js';
 import { groupsOf } from '../core/collections.js';
 import { asMpcError } from '../core/errors.js';
 import { reasonOf } from '../daemon/approvals/refusal.js';
+import { isSameOrder, type Order } from '../daemon/claims/claim.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import { paymentRequestOf } from '../daemon/validate-request.js';
 import { currentFees, estimateGas, type FeeWishes, ifFailing } from './fees.js';
@@ -39,6 +41,12 @@ import { grantOf, type State } from './state.js';
 const UNKNOWN_GAS = 100_000n;
 
 type JobRow = Row & { readonly job: Job };
+
+/** Explains a denial of a row that a rule might allow alone. */
+const sumText = ({ sum, decimals, asset }: Order): string =>
+  sum
+    ? `; a rule must allow the ${decimal(BigInt(sum), decimals)} ${asset} that were submitted together`
+    : '';
 
 export class Asking {
   /** Called when an approved payment request has been held up for a while. */
@@ -198,6 +206,11 @@ export class Asking {
     const asked = requests.flat().flatMap((piece) => piece.rows);
     for (const { job } of asked.filter((row) => !isNew(row)))
       this.#jobs.change(job, { needsApprovers: true });
+    // The holders store the order with their first promise, so whoever takes the payment over has its sum.
+    for (const piece of requests.flat())
+      for (const { job } of piece.rows)
+        if (piece.sum > BigInt(job.order.sum ?? job.order.units))
+          this.#jobs.change(job, { order: { ...job.order, sum: String(piece.sum) } });
     const leading = asked.filter(isNew).map(({ job }) => job);
     if (!(await this.#leading.lead(leading.filter(({ name }) => !parts.claims.hasBallot(name))))) return;
     const until = asked.length > 0 ? { until: clock.now().getTime() + longestLifetimeOf(settings) } : {};
@@ -209,9 +222,13 @@ export class Asking {
         },
       ] = request as [Piece<JobRow>];
       // A single payment that the rules deny becomes a request all the same, so that the denial is on record.
-      if (verdict?.is !== 'deny' || all.length === 1) await this.#ask(request, policy?.hash, until);
+      if (verdict?.is !== 'deny' || (all.length === 1 && !first!.order.sum))
+        await this.#ask(request, policy?.hash, until);
       else if (isNew(first!))
-        this.#jobs.move(first!.job, { is: 'failed', reason: reasonOf(verdict.refusal) });
+        this.#jobs.move(first!.job, {
+          is: 'failed',
+          reason: reasonOf(verdict.refusal) + sumText(first!.order),
+        });
     }
     for (const { ceilings } of free)
       for (const [{ job, gas }, fees] of ceilings)
@@ -242,13 +259,18 @@ export class Asking {
     const usual = recentQuoteOf(this.#parts, jobs[0]!)?.fees ?? (await currentFees(node));
     const rows: JobRow[] = [];
     for (const job of jobs) {
-      const { order, maxFee, tip, state } = job.stored;
-      const earlier = state.is === 'new' ? state.earlier : undefined;
+      // A peer that has got the same file at the same time may have planned it first.
+      const claimed = this.#parts.claims.store.get(job.name)?.order;
+      if (claimed?.sum && !job.order.sum && isSameOrder(claimed, job.order))
+        this.#jobs.change(job, { order: { ...job.order, sum: claimed.sum } });
+      const { order, maxFee, tip, state, isNeverAutomatic } = job.stored;
+      const earlierCeiling = state.is === 'new' ? state.earlierCeiling : undefined;
       if (job.stored.gas === undefined) {
         const gas = await estimateGas(node, order.from, contentOf(order)).catch(ifFailing(() => UNKNOWN_GAS));
         this.#jobs.change(job, { gas: String(gas) });
       }
-      rows.push({ job, order, maxFee, tip, usual, earlier, gas: BigInt(job.stored.gas ?? UNKNOWN_GAS) });
+      const gas = BigInt(job.stored.gas ?? UNKNOWN_GAS);
+      rows.push({ job, order, maxFee, tip, usual, gas, earlierCeiling, isNeverAutomatic });
     }
     return rows;
   }
@@ -287,10 +309,8 @@ export class Asking {
     // Approvers must not be asked for a row that was cancelled meanwhile.
     if (rows.some(([{ job }]) => job.state.is !== 'new')) return;
     const isPart = rows.length < all.length || pieces.some((piece) => piece.isPart);
-    for (const [row, fees] of rows) {
-      const { job, gas } = row;
-      const { approvals } = pieces.find(({ ceilings }) => ceilings.has(row))!;
-      const asked = { request: request.id, signers: [...signers], policy, approvals, isPart };
+    const asked = { request: request.id, signers: [...signers], policy, isPart };
+    for (const [{ job, gas }, fees] of rows) {
       this.#jobs.move(job, { is: 'planned', grant: { ceiling: String(gas * capOf(fees)), asked } }, '', {
         ...fields,
         needsApprovers: true,

@@ -41,6 +41,8 @@ const submittedSchema = z.strictObject({
   until: z.int().optional(),
   /** Set if it has had a payment request, at whichever party. */
   needsApprovers: z.literal(true).optional(),
+  /** Set if it has waited for approvers in version 0.5, whose orders have no `sum`. */
+  isNeverAutomatic: z.literal(true).optional(),
   /**
    * Set if another payment of the same call needed approvers and has failed. Repeating the call clears it.
    */
@@ -91,6 +93,7 @@ function upgraded(service: Service, stored: z.output<typeof jobSchema>): StoredJ
       : { is: 'signing', grant: {}, nonce, signing: fromSigningOf05(service, signing) };
   return {
     ...submitted,
+    isNeverAutomatic: submitted.needsApprovers,
     state:
       closing === undefined
         ? state

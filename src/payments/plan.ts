@@ -3,7 +3,8 @@
  * chain and asset are one piece, unless no rule allows that. No piece is made smaller to avoid approvers.
  *
  * The amounts alone decide which rules may allow a row. Fees can divide the rows further, but only under
- * those rules, so the gas price never lowers the number of approvers.
+ * those rules, so the gas price never lowers the number of approvers. A row that is planned again may be
+ * the small rest of a file, so only the rules that allow the `sum` of its order judge it.
  */
 
 import type { ApprovalPolicy, Rule } from '../approvals/policy.js';
@@ -11,7 +12,7 @@ import { aliasesOf, withoutLimits } from '../approvals/rules/payment-rules.js';
 import { expectedRuleOf } from '../approvals/rules/rules.js';
 import { hasLimit } from '../approvals/spending/limits.js';
 import type { SpendCount } from '../approvals/spending/spend-entries.js';
-import { larger } from '../content/amount.js';
+import { decimal, larger, unitsOf } from '../content/amount.js';
 import { COIN_DECIMALS } from '../content/ethereum/assets.js';
 import { contentOf } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
@@ -37,7 +38,6 @@ import {
 import type { PaymentParts } from './parts.js';
 import { type Draft, largestFitting, requestFor, verdictOn } from './requests.js';
 import { hasRulesOnlyAtPeers, signerOf, signersFor, tooFewSigners } from './signers.js';
-import type { Grant } from './state.js';
 
 /** Without a `fee` in its rule, a payment may pay this many times the present estimate. */
 const DEFAULT_CEILING = 10n;
@@ -54,7 +54,8 @@ export interface Row extends FeeWishes {
   readonly gas: bigint;
   readonly usual: Fees;
   /** Set if the payment is planned again. */
-  readonly earlier?: Grant | undefined;
+  readonly earlierCeiling?: string | undefined;
+  readonly isNeverAutomatic?: true | undefined;
 }
 
 export interface Piece<R extends Row> {
@@ -65,8 +66,8 @@ export interface Piece<R extends Row> {
   readonly ahead: readonly SpendCount[];
   /** The fees with which each row reaches its ceiling. */
   readonly ceilings: ReadonlyMap<R, Fees>;
-  /** The number of approvals of the rule that is expected to allow it. */
-  readonly approvals: number | undefined;
+  /** The sum for which its rules were chosen, in the asset's smallest unit. */
+  readonly sum: bigint;
   /** Whether its rules were chosen for what may be a larger sum. No other rule may then allow it. */
   readonly isPart: boolean;
   /** Whether a limit, a budget or the present fee would deny it in a new call. */
@@ -91,7 +92,7 @@ const pricingAt =
   ({ usual, tip, gas, maxFee }) =>
     within(feesAt(usual, percent, tip), gas, maxFee);
 const [usualFees, lowFees] = [pricingAt(USUAL_CAP), pricingAt(LOW_CAP)];
-const earlierFees: Pricing = (row) => within(lowFees(row), row.gas, row.earlier?.ceiling);
+const earlierFees: Pricing = (row) => within(lowFees(row), row.gas, row.earlierCeiling);
 
 const withoutFees = memoized(
   (policy: ApprovalPolicy): ApprovalPolicy => ({
@@ -112,7 +113,21 @@ const withOnly = (policy: ApprovalPolicy, isKept: (rule: Rule) => boolean): Appr
   rules: policy.rules.filter(isKept),
 });
 
-const earlierApprovalsOf = ({ earlier }: Row): number => earlier?.asked?.approvals ?? 0;
+const totalOf = (rows: readonly Row[]): bigint =>
+  rows.reduce((sum, { order }) => sum + BigInt(order.units), 0n);
+
+const earlierSumOf = (rows: readonly Row[]): bigint =>
+  rows.reduce((most, { order }) => larger(most, BigInt(order.sum ?? 0)), 0n);
+
+/** Removes the rules that would not allow what these rows of one asset were submitted with. */
+function eligibleFor(rows: readonly Row[], policy: ApprovalPolicy): ApprovalPolicy {
+  const sum = unitsOf(decimal(earlierSumOf(rows), rows[0]!.order.decimals));
+  const needsPeople = rows.some((row) => row.isNeverAutomatic);
+  return withOnly(policy, (rule) => {
+    const { amount, approvals } = withoutLimits(rule);
+    return (amount === undefined || unitsOf(amount) >= sum) && (approvals > 0 || !needsPeople);
+  });
+}
 
 /**
  * Throws the errors that a signing call would get before any rule is applied. `wereAsked` says that the rows
@@ -136,6 +151,7 @@ export async function planPieces<R extends Row>(
 
   /** Adds the pieces of the first attempt in which the fewest rows are denied. */
   const addBest = async (group: readonly R[], attempts: readonly Attempt[]): Promise<void> => {
+    const sum = larger(totalOf(group), earlierSumOf(group));
     let best: { made: Piece<R>[]; denied: number; ahead: readonly SpendCount[] } | undefined;
     for (const { pricing, under, mustWait } of attempts) {
       const priced = await judgeAt(pricing);
@@ -143,22 +159,14 @@ export async function planPieces<R extends Row>(
       let ahead = counted;
       for (const [some, verdict] of cut(group, (each) => priced(each, ahead, under))) {
         const rule = verdict && expectedRuleOf(policy!, verdict.judgement);
-        const gas = some.reduce((sum, each) => sum + each.gas, 0n);
+        const gas = some.reduce((all, each) => all + each.gas, 0n);
         const ceilings = some.map((row) => {
           // Rules that only the peers know may allow no more than the usual fee.
           const isTight = verdict ? verdict.is === 'deny' : isBlind && row.maxFee === undefined;
           return [row, isTight ? pricing(row) : ceilingOf(row, pricing(row), rule?.fee, gas)] as const;
         });
-        const isPart = some.length < group.length || earlierApprovalsOf(some[0]!) > 0;
-        made.push({
-          rows: some,
-          verdict,
-          ahead,
-          ceilings: new Map(ceilings),
-          approvals: rule?.approvals,
-          isPart,
-          mustWait,
-        });
+        const isPart = totalOf(some) < sum || some.some((row) => row.isNeverAutomatic);
+        made.push({ rows: some, verdict, ahead, ceilings: new Map(ceilings), sum, isPart, mustWait });
         ahead = verdict?.after() ?? ahead;
       }
       const denied = made.filter(isDenied).length;
@@ -170,7 +178,7 @@ export async function planPieces<R extends Row>(
   };
 
   const widest = policy && withoutFees(wereAsked ? withRoom(policy) : policy);
-  for (const alike of groupsOf(rows, (row) => `${assetKeyOf(row)} ${earlierApprovalsOf(row)}`))
+  for (const alike of groupsOf(rows, assetKeyOf))
     for (const [group, verdict] of cut(alike, (some) => judge(some, counted, widest))) {
       const byAmounts = (under: ApprovalPolicy): Verdict =>
         withoutFees(under) === widest ? verdict! : judge(group, counted, withoutFees(under))!;
@@ -188,29 +196,25 @@ interface Attempt {
 
 const AS_NEW: Attempt = { pricing: usualFees, mustWait: false };
 
-/**
- * Returns the ways to plan rows under the rules that allow their sum, the best first. Rows that are asked
- * for again may be the small rest of a file, so they keep their number of approvers while a rule has as many.
- */
+/** Returns the ways to plan rows under the rules that allow their sum, the best first. */
 function attemptsFor(
   rows: readonly Row[],
   policy: ApprovalPolicy,
   wereAsked: boolean,
   byAmounts: (under: ApprovalPolicy) => Verdict,
 ): Attempt[] {
-  for (let least = earlierApprovalsOf(rows[0]!); least >= 0; least -= 1)
-    for (const mustWait of wereAsked ? [false, true] : [false]) {
-      const tiers = least === 0 ? policy : withOnly(policy, ({ approvals }) => approvals >= least);
-      const all = mustWait ? withRoom(tiers) : tiers;
-      const verdict = byAmounts(all);
-      if (verdict.is === 'deny') continue;
-      const fitting = rows.length > 1 ? fittingRules(verdict) : undefined;
-      const under = fitting ? withOnly(all, ({ name }) => fitting.includes(name)) : all;
-      const attempts = [usualFees, lowFees].map((pricing) => ({ pricing, under, mustWait }));
-      if (rows.some(({ earlier }) => earlier)) attempts.push({ pricing: earlierFees, under, mustWait: true });
-      if (wereAsked) attempts.push({ pricing: usualFees, under: withoutFees(under), mustWait: true });
-      return attempts;
-    }
+  for (const mustWait of wereAsked ? [false, true] : [false]) {
+    const all = mustWait ? withRoom(policy) : policy;
+    const verdict = byAmounts(all);
+    if (verdict.is === 'deny') continue;
+    const fitting = rows.length > 1 ? fittingRules(verdict) : undefined;
+    const under = fitting ? withOnly(all, ({ name }) => fitting.includes(name)) : all;
+    const attempts = [usualFees, lowFees].map((pricing) => ({ pricing, under, mustWait }));
+    if (rows.some((row) => row.earlierCeiling))
+      attempts.push({ pricing: earlierFees, under, mustWait: true });
+    if (wereAsked) attempts.push({ pricing: usualFees, under: withoutFees(under), mustWait: true });
+    return attempts;
+  }
   return [AS_NEW];
 }
 
@@ -239,8 +243,13 @@ async function judgeFor<R extends Row>(
   const whole = await trialFor(parts, drafts, client, []);
   // Without their tags, the rules judge the messages like any others, with all limits.
   const messages = new Map(rows.map((row, at) => [row, { ...whole.messages[at]!, payment: undefined }]));
-  return (some, ahead, policy) =>
-    verdictOn(parts, { ...whole, messages: some.map((row) => messages.get(row)!) }, ahead, policy);
+  return (some, ahead, policy = parts.service.context.policyApprovals.file.policy) =>
+    verdictOn(
+      parts,
+      { ...whole, messages: some.map((row) => messages.get(row)!) },
+      ahead,
+      policy && eligibleFor(some, policy),
+    );
 }
 
 /** Yields the largest runs of rows that `judge` does not deny, and each denied row alone. */
@@ -288,8 +297,12 @@ export function requestsFor<R extends Row>(
 ): { readonly requests: Piece<R>[][]; readonly free: Piece<R>[] } {
   const [requests, free]: [Piece<R>[][], Piece<R>[]] = [[], []];
   for (const piece of pieces.toSorted((a, b) => Number(needsNobody(a)) - Number(needsNobody(b)))) {
-    const asset = assetKeyOf(piece.rows[0]!);
-    const fits = (other: Piece<R>): boolean => !isDenied(other) && assetKeyOf(other.rows[0]!) !== asset;
+    const [row] = piece.rows as [R];
+    // A rule may cover an asset on all chains. If one piece needs it, it cannot be left out for the other.
+    const fits = (other: Piece<R>): boolean =>
+      !isDenied(other) &&
+      assetKeyOf(other.rows[0]!) !== assetKeyOf(row) &&
+      !((piece.isPart || other.isPart) && other.rows[0]!.order.asset === row.order.asset);
     const request = isDenied(piece) ? undefined : requests.find((others) => others.every(fits));
     if (request !== undefined) request.push(piece);
     else if (needsNobody(piece)) free.push(piece);

@@ -146,8 +146,8 @@ export class Readiness {
       const rows = (asked ? this.#jobs.ofRequest(asked.request) : [job])
         .filter((each) => assetKeyOf(each) === assetKeyOf(job))
         .map((each) => {
-          const { order, tip, state, gas: units = gas } = each.stored;
-          return { job: each, order, tip, usual, gas: BigInt(units), earlier: grantOf(state) };
+          const { order, tip, isNeverAutomatic, gas: units = gas } = each.stored;
+          return { job: each, order, tip, usual, gas: BigInt(units), isNeverAutomatic };
         });
       if (rows.length === 0) return '';
       const pieces = await planPieces(

@@ -19,8 +19,6 @@ const grantSchema = z.strictObject({
       signers: z.array(z.string()),
       /** The hash of the approval policy under which it was made. */
       policy: z.string().optional(),
-      /** The number of approvals of the rule that is expected to allow the payment. */
-      approvals: z.int().optional(),
       /** Set if the request may have only a part of the rows whose sum has decided on its rules. */
       isPart: z.boolean().optional(),
     })
@@ -40,12 +38,12 @@ export type Signing = Readonly<z.output<typeof signingSchema>>;
 export const stateSchema = z.discriminatedUnion('is', [
   /**
    * The payment must be planned. `mustAsk` gives it a payment request even if the rules need nobody.
-   * `earlier` is the grant that it has lost.
+   * `earlierCeiling` is that of the grant that it has lost.
    */
   z.strictObject({
     is: z.literal('new'),
     mustAsk: z.literal(true).optional(),
-    earlier: grantSchema.optional(),
+    earlierCeiling: z.string().optional(),
   }),
   /** A peer leads the payment. */
   z.strictObject({ is: z.literal('watching'), leader: z.string() }),
@@ -114,7 +112,9 @@ export function next(state: State, change: Change): State {
         ? { is: 'new' }
         : { is: 'unsigned', grant: state.grant, tried: state.nonce };
     case 'void':
-      return 'grant' in state ? { is: 'new', mustAsk: change.mustAsk, earlier: state.grant } : state;
+      return 'grant' in state
+        ? { is: 'new', mustAsk: change.mustAsk, earlierCeiling: state.grant.ceiling }
+        : state;
     case 'followed':
       if (
         state.is === 'watching' ? state.leader === change.leader : state.is === 'closing' && state.isCancelled

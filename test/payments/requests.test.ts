@@ -8,6 +8,8 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { nameOf } from '#src/daemon/claims/claim.js';
 import { reshare } from '#src/party/operations/reshare.js';
+import { jobSchema } from '#src/payments/jobs.js';
+import { type Piece, type Row, requestsFor } from '#src/payments/plan.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import { freezeAt } from '../support/approvals/freezes.js';
@@ -571,19 +573,20 @@ const PETTY = [
   { ...RULES[1], name: 'payroll', amount: '4', approvals: 2, to: '@payees' },
 ];
 
-test('cancelling rows one by one does not pay the rest without approvers, until it is repeated', async () => {
+test('cancelling rows one by one does not pay the rest without approvers, even if it is repeated', async () => {
   const cluster = await start(PETTY);
   const payments = rows('1', '1');
   for (const self of ['alice', 'bob']) await cluster.run(self, 'pay', { payments });
   await cluster.run('alice', 'cancel-payment', { id: 'row-0' });
   await cluster.pass(40_000);
   assert.equal((await cluster.get('alice', 'row-1')).reason, 'waits for approval');
-  // The party that takes over judges the last row alone.
   await cluster.kill('alice');
   await cluster.pass(45_000);
-  assert.match((await cluster.get('bob', 'row-1')).reason!, /repeat it to pay it/);
-  await cluster.run('bob', 'pay', { payments });
-  await cluster.reaches('bob', 'row-1', 'paid');
+  for (const self of ['bob', 'charlie']) {
+    await cluster.run(self, 'pay', { payments: [payments[1]] });
+    await cluster.pass(5_000);
+    assert.equal((await cluster.get(self, 'row-1')).reason, 'waits for approval');
+  }
 });
 
 test('two parties do not pass a row of a withdrawn file back and forth', async () => {
@@ -601,10 +604,9 @@ test('two parties do not pass a row of a withdrawn file back and forth', async (
 
 test('a repeated row of a withdrawn file does not wait for the rows that nobody has repeated', async () => {
   const cluster = await start(PETTY);
-  const payments = rows('1', '0.5', '0.5', '1');
+  const payments = rows('4', '0.5', '0.5');
   for (const self of ['alice', 'bob']) await cluster.run(self, 'pay', { payments });
   await cluster.run('bob', 'cancel-payment', { id: 'row-0' });
-  await cluster.run('bob', 'cancel-payment', { id: 'row-3' });
   await cluster.kill('alice');
   await cluster.pass(45_000);
   await cluster.run('bob', 'pay', { payments: [payments[1]] });
@@ -681,6 +683,70 @@ test('a file that is cut for its fees keeps the approvers of its sum', async () 
     await change();
     await cluster.pass(5_000);
     assert.equal(await waitingRequests(cluster, 'alice', 2), 2);
+  }
+});
+
+test('the rest of a file keeps the tier of each asset in a speed-up, and at a party that gets only that rest', async () => {
+  const cluster = await start([
+    RULES[0]!,
+    { ...PAYROLL, name: 'routine', perDay: '3' },
+    { ...PAYROLL, including: 'cleo' },
+  ]);
+  const payments = [...rows('2', '2'), { id: 'coin', amount: '1', asset: 'ETH', to: ACME }];
+  await submit(cluster, payments);
+  await cluster.run('alice', 'cancel-payment', { id: 'row-1' });
+  cluster.approve(await speedUp(cluster, 'row-0'));
+  await cluster.pass(5_000);
+  await cluster.kill('alice');
+  const [rest] = (await cluster.run('bob', 'pay', { payments: [payments[0], payments[2]] })).payments;
+  cluster.approve(rest!.request!, 'bob', 'charlie');
+  await cluster.pass(5_000);
+  assert.equal(await waitingRequests(cluster, 'bob', 1), 1);
+  const bob = cluster.daemons.at('bob');
+  bob.context.statements.decide(rest!.request!, decisionAt(bob, 'cleo', rest!.request!));
+  for (const id of ['row-0', 'coin']) await cluster.reaches('bob', id, 'paid');
+});
+
+test('a part of a file shares no request with the same asset on another chain', () => {
+  const piece = (chain: number, isPart: boolean): Piece<Row> => {
+    const rows: readonly object[] = [{ order: { chain, asset: 'ETH' } }];
+    return { rows, isPart } as Piece<Row>;
+  };
+  for (const isPart of [false, true])
+    assert.equal(
+      requestsFor([piece(1, isPart), piece(10, false)], () => false).requests.length,
+      isPart ? 2 : 1,
+    );
+});
+
+test('a waiting file fails if no rule allows its sum any more, and is paid if a looser rule does', async () => {
+  for (const [change, state] of [
+    [{ to: [`0x${'36'.repeat(20)}`] }, 'failed'],
+    [{ amount: '1.8' }, 'failed'],
+    [{ name: 'looser', approvals: 0 }, 'paid'],
+  ] as const) {
+    const cluster = await start(PETTY);
+    await submit(cluster, rows('1', '1'));
+    await install(cluster, [PETTY[0]!, { ...PETTY[1], ...change }]);
+    const { reason } = await cluster.reaches('alice', 'row-1', state);
+    if (state === 'failed') assert.match(reason!, /must allow the 2 USDC/);
+  }
+});
+
+test("a stored job without a sum gets its claim's, and one that has waited in 0.5 is never automatic", async () => {
+  for (const isOld of [false, true]) {
+    const cluster = await start(PETTY);
+    await submit(cluster, rows('1', '1'));
+    const { context, daemon } = cluster.daemons.at('bob');
+    const claim = daemon.claims.store.get(nameOf({ key: cluster.key, path: '', id: 'row-0' }))!;
+    const order = { ...claim.order, id: isOld ? 'old' : 'row-0', sum: undefined };
+    const job = { order, owner: '', since: order.since, call: 'call', needsApprovers: isOld || undefined };
+    context.journal.table('payment jobs', jobSchema).put(nameOf(order), job);
+    await context.synced();
+    for (const self of ['alice', 'bob']) await cluster.kill(self);
+    await cluster.up('bob');
+    await cluster.pass(45_000);
+    assert.equal((await cluster.get('bob', order.id)).reason, 'waits for approval');
   }
 });
 

@@ -137,7 +137,7 @@ export const mutants: readonly Mutant[] = [
     file: 'payments/jobs',
     edits: [['this.stored.isWithdrawn === true &&', 'false &&']],
     test: 'payments/requests',
-    named: 'cancelling rows one by one',
+    named: 'a repeated row of a withdrawn file',
   },
   {
     name: 'file: a part is planned without the rows that a peer leads',

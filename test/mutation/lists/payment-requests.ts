@@ -148,9 +148,30 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a part of a file is asked for again with fewer approvers',
     file: 'payments/plan',
-    edits: [['approvals >= least', 'true']],
+    edits: [['unitsOf(amount) >= sum', 'true']],
     test: 'payments/requests',
-    named: 'cut for its fees',
+    named: 'keeps the tier of each asset',
+  },
+  {
+    name: 'a party that takes over ignores the sum in the claim',
+    file: 'payments/asking',
+    edits: [['claimed?.sum &&', 'false &&']],
+    test: 'payments/requests',
+    named: 'job without a sum',
+  },
+  {
+    name: 'the upgrade makes a waiting payment automatic',
+    file: 'payments/plan',
+    edits: [['!needsPeople', 'true']],
+    test: 'payments/requests',
+    named: 'job without a sum',
+  },
+  {
+    name: 'the rule of another chain allows a part of a file',
+    file: 'payments/plan',
+    edits: [['piece.isPart || other.isPart', 'false']],
+    test: 'payments/requests',
+    named: 'same asset on another chain',
   },
   {
     name: 'a request for a part of a file outlives its policy',
