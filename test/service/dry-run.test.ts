@@ -91,7 +91,7 @@ test('a used limit counts, for the active policy and for a draft', async () => {
   const items = [ether('1')];
   const answer = await tried(items);
   assert.equal(brief(answer), 'waiting: large waits, small refuses');
-  assert.deepEqual(await tried(items, { draft: { text: POLICY } }), answer);
+  assert.deepEqual({ warnings: undefined, ...(await tried(items, { draft: { text: POLICY } })) }, answer);
   const under = async (perDay: string) =>
     (await tried(items, { draft: { text: policyWith({ ...SMALL, perDay }) } })).decision;
   assert.deepEqual([await under('1.9'), await under('2')], ['rejected', 'approved']);

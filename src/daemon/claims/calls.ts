@@ -58,8 +58,9 @@ export class Calls {
     try {
       for (const peer of awaited) post(peer, 'claim-call', { ...call, call: number });
       await synced();
+      const isBallot = call.step !== 'read' && call.step !== 'ask';
       const isNeeded = (party: PartyName): boolean =>
-        'payments' in call || votes.size < majorityOf(call.holders) || disks.conditionOf(party) === 'ok';
+        !isBallot || votes.size < majorityOf(call.holders) || disks.conditionOf(party) === 'ok';
       await this.#condition.until(() => ![...awaited].some(isNeeded) || isEnough(votes, awaited), signal);
       return votes;
     } finally {
