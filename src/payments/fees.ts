@@ -2,7 +2,7 @@
 
 import { larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import { COIN_DECIMALS } from '../content/ethereum/assets.js';
-import { capOf, type TransactionContent } from '../content/ethereum/transfer.js';
+import { capOf, type TransactionContent, tipOf } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { MpcError } from '../core/errors.js';
 import { type ChainNode, NodeRefusal } from '../service/ethereum/chain-node.js';
@@ -60,8 +60,6 @@ export const ifFailing =
   };
 
 export const smaller = (a: bigint, b: bigint): bigint => (a < b ? a : b);
-
-export const tipOf = (fees: Fees): bigint => ('gasPrice' in fees ? fees.gasPrice : fees.maxPriorityFeePerGas);
 
 /** Returns fees of the form of `like`. A single price is paid in full, so it is the tip. */
 export const feesLike = (like: Fees, cap: bigint, tip: bigint): Fees =>

@@ -14,7 +14,7 @@ import { hasLimit } from '../approvals/spending/limits.js';
 import type { SpendCount } from '../approvals/spending/spend-entries.js';
 import { decimal, larger, unitsOf } from '../content/amount.js';
 import { COIN_DECIMALS } from '../content/ethereum/assets.js';
-import { contentOf } from '../content/ethereum/transfer.js';
+import { contentOf, tipOf } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { lowestHighFee } from '../content/outflows.js';
 import { getOrInsert, groupsOf } from '../core/collections.js';
@@ -30,7 +30,6 @@ import {
   LOW_CAP,
   priceOf,
   smaller,
-  tipOf,
   USUAL_CAP,
   wishesOf,
   within,

@@ -8,7 +8,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { larger, roundedUp } from '../content/amount.js';
-import { cancellationOf, capOf, contentOf, isSameContent, parsePlain } from '../content/ethereum/transfer.js';
+import {
+  cancellationOf,
+  capOf,
+  contentOf,
+  isSameContent,
+  parsePlain,
+  tipOf,
+} from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { anyOf } from '../core/abort-signal.js';
 import { fromHex } from '../core/bytes.js';
@@ -38,7 +45,6 @@ import {
   ifFailing,
   LOW_CAP,
   priceOf,
-  tipOf,
   USUAL_CAP,
   within,
 } from './fees.js';

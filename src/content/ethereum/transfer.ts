@@ -107,6 +107,9 @@ function plainOf({
 
 /** The highest price of gas that a transaction may pay. */
 export const capOf = (fees: Fees): bigint => ('gasPrice' in fees ? fees.gasPrice : fees.maxFeePerGas);
+
+export const tipOf = (fees: Fees): bigint => ('gasPrice' in fees ? fees.gasPrice : fees.maxPriorityFeePerGas);
+
 export type MinedTransfer = Pick<SignedTransfer, 'from' | 'nonce' | keyof TransactionContent>;
 
 /** Reads a transaction without checking its signature, because a receipt has shown that it is `from`'s. */

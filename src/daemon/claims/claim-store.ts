@@ -6,13 +6,13 @@
 import { z } from 'zod';
 import { boundsOf, type Clock } from '../../core/clock.js';
 import { bisect } from '../../core/collections.js';
+import { DAY_MILLIS } from '../../core/duration.js';
 import type { PartyName } from '../../core/errors.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 import { type Claim, claimSchema, nameOf, noncesOf, type Order } from './claim.js';
 import type { Copy } from './claim-messages.js';
 import { outcomeSchema, type Progress, progressSchema } from './progress.js';
 
-export const DAY_MILLIS = 86_400_000;
 export const KEPT_DAYS = 400;
 
 /** The maximum number of kept ids that one party has introduced. */

@@ -9,6 +9,7 @@ import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { boundsOf } from '../../core/clock.js';
+import { DAY_MILLIS } from '../../core/duration.js';
 import type { PartyName } from '../../core/errors.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
 import { inForce } from '../../party/sharings.js';
@@ -20,7 +21,7 @@ import type { DaemonContext } from '../context.js';
 import { connectedPeers } from '../peer-states.js';
 import { type Claim, KEY_PREFIX_LENGTH, keyPrefixOf } from './claim.js';
 import { type ClaimMessage, MAX_BATCH, MAX_KEYS, type Standing, standingSchema } from './claim-messages.js';
-import { type ClaimStore, DAY_MILLIS, KEPT_DAYS } from './claim-store.js';
+import { type ClaimStore, KEPT_DAYS } from './claim-store.js';
 import { isBehind, needsOf } from './standing.js';
 import { majorityOf } from './votes.js';
 

@@ -5,7 +5,7 @@
  *
  * Each function that a holder applies returns its new claim, or undefined if it refuses.
  */
-import { capOf } from '../../content/ethereum/transfer.js';
+import { capOf, tipOf } from '../../content/ethereum/transfer.js';
 import { type Ballot, type Binding, boundOf, type Claim, compareBallots, isSameOrder } from './claim.js';
 import type { ProvenTransaction } from './proof.js';
 
@@ -91,10 +91,8 @@ function isLater(one: Claim, other: Claim, winsTie: boolean): boolean {
  * be undone. Otherwise the higher fee wins, which is the one that the next replacement must outbid.
  */
 export function outranks(a: ProvenTransaction, b: ProvenTransaction): boolean {
-  const tipOf = ({ fees }: ProvenTransaction): bigint =>
-    'gasPrice' in fees ? fees.gasPrice : fees.maxPriorityFeePerGas;
   if (a.isCancellation !== b.isCancellation) return a.isCancellation;
-  const lead = tipOf(a) - tipOf(b) || capOf(a.fees) - capOf(b.fees);
+  const lead = tipOf(a.fees) - tipOf(b.fees) || capOf(a.fees) - capOf(b.fees);
   return lead === 0n ? a.hash > b.hash : lead > 0n;
 }
 
