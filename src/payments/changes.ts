@@ -12,7 +12,8 @@ import { ANSWER_MILLIS, type Lookup } from './lookup.js';
 import { idText, type PaymentParts, TAKEOVER_MILLIS, waitsForText } from './parts.js';
 import { Payer } from './payer.js';
 import type { Queues } from './queues.js';
-import type { ReplacementKind, Replacements } from './replacements.js';
+import type { ReplacementKind } from './replacement-drafts.js';
+import type { Replacements } from './replacements.js';
 import { grantOf, requestOf } from './state.js';
 import { nameOfHead } from './tracker.js';
 

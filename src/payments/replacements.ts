@@ -7,53 +7,38 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { larger, roundedUp } from '../content/amount.js';
-import {
-  cancellationOf,
-  capOf,
-  contentOf,
-  isSameContent,
-  parsePlain,
-  tipOf,
-} from '../content/ethereum/transfer.js';
-import type { Fees } from '../content/ethereum/unsigned.js';
+import { capOf, parsePlain } from '../content/ethereum/transfer.js';
 import { anyOf } from '../core/abort-signal.js';
 import { fromHex } from '../core/bytes.js';
-import { groupsOf } from '../core/collections.js';
 import { type Condition, Semaphore } from '../core/condition.js';
-import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
+import { MpcError, type PartyName } from '../core/errors.js';
 import { MAX_ITEMS } from '../crypto/signatures/fields.js';
-import { boundOf, MAX_EARLIER, type NonceBinding, nameOf, type Order } from '../daemon/claims/claim.js';
+import { boundOf, MAX_EARLIER, nameOf } from '../daemon/claims/claim.js';
 import type { Question } from '../daemon/claims/claim-messages.js';
-import type { Progress } from '../daemon/claims/progress.js';
-import type { ProvenTransaction } from '../daemon/claims/proof.js';
 import { approvalRequest } from '../daemon/validate-request.js';
-import type { ChainNode } from '../service/ethereum/chain-node.js';
-import {
-  accountOf,
-  isPending,
-  type TrackedTransaction,
-  transactionsOf,
-} from '../service/ethereum/transaction-store.js';
+import { accountOf } from '../service/ethereum/transaction-store.js';
 import type { JournalTable } from '../storage/journal/journal.js';
 import { coveringSigners, hasRows, isOpenTo, type Judged, judge } from './cover.js';
-import {
-  estimateGas,
-  type FeeWishes,
-  feesAt,
-  feesLike,
-  ifFailing,
-  LOW_CAP,
-  priceOf,
-  USUAL_CAP,
-  within,
-} from './fees.js';
-import { type CostedOrder, coinOfChain, type Funds, feeText, fundsFor, lackOf } from './funds.js';
+import { type FeeWishes, feesAt, LOW_CAP, USUAL_CAP } from './fees.js';
+import { coinOfChain, feeText, fundsFor } from './funds.js';
 import { fromSigningOf05, signingOf05Schema } from './jobs.js';
 import { lagOf } from './lag.js';
 import { ANSWER_MILLIS } from './lookup.js';
-import { idText, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
+import { idText, isFault, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import type { Payer } from './payer.js';
+import {
+  draftOf,
+  isUnderpriced,
+  kindField,
+  originOf,
+  outbids,
+  poolOf,
+  type ReplacementKind,
+  raised,
+  type Sent,
+  sentFrom,
+  sentOf,
+} from './replacement-drafts.js';
 import {
   clientOf,
   type Draft,
@@ -67,22 +52,14 @@ import {
   withdraw,
 } from './requests.js';
 import { type Signing, signingSchema } from './state.js';
-import { nameOfHead, type Tracker } from './tracker.js';
+import { type Stuck, StuckPayments } from './stuck.js';
+import type { Tracker } from './tracker.js';
 
-/** How long a transaction with too low a tip may stay unmined, and the pause after a replacement. */
-const STUCK_MILLIS = 30_000;
 /** A request that needs nobody names its signers, so it must not wait for long if one of them goes away. */
 const SIGNING_MILLIS = 60_000;
-/** How nodes say that a transaction has less gas than it needs, as on Arbitrum when Ethereum's fees rise. */
-const TOO_LITTLE_GAS = /gas too low|intrinsic gas|floor data gas/i;
-/** How nodes say that they keep another transaction with the nonce, such as a simultaneous speed-up. */
-const OUTBID = /replacement.*(underpriced|too low|not ?allowed)|could not replace/i;
-
 /** The longest `by` that the tag of a payment takes. */
 const MAX_CALLER_LENGTH = 64;
 
-const kindField = z.enum(['speed-up', 'cancel']);
-export type ReplacementKind = z.output<typeof kindField>;
 export const replacementSchema = z.strictObject({
   kind: kindField,
   signing: z.union([signingSchema, signingOf05Schema]),
@@ -93,27 +70,6 @@ export const replacementSchema = z.strictObject({
 });
 type Replacement = Omit<z.output<typeof replacementSchema>, 'signing'> & { readonly signing: Signing };
 
-/** Nodes take a replacement only if it raises each fee by a tenth, and some ask for an eighth. */
-const raised = (wei: bigint): bigint => wei + wei / 8n + 1n;
-
-const outbids = (fees: Fees, other: Fees): boolean =>
-  capOf(fees) >= raised(capOf(other)) && tipOf(fees) >= raised(tipOf(other));
-
-/** A sent payment whose transaction this party has checked. */
-interface Sent {
-  readonly order: Order;
-  readonly binding: NonceBinding;
-  readonly proven: ProvenTransaction;
-  readonly progress: Progress;
-  /** The node's error for the transaction, and the monotonic time since which it is known to be unmined. */
-  readonly nodeError?: string | undefined;
-  readonly since?: number | undefined;
-}
-
-interface Pool {
-  replace(draft: Draft): MpcError | undefined;
-}
-
 /** Who asks for a replacement. With `peer`, it is a caller of that party. */
 interface Caller extends Pick<Payer, 'client' | 'by' | 'owner'> {
   readonly peer?: { readonly name: PartyName; readonly client: string | undefined };
@@ -123,21 +79,22 @@ export class Replacements {
   readonly #parts: PaymentParts;
   readonly #tracker: Tracker;
   readonly #news: Condition;
+  readonly #stuck: StuckPayments;
   readonly #table: JournalTable<z.output<typeof replacementSchema>>;
   /** The replacements that are not signed yet, by the name of the payment. */
   readonly #open = new Map<string, Replacement>();
   readonly #lock = new Semaphore(1);
   /** The peers whose replacement is being prepared. Each gets one at a time, so none can occupy the lock. */
   readonly #served = new Set<PartyName>();
-  /** The accounts that may have unmined payments of this party, and those that are being checked. */
-  readonly #accounts = new Set<string>();
-  /** For each unmined transaction, the monotonic times of its first check and of the next. */
-  readonly #times = new WeakMap<TrackedTransaction, { readonly since: number; next: number }>();
 
   constructor(parts: PaymentParts, tracker: Tracker, news: Condition) {
     this.#news = news;
     this.#parts = parts;
     this.#tracker = tracker;
+    this.#stuck = new StuckPayments(parts, news, {
+      isBeingReplaced: (name) => this.#open.has(name),
+      replace: (all) => this.#replace(all),
+    });
     this.#table = parts.service.context.journal.table('payment replacements', replacementSchema);
     for (const name of this.#table.keys()) {
       const { signing, ...stored } = this.#table.getIfIntact(name) ?? {};
@@ -167,15 +124,9 @@ export class Replacements {
   }
 
   resume(): void {
-    const { service, claims } = this.#parts;
     for (const request of new Set(Array.from(this.#open.values(), ({ signing }) => signing.request)))
       this.#follow(request);
-    for (const { head } of transactionsOf(service.context).all.filter(isPending))
-      this.#watch(accountOf(head));
-    claims.store.watchers.add((_, claim) => {
-      if (claim.isChosen && boundOf(claim) && claim.promised.party === service.context.self)
-        this.#watch(accountOf(claim.order));
-    });
+    this.#stuck.resume();
   }
 
   /** Whether a replacement waits for this request. */
@@ -192,7 +143,7 @@ export class Replacements {
     using _turn = await this.#lock.enter(parts.service.context.signal);
     const waiting = this.#open.get(name);
     if (waiting?.kind === kind && (wishes.maxFee ?? wishes.tip) === undefined) return;
-    const sent = await this.#sent(name);
+    const sent = await sentOf(parts, name);
     if (sent === undefined)
       throw new MpcError('USAGE', 'there is no payment with that id: a peer has forged its transaction');
     const { order, proven, binding, progress } = sent;
@@ -238,7 +189,7 @@ export class Replacements {
         },
       );
     // A node would refuse the speed-up, and the transaction that it replaces is not sent again.
-    const pool = kind === 'speed-up' ? await this.#poolOf(order, funds) : undefined;
+    const pool = kind === 'speed-up' ? await poolOf(parts, order, funds) : undefined;
     const lack = pool?.replace(drafts[0]!);
     if (lack) throw lack;
     if (payer.peer && !isOpenTo(parts, payer.peer.name, payer.peer.client, best!))
@@ -259,7 +210,7 @@ export class Replacements {
     }
     let all = [sent];
     if (kind === 'speed-up' && !best!.needsNobody && !best!.denial) {
-      const others = (await this.#sentFrom(order, funds.latest)).filter(
+      const others = (await sentFrom(parts, order, funds.latest)).filter(
         (each) =>
           each.order.id !== order.id &&
           !each.binding.stops &&
@@ -322,7 +273,7 @@ export class Replacements {
       patience.abort(new MpcError('TIMEOUT', 'the wait is over')),
     );
     await this.#news.until(isReplaced, patience.signal).catch(() => {});
-    const sent = isReplaced() ? await this.#sent(name) : undefined;
+    const sent = isReplaced() ? await sentOf(this.#parts, name) : undefined;
     if (sent?.proven.isCancellation !== (kind === 'cancel')) return false;
     claims.store.setProgress(name, { replacement: { kind, state: 'sent', request: sent.binding.request } });
     return true;
@@ -345,177 +296,8 @@ export class Replacements {
     }
   }
 
-  async #sent(name: string): Promise<Sent | undefined> {
-    const { claims } = this.#parts;
-    const claim = claims.store.get(name);
-    const proven = claim?.isChosen && boundOf(claim) ? await claims.prove(claim) : undefined;
-    return (
-      proven && {
-        order: claim!.order,
-        binding: boundOf(claim)!,
-        proven,
-        progress: claims.store.progressOf(name) ?? {},
-      }
-    );
-  }
-
-  /** Returns the account's payments from the nonce `first` on, whichever party has sent them. */
-  async #sentFrom(account: Order, first: number): Promise<Sent[]> {
-    const all: Sent[] = [];
-    for (let nonce = first; nonce < first + MAX_ITEMS; nonce += 1) {
-      const { order } = this.#parts.claims.holderOf(account, nonce) ?? {};
-      const sent = order && (await this.#sent(nameOf(order)));
-      if (sent) all.push(sent);
-    }
-    return all;
-  }
-
-  /**
-   * A node takes a replacement only if the account's coin covers it together with all other unmined
-   * transactions. `replace` returns the error if it does not, and otherwise counts the draft from then on.
-   */
-  async #poolOf(account: Order, funds: Funds): Promise<Pool> {
-    const parts = this.#parts;
-    const costs = new Map<number, CostedOrder>();
-    const costOf = (
-      order: Order,
-      { gas, fees }: Pick<Draft, 'gas' | 'fees'>,
-      hasAmount: boolean,
-    ): CostedOrder => ({
-      order: hasAmount ? order : { ...order, units: '0' },
-      maxFee: gas * capOf(fees),
-    });
-    for (const { order, binding, proven } of await this.#sentFrom(account, funds.latest))
-      costs.set(binding.nonce, costOf(order, proven, !proven.isCancellation && !order.token));
-    return {
-      replace: (draft) => {
-        const { order, nonce, content } = draft;
-        const pays = !isSameContent(content!, cancellationOf(order.from));
-        const others = [...costs].flatMap(([each, cost]) => (each === nonce ? [] : cost));
-        const lack = lackOf(parts, funds, [costOf(order, draft, pays)], others);
-        if (lack === undefined) costs.set(nonce, costOf(order, draft, pays && !order.token));
-        return lack;
-      },
-    };
-  }
-
-  #pending(account: string): TrackedTransaction[] {
-    const all = transactionsOf(this.#parts.service.context).activeOf(account);
-    const newest = new Map(
-      all
-        .filter((each) => isPending(each) && each.head.paymentId !== undefined)
-        .map((each) => [each.head.nonce, each]),
-    );
-    return [...newest.values()];
-  }
-
-  /** Returns the payments that this party is sending, and that are neither stopped nor being replaced. */
-  async #unmined(account: string, isWanted: (tracked: TrackedTransaction) => boolean): Promise<Sent[]> {
-    const all: Sent[] = [];
-    for (const tracked of this.#pending(account)) {
-      const name = nameOfHead(tracked.head);
-      const sent =
-        tracked.head.stopped || this.#open.has(name) || !isWanted(tracked)
-          ? undefined
-          : await this.#sent(name);
-      if (sent !== undefined && !sent.binding.stops)
-        all.push({ ...sent, nodeError: tracked.nodeError, since: this.#times.get(tracked)?.since });
-    }
-    return all;
-  }
-
-  #watch(account: string): void {
-    const { service, warn } = this.#parts;
-    const { clock, signal } = service.context;
-    if (this.#accounts.has(account)) return;
-    this.#accounts.add(account);
-    clock.after(TICK_MILLIS, async () => {
-      if (signal.aborted) return;
-      // The next tick tries again, as after an outage of the node or a freeze.
-      await this.#replaceStuck(account).catch((cause: unknown) => isFault(cause) && warn(cause));
-      this.#accounts.delete(account);
-      if (this.#pending(account).length > 0) this.#watch(account);
-    });
-  }
-
-  /** Replaces the transactions of this party's payments whose fees or gas have become too low. */
-  async #replaceStuck(account: string): Promise<void> {
-    const parts = this.#parts;
-    const now = parts.service.context.clock.millis();
-    const due = await this.#unmined(account, (tracked) => {
-      const times = this.#times.get(tracked);
-      if (times === undefined) this.#times.set(tracked, { since: now, next: now });
-      return (
-        times !== undefined &&
-        now >= times.next &&
-        parts.claims.store.progressOf(nameOfHead(tracked.head))?.ceiling !== undefined
-      );
-    });
-    if (due.length === 0) return;
-    const node = nodeOf(parts, due[0]!.order.chain);
-    const funds = await fundsFor(
-      parts,
-      due.map(({ order }) => order),
-    );
-    const { fees: usual, latest } = funds;
-    const lag = await lagOf(parts, due[0]!.order);
-    const stuck: (Sent & { readonly draft: Draft })[] = [];
-    let pool: Pool | undefined;
-    for (const each of due.filter(({ binding }) => binding.nonce >= latest)) {
-      const { order, proven, progress, nodeError = '', since = now } = each;
-      const wanted = feesAt(usual, USUAL_CAP, undefined);
-      const lacksTip = now >= since + STUCK_MILLIS && tipOf(proven.fees) < tipOf(wanted);
-      parts.remarks.delete(nameOf(order));
-      if (lag && !proven.isCancellation) continue;
-      const lacksFees = lacksTip || isUnderpriced(each, usual);
-      const isOutbid = proven.isCancellation && OUTBID.test(nodeError);
-      if (!lacksFees && !isOutbid && !TOO_LITTLE_GAS.test(nodeError)) continue;
-      const draft = await draftOf(
-        each,
-        proven.isCancellation ? 'cancel' : 'speed-up',
-        node,
-        wanted,
-        usual,
-        undefined,
-        undefined,
-      );
-      if (!lacksFees && !isOutbid && draft.gas <= proven.gas) continue;
-      const fee = draft.gas * capOf(draft.fees);
-      const remark = (text: string): void => void parts.remarks.set(nameOf(order), text);
-      // More gas needs a higher tip, too. Tips are really paid, so the price must stay near the estimate.
-      if (!lacksFees && priceOf(usual, String(tipOf(draft.fees))) > 2n * priceOf(usual, undefined))
-        remark(
-          isOutbid
-            ? 'the node keeps a transaction with higher fees: cancel it again'
-            : 'it needs more gas, and would then pay more than twice the present price: speed it up',
-        );
-      else if (fee > BigInt(progress.ceiling!))
-        remark(
-          `the fees have risen above its ceiling of ${feeText(parts, order.chain, roundedUp(BigInt(progress.ceiling!)))}: wait, or speed it up`,
-        );
-      else {
-        pool ??= await this.#poolOf(order, funds);
-        const lack = pool.replace(draft);
-        if (lack === undefined) stuck.push({ ...each, draft });
-        else remark(`its fees are too low, and cannot be raised: ${lack.message}`);
-      }
-    }
-    const keyOf = ({ binding, order, proven }: Sent): string =>
-      `${originOf(binding)} ${order.token} ${proven.isCancellation}`;
-    for (const alike of groupsOf(stuck, keyOf)) await this.#replace(alike.slice(0, MAX_ITEMS));
-    for (const tracked of this.#pending(account)) {
-      const times = this.#times.get(tracked);
-      const { progress } = stuck.find(({ order }) => order.id === tracked.head.paymentId) ?? {};
-      // A hook that has refused a replacement must not be asked twice a minute for ever.
-      if (times !== undefined && progress !== undefined)
-        times.next =
-          now + Math.max(STUCK_MILLIS, progress.replacement?.state === 'failed' ? now - times.since : 0);
-    }
-    this.#news.changed();
-  }
-
   /** Replaces payments of one request in the name of their requester, as far as that needs nobody. */
-  async #replace(all: readonly (Sent & { readonly draft: Draft })[]): Promise<void> {
+  async #replace(all: readonly Stuck[]): Promise<void> {
     const parts = this.#parts;
     using _turn = await this.#lock.enter(parts.service.context.signal);
     const isCurrent = ({ order, binding }: Sent): boolean =>
@@ -527,7 +309,7 @@ export class Replacements {
         proven,
         progress: { owner = '' },
       },
-    ] = all as [Sent & { draft: Draft }];
+    ] = all as [Stuck];
     if (owner !== '' && clientOf(parts, owner) === undefined) return;
     const covering = await coveringSigners(
       parts,
@@ -596,7 +378,7 @@ export class Replacements {
       const { kind, signing, stops = 0, owner = '' } = replacement;
       const [signed] = (await signedOf(parts, [signing])) ?? [];
       const plain = signed === undefined ? undefined : await parsePlain(fromHex(signed.slice(2))!);
-      const before = await this.#sent(name);
+      const before = await sentOf(parts, name);
       if (this.#open.get(name) !== replacement) continue;
       const claim = claims.store.get(name);
       // Another party may have cancelled the payment while the speed-up waited for approvers.
@@ -629,7 +411,7 @@ export class Replacements {
           earlier: [...binding.earlier, before.proven.hash].slice(-MAX_EARLIER),
         });
       await this.#tracker.send(claims.store.get(name)!, owner, true, [originOf(binding)]);
-      this.#watch(accountOf(claim!.order));
+      this.#stuck.watch(accountOf(claim!.order));
       if (this.#open.get(name) === replacement) this.#end(name, { state: 'sent' });
     }
   }
@@ -640,47 +422,4 @@ export class Replacements {
     await this.stop(name);
     await this.ask(name, 'cancel', { client, owner, by: undefined }, {});
   }
-}
-
-const isFault = (cause: unknown): boolean => ['BUG', 'FILE'].includes(asMpcError(cause).code);
-
-const originOf = ({ firstRequest, request }: NonceBinding): string => firstRequest ?? request;
-
-const isUnderpriced = ({ proven }: Sent, usual: Fees): boolean =>
-  capOf(proven.fees) < priceOf(usual, undefined);
-
-/**
- * Drafts a replacement with the `wanted` fees, or with the lowest that a node takes if those are higher. It
- * stays below the payment's ceiling if it can be mined so, and below `most` in any case.
- */
-async function draftOf(
-  { order, binding, proven, progress }: Sent,
-  kind: ReplacementKind,
-  node: ChainNode,
-  wanted: Fees,
-  usual: Fees,
-  most: string | undefined,
-  by: string | undefined,
-): Promise<Draft> {
-  const content = kind === 'cancel' ? cancellationOf(order.from) : contentOf(order);
-  // The estimate fails if the node counts the original as made, and the account cannot pay twice.
-  const estimate = await estimateGas(node, order.from, content).catch(ifFailing(() => proven.gas));
-  const gas = kind === 'cancel' ? estimate : larger(estimate, proven.gas);
-  const tip = larger(tipOf(wanted), raised(tipOf(proven.fees)));
-  const least = larger(raised(capOf(proven.fees)), capOf(feesAt(usual, 100n, String(tip))));
-  const fees = feesLike(wanted, larger(least, capOf(wanted) - tipOf(wanted) + tip), tip);
-  const ceiling = gas * least <= BigInt(progress.ceiling ?? 0) ? progress.ceiling : undefined;
-  const tag = {
-    request: originOf(binding),
-    replaces: fromHex(binding.transaction.slice(2))!,
-    by,
-  };
-  return {
-    order,
-    content,
-    nonce: binding.nonce,
-    gas,
-    fees: within(within(fees, gas, ceiling), gas, most),
-    tag,
-  };
 }

@@ -217,7 +217,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'the fees rise by themselves above the ceiling',
-    file: 'payments/replacements',
+    file: 'payments/stuck',
     edits: [['fee > BigInt(progress.ceiling)', 'false']],
     test: 'payments/fees',
     named: 'above the ceiling',

@@ -1,0 +1,130 @@
+import { z } from 'zod';
+import { larger } from '../content/amount.js';
+import { cancellationOf, capOf, contentOf, isSameContent, tipOf } from '../content/ethereum/transfer.js';
+import type { Fees } from '../content/ethereum/unsigned.js';
+import { fromHex } from '../core/bytes.js';
+import type { MpcError } from '../core/errors.js';
+import { MAX_ITEMS } from '../crypto/signatures/fields.js';
+import { boundOf, type NonceBinding, nameOf, type Order } from '../daemon/claims/claim.js';
+import type { Progress } from '../daemon/claims/progress.js';
+import type { ProvenTransaction } from '../daemon/claims/proof.js';
+import type { ChainNode } from '../service/ethereum/chain-node.js';
+import { estimateGas, feesAt, feesLike, ifFailing, priceOf, within } from './fees.js';
+import { type CostedOrder, type Funds, lackOf } from './funds.js';
+import type { PaymentParts } from './parts.js';
+import type { Draft } from './requests.js';
+
+export const kindField = z.enum(['speed-up', 'cancel']);
+export type ReplacementKind = z.output<typeof kindField>;
+
+/** Nodes take a replacement only if it raises each fee by a tenth, and some ask for an eighth. */
+export const raised = (wei: bigint): bigint => wei + wei / 8n + 1n;
+
+export const outbids = (fees: Fees, other: Fees): boolean =>
+  capOf(fees) >= raised(capOf(other)) && tipOf(fees) >= raised(tipOf(other));
+
+/** A sent payment whose transaction this party has checked. */
+export interface Sent {
+  readonly order: Order;
+  readonly binding: NonceBinding;
+  readonly proven: ProvenTransaction;
+  readonly progress: Progress;
+}
+
+export interface Pool {
+  replace(draft: Draft): MpcError | undefined;
+}
+
+export async function sentOf(parts: PaymentParts, name: string): Promise<Sent | undefined> {
+  const { claims } = parts;
+  const claim = claims.store.get(name);
+  const proven = claim?.isChosen && boundOf(claim) ? await claims.prove(claim) : undefined;
+  return (
+    proven && {
+      order: claim!.order,
+      binding: boundOf(claim)!,
+      proven,
+      progress: claims.store.progressOf(name) ?? {},
+    }
+  );
+}
+
+/** Returns the account's payments from the nonce `first` on, whichever party has sent them. */
+export async function sentFrom(parts: PaymentParts, account: Order, first: number): Promise<Sent[]> {
+  const all: Sent[] = [];
+  for (let nonce = first; nonce < first + MAX_ITEMS; nonce += 1) {
+    const { order } = parts.claims.holderOf(account, nonce) ?? {};
+    const sent = order && (await sentOf(parts, nameOf(order)));
+    if (sent) all.push(sent);
+  }
+  return all;
+}
+
+/**
+ * A node takes a replacement only if the account's coin covers it together with all other unmined
+ * transactions. `replace` returns the error if it does not, and otherwise counts the draft from then on.
+ */
+export async function poolOf(parts: PaymentParts, account: Order, funds: Funds): Promise<Pool> {
+  const costs = new Map<number, CostedOrder>();
+  const costOf = (
+    order: Order,
+    { gas, fees }: Pick<Draft, 'gas' | 'fees'>,
+    hasAmount: boolean,
+  ): CostedOrder => ({
+    order: hasAmount ? order : { ...order, units: '0' },
+    maxFee: gas * capOf(fees),
+  });
+  for (const { order, binding, proven } of await sentFrom(parts, account, funds.latest))
+    costs.set(binding.nonce, costOf(order, proven, !proven.isCancellation && !order.token));
+  return {
+    replace: (draft) => {
+      const { order, nonce, content } = draft;
+      const pays = !isSameContent(content!, cancellationOf(order.from));
+      const others = [...costs].flatMap(([each, cost]) => (each === nonce ? [] : cost));
+      const lack = lackOf(parts, funds, [costOf(order, draft, pays)], others);
+      if (lack === undefined) costs.set(nonce, costOf(order, draft, pays && !order.token));
+      return lack;
+    },
+  };
+}
+
+export const originOf = ({ firstRequest, request }: NonceBinding): string => firstRequest ?? request;
+
+export const isUnderpriced = ({ proven }: Sent, usual: Fees): boolean =>
+  capOf(proven.fees) < priceOf(usual, undefined);
+
+/**
+ * Drafts a replacement with the `wanted` fees, or with the lowest that a node takes if those are higher. It
+ * stays below the payment's ceiling if it can be mined so, and below `most` in any case.
+ */
+export async function draftOf(
+  { order, binding, proven, progress }: Sent,
+  kind: ReplacementKind,
+  node: ChainNode,
+  wanted: Fees,
+  usual: Fees,
+  most: string | undefined,
+  by: string | undefined,
+): Promise<Draft> {
+  const content = kind === 'cancel' ? cancellationOf(order.from) : contentOf(order);
+  // The estimate fails if the node counts the original as made, and the account cannot pay twice.
+  const estimate = await estimateGas(node, order.from, content).catch(ifFailing(() => proven.gas));
+  const gas = kind === 'cancel' ? estimate : larger(estimate, proven.gas);
+  const tip = larger(tipOf(wanted), raised(tipOf(proven.fees)));
+  const least = larger(raised(capOf(proven.fees)), capOf(feesAt(usual, 100n, String(tip))));
+  const fees = feesLike(wanted, larger(least, capOf(wanted) - tipOf(wanted) + tip), tip);
+  const ceiling = gas * least <= BigInt(progress.ceiling ?? 0) ? progress.ceiling : undefined;
+  const tag = {
+    request: originOf(binding),
+    replaces: fromHex(binding.transaction.slice(2))!,
+    by,
+  };
+  return {
+    order,
+    content,
+    nonce: binding.nonce,
+    gas,
+    fees: within(within(fees, gas, ceiling), gas, most),
+    tag,
+  };
+}
