@@ -302,7 +302,7 @@ test('a failed payment names its latest retry, and keeps its exit status', async
   assert.match(cutOff.stderr, /unknown whether "a" has been retried/);
 });
 
-test('`cancel` and `speed-up` of a failed payment fail, and name its open or paid retry', async () => {
+test('`cancel` and `speed-up` of a failed payment name its open or paid retry', async () => {
   const refused =
     (code: MpcError['code']): Answer =>
     () =>
@@ -312,16 +312,11 @@ test('`cancel` and `speed-up` of a failed payment fail, and name its open or pai
     ['cancel', found('failed'), found('paid')],
     ['speed-up', refused('USAGE'), found('failed'), found('sent')],
   ] as const) {
-    const { status, stdout, stderr } = await run(`payments ${verb} a`, ...given);
-    assert.deepEqual([status, stdout], [2, '']);
+    const { status, stderr } = await run(`payments ${verb} a`, ...given);
+    assert.equal(status, verb === 'cancel' ? 0 : 2, 'as in version 0.5');
     assert.match(stderr, /its retry is "a#2"/);
   }
-  assert.equal((await run('payments cancel a', found('failed'), found('failed'))).status, 0);
-  const unrelated: Answer = () => ({
-    event: 'payment',
-    payment: { ...paymentOf('a#2', 'paid'), to: '0x9', amount: '9' },
-  });
-  assert.equal((await run('payments cancel a', found('failed'), unrelated)).status, 0);
+  assert.equal((await run('payments cancel a', found('failed'), found('failed'))).stderr, '');
   const unsure = await run('payments cancel a', found('failed'), refused('UNREACHABLE'));
   assert.equal(unsure.status, 0);
   assert.match(unsure.stderr, /unknown whether "a" has been retried/);

@@ -6,6 +6,7 @@ import { quotedId } from '../../core/payment-error.js';
 import { legible, printable, quoted } from '../../core/untrusted.js';
 import { ledgerCsv } from '../../service/ledger/csv.js';
 import { retriedText } from '../../service/payment-attempts.js';
+import { warn } from '../backup-warnings.js';
 import { askDaemon } from '../daemon.js';
 import { type CommandContext, DEFAULT_HISTORY_LIMIT } from '../options.js';
 import {
@@ -97,7 +98,7 @@ export const speedUp = (id: string, options: PaymentsOptions, context: CommandCo
       .catch(async (error: unknown) => {
         const isRefused = error instanceof MpcError && error.code === 'USAGE';
         const found = isRefused && (await run.ask('payment', { id }).catch(() => undefined));
-        if (found) await checkNotRetried(run, found.payment);
+        if (found) await warnOfRetry(run, found.payment);
         throw error;
       });
     run.showState(payment);
@@ -108,8 +109,8 @@ export const speedUp = (id: string, options: PaymentsOptions, context: CommandCo
 export const cancel = (id: string, options: PaymentsOptions, context: CommandContext): Promise<void> =>
   withPayments(options, context, async (run) => {
     let { payment } = await run.ask('cancel-payment', { id });
-    await checkNotRetried(run, payment);
     run.showState(payment);
+    await warnOfRetry(run, payment);
     checkReplacement(payment, 'cancellation');
     if (options.wait) payment = (await run.follow([payment]))[0]!;
     if (!hasEnded(payment.state)) run.say(['It is not cancelled yet, and may still be paid.']);
@@ -118,18 +119,16 @@ export const cancel = (id: string, options: PaymentsOptions, context: CommandCon
   });
 
 /**
- * Throws if a failed payment has a retry that is open or paid. The command does not act on the retry, because
- * `ID#2` may be an unrelated payment of a program that was written for version 0.5.
+ * Warns if a failed payment has a retry that is open or paid. The command neither acts on the retry nor fails
+ * for it, because `ID#2` may be an unrelated payment of a program that was written for version 0.5.
  */
-async function checkNotRetried(run: PaymentRun, payment: Payment): Promise<void> {
+async function warnOfRetry(run: PaymentRun, payment: Payment): Promise<void> {
   const latest = await run.latestRetryOf(payment);
   if (latest === undefined || isCalledOff(latest)) return;
-  if (latest.to !== payment.to && latest.amount !== payment.amount) return;
-  throw new MpcError('USAGE', retriedText(payment.id, latest), {
-    hint: hasEnded(latest.state)
-      ? 'it is too late to change the retry'
-      : `the retry goes on: repeat this command with the id ${quotedId(latest.id)}`,
-  });
+  const advice = hasEnded(latest.state)
+    ? 'it is too late to change the retry'
+    : `the retry goes on: repeat this command with the id ${quotedId(latest.id)}`;
+  warn(`${retriedText(payment.id, latest)}; ${advice}`);
 }
 
 function untilEnded(run: PaymentRun, payment: Payment): Promise<Payment[]> {
