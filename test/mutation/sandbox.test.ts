@@ -37,6 +37,16 @@ const killed: Mutant = {
 };
 const cases: readonly (readonly [what: string, change: Partial<Mutant>, verdict: Verdict['is']])[] = [
   ['fails the named test', {}, 'killed'],
+  [
+    'has the length of the program',
+    {
+      edits: [
+        ['x > 0', 'x > -1'],
+        ['x < 10', 'x < 9'],
+      ],
+    },
+    'killed',
+  ],
   ['hangs, as its entry says', { named: 'waits', hangs: true }, 'killed'],
   ['passes the named test', { edits: [['x < 10', 'true']] }, 'survived'],
   ['has a text that is missing', { edits: [['x > 1', 'true']] }, 'not applied'],

@@ -45,6 +45,8 @@ interface Selection {
 export type Controls = Map<string, Promise<Outcome>>;
 
 const REPORTER = new URL('./reporter.js', import.meta.url).href;
+/** The hook applies to the program in which it lies, so each sandbox has its own. */
+const HOOK = 'test/support/processes/known-imports';
 /** Node.js follows links when it loads a module, so whatever leads to the compiled files is copied. */
 const COPIED = ['dist', 'scripts', 'package.json'];
 export const CONTROL_LIMIT = 300_000;
@@ -64,6 +66,7 @@ export class Sandbox implements Disposable {
       else cpSync(from, to, { recursive: true, filter: (path) => !/\.(map|d\.c?ts)$/.test(path) });
     }
     mkdirSync(join(this.#root, '.t'));
+    cpSync(new URL(`../../${HOOK}.js`, import.meta.url), this.pathOf(HOOK));
   }
 
   async judge(mutant: Mutant): Promise<Verdict> {
@@ -120,12 +123,25 @@ export class Sandbox implements Disposable {
     const start = performance.now();
     const child = spawn(
       process.execPath,
-      [`--test-reporter=${REPORTER}`, `--test-name-pattern=${pattern}`, `dist/test/${test}.test.js`],
+      [
+        `--import=./dist/${HOOK}.js`,
+        `--test-reporter=${REPORTER}`,
+        `--test-name-pattern=${pattern}`,
+        `dist/test/${test}.test.js`,
+      ],
       {
         cwd: this.#root,
-        // Tests that are cut short leave their files in the sandbox. Under node:test, the child would not use
-        // the reporter.
-        env: { ...process.env, TMPDIR: join(this.#root, '.t'), NODE_TEST_CONTEXT: undefined },
+        env: {
+          ...process.env,
+          // Tests that are cut short leave their files in the sandbox.
+          TMPDIR: join(this.#root, '.t'),
+          // Under node:test, the child would not use the reporter.
+          NODE_TEST_CONTEXT: undefined,
+          // Most runs spend their time on starting, so they start as in scripts/test.js. Node.js compares a
+          // hash of each source with its cache, and therefore compiles the mutant anew.
+          NODE_COMPILE_CACHE: join(this.#root, '.code'),
+          NODE_EXTRA_CA_CERTS: undefined,
+        },
         detached: true,
         stdio: ['ignore', 'pipe', 'pipe'],
       },
