@@ -1,7 +1,7 @@
 // Random histories of `ecdsa-mpc/protocol`. Parties start, abort and overlap their calls, messages and saves
 // take any time, saves fail or arrive late, and parties crash. Once any party shows the public key, the saved
-// shares must have a sharing in common. No party may be blamed, and every call must end.
-// The seed determines all events.
+// shares must have a sharing in common, even if a store forgets the saves that have failed.
+// No party may be blamed, and every call must end. The seed determines all events.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -53,6 +53,8 @@ class History {
   /** A remote store writes only over the share that `save` names, and its lost writes can still arrive. */
   readonly #isRemote: boolean;
   readonly #lateWrites: (() => void)[] = [];
+  /** What a failover would leave of each store: its last save that has resolved. */
+  readonly #durable = new Map<string, Uint8Array>();
   #lastChecked = '';
 
   constructor(chance: Chance, team: Team, isRemote: boolean) {
@@ -106,6 +108,7 @@ class History {
     // A key of which a party has no share is given up.
     if (!hasShares) {
       this.#team.disks.clear();
+      this.#durable.clear();
       this.#lateWrites.length = 0;
     }
     // A signing after a refresh needs a setup, which takes as long as 50 refreshes.
@@ -129,8 +132,10 @@ class History {
         };
         saves.push((outcome) => {
           if (outcome === 'lost' && this.#isRemote) this.#lateWrites.push(write);
-          if (outcome !== 'lost' && write() && outcome === 'written') resolve();
-          else reject(new Error('the disk has failed'));
+          const isDurable = outcome !== 'lost' && write() && outcome === 'written';
+          if (!isDurable) return reject(new Error('the disk has failed'));
+          this.#durable.set(name, bytes);
+          resolve();
         });
         if (this.#chance.between(0, 4) === 0) this.#stalled.add(saves.at(-1));
       });
@@ -202,8 +207,10 @@ class History {
       if (!held.pending) this.publicKey ??= publicKeyOf(held);
     }
     if (!this.publicKey) return;
-    const [first, ...others] = team.names.map((name) =>
-      sharingsIn(team.saved(name), name).map(({ shid }) => toHex(shid)),
+    const [first, ...others] = team.names.flatMap((name) =>
+      [team.saved(name), this.#durable.get(name)].map((share) =>
+        share ? sharingsIn(share, name).map(({ shid }) => toHex(shid)) : [],
+      ),
     );
     assert.ok(
       first!.some((shid) => others.every((list) => list.includes(shid))),

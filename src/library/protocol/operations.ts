@@ -109,6 +109,8 @@ export class Operations {
       { parties, descriptor, sharings: sharingsOf(held), rounds },
       async (run) => {
         const old = chosenShare(run, held);
+        // Its save may have failed and still be readable, as from a database whose standby lacks it.
+        if (held.pending || old !== held.shares.at(-1)) await saving.again();
         // These proofs complete a key generation or a refresh that was cut off.
         await confirmShare(run, oldShareRound(curve), 'holding', old);
         return await refreshWithoutSetup(run, old, async (made) => {

@@ -36,6 +36,11 @@ export class Saving implements Disposable {
     locked.add(name);
   }
 
+  /** Saves what the storage holds once more. Only a save that has resolved is known to last. */
+  again(): Promise<void> {
+    return this.#store(this.#stored!.bytes.slice());
+  }
+
   /** Call it before this party confirms the new share. From then on the peers may depend on that share. */
   async unconfirmed(run: Run, share: Key['share']): Promise<void> {
     await this.#store(share);

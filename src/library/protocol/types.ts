@@ -41,6 +41,7 @@ export interface CallOptions {
  *
  * `previous` is the share to be replaced, or undefined for a new key. A remote store must write only if it
  * still holds that one, and otherwise throw: a write that has timed out could later overwrite a newer share.
+ * After a failed call, `share` may equal `previous`, and must still be written.
  */
 export type Save = (share: Bytes, previous?: Bytes | undefined) => unknown;
 

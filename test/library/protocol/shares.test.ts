@@ -88,6 +88,26 @@ test('a call with a damaged share saves nothing, and its peer does not wait for 
   assert.deepEqual(team.disks, saved);
 });
 
+for (const first of ['keygenAt', 'refreshAt'] as const)
+  test(`a share whose save has failed is not confirmed, although it can be read: ${first}`, async () => {
+    using team = new Team();
+    if (first === 'refreshAt') await team.keygen();
+    const saveAt =
+      (name: string) =>
+      async (bytes: Uint8Array): Promise<void> => {
+        team.disks.set(name, bytes);
+        await idle();
+        if (name === 'bob') throw new Error('the standby is down');
+      };
+    const fail = (kind: typeof first): Promise<unknown> =>
+      Promise.all(team.each((name, call) => errorOf(team[kind](name, { ...call, save: saveAt(name) }))));
+    await fail(first);
+    const unconfirmed = team.saved('alice');
+    await fail('refreshAt');
+    assert.deepEqual(team.saved('alice'), unconfirmed);
+    await team.refresh();
+  });
+
 test('each save names the share that it replaces, even if the caller wipes its bytes', async () => {
   using team = new Team();
   const saveAt = (name: string) => (bytes: Uint8Array, previous?: Uint8Array) => {

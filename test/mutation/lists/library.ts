@@ -66,6 +66,20 @@ export const mutants: readonly Mutant[] = [
     named: 'no history of calls',
   },
   {
+    name: 'a share is confirmed because it can be read',
+    file: 'library/protocol/operations',
+    edits: [['await saving.again();', ';']],
+    test: 'simulation/library',
+    named: 'no history of calls',
+  },
+  {
+    name: 'a pending share is confirmed because it can be read',
+    file: 'library/protocol/operations',
+    edits: [['held.pending ||', '']],
+    test: 'library/protocol/shares',
+    named: 'a share whose save has failed',
+  },
+  {
     name: 'a share is confirmed before it is saved',
     file: 'library/protocol/saving',
     edits: [
