@@ -20,6 +20,7 @@ const WITHOUT_SECRETS: ReadonlyMap<string, readonly string[]> = new Map(
     keepMessages: [],
     audit: [],
     presignatures: [],
+    arithmetic: [],
     backup: [],
     refreshEvery: [],
     monitor: ['token'],

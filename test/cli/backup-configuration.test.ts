@@ -137,6 +137,7 @@ test('a recovery needs only the folder, asks first, and says what must be set ag
   const { hash } = alice.context.policyApprovals.file.policy!;
   for (const shown of ['Approval mode: +policy', hash, sha256Of(files.cluster), 'Recovery key: +SHA-256'])
     assert.match(refused.stderr, new RegExp(shown));
+  assert.match(refused.stderr, new RegExp(`${sha256Of(files.knownHosts)}\n +Settings: +{"keepResults":"9d"`));
 
   const { status, stdout, stderr } = await recover(cwd, copy, '', 'yes\n');
   assert.equal(status, 0, stderr);
@@ -229,6 +230,19 @@ test('an invented key cannot vouch for a configuration alone', async () => {
   const ended = await recover(cwd, folder, ' --yes');
   assert.deepEqual([ended.status, fs.readdirSync(cwd)], [5, []]);
   assert.match(unfolded(ended), new RegExp(`no manifest of the key ${id.slice(0, 8)} vouches for it`));
+});
+
+test('a configuration with a setting that is never backed up does not count, whoever vouches for it', async () => {
+  const genuine = JSON.parse(read(live.alice!, NAME));
+  const stateWith = async (settings: object): Promise<string> => {
+    const text = JSON.stringify({ ...genuine, settings });
+    const saved = found(folderOf({ [NAME]: text, ...(await inventedKey(text)) }));
+    return saved.state === 'valid' ? saved.state : saved.reason;
+  };
+  assert.equal(await stateWith({ ...genuine.settings, arithmetic: 'typescript' }), 'valid');
+  const { notify, api } = SETTINGS;
+  for (const settings of [{ notify }, { approval: { command: notify } }, { api }, { nodes: api.nodes }])
+    assert.match(await stateWith(settings), /is forged: no backup has the setting/);
 });
 
 test('the drill fails if a key does not vouch for the configuration', async (t) => {

@@ -140,7 +140,7 @@ test('an unlisted sharing of the same epoch is superseded, and so is a later one
   assert.ok(!isSuperseded(sibling, { ...manifest, siblings: [printId(sibling.shid)] }));
 });
 
-test('if two manifests claim the same name, a key in use gets it first, and then the key with the newer manifest', async () => {
+test('if two manifests claim the same name, a key gets it only if the other is not in use', async () => {
   using second = new HoldersOfKey();
   const others = await second.start({}, ['alice']);
   const other = others.sharing;
@@ -151,8 +151,8 @@ test('if two manifests claim the same name, a key in use gets it first, and then
   const name = manifestName('alice', other.keyId);
   const deleted = { state: 'pending-deletion', deletedAt: '2099-02-01T00:00:00.000Z' } as const;
   for (const [year, changed, names] of [
-    [2021, {}, ['treasury', null]],
-    [2099, {}, [null, 'treasury']],
+    [2021, {}, [null, null]],
+    [2099, {}, [null, null]],
     [2099, deleted, ['treasury', null]],
   ] as const) {
     const folder = copyOf(both);
@@ -162,7 +162,8 @@ test('if two manifests claim the same name, a key in use gets it first, and then
       join(folder, name),
       manifestText({ ...readManifest(join(both, name)), attributes, written }, otherShare),
     );
-    const { store, left } = await recover(folder);
+    const { store, left, skipped } = await recover(folder);
+    assert.equal(skipped.filter(({ reason }) => /two keys claim/.test(reason)).length, names[0] ? 0 : 2);
     assert.deepEqual([[keyId, other.keyId].map((id) => store.key(id)!.terms.name), left], [names, []]);
     for (const each of [NAME, name])
       assert.equal(readManifest(join(folder, each)).attributes!.name, 'treasury');

@@ -270,7 +270,8 @@ async function confirmConfiguration(
 
 /** Prints the facts on standard error. `used` are the recovery keys that open the backups. */
 function showConfiguration(facts: ConfigurationFacts, used: readonly string[]): void {
-  const { approval, policyHash, clusterHash, recoveryKey, frozen, suspended } = facts;
+  const { approval, policyHash, clusterHash, recoveryKey, frozen, suspended, knownHostsHash, settings } =
+    facts;
   const lines = [
     ['Approval mode', approval],
     ['Approval policy', policyHash ?? 'none'],
@@ -278,6 +279,8 @@ function showConfiguration(facts: ConfigurationFacts, used: readonly string[]): 
     ['Recovery key', recoveryKey === undefined ? 'none' : `SHA-256 ${recoveryKey}`],
     ['Frozen keys', frozen.map((key) => key.slice(0, 8)).join(', ') || 'none'],
     ['Suspended', suspended.join(', ') || 'nobody'],
+    ['Known hosts', knownHostsHash === undefined ? 'none' : `SHA-256 ${knownHostsHash}`],
+    ['Settings', JSON.stringify({ ...settings, approval: undefined })],
   ].map(([label, value]) => `  ${`${label}:`.padEnd(16)} ${terminalSafe(value!)}\n`);
   process.stderr.write(`The backup folder has this configuration:\n${lines.join('')}`);
   if (recoveryKey !== undefined && !used.includes(recoveryKey))

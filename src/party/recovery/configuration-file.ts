@@ -11,6 +11,7 @@ import { parseJson } from '../../config/json-file.js';
 import { savedSettings } from '../../config/saved-settings.js';
 import type { Settings } from '../../config/settings.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { quoted } from '../../core/untrusted.js';
 import { displayPath, jsonIn, newerVersion, readText } from '../../storage/files/files.js';
 import { readRecipientText } from '../backups/recipient-text.js';
 import { type SavedProhibitions, savedProhibitionsSchema } from './configuration-prohibitions.js';
@@ -80,8 +81,11 @@ export function parseConfiguration(text: string, file: string): Configuration {
   if (format === FORMAT && typeof version === 'number' && version > VERSION)
     throw newerVersion(file, 'BACKUP');
   const { data } = configurationSchema.safeParse(json);
-  if (data !== undefined) return data;
-  throw new MpcError('BACKUP', `${displayPath(file)} is damaged`, {
+  // A forger can make manifests that vouch for the file, and a setting such as `notify` would run a program.
+  const [foreign] = Object.keys(savedSettings(data?.settings ?? {}).omitted);
+  if (data !== undefined && foreign === undefined) return data;
+  const why = foreign === undefined ? 'damaged' : `forged: no backup has the setting ${quoted(foreign)}`;
+  throw new MpcError('BACKUP', `${displayPath(file)} is ${why}`, {
     hint: 'use an intact copy of the folder',
   });
 }

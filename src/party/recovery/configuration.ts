@@ -116,10 +116,12 @@ export interface ConfigurationFacts {
   readonly recoveryKey: string | undefined;
   readonly frozen: readonly string[];
   readonly suspended: readonly string[];
+  readonly knownHostsHash: string | undefined;
+  readonly settings: Configuration['settings'];
 }
 
 function factsOf(configuration: Configuration): ConfigurationFacts {
-  const { settings, cluster, approvalPolicy, recoveryKey, prohibitions } = configuration;
+  const { settings, cluster, approvalPolicy, recoveryKey, prohibitions, knownHosts } = configuration;
   const { operator, standing } = prohibitions.freezes;
   const entries = new Map(prohibitions.statements.map((each) => [entryKey(each), each]));
   // A suspension from before a new CA, or by a party that has left, may be known only as a relayed one.
@@ -142,6 +144,8 @@ function factsOf(configuration: Configuration): ConfigurationFacts {
     recoveryKey: recoveryKey === null ? undefined : fingerprint(recipientFromText(recoveryKey)),
     frozen: [...new Set([...frozen, ...freezes.map(({ subject }) => subject)])],
     suspended: [...new Set(suspensions.map(({ subject }) => subject))],
+    knownHostsHash: knownHosts === null ? undefined : sha256Of(knownHosts),
+    settings,
   };
 }
 

@@ -4,6 +4,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { type ClusterConfig, partiesOf } from '../../config/cluster.js';
 import { type Secret, toHex } from '../../core/bytes.js';
+import { groupsOf } from '../../core/collections.js';
 import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { withHint } from '../../core/with-hint.js';
 import { recoverShare } from '../../protocol/backup/backup.js';
@@ -213,8 +214,16 @@ async function recoverAll(
 
   const [left, skipped] = [[...found.damaged], [...found.skipped]];
   const present: string[] = [];
+  const contested = contestedNames(found.keys);
   for (const backups of found.keys.toSorted(byClaimToName)) {
-    const { keyId, manifest, newest, earlier } = backups;
+    const { keyId, newest, earlier } = backups;
+    let { manifest } = backups;
+    const name = manifest?.attributes?.name;
+    if (manifest?.attributes && name && contested.has(name)) {
+      manifest = { ...manifest, attributes: { ...manifest.attributes, name: null } };
+      const reason = `only its name ${name} is left out, which two keys claim; one of them may be forged`;
+      skipped.push({ file: manifest.file, keyId, reason });
+    }
     const overruled = manifest && newest.some(hasShare) ? destination.restore(manifest) : undefined;
     if (overruled !== undefined) skipped.push({ file: manifest!.file, keyId, reason: overruled });
     if (!recovered.has(keyId) && newest.every(hasShare)) present.push(keyId);
@@ -235,12 +244,14 @@ async function recoverAll(
   return { recovered: [...recovered], present: present.toSorted(), left, skipped };
 }
 
-/**
- * Sorts keys for restoring their names. If two manifests have the same key name, only the first key gets it.
- * Deleted and half-created (`pending`) keys come last. Otherwise the key with the newer manifest comes first.
- */
-function byClaimToName({ manifest: a }: KeyBackups, { manifest: b }: KeyBackups): number {
-  return Number(isRetired(a)) - Number(isRetired(b)) || (b?.written ?? '').localeCompare(a?.written ?? '');
+/** Only the first key with a name gets it, so deleted and half-created (`pending`) keys come last. */
+const byClaimToName = ({ manifest: a }: KeyBackups, { manifest: b }: KeyBackups): number =>
+  Number(isRetired(a)) - Number(isRetired(b));
+
+/** Returns the names of several keys in use. Nothing in the folder tells a real key from an invented one. */
+function contestedNames(keys: readonly KeyBackups[]): Set<string> {
+  const names = keys.flatMap(({ manifest }) => (!isRetired(manifest) && manifest?.attributes?.name) || []);
+  return new Set(groupsOf(names, (name) => name).flatMap((alike) => alike.slice(1)));
 }
 
 /** Throws `BACKUP` if the state folder has a share that supersedes an epoch which --epoch names. */

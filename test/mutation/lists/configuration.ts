@@ -5,6 +5,20 @@ const test = 'cli/backup-configuration';
 
 export const mutants: readonly Mutant[] = [
   {
+    name: 'a recovery restores a setting that runs a program',
+    file: 'party/recovery/configuration-file',
+    edits: [['&& foreign === undefined', '']],
+    test,
+    named: 'a setting that is never backed up',
+  },
+  {
+    name: 'an invented key takes the name of a real one',
+    file: 'party/recovery/shares',
+    edits: [['contested.has(name)', 'false']],
+    test: 'cli/backup-manifests',
+    named: 'two manifests claim the same name',
+  },
+  {
     name: 'one key is enough to vouch for a configuration',
     file: 'party/recovery/configuration',
     edits: [['|| needed.length > 0', '']],

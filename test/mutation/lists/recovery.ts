@@ -79,7 +79,7 @@ export const mutants: readonly Mutant[] = [
     file: 'party/recovery/shares',
     edits: [['Number(isRetired(a)) - Number(isRetired(b))', '0']],
     test: 'cli/backup-manifests',
-    named: 'if two manifests claim the same name, a key in use gets it first, and then the key with',
+    named: 'if two manifests claim the same name',
   },
   {
     name: 'the drill overlooks a party whose files are all damaged',

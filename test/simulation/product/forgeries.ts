@@ -2,10 +2,12 @@
  * Simulates an attacker who can write to a backup folder, and adds unconfirmed manifests before a recovery.
  * These manifests must not affect the recovery.
  */
-import { rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { randomBytes } from '#src/core/bytes.js';
+import { sha256Of } from '#src/party/backups/configuration-copies.js';
 import { manifestText } from '#src/party/backups/manifest-file.js';
+import { findConfiguration, type ValidConfiguration } from '#src/party/recovery/configuration.js';
 import { type BackupFolder, readBackupFolder } from '#src/party/recovery/folder.js';
 import { createBackup, recoverShare } from '#src/protocol/backup/backup.js';
 import { backupToText } from '#src/protocol/backup/backup-file.js';
@@ -52,4 +54,31 @@ export async function readWithForgeries(
   const found = readBackupFolder(folder, party);
   for (const file of files.keys()) rmSync(file);
   return found;
+}
+
+/**
+ * Whether a recovery would take the configuration with a script added, if all manifests vouched for it. An
+ * attacker gets there by replacing the real keys with an invented one.
+ */
+export function takesForgedScript(
+  folder: string,
+  { file, configuration, found }: ValidConfiguration,
+): boolean {
+  const genuine = readFileSync(file);
+  const forged = JSON.stringify({
+    ...configuration,
+    settings: { ...configuration.settings, notify: ['/bin/true'] },
+  });
+  const manifests = new Map(
+    Array.from(found.manifests, ([keyId, manifest]) => [
+      keyId,
+      { ...manifest, configurations: [sha256Of(forged)] },
+    ]),
+  );
+  writeFileSync(file, forged);
+  try {
+    return findConfiguration(folder, configuration.party, { ...found, manifests }).state === 'valid';
+  } finally {
+    writeFileSync(file, genuine);
+  }
 }

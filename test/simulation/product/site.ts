@@ -37,7 +37,7 @@ import { openMultiplication, withoutBackupProofs } from '../stand-ins.js';
 import { Chat } from './chat.js';
 import type { Cluster } from './cluster.js';
 import { originOf, recoveryKeyOf } from './fixtures.js';
-import { readWithForgeries } from './forgeries.js';
+import { readWithForgeries, takesForgedScript } from './forgeries.js';
 import { Observer } from './observer.js';
 import { DAY, SECOND } from './plan.js';
 
@@ -394,7 +394,13 @@ export class Site {
     }
     const { configuration, facts } = saved;
     if (this.isLost)
-      this.#cluster.note({ type: 'configured', party, policy: facts.policyHash, failure: undefined });
+      this.#cluster.note({
+        type: 'configured',
+        party,
+        policy: facts.policyHash,
+        failure: undefined,
+        takesScript: takesForgedScript(folder, saved),
+      });
     using store = machine.openStore();
     using journal = machine.openJournal(store);
     restoreProhibitions(store, journal, configuration.prohibitions, NO_LOG);

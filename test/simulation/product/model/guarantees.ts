@@ -224,7 +224,8 @@ export const CHECKS = {
   /** A current backup folder brings back the approval policy that was in force. */
   *'G2 rules'(trace) {
     for (const configured of trace.honest('configured')) {
-      const { party, policy, failure, n } = configured;
+      const { party, policy, failure, takesScript, n } = configured;
+      if (takesScript) yield [configured, `a forged backup can make ${party} run a script`];
       const loss = trace.last('lost', { party }, n)!;
       const inForce = trace.last('policy', { party }, loss.n);
       if (inForce && isSaved(trace, inForce, loss) && policy !== inForce.hash)

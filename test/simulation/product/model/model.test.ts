@@ -250,6 +250,7 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
   },
   'G2 rules': {
     'a folder with an earlier policy': (wrong) => [1000, lost(), configured(wrong ? { policy: 'old' } : {})],
+    'a forged script': (wrong) => [1000, lost(), configured({ takesScript: wrong })],
     'a folder without a configuration, although nothing was reported': (wrong) => [
       1000,
       lost({ isCurrent: wrong }),

@@ -187,9 +187,9 @@ export interface Observations extends PaymentObservations, LimitObservations, In
   lost: { hasBackups: boolean; isCurrent: boolean };
   /**
    * The recovery of a lost machine has found a configuration with this approval policy in the backup folder,
-   * or has found none that counts because of `failure`.
+   * or has found none that counts because of `failure`. With `takesScript`, a forged one would have counted.
    */
-  configured: { policy: string | undefined; failure: string | undefined };
+  configured: { policy: string | undefined; failure: string | undefined; takesScript?: boolean };
   /**
    * The operator has recovered shares with the recovery key of this number. `isStale` is true if they came
    * from an old copy of the backup folder.
