@@ -7,7 +7,7 @@ import { capOf, contentOf } from '../content/ethereum/transfer.js';
 import { groupsOf } from '../core/collections.js';
 import { asMpcError } from '../core/errors.js';
 import { reasonOf } from '../daemon/approvals/refusal.js';
-import { isSameOrder, type Order } from '../daemon/claims/claim.js';
+import { isPartOfSum, isSameOrder, type Order, sumOf } from '../daemon/claims/claim.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import { paymentRequestOf } from '../daemon/validate-request.js';
 import { currentFees, estimateGas, type FeeWishes, ifFailing } from './fees.js';
@@ -16,6 +16,7 @@ import type { Leading } from './leading.js';
 import { nodeOf, type PaymentParts, TAKEOVER_MILLIS } from './parts.js';
 import {
   assetKeyOf,
+  isDenied,
   type Piece,
   planPieces,
   type Row,
@@ -43,9 +44,9 @@ const UNKNOWN_GAS = 100_000n;
 type JobRow = Row & { readonly job: Job };
 
 /** Explains a denial of a row that a rule might allow alone. */
-const sumText = ({ sum, decimals, asset }: Order): string =>
-  sum
-    ? `; a rule must allow the ${decimal(BigInt(sum), decimals)} ${asset} that were submitted together`
+const sumText = (order: Order): string =>
+  isPartOfSum(order)
+    ? `; a rule must allow the ${decimal(sumOf(order), order.decimals)} ${order.asset} that were submitted together`
     : '';
 
 export class Asking {
@@ -206,13 +207,15 @@ export class Asking {
     const asked = requests.flat().flatMap((piece) => piece.rows);
     for (const { job } of asked.filter((row) => !isNew(row)))
       this.#jobs.change(job, { needsApprovers: true });
-    // The holders store the order with their first promise, so whoever takes the payment over has its sum.
+    // The holders store the sum with their promise, so whoever takes the payment over has it.
     for (const piece of requests.flat())
       for (const { job } of piece.rows)
-        if (piece.sum > BigInt(job.order.sum ?? job.order.units))
+        if (!isDenied(piece) && piece.sum > sumOf(job.order))
           this.#jobs.change(job, { order: { ...job.order, sum: String(piece.sum) } });
     const leading = asked.filter(isNew).map(({ job }) => job);
-    if (!(await this.#leading.lead(leading.filter(({ name }) => !parts.claims.hasBallot(name))))) return;
+    const needsPromise = ({ name, order }: Job): boolean =>
+      !parts.claims.hasBallot(name) || sumOf(order) > sumOf(parts.claims.store.get(name)?.order);
+    if (!(await this.#leading.lead(leading.filter(needsPromise)))) return;
     const until = asked.length > 0 ? { until: clock.now().getTime() + longestLifetimeOf(settings) } : {};
     for (const request of requests) {
       const [
@@ -222,7 +225,7 @@ export class Asking {
         },
       ] = request as [Piece<JobRow>];
       // A single payment that the rules deny becomes a request all the same, so that the denial is on record.
-      if (verdict?.is !== 'deny' || (all.length === 1 && !first!.order.sum))
+      if (verdict?.is !== 'deny' || (all.length === 1 && !isPartOfSum(first!.order)))
         await this.#ask(request, policy?.hash, until);
       else if (isNew(first!))
         this.#jobs.move(first!.job, {
@@ -241,7 +244,7 @@ export class Asking {
   /** Plans the rows. Those of an asset that cannot be decoded any more fail, and the others go on. */
   async #piecesOf(rows: readonly JobRow[], client: string | undefined): Promise<Piece<JobRow>[]> {
     try {
-      const wereAsked = rows.some(({ job }) => job.stored.needsApprovers);
+      const wereAsked = rows.some(({ job }) => job.stored.needsApprovers || job.order.sum);
       return await planPieces(this.#parts, rows, client, wereAsked);
     } catch (error) {
       if (asMpcError(error).code !== 'CONTENT') throw error;
@@ -261,7 +264,7 @@ export class Asking {
     for (const job of jobs) {
       // A peer that has got the same file at the same time may have planned it first.
       const claimed = this.#parts.claims.store.get(job.name)?.order;
-      if (claimed?.sum && !job.order.sum && isSameOrder(claimed, job.order))
+      if (claimed && sumOf(claimed) > sumOf(job.order) && isSameOrder(claimed, job.order))
         this.#jobs.change(job, { order: { ...job.order, sum: claimed.sum } });
       const { order, maxFee, tip, state, isNeverAutomatic } = job.stored;
       const earlierCeiling = state.is === 'new' ? state.earlierCeiling : undefined;

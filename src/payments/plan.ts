@@ -21,7 +21,7 @@ import { getOrInsert, groupsOf } from '../core/collections.js';
 import { memoized } from '../core/memoized.js';
 import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
 import type { Verdict } from '../daemon/approvals/verdict.js';
-import type { Order } from '../daemon/claims/claim.js';
+import { type Order, sumOf } from '../daemon/claims/claim.js';
 import { approvalRequest } from '../daemon/validate-request.js';
 import {
   type FeeWishes,
@@ -116,15 +116,25 @@ const totalOf = (rows: readonly Row[]): bigint =>
   rows.reduce((sum, { order }) => sum + BigInt(order.units), 0n);
 
 const earlierSumOf = (rows: readonly Row[]): bigint =>
-  rows.reduce((most, { order }) => larger(most, BigInt(order.sum ?? 0)), 0n);
+  rows.reduce((most, { order }) => larger(most, sumOf(order)), 0n);
+
+/**
+ * Keeps rows of one asset apart if they were asked for with different sums. A row that is new is judged with
+ * all the others.
+ */
+const earlierGroupsOf = <R extends Row>(rows: R[]): R[][] =>
+  haveSums(rows) ? groupsOf(rows, ({ order }) => order.sum!) : [rows];
+
+const haveSums = (rows: readonly Row[]): boolean => rows.every(({ order }) => order.sum !== undefined);
 
 /** Removes the rules that would not allow what these rows of one asset were submitted with. */
 function eligibleFor(rows: readonly Row[], policy: ApprovalPolicy): ApprovalPolicy {
   const sum = unitsOf(decimal(earlierSumOf(rows), rows[0]!.order.decimals));
   const needsPeople = rows.some((row) => row.isNeverAutomatic);
   return withOnly(policy, (rule) => {
-    const { amount, approvals } = withoutLimits(rule);
-    return (amount === undefined || unitsOf(amount) >= sum) && (approvals > 0 || !needsPeople);
+    const { amount, value, approvals } = withoutLimits(rule);
+    const caps = rows[0]!.order.token === undefined ? [amount, value] : [amount];
+    return caps.every((cap) => cap === undefined || unitsOf(cap) >= sum) && (approvals > 0 || !needsPeople);
   });
 }
 
@@ -177,12 +187,15 @@ export async function planPieces<R extends Row>(
   };
 
   const widest = policy && withoutFees(wereAsked ? withRoom(policy) : policy);
-  for (const alike of groupsOf(rows, assetKeyOf))
-    for (const [group, verdict] of cut(alike, (some) => judge(some, counted, widest))) {
+  for (const alike of groupsOf(rows, assetKeyOf).flatMap(earlierGroupsOf)) {
+    // Parts of a file that are merged could fall under another rule, which may have no room.
+    const most = haveSums(alike) ? earlierSumOf(alike) : undefined;
+    for (const [group, verdict] of cut(alike, (some) => judge(some, counted, widest), most)) {
       const byAmounts = (under: ApprovalPolicy): Verdict =>
         withoutFees(under) === widest ? verdict! : judge(group, counted, withoutFees(under))!;
       await addBest(group, verdict ? attemptsFor(group, policy!, wereAsked, byAmounts) : [AS_NEW]);
     }
+  }
   return pieces;
 }
 
@@ -251,16 +264,21 @@ async function judgeFor<R extends Row>(
     );
 }
 
-/** Yields the largest runs of rows that `judge` does not deny, and each denied row alone. */
-function* cut<R, V extends Verdict | undefined>(
+/** Yields the largest runs up to the sum `most` that `judge` does not deny, and each other row alone. */
+function* cut<R extends Row, V extends Verdict | undefined>(
   rows: readonly R[],
   judge: (some: readonly R[]) => V,
+  most = totalOf(rows),
 ): Generator<[readonly R[], V]> {
   const verdict = judge(rows);
-  if (verdict?.is !== 'deny' || rows.length === 1) return yield [rows, verdict];
+  const isWhole = verdict === undefined || (verdict.is !== 'deny' && totalOf(rows) <= most);
+  if (isWhole || rows.length === 1) return yield [rows, verdict];
   for (const alike of groupsOf(rows, (row) => rulesOf(judge([row])!)))
     for (let start = 0, size = alike.length; start < alike.length; start += size) {
-      const fits = (count: number): boolean => judge(alike.slice(start, start + count))!.is !== 'deny';
+      const fits = (count: number): boolean => {
+        const some = alike.slice(start, start + count);
+        return totalOf(some) <= most && judge(some)!.is !== 'deny';
+      };
       size = Math.max(1, largestFitting(alike.length - start, fits, size));
       const some = alike.slice(start, start + size);
       yield [some, judge(some)];

@@ -707,6 +707,54 @@ test('the rest of a file keeps the tier of each asset in a speed-up, and at a pa
   for (const id of ['row-0', 'coin']) await cluster.reaches('bob', id, 'paid');
 });
 
+test('a takeover asks again for a single payment that waits for a limit', async () => {
+  const cluster = await start([{ ...PAYROLL, perDay: '3' }]);
+  const [waiting, paid] = rows('2', '2');
+  const [first, second] = [await submit(cluster, [waiting!]), await submit(cluster, [paid!])];
+  cluster.approve(second);
+  await cluster.reaches('alice', 'row-1', 'paid');
+  cluster.approve(first);
+  await cluster.kill('alice');
+  await cluster.run('bob', 'pay', { payments: [waiting] });
+  await cluster.pass(45_000);
+  assert.equal(await waitingRequests(cluster, 'bob', 1), 1);
+});
+
+test('the parts of a file are not merged under a rule that has no room', async () => {
+  const rules = [
+    { ...PAYROLL, name: 'routine', amount: '4', fee: '0.01' },
+    { ...PAYROLL, perDay: '10' },
+  ];
+  const cluster = await start(rules);
+  cluster.approve((await cluster.pay('alice', 'earlier', '9', { asset: 'USDC' })).request!);
+  await cluster.reaches('alice', 'earlier', 'paid');
+  const payments = rows('2', '2', '2', '2');
+  await cluster.run('alice', 'pay', { payments });
+  await cluster.kill('alice');
+  const again = (await cluster.run('bob', 'pay', { payments })).payments;
+  assert.equal(await waitingRequests(cluster, 'bob', 4), 2);
+  for (const request of new Set(again.map((each) => each.request!)))
+    cluster.approve(request, 'bob', 'charlie');
+  for (const { id } of payments) await cluster.reaches('bob', id, 'paid');
+});
+
+test('the rest of a file keeps its sum under a rule with `value`, and if its claims had none', async () => {
+  const cluster = await start([{ ...RULES[0], amount: undefined, perDay: '9', value: '1' }, RULES[2]!]);
+  const payments = rows('0.5', '2').map((row) => ({ ...row, asset: 'ETH' }));
+  await submit(cluster, payments);
+  for (const self of PARTIES) {
+    const { store } = cluster.daemons.at(self).daemon.claims;
+    for (const claim of store.names().map((name) => store.get(name)!))
+      store.put({ ...claim, order: { ...claim.order, sum: undefined } }, 'alice');
+  }
+  await speedUp(cluster, 'row-0');
+  await cluster.pass(5_000);
+  await cluster.kill('alice');
+  await cluster.run('bob', 'pay', { payments: [payments[0]] });
+  await cluster.pass(45_000);
+  assert.equal(await waitingRequests(cluster, 'bob', 1), 1);
+});
+
 test('a part of a file shares no request with the same asset on another chain', () => {
   const piece = (chain: number, isPart: boolean): Piece<Row> => {
     const rows: readonly object[] = [{ order: { chain, asset: 'ETH' } }];

@@ -50,7 +50,7 @@ export const orderSchema = paymentRefSchema.extend({
   client: clientNameField.optional(),
   by: z.string().max(64).optional(),
   since: timeField,
-  /** Set if approval was asked for it together with other payments: the sum of their `units` and its own. */
+  /** Set once approval is asked for it: its `units`, plus those of the payments that were judged with it. */
   sum: z
     .string()
     .regex(/^[1-9]\d{0,81}$/)
@@ -134,6 +134,10 @@ export const idSuffixOf = (id: string): string => hashOf(id, 6);
 
 export const isSameOrder = (a: Order, b: Order): boolean =>
   a.from === b.from && a.chain === b.chain && a.token === b.token && a.to === b.to && a.units === b.units;
+
+export const sumOf = (order: Order | undefined): bigint => BigInt(order?.sum ?? 0);
+
+export const isPartOfSum = (order: Order): boolean => sumOf(order) > BigInt(order.units);
 
 export const compareBallots = (a: Ballot, b: Ballot): number =>
   a.number - b.number || Number(a.party > b.party) - Number(a.party < b.party);

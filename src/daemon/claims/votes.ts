@@ -6,7 +6,15 @@
  * Each function that a holder applies returns its new claim, or undefined if it refuses.
  */
 import { capOf, tipOf } from '../../content/ethereum/transfer.js';
-import { type Ballot, type Binding, boundOf, type Claim, compareBallots, isSameOrder } from './claim.js';
+import {
+  type Ballot,
+  type Binding,
+  boundOf,
+  type Claim,
+  compareBallots,
+  isSameOrder,
+  sumOf,
+} from './claim.js';
 import type { ProvenTransaction } from './proof.js';
 
 export const majorityOf = (holders: readonly unknown[]): number => Math.floor(holders.length / 2) + 1;
@@ -31,7 +39,8 @@ export function promise(stored: Claim | undefined, asked: Claim): Claim | undefi
     return undefined;
   if (!bindsOrder(stored)) return { order, promised, reserved };
   if (!isSameOrder(stored.order, order)) return undefined;
-  return { order: stored.order, promised, reserved, accepted: stored.accepted };
+  const kept = sumOf(order) > sumOf(stored.order) ? { ...stored.order, sum: order.sum } : stored.order;
+  return { order: kept, promised, reserved, accepted: stored.accepted };
 }
 
 /** Phase 2. `asked` has the leader's ballot and binding as `accepted`. */
