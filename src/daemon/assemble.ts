@@ -24,7 +24,7 @@ import { DiskWatch } from './disk-watch.js';
 import { EarlierRejections } from './history/earlier-rejections.js';
 import { EarlierRequests } from './history/earlier-requests.js';
 import { KeptRequests } from './history/kept-requests.js';
-import { rememberDecision } from './history/remember.js';
+import { forgetRejections, rememberDecision } from './history/remember.js';
 import { RowStates } from './history/row-states.js';
 import { Backups } from './keys/backups.js';
 import { ClusterLimits } from './limits/cluster-limits.js';
@@ -139,6 +139,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     const event = rows.corrected(asked);
     parts.recording?.(event);
     assembled?.daemon.ends.recording(event);
+    if (assembled !== undefined) forgetRejections(event, assembled.context);
     recorder.record(event);
     if (assembled !== undefined) rememberDecision(event, assembled.context, assembled.daemon);
     partials.recorded(event);

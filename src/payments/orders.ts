@@ -4,13 +4,16 @@ import type { OrderParams } from '../api/payment-schemas.js';
 import { decimal } from '../content/amount.js';
 import type { Catalog } from '../content/catalog.js';
 import { COIN_DECIMALS, chainText, payableCoinOf, unlistedChainHint } from '../content/ethereum/assets.js';
+import { contentOf } from '../content/ethereum/transfer.js';
 import { addTokenHint } from '../content/names.js';
 import { loadEthSigner } from '../content/packages.js';
 import { MpcError } from '../core/errors.js';
 import { didYouMean } from '../core/similar.js';
 import { legible, quoted } from '../core/untrusted.js';
-import type { Order } from '../daemon/claims/claim.js';
+import { isPartOfSum, isSameOrder, nameOf, type Order } from '../daemon/claims/claim.js';
+import { termsOf } from '../party/payment-fields.js';
 import { unitsOfAmount } from '../service/dry-run/sample-payment.js';
+import { attemptBefore } from '../service/payment-attempts.js';
 import { type Account, ADD_NODE_HINT, idText, nodeOf, type PaymentParts } from './parts.js';
 import type { Payer } from './payer.js';
 
@@ -158,3 +161,18 @@ export const otherOrderError = (order: Order): MpcError =>
       hint: 'repeat that payment unchanged, or use a new id for a new payment; if it has failed, --retry can correct its amount or its recipient',
     },
   );
+
+/**
+ * Gives the unchanged retry of a rejected row the sum of its file. The row alone might need no approvers, and
+ * the retry of the file would then undo the rejection.
+ */
+export function withRejectedSum({ claims, service }: PaymentParts, order: Order): Order {
+  const id = attemptBefore(order.id);
+  const before = id === undefined ? undefined : claims.store.get(nameOf({ ...order, id }))?.order;
+  const isRejected =
+    before !== undefined &&
+    isPartOfSum(before) &&
+    isSameOrder(before, order) &&
+    service.context.earlierRejections.hasPayment(order.key, termsOf(order, contentOf(order), 0n));
+  return isRejected ? { ...order, sum: before.sum } : order;
+}

@@ -21,7 +21,7 @@ import { describeOrder } from './describe.js';
 import { estimateGas, type FeeWishes, priceOf, wishesOf } from './fees.js';
 import { type CostedOrder, coinOfChain, type Funds, fundsFor, lackOf } from './funds.js';
 import type { Job, Jobs } from './jobs.js';
-import { orderOf, otherOrderError, repeats } from './orders.js';
+import { orderOf, otherOrderError, repeats, withRejectedSum } from './orders.js';
 import { type Account, nodeOf, type PaymentParts, waitsForText } from './parts.js';
 import type { Payer } from './payer.js';
 import { isDenied, type Piece, planPieces, type Row, refusingRules, requestsFor, trialFor } from './plan.js';
@@ -231,7 +231,10 @@ export class Submission {
           if (isRepeated) return earlier;
           throw earlier === undefined ? error : otherOrderError(earlier);
         });
-        if (earlier === undefined) fresh.push(file ? { ...order, since, file: { ...file, row: at } } : order);
+        if (earlier === undefined)
+          fresh.push(
+            withRejectedSum(this.#parts, file ? { ...order, since, file: { ...file, row: at } } : order),
+          );
         else if (!isSameOrder(earlier, order)) throw otherOrderError(earlier);
       });
     this.known = known.filter((order) => order !== undefined);

@@ -1,6 +1,6 @@
 /**
- * Names the retries of a failed payment: `ID#2`, `ID#3` and so on. The daemon knows them only as ids. A
- * failure is final, so all callers arrive at the same id, and that id pays once.
+ * Names the retries of a failed payment: `ID#2`, `ID#3` and so on. A failure is final, so all callers
+ * arrive at the same id, and that id pays once.
  */
 import { MpcError } from '../core/errors.js';
 import type { Payment } from '../core/payment.js';
@@ -13,6 +13,14 @@ export interface Attempts {
   readonly latest: Payment;
   /** Returns the id to submit for a retry. That is the id of `latest`, unless it has failed. */
   retryId(): string;
+}
+
+const RETRY_ID = /^(.+)#([2-9]|[1-9]\d+)$/;
+
+/** Returns the id of the previous attempt, if `id` looks like that of a retry. */
+export function attemptBefore(id: string): string | undefined {
+  const [, stem, number] = RETRY_ID.exec(id) ?? [];
+  return stem === undefined || number === '2' ? stem : `${stem}#${Number(number) - 1}`;
 }
 
 const isId = (text: string): boolean => paymentIdField.safeParse(text).success;
@@ -43,7 +51,7 @@ export async function attemptsOf(given: Payment, ask: Ask): Promise<Attempts> {
     });
   };
   // An id such as `invoice#41` is a retry only if `invoice` is a payment, and it has no retries of its own.
-  const [, stem] = /^(.+)#(?:[2-9]|[1-9]\d+)$/.exec(given.id) ?? [];
+  const [, stem] = RETRY_ID.exec(given.id) ?? [];
   const first = (stem && !(await find(`${given.id}#2`)) && (await find(stem))) || given;
   const all = [first];
   const nextId = (): string => `${first.id}#${all.length + 1}`;

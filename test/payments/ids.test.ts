@@ -11,7 +11,7 @@ import { EarlierRequests } from '#src/daemon/history/earlier-requests.js';
 import { type AccountCommands, checkFile } from '#src/service/payment-file/checks.js';
 import { readPaymentFile } from '#src/service/payment-file/reader.js';
 import { DaemonsWithKey, nobody } from '../support/daemons/daemons.js';
-import { ACME, PayingDaemons, paymentsPolicy } from '../support/daemons/payments.js';
+import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
 import { writerIn } from '../support/storage/history.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
@@ -223,12 +223,14 @@ test('a row counts as dropped only in the named folder, after a final end, and w
     return id;
   };
   const [final, lost] = [ended('1', 'cancelled'), '0'.repeat(16)];
-  assert.deepEqual([final, real, ended('2'), ended('3', 'cancelled', [lost, lost])].map(stateOf), [
+  assert.deepEqual([final, real, ended('3', 'cancelled', [lost, lost]), ended('2')].map(stateOf), [
     'dropped',
     'unsigned',
     'unsigned',
     'unsigned',
   ]);
+  rowStates.noteReplaced('2'.repeat(64), 'charlie');
+  assert.equal(stateOf('2'.repeat(64)), 'unsigned', 'only its own requester replaces a request');
   cluster.clock.pass(50 * DAY);
   assert.equal(stateOf(final), 'unsigned');
 });
@@ -247,6 +249,71 @@ test('the rejection of a payment is shown when it comes back in a file, until pe
   const id = await waiting(cluster, 'next month', '2');
   for (const self of ['alice', 'bob', 'charlie'])
     assert.equal((await cluster.run(self, 'request', { id })).request.earlierRejections, undefined, self);
+});
+
+/** Submits the rows at alice, and returns their request. */
+async function waitingFile(cluster: PayingDaemons, ...payments: { readonly id: string }[]): Promise<string> {
+  await cluster.run('alice', 'pay', { payments });
+  await cluster.pass(5_000);
+  return (await cluster.get('alice', payments[0]!.id)).request!;
+}
+
+test('a cancelled row keeps its rejection when the rest of its file is approved', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const first = await waiting(cluster, 'a', '2');
+  cluster.reject(first);
+  await cluster.reaches('alice', 'a', 'failed');
+  const file = await waitingFile(cluster, row('b', '3'), row('a#2', '2'));
+  await cluster.run('alice', 'cancel-payment', { id: 'a#2' });
+  cluster.approve(file);
+  await cluster.reaches('alice', 'b', 'paid');
+  const id = await waiting(cluster, 'again', '2');
+  for (const self of ['alice', 'bob', 'charlie'])
+    assert.equal(
+      (await cluster.run(self, 'request', { id })).request.earlierRejections?.[0]?.id,
+      first,
+      self,
+    );
+});
+
+test('the unchanged retry of a rejected row needs the approvers of its file', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  cluster.reject(await waitingFile(cluster, row('a', '0.1'), row('b', '0.2'), row('c', '3')));
+  await cluster.reaches('alice', 'c', 'failed');
+  cluster.reject(await waiting(cluster, 'a#2', '0.1'));
+  await cluster.reaches('alice', 'a#2', 'failed');
+  const third = await waiting(cluster, 'a#3', '0.1');
+  await cluster.pay('alice', 'b#2', '0.1');
+  await cluster.reaches('alice', 'b#2', 'paid');
+  assert.equal((await cluster.get('alice', 'a#3')).state, 'waiting');
+  cluster.approve(third);
+  await cluster.reaches('alice', 'a#3', 'paid');
+
+  await cluster.run('alice', 'cancel', { id: await waitingFile(cluster, row('d', '0.3'), row('e', '4')) });
+  await cluster.pay('alice', 'd#2', '0.3');
+  await cluster.reaches('alice', 'd#2', 'paid');
+});
+
+test('a denied request that is replaced gives no warning at its signers, and cannot come back', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const leaver = { ...row('b', '3'), to: `0x${'36'.repeat(20)}` };
+  const first = await waitingFile(cluster, row('a', '2'), leaver);
+  const { content } = cluster.daemons.at('alice').daemon.initiator.find(first)!.request;
+  const install = async (policy: string): Promise<void> => {
+    for (const self of ['bob', 'charlie', 'alice'])
+      cluster.daemons.at(self).context.policyApprovals.install(policy);
+    await cluster.pass(10_000);
+  };
+  await install(paymentsPolicy(RULES.map((rule) => ({ ...rule, to: [ACME] }))));
+  await cluster.reaches('alice', 'b', 'failed');
+  const { request: second } = await cluster.get('alice', 'a');
+  assert.notEqual(second, first);
+  for (const self of ['alice', 'bob']) assert.equal(await warningsAt(cluster, self, second), '', self);
+
+  await install(paymentsPolicy());
+  const { participant } = cluster.daemons.at('bob').daemon;
+  await participant.request('alice', { content, lasts: true });
+  assert.equal(participant.find(first), undefined);
 });
 
 test('replacements, signings of a payment request, and other accounts share no payment id', () => {

@@ -4,6 +4,7 @@
  * other approvers.
  */
 import { type EarlierRejection, earlierRejectionSchema } from '../../api/history-schemas.js';
+import type { PaymentTerms } from '../../storage/audit/fields.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 import { asksToPay, type LoggedPayments } from './earlier-requests.js';
 
@@ -57,11 +58,16 @@ export class EarlierRejections {
   }
 
   /**
-   * Forgets the rejections of payments that people have since approved. A salary has the same content every
-   * month, so one rejected payroll would otherwise mark all later ones.
+   * Forgets the rejections of the rows that were since signed with approvals. A salary has the same content
+   * every month, so one rejected payroll would otherwise mark all later ones.
    */
-  forget(approved: LoggedPayments): void {
-    for (const key of tableKeys(approved)) if (this.#keys.delete(key)) this.#table.delete(key);
+  forget(approved: LoggedPayments, isSigned: (row: number) => boolean): void {
+    for (const [at, key] of tableKeys(approved).entries())
+      if (isSigned(at) && this.#keys.delete(key)) this.#table.delete(key);
+  }
+
+  hasPayment(key: string, { content }: PaymentTerms): boolean {
+    return this.#keys.has(`${key} ${content}`);
   }
 
   /**

@@ -5,25 +5,38 @@
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import type { DaemonContext } from '../context.js';
 import type { Daemon } from '../daemon.js';
+import { paymentsOf } from './earlier-requests.js';
 
 /** Whether the record says that an approver, or this party's operator, has rejected an unfinished request. */
 const isRejection = (event: AuditEventOf<'approval' | 'decided'>): boolean =>
   event.decision === 'rejected' && (event.event === 'approval' || event.by === 'user');
+
+/** Called before each audit record is written, while the log still has the request as open. */
+export function forgetRejections(
+  event: AuditEvent,
+  { audit, rowStates, earlierRejections }: DaemonContext,
+): void {
+  if (event.event !== 'done') return;
+  const { request, approvals = [] } = audit.unfinished().get(event.id) ?? {};
+  if (!request?.paymentRequest || approvals.length === 0) return;
+  if (approvals.some(({ decision }) => decision === 'rejected')) return;
+  const states = rowStates.of(event.id, paymentsOf(request));
+  earlierRejections.forget(request, (at) => states[at]?.is === 'signed');
+}
 
 /** Called with each audit record that the daemon has just written. */
 export function rememberDecision(event: AuditEvent, context: DaemonContext, daemon: Daemon): void {
   if (event.event === 'requested') {
     context.earlierRequests.add(event.id, event);
     context.rowStates.add(event);
+    if (event.paymentRequest)
+      for (const earlier of context.earlierRequests.of(event.id, event).shared.keys())
+        context.rowStates.noteReplaced(earlier, event.from);
   }
   if ((event.event === 'approval' || event.event === 'decided') && isRejection(event)) {
     const { content } =
       daemon.initiator.find(event.id)?.request ?? daemon.participant.find(event.id)?.valid ?? {};
     if (content?.operation === 'approvals') daemon.exchange.proposalRejected(content.text);
-  }
-  if (event.event === 'decided' && event.decision === 'approved') {
-    const { request, approvals = [] } = context.audit.unfinished().get(event.id) ?? {};
-    if (request?.paymentRequest && approvals.length > 0) context.earlierRejections.forget(request);
   }
   if (event.event !== 'approval' && event.event !== 'rejection') return;
   const { id, person, decision, reason } = event;

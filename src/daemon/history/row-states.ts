@@ -21,6 +21,9 @@ export const namedSignersSchema = z.strictObject({
   from: z.string(),
   signers: z.array(z.string()),
   folders: z.array(z.string()),
+  until: z.number().optional(),
+  /** Set once the requester has asked again for one of its payments. After its end, it is never reopened. */
+  isReplaced: z.literal(true).optional(),
 });
 type NamedSigners = z.output<typeof namedSignersSchema>;
 
@@ -49,7 +52,17 @@ export class RowStates {
   add({ id, from, quorum: signers, paymentRequest }: AuditEventOf<'requested'>): void {
     if (paymentRequest === undefined || signers === undefined) return;
     const until = this.context.clock.now().getTime() + KEPT_MILLIS;
-    this.#named.put(id.slice(0, ID_DIGITS), { id, from, signers, folders: paymentRequest.folders }, until);
+    this.#named.put(
+      id.slice(0, ID_DIGITS),
+      { id, from, signers, folders: paymentRequest.folders, until },
+      until,
+    );
+  }
+
+  noteReplaced(request: string, by: string): void {
+    const named = this.signersOf(request);
+    if (named?.from === by && named.until && !named.isReplaced)
+      this.#named.put(request.slice(0, ID_DIGITS), { ...named, isReplaced: true }, named.until);
   }
 
   /** Returns undefined unless `request` is the id of a recent payment request, or its first digits. */
@@ -68,12 +81,12 @@ export class RowStates {
     );
   }
 
-  #stateOf({ id, from, signers, folders }: NamedSigners, payment: PaymentRef): RowState {
+  #stateOf({ id, from, signers, folders, isReplaced }: NamedSigners, payment: PaymentRef): RowState {
     const { self, audit, rows } = this.context;
     const isCertain = folders[signers.indexOf(self)] === rows.folder;
     if (rows.find(id, payment.id) !== undefined) return { is: 'signed', isCertain };
-    // A request that the rules have merely denied can be sent again, with its approvals.
-    const isOver = audit.begun(from).has(id) && !audit.unfinished().has(id);
+    // A request that the rules have merely denied can be sent again with its approvals, until it is replaced.
+    const isOver = (isReplaced || audit.begun(from).has(id)) && !audit.unfinished().has(id);
     if (isCertain && isOver) return { is: 'dropped', isCertain };
     const claim = this.claimOf(payment);
     const bound = boundOf(claim);

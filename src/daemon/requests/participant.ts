@@ -378,6 +378,9 @@ export class Participant implements Disposable {
         type: 'not-admitted',
         reason: 'the request was made too long ago: check your clock, and try again',
       });
+    // Approvers may have been told that it cannot pay any more, and have approved its successor.
+    if (logged === undefined && this.#context.rowStates.signersOf(id)?.isReplaced)
+      return this.#refuse(asked, { type: 'not-admitted', reason: 'a later request has replaced this one' });
     const open = this.#requests.add(asked, isToAll);
     if (open === undefined)
       return this.#refuse(asked, { type: 'not-admitted', reason: 'too many requests are open here' });

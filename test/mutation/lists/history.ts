@@ -66,6 +66,27 @@ export const mutants: readonly Mutant[] = [
     named: 'counts as dropped',
   },
   {
+    name: 'a replaced payment request is opened again',
+    file: 'daemon/requests/participant',
+    edits: [['this.#context.rowStates.signersOf(id)?.isReplaced', 'false']],
+    test: 'payments/ids',
+    named: 'a denied request that is replaced',
+  },
+  {
+    name: 'the approval of a file erases the rejection of its cancelled row',
+    file: 'daemon/history/remember',
+    edits: [["states[at]?.is === 'signed'", 'true']],
+    test: 'payments/ids',
+    named: 'a cancelled row keeps its rejection',
+  },
+  {
+    name: 'the retry of a rejected row needs nobody',
+    file: 'payments/orders',
+    edits: [['return isRejected ?', 'return false ?']],
+    test: 'payments/ids',
+    named: 'the unchanged retry of a rejected row',
+  },
+  {
     name: 'a signed row gets no warning when its id is repeated',
     file: 'daemon/history/row-states',
     edits: [['rows.find(id, payment.id) !== undefined', 'false']],
