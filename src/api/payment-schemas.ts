@@ -274,7 +274,13 @@ export const CONFIRM_PAYMENT_IDS = {
   route: 'socket',
   waitsFor: 'nothing',
   params: z.strictObject({ key: account.key }),
-  result: z.strictObject({ event: z.literal('payment-ids-confirmed'), party, keys: z.array(z.string()) }),
+  result: z.strictObject({
+    event: z.literal('payment-ids-confirmed'),
+    party,
+    keys: z.array(z.string()),
+    /** The chains that were checked for unmined transactions. */
+    chains: z.array(z.int()),
+  }),
 } as const;
 
 type Commands = typeof PAYMENT_COMMANDS;

@@ -153,7 +153,8 @@ export async function archive({ claims: { store }, indexes }: PaymentParts, name
   if (indexes.archive.get(name)) return;
   const [claim, progress, version] = [store.get(name), store.progressOf(name), store.versionOf(name)];
   const binding = chosenOf(claim);
-  if (binding === undefined || !('closed' in binding || isCertain(progress?.mined))) return;
+  const isComplete = isCertain(progress?.mined) && progress?.mined?.time !== undefined;
+  if (binding === undefined || !('closed' in binding || isComplete)) return;
   const { order } = claim!;
   const outcome = await endOf(binding, progress);
   const [from, to] = [await checksumIn(order, order.from), await checksumIn(order, order.to)];

@@ -171,6 +171,7 @@ export class Lookup {
     if (params.whole) {
       await this.#catchUp(payer.keys(params));
       this.#checkNoneLost(payer.keys(params), params.since);
+      if (params.since ?? params.until) await this.#tracker.checkDated();
     }
     await files.indexAll();
     const known = namesOf(this.#parts);

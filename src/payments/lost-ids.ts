@@ -33,12 +33,15 @@ export function lossWarningsOf({ claims, service }: PaymentParts, payments: read
   return lostBefore === 0 ? [] : [lostIdsText(service.context, key, lostBefore)];
 }
 
-/** Runs just before the loss of ids of these keys is confirmed. Throws if it is too early for that. */
+/**
+ * Runs just before the loss of ids of these keys is confirmed. Throws if it is too early for that, and
+ * otherwise returns the chains that it has checked.
+ */
 export async function prepareConfirmation(
   parts: PaymentParts,
   jobs: Jobs,
   keys: readonly string[],
-): Promise<void> {
+): Promise<readonly number[]> {
   for (const key of keys) {
     const from = await addressOf(parts.service.context.store.key(fromHex(key)!)!, '');
     const known: KeyAccount[] = [
@@ -51,6 +54,7 @@ export async function prepareConfirmation(
   // The operator vouches only for the payments that go on, and not for those that have begun to close.
   for (const job of jobs.all)
     if (job.state.is === 'closing' && keys.includes(job.order.key)) jobs.change(job, { mayBePaid: true });
+  return parts.nodes.chains;
 }
 
 /**

@@ -34,6 +34,7 @@ import type { Jobs } from './jobs.js';
 import { showProblem } from './orphans.js';
 import { closedOutcomeOf } from './outcome.js';
 import { nodeOf, type PaymentParts, waitsForText } from './parts.js';
+import { UndatedPayments } from './undated.js';
 
 /** If an account's next nonce stays unused for this long, every holder sends its payment. */
 const STALLED_MILLIS = 90_000;
@@ -65,6 +66,8 @@ export class Tracker {
   nonceUsed: (name: string) => void = () => {};
   readonly follower: Follower;
   readonly files: Files;
+  #archived = Promise.resolve();
+  readonly #undated: UndatedPayments;
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
   /** By account, the next nonce if a payment has it, and the monotonic time since which that is so. */
@@ -74,6 +77,7 @@ export class Tracker {
     this.#parts = parts;
     this.#jobs = jobs;
     this.files = new Files(parts, jobs);
+    this.#undated = new UndatedPayments(parts);
     this.follower = new Follower(parts, {
       changed: (name, isOver) => this.#changed(name, isOver),
       reached: (order, next) => this.#reached(order, next),
@@ -91,7 +95,7 @@ export class Tracker {
       (receipt ? this.follower.saw(name, receipt) : this.follower.look([name])).catch(warn);
     };
     this.follower.resume();
-    this.#archiveRest().catch(warn);
+    this.#archived = this.#archiveRest().catch(warn);
     for (const tracked of store.all) {
       if (tracked.head.paymentId === undefined) continue;
       this.#stopIfClientRemoved(tracked.head);
@@ -117,8 +121,18 @@ export class Tracker {
     const { clock, signal } = service.context;
     for (const [at, name] of (await indexes.scan.done).reverse().entries()) {
       if (at % ARCHIVED_AT_ONCE === 0) await pause(clock, PAUSE_MILLIS, signal);
-      await archive(this.#parts, name).catch(warn);
+      await this.#archive(name).catch(warn);
     }
+  }
+
+  /** Throws while a final payment could still move to another period of the ledger. */
+  async checkDated(): Promise<void> {
+    await this.#archived;
+    this.#undated.checkNone();
+  }
+
+  async #archive(name: string): Promise<void> {
+    if (!this.#undated.add(name)) await archive(this.#parts, name);
   }
 
   /**
@@ -281,7 +295,7 @@ export class Tracker {
         });
       }
     await this.report(name).finally(() => this.#jobs.news.changed());
-    if (isOver) await archive(this.#parts, name);
+    if (isOver) await this.#archive(name);
   }
 
   /**
@@ -312,7 +326,7 @@ export class Tracker {
       await this.continueAt(order, nonce);
   }
 
-  /** The party that knows the payment's ceiling has its own remarks, in `replacements.ts`. */
+  /** The party that knows the payment's ceiling has its own remarks, in `stuck.ts`. */
   async #remarkOnFees(claim: Claim): Promise<void> {
     const { answers, claims, remarks } = this.#parts;
     const [{ order }, name] = [claim, nameOf(claim.order)];

@@ -232,7 +232,9 @@ test('once all holders have lost the payment ids, status names the command that 
   await until(async () => LOST.test((await daemons.run('alice', 'status')).stdout), 'the line in status');
   const confirm = (...flags: string[]) => daemons.run('alice', 'payments', 'confirm-ids', ...flags);
   for (const wrong of ['--path=0/1', '--key=tresury']) assert.equal((await confirm(wrong)).status, 2);
-  assert.match((await confirm('--key=treasury')).stdout, /go on at alice/);
+  const confirmed = await confirm('--key=treasury');
+  assert.match(confirmed.stdout, /go on at alice/);
+  assert.match(confirmed.stderr, /no chain was checked/);
   assert.match((await confirm()).stdout, /knows of no loss/);
   assert.doesNotMatch((await daemons.run('alice', 'status')).stdout, LOST);
   const { stderr } = await daemons.run('alice', 'approvals', 'ignore-totals', 'bob');

@@ -11,6 +11,7 @@ import { ledgerCsv } from '#src/service/ledger/csv.js';
 import { PaymentConsoles } from '../support/approvals/payment-consoles.js';
 import { DaemonsWithKey } from '../support/daemons/daemons.js';
 import { ACME, PayingDaemons } from '../support/daemons/payments.js';
+import { Ledger } from '../support/network/ledger.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const OTHER = `0x${'12'.repeat(20)}`;
@@ -33,6 +34,37 @@ const rowsFor = (count: number, amount = '0.5') =>
     asset: 'ETH',
     to: ACME,
   }));
+
+test('a final payment of version 0.5 gets its date, and no period is exported without it', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  await cluster.pay('alice', 'old');
+  await cluster.reaches('alice', 'old', 'paid');
+  cluster.ledger.finalise();
+  await cluster.pass(40_000);
+  const period = { since: '2000' };
+  const csv = await csvAt(cluster, 'bob', period);
+  assert.match(rowsOf(csv)[0]!.minedAt!, /^20/);
+  const { daemon, context } = cluster.daemons.at('alice');
+  const [{ store }, name] = [daemon.claims, nameOf({ key: cluster.key, path: '', id: 'old' })];
+  store.setProgress(name, {
+    mined: { ...store.progressOf(name)!.mined!, time: undefined, blockHash: undefined },
+  });
+  await context.synced();
+  const restart = async (): Promise<void> => {
+    await cluster.kill('alice');
+    await cluster.up('alice');
+    await cluster.pass(80_000);
+  };
+  cluster.withoutNode.add('alice');
+  await restart();
+  cluster.withoutNode.clear();
+  cluster.ledger.fails = () => Ledger.DOWN;
+  await restart();
+  await assert.rejects(csvAt(cluster, 'alice', period), /has not yet given the dates/);
+  cluster.ledger.fails = () => undefined;
+  await cluster.pass(40_000);
+  assert.equal(await csvAt(cluster, 'alice', period), csv);
+});
 
 test('all parties export the same rows before a block is final, also one that was down', async () => {
   const cluster = await PayingDaemons.start(shared);

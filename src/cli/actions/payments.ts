@@ -150,7 +150,12 @@ function checkReplacement({ id, state, replacement }: Payment, what: string): vo
 
 export async function confirmIds(options: AccountOptions, context: CommandContext): Promise<void> {
   const confirmed = await askDaemon('confirm-payment-ids', { key: options.key }, options, context);
-  const { party, keys } = confirmed;
+  const { party, keys, chains } = confirmed;
+  const checked = chains.length === 0 ? 'no chain was' : `only chain ${chains.join(', ')} was`;
+  if (keys.length > 0)
+    warn(
+      `${checked} checked for unmined payments. Before you add a node for another chain, wait until your transactions there are mined`,
+    );
   if (options.json) return printJson(confirmed);
   if (keys.length === 0) printLine(`${party} knows of no loss of payment ids that needs a confirmation`);
   for (const key of keys)

@@ -101,8 +101,8 @@ export class Claims implements Disposable {
   /** Answers the question of another holder. It never rejects. */
   asked: (from: PartyName, payments: readonly PaymentRef[], question: Question) => Promise<boolean> = () =>
     Promise.resolve(false);
-  /** Called just before the operator's confirmation of lost ids takes effect. It rejects to prevent that. */
-  confirming: (keys: readonly string[]) => Promise<void> = () =>
+  /** Rejects to keep the operator from confirming lost ids. Otherwise it gives the chains that it checked. */
+  confirming: (keys: readonly string[]) => Promise<readonly number[]> = () =>
     Promise.reject(new MpcError('UNREACHABLE', 'this daemon makes no payments yet'));
   readonly #context: ClaimsContext;
   /** The ballots that a majority has promised, and under which this party has not proposed anything yet. */

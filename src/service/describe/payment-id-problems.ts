@@ -39,14 +39,14 @@ export async function confirmPaymentIds(
     );
   });
   const keys = losses.map(({ key }) => key);
-  await daemon.claims.confirming(keys);
+  const chains = [...(await daemon.claims.confirming(keys))];
   for (const { key, lostBefore } of losses) {
     // The record comes first, so that no payment goes on without it.
     record({ event: 'payment-ids-confirmed', key, lostBefore: new Date(lostBefore).toISOString() });
     sync();
     copies.confirmLoss(key, lostBefore);
   }
-  return { event: 'payment-ids-confirmed', party: self, keys };
+  return { event: 'payment-ids-confirmed', party: self, keys, chains };
 }
 
 export function paymentIdProblems(

@@ -180,7 +180,7 @@ test('a loss of ids is not confirmed while a lost payment may be unmined', async
   cluster.withoutNode.add('charlie');
   assert.deepEqual((await confirm('charlie')).keys, [cluster.key]);
   ledger.fails = () => undefined;
-  await confirm('alice');
+  assert.deepEqual((await confirm('alice')).chains, [1]);
   await cluster.pay('alice', 'next');
   await cluster.passUntil(() => ledger.pool.length > 0, 'a transaction with a claim');
   const derived = { path: '0/1', payments: [{ id: 'other', amount: '1', asset: 'ETH', to: ACME }] };

@@ -88,6 +88,8 @@ export const INVOICE_DRAWS = {
   'rewind-node': (dice: Dice, setup: Setup) => ({ ...duration(dice), endpoint: endpointOf(setup) }),
   /** The same with a transfer that no daemon knows, and that has the invoice's recipient and amount. */
   'hide-equal-transfer': duration,
+  /** The party restarts with final outcomes that have no time, as after an upgrade from version 0.5. */
+  'upgrade-outcomes': () => ({}),
   /** From now on, the party's node drops the receipts and the state of final blocks. */
   'prune-node': () => ({}),
   /**

@@ -190,6 +190,16 @@ export class Invoices {
       'hide-equal-transfer': (step, site) =>
         ledger.offered.length > 0 &&
         payOnOldBlock(step, site, ({ wei }) => network.mineEqual(ledger.offered[0]!.from, PAYEES[0], wei)),
+      'upgrade-outcomes': async (_, site) => {
+        if (site.running === undefined) return;
+        const { store } = site.running.daemon.claims;
+        for (const name of store.names()) {
+          const { mined } = store.progressOf(name) ?? {};
+          if (mined?.final) store.setProgress(name, { mined: { ...mined, time: undefined } });
+        }
+        await site.machine.stop();
+        await site.start();
+      },
       'prune-node': async (_, site) => {
         network.pruned ??= site.name;
       },

@@ -8,6 +8,7 @@ import { ClaimStore } from '#src/daemon/claims/claim-store.js';
 import { OtherNonces } from '#src/daemon/claims/other-nonces.js';
 import { Signer } from '#src/payments/signing.js';
 import { Tracker } from '#src/payments/tracker.js';
+import { UndatedPayments } from '#src/payments/undated.js';
 import { TransactionStore } from '#src/service/ethereum/transaction-store.js';
 import { Service } from '#src/service/service.js';
 import { TORTURE } from '../../../support/torture.js';
@@ -135,11 +136,18 @@ test('finds that an id pays twice if its loss is confirmed while its transaction
     Service.prototype,
     'usePayments',
     function (this: Service, ...given: Parameters<typeof usePayments>) {
-      this.daemon.claims.confirming = async () => {};
+      this.daemon.claims.confirming = async () => [];
       usePayments.apply(this, given);
     },
   );
   assert.deepEqual(await checksFailedBy(steps), ['G6 one payment for an id']);
+});
+
+test('finds that the ledgers differ if a payment of version 0.5 gets no date', async ({ mock }) => {
+  const steps = [at(0, 'alice', invoice(1)), at(200, 'alice', { action: 'upgrade-outcomes' })];
+  assert.deepEqual(await checksFailedBy(steps), []);
+  mock.method(UndatedPayments.prototype, 'add', () => false);
+  assert.deepEqual(await checksFailedBy(steps), ['G8 final payment is listed alike']);
 });
 
 test('finds that a payment is sent although it was stopped during a freeze', async ({ mock }) => {
