@@ -75,6 +75,19 @@ export async function judge(
   };
 }
 
+/** Halves the drafts until they need nobody, or only the first is left. Returns how many those are. */
+export async function largestUnasked(
+  parts: PaymentParts,
+  drafts: readonly Draft[],
+  client: string | undefined,
+  covering: readonly PartyName[] | undefined,
+): Promise<[count: number, judged: Judged]> {
+  for (let count = drafts.length; ; count >>= 1) {
+    const judged = await judge(parts, drafts.slice(0, count), client, covering);
+    if (judged.needsNobody || count === 1) return [count, judged];
+  }
+}
+
 /** Whether a signer accepts what is allowed here. Its operator is asked unless the ceiling `isApproved`. */
 function decidesAlike(parts: PaymentParts, party: PartyName, isApproved: boolean): boolean {
   const { context, daemon } = parts.service;

@@ -18,9 +18,9 @@ import type { Question } from '../daemon/claims/claim-messages.js';
 import { approvalRequest } from '../daemon/validate-request.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
 import type { JournalTable } from '../storage/journal/journal.js';
-import { coveringSigners, hasRows, isOpenTo, type Judged, judge } from './cover.js';
+import { coveringSigners, hasRows, isOpenTo, type Judged, judge, largestUnasked } from './cover.js';
 import { type FeeWishes, feesAt, LOW_CAP, USUAL_CAP } from './fees.js';
-import { coinOfChain, feeText, fundsFor } from './funds.js';
+import { coinOfChain, type Funds, feeText, fundsFor } from './funds.js';
 import { fromSigningOf05, signingOf05Schema } from './jobs.js';
 import { lagOf } from './lag.js';
 import { ANSWER_MILLIS } from './lookup.js';
@@ -135,8 +135,8 @@ export class Replacements {
   }
 
   /**
-   * Asks for a replacement, unless one of this kind waits already. If a speed-up needs approvers, they get
-   * one request for all payments of the same payment request whose fees are too low.
+   * Asks for a replacement, unless one of this kind waits already. A speed-up takes along the payments of
+   * the same request whose fees are too low, so that approvers decide once.
    */
   async ask(name: string, kind: ReplacementKind, payer: Caller, wishes: FeeWishes): Promise<void> {
     const parts = this.#parts;
@@ -208,30 +208,46 @@ export class Replacements {
           hint: `look at the payment at ${peer}`,
         });
     }
-    let all = [sent];
-    if (kind === 'speed-up' && !best!.needsNobody && !best!.denial) {
-      const others = (await sentFrom(parts, order, funds.latest)).filter(
-        (each) =>
-          each.order.id !== order.id &&
-          !each.binding.stops &&
-          !this.#open.has(nameOf(each.order)) &&
-          originOf(each.binding) === originOf(binding) &&
-          each.order.token === order.token &&
-          !each.proven.isCancellation &&
-          isUnderpriced(each, usual),
-      );
-      const more = [...drafts, ...(await draftsAt(others.slice(0, MAX_ITEMS - 1), USUAL_CAP))];
-      const whole = approvalRequest(await requestFor(parts, more, { client }));
-      const fits = (count: number): boolean =>
-        verdictOn(parts, { ...whole, messages: whole.messages.slice(0, count) }, [])?.is !== 'deny';
-      const unfunded = more.findIndex((draft) => pool!.replace(draft));
-      const count = Math.max(1, largestFitting(unfunded < 0 ? more.length : unfunded, fits));
-      [all, best] = [
-        [sent, ...others].slice(0, count),
-        await judge(parts, more.slice(0, count), client, covering),
-      ];
+    const isAlone = kind === 'cancel' || best!.denial || payer.peer;
+    const others = isAlone ? [] : await this.#underpricedWith(sent, funds);
+    const more = await draftsAt(others, USUAL_CAP);
+    const unfunded = more.findIndex((draft) => pool!.replace(draft));
+    drafts.push(...(unfunded < 0 ? more : more.slice(0, unfunded)));
+    const all = [sent, ...others];
+    if (drafts.length === 1) return this.#submit([sent], kind, best!, owner);
+    if (best!.needsNobody) {
+      // The rows may exceed the `fee` of one request. A row that needs approvers waits for its own speed-up.
+      for (let size = drafts.length; drafts.length > 0; drafts.splice(0, size)) {
+        const [count, judged] = await largestUnasked(parts, drafts.slice(0, size), client, covering);
+        if (!judged.needsNobody && all[0] !== sent) return;
+        size = count;
+        this.#submit(all.splice(0, size), kind, judged, owner);
+      }
+      return;
     }
-    this.#submit(all, kind, best!, owner);
+    const whole = approvalRequest(await requestFor(parts, drafts, { client }));
+    const fits = (count: number): boolean =>
+      verdictOn(parts, { ...whole, messages: whole.messages.slice(0, count) }, [])?.is !== 'deny';
+    const count = Math.max(1, largestFitting(drafts.length, fits));
+    this.#submit(
+      all.slice(0, count),
+      kind,
+      await judge(parts, drafts.slice(0, count), client, covering),
+      owner,
+    );
+  }
+
+  /** Returns the other payments of the same request and asset that a speed-up should take along. */
+  async #underpricedWith({ order, binding }: Sent, { latest, fees }: Funds): Promise<Sent[]> {
+    const isAlike = (each: Sent): boolean =>
+      each.order.id !== order.id &&
+      !each.binding.stops &&
+      !this.#open.has(nameOf(each.order)) &&
+      originOf(each.binding) === originOf(binding) &&
+      each.order.token === order.token &&
+      !each.proven.isCancellation &&
+      isUnderpriced(each, fees);
+    return (await sentFrom(this.#parts, order, latest)).filter(isAlike).slice(0, MAX_ITEMS - 1);
   }
 
   /** Stops the sending of a payment, and withdraws this party's speed-up of it. See {@link Tracker.stop}. */
@@ -276,6 +292,8 @@ export class Replacements {
     const sent = isReplaced() ? await sentOf(this.#parts, name) : undefined;
     if (sent?.proven.isCancellation !== (kind === 'cancel')) return false;
     claims.store.setProgress(name, { replacement: { kind, state: 'sent', request: sent.binding.request } });
+    // The peer's node may be the reason why the caller has come to this party.
+    await this.#tracker.send(claims.store.get(name)!, '');
     return true;
   }
 
@@ -316,25 +334,16 @@ export class Replacements {
       originOf(all[0]!.binding),
       all.map((each) => each.order),
     );
-    for (let size = all.length; size > 0; size >>= 1) {
-      const some = all.slice(0, size);
-      const judged = await judge(
-        parts,
-        some.map(({ draft }) => ({ ...draft, tag: { ...draft.tag, isAutomatic: true } })),
-        clientOf(parts, owner),
-        covering,
+    const drafts = all.map(({ draft }): Draft => ({ ...draft, tag: { ...draft.tag, isAutomatic: true } }));
+    const [count, judged] = await largestUnasked(parts, drafts, clientOf(parts, owner), covering);
+    const some = all.slice(0, count);
+    if (!judged.needsNobody)
+      parts.remarks.set(
+        nameOf(order),
+        `its fees are too low, and ${judged.denial ? `the rules deny higher ones: ${judged.denial}` : 'higher ones need an approval: speed it up'}`,
       );
-      if (judged.needsNobody)
-        return void (
-          some.every(isCurrent) &&
-          this.#submit(some, proven.isCancellation ? 'cancel' : 'speed-up', judged, owner)
-        );
-      if (size === 1)
-        parts.remarks.set(
-          nameOf(order),
-          `its fees are too low, and ${judged.denial ? `the rules deny higher ones: ${judged.denial}` : 'higher ones need an approval: speed it up'}`,
-        );
-    }
+    else if (some.every(isCurrent))
+      this.#submit(some, proven.isCancellation ? 'cancel' : 'speed-up', judged, owner);
   }
 
   #namesOf(request: string): string[] {

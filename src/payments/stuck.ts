@@ -4,6 +4,7 @@ import { groupsOf } from '../core/collections.js';
 import type { Condition } from '../core/condition.js';
 import { MAX_ITEMS } from '../crypto/signatures/fields.js';
 import { boundOf, nameOf } from '../daemon/claims/claim.js';
+import { askNumber, type SharedNode } from '../service/ethereum/chain-node.js';
 import {
   accountOf,
   isPending,
@@ -28,6 +29,8 @@ import { nameOfHead } from './tracker.js';
 
 /** How long a transaction with too low a tip may stay unmined, and the pause after a replacement. */
 const STUCK_MILLIS = 30_000;
+/** If a node gets no block for this long while a payment is unmined, the next node takes over. */
+const STALLED_MILLIS = 60_000;
 /** How nodes say that a transaction has less gas than it needs, as on Arbitrum when Ethereum's fees rise. */
 const TOO_LITTLE_GAS = /gas too low|intrinsic gas|floor data gas/i;
 /** How nodes say that they keep another transaction with the nonce, such as a simultaneous speed-up. */
@@ -57,6 +60,8 @@ export class StuckPayments {
   readonly #accounts = new Set<string>();
   /** For each unmined transaction, the monotonic times of its first check and of the next. */
   readonly #times = new WeakMap<TrackedTransaction, { readonly since: number; next: number }>();
+  /** By chain, the node's latest block number, and the monotonic time at which it was read. */
+  readonly #heights = new Map<number, { readonly height: bigint; readonly at: number }>();
 
   constructor(parts: PaymentParts, news: Condition, replacer: Replacer) {
     this.#parts = parts;
@@ -113,6 +118,15 @@ export class StuckPayments {
     });
   }
 
+  /** A stalled node has old fees. Those keep the payment unmined, so no final nonce would ever reveal it. */
+  async #leaveIfStalled(node: SharedNode, now: number): Promise<void> {
+    const before = this.#heights.get(node.chain);
+    if (before !== undefined && now < before.at + STALLED_MILLIS) return;
+    const height = await askNumber(node, 'eth_blockNumber');
+    this.#heights.set(node.chain, { height, at: now });
+    if (height === before?.height) node.reportBehind();
+  }
+
   async #replaceStuck(account: string): Promise<void> {
     const parts = this.#parts;
     const now = parts.service.context.clock.millis();
@@ -127,6 +141,7 @@ export class StuckPayments {
     });
     if (due.length === 0) return;
     const node = nodeOf(parts, due[0]!.order.chain);
+    if (due.some(({ since = now }) => now >= since + STUCK_MILLIS)) await this.#leaveIfStalled(node, now);
     const funds = await fundsFor(
       parts,
       due.map(({ order }) => order),

@@ -89,6 +89,41 @@ test('above the ceiling a payment says so, and one speed-up at any holder asks a
   await assertAgreement(cluster.daemons, true);
 });
 
+test('one speed-up also replaces the other rows of a file if each needs nobody', async () => {
+  const cluster = await sentPayroll({ maxFee: '0.004' }, [
+    PAYROLL,
+    { ...RULES[1], amount: '3', fee: '0.09' },
+  ]);
+  cluster.ledger.baseFee = 100n * GWEI;
+  await cluster.pass(20_000);
+  await cluster.run('alice', 'speed-up-payment', { id: 'row-1' });
+  await cluster.passUntil(() => areMinable(cluster.ledger), 'the replacements', 5_000);
+});
+
+test('a node that gets no blocks is left while a payment is unmined', async (t) => {
+  const cluster = await sentPayroll();
+  const reports = t.mock.method(cluster.ledger, 'reportBehind');
+  for (let blocks = 0; blocks < 6; blocks += 1) {
+    cluster.ledger.height += 1;
+    await cluster.pass(30_000);
+  }
+  assert.equal(reports.mock.callCount(), 0);
+  await cluster.pass(150_000);
+  assert.ok(reports.mock.callCount() > 0);
+});
+
+test('a holder sends the cancellation that a peer has made for it to its own node', async () => {
+  const cluster = await sentPayroll();
+  const own = cluster.ledger.stuckCopy();
+  cluster.ownNodes.set('charlie', own);
+  await cluster.run('charlie', 'cancel-payment', { id: 'row-1' });
+  await cluster.pass(10_000);
+  assert.deepEqual(
+    own.pool.map(({ from, to }) => from === to),
+    [true],
+  );
+});
+
 test('a replacement stays below the ceiling if it can be mined so', async () => {
   const cluster = await sentPayroll({ maxFee: '0.004' });
   cluster.ledger.baseFee = 40n * GWEI;

@@ -22,7 +22,7 @@ export interface SharedNode extends ChainNode {
    * take a turn before the last check that the transaction may be sent, and dispose of it after the answer.
    */
   turn(lane: string): Promise<Disposable>;
-  /** Lets the chain's next node take over, if there is one, because the present one lacks final blocks. */
+  /** Lets the chain's next node take over, if there is one, because the present one lacks blocks. */
   reportBehind(): void;
 }
 

@@ -188,6 +188,13 @@ export const mutants: readonly Mutant[] = [
     named: 'are not merged under',
   },
   {
+    name: 'a delegated cancellation reaches only the node of the delegate',
+    file: 'payments/replacements',
+    edits: [["await this.#tracker.send(claims.store.get(name), '');", '']],
+    test: 'payments/fees',
+    named: 'that a peer has made for it',
+  },
+  {
     name: 'a party that takes over ignores the sum in the claim',
     file: 'payments/asking',
     edits: [['claimed &&', 'false &&']],
