@@ -188,14 +188,16 @@ test('a recovery needs only the folder, asks first, and says what must be set ag
 });
 
 test('a known_hosts file that a recovery must not write is restored as a copy, and certs does not need it', async () => {
-  const cwd = folderOf({
-    'cluster.json': clusterJson(HOLDERS, [1, 2, 3], { known_hosts: '.ssh/known_hosts' }),
-  });
-  assert.equal((await run(cwd, 'certs ca')).status, 0);
-  const { status, stderr } = await recover(cwd, copyOf('alice'), ' --self alice');
-  assert.equal(status, 0, stderr);
-  assert.ok(!fs.existsSync(join(cwd, '.ssh')));
-  assert.equal(read(loadCluster(join(cwd, 'cluster.json')).knownHostsPath!), files.knownHosts);
+  for (const name of ['.ssh/known_hosts', 'state/bob/settings.json']) {
+    const cwd = folderOf({
+      'cluster.json': clusterJson(HOLDERS, [1, 2, 3], { known_hosts: name }),
+    });
+    assert.equal((await run(cwd, 'certs ca')).status, 0);
+    const { status, stderr } = await recover(cwd, copyOf('alice'), ' --self alice');
+    assert.equal(status, 0, stderr);
+    assert.ok(!fs.existsSync(join(cwd, name)));
+    assert.equal(read(loadCluster(join(cwd, 'cluster.json')).knownHostsPath!), files.knownHosts);
+  }
 });
 
 test('files that are there stay, and a script with a cluster file is not asked', async () => {
@@ -243,6 +245,14 @@ test('a configuration with a setting that is never backed up does not count, who
   const { notify, api } = SETTINGS;
   for (const settings of [{ notify }, { approval: { command: notify } }, { api }, { nodes: api.nodes }])
     assert.match(await stateWith(settings), /is forged: no backup has the setting/);
+  const text = JSON.stringify({ ...genuine, omitted: { notify } });
+  const { stdout } = await recover(
+    folderOf(),
+    folderOf({ [NAME]: text, ...(await inventedKey(text)) }),
+    ' --yes',
+  );
+  assert.match(stdout, /the notification script/);
+  assert.doesNotMatch(stdout, /notify\.sh/);
 });
 
 test('the drill fails if a key does not vouch for the configuration', async (t) => {

@@ -10,7 +10,10 @@ import { randomBytes } from '#src/core/bytes.js';
 import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { manifestName, manifestText, readManifest } from '#src/party/backups/manifest-file.js';
 import { manifestsOf } from '#src/party/backups/manifests.js';
+import { restoreManifest } from '#src/party/backups/restore.js';
 import { backUpStored } from '#src/party/backups/stored-backup.js';
+import { NO_LOG } from '#src/party/key-log.js';
+import { KeyRing } from '#src/party/key-ring.js';
 import { allOf, epochOf, isSuperseded, readBackupFolder } from '#src/party/recovery/folder.js';
 import { recoverInto } from '#src/party/recovery/shares.js';
 import { makeSharing, printId } from '#src/protocol/key-share.js';
@@ -167,6 +170,12 @@ test('if two manifests claim the same name, a key gets it only if the other is n
     assert.deepEqual([[keyId, other.keyId].map((id) => store.key(id)!.terms.name), left], [names, []]);
     for (const each of [NAME, name])
       assert.equal(readManifest(join(folder, each)).attributes!.name, 'treasury');
+    if (names[0]) continue;
+    const restore = (file: string): string | undefined =>
+      restoreManifest(new KeyRing(store, NO_LOG), readManifest(join(folder, file)));
+    assert.equal(restore(NAME), undefined);
+    assert.match(restore(name)!, /another key here has the name treasury/);
+    assert.ok(recoveryStateOf(store).lacksAttributes(printId(other.keyId)));
   }
 });
 

@@ -13,7 +13,7 @@ import { effectiveRevisionOf } from '../../storage/keystore/attributes.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { KeyRing } from '../key-ring.js';
 import { recoveryStateOf } from './losses.js';
-import { type BackupManifest, isConfirmed } from './manifest-file.js';
+import { type BackupManifest, isConfirmed, isRetired } from './manifest-file.js';
 import { whyOverruled } from './manifest-rank.js';
 import { dateInLabel, storeRecovered } from './stored-backup.js';
 
@@ -60,8 +60,8 @@ export function recordFound(store: Keystore, { file, backup }: BackupFile): void
 
 /**
  * Applies a manifest to a stored key, unless the store has newer data. The manifest provides the key's
- * attributes, and the proofs that all holders have stored their shares (the confirmation). If the stored key
- * contradicts the manifest, changes nothing and returns the reason. Otherwise returns undefined.
+ * attributes, and the proofs that all holders have stored their shares (the confirmation). If the store
+ * contradicts the manifest, takes no attributes and returns the reason. Otherwise returns undefined.
  */
 export function restoreManifest(keys: KeyRing, manifest: BackupManifest): string | undefined {
   const { store } = keys;
@@ -83,6 +83,8 @@ export function restoreManifest(keys: KeyRing, manifest: BackupManifest): string
     name !== null &&
     name !== key.terms.name &&
     store.find(name).some(({ terms: keyAttributes }) => keyAttributes.name === name);
+  if (isTaken && !isRetired(manifest))
+    return `another key here has the name ${name}, so one of them is outdated or forged`;
   const keyAttributes = { ...attributes, name: isTaken ? null : name };
   if (isStored) keys.recoverAttributes(keyId, keyAttributes);
   else keys.recoverOutdatedAttributes(keyId, keyAttributes);

@@ -2,7 +2,7 @@
  * Restores the cluster file, the settings, the approval policy and the prohibitions from the configuration
  * file of a backup folder, for `backup recover`. An existing file is never replaced.
  */
-import { dirname, isAbsolute, join, resolve } from 'node:path';
+import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
 import { markRestored } from '../../certificates/restored.js';
@@ -126,7 +126,8 @@ export class FileRestorer {
     const { folder }: { folder?: string } = Object(settings.backup);
     for (const [name, value] of Object.entries(omitted))
       this.toSetAgain.push(
-        value === null
+        // The operator must not be told to set a script that a forger has put there.
+        !savedSettings({ [name]: value }).omitted[name]
           ? (HOW_TO_SET.get(name) ?? `the setting ${name}`)
           : `the setting "${name}": ${JSON.stringify(value)}, and the files that it names`,
       );
@@ -173,8 +174,8 @@ function hostsPathOf(cluster: string, clusterPath: string): string | undefined {
   const { known_hosts: name } = Object(parseJson(cluster, displayPath(clusterPath)));
   if (typeof name !== 'string') return undefined;
   const named = resolve(dirname(clusterPath), name);
-  // The backup folder must not be able to create files elsewhere, nor hidden ones such as `.profile`.
-  const isLocal = !isAbsolute(name) && !/(^|\/)\.(?!\/)/.test(name);
+  // The backup folder must not be able to create other files, such as the settings, nor any in `.ssh`.
+  const isLocal = basename(name) === 'known_hosts' && !isAbsolute(name) && !/(^|\/)\.(?!\/)/.test(name);
   return isLocal || exists(named) ? named : hostsCopyOf(clusterPath);
 }
 

@@ -219,9 +219,10 @@ async function recoverAll(
     const { keyId, newest, earlier } = backups;
     let { manifest } = backups;
     const name = manifest?.attributes?.name;
-    if (manifest?.attributes && name && contested.has(name)) {
-      manifest = { ...manifest, attributes: { ...manifest.attributes, name: null } };
-      const reason = `only its name ${name} is left out, which two keys claim; one of them may be forged`;
+    if (manifest && name && contested.has(name)) {
+      // Without its name, the key would escape its budgets. Without any attributes, it waits for them.
+      manifest = { ...manifest, attributes: null };
+      const reason = `two keys claim the name ${name}, so one of them is outdated or forged`;
       skipped.push({ file: manifest.file, keyId, reason });
     }
     const overruled = manifest && newest.some(hasShare) ? destination.restore(manifest) : undefined;
