@@ -3,6 +3,7 @@
  * that covers it (daemon/approvals/payment-rows.ts), and it loses that row with its state folder.
  */
 
+import type { SpendCount } from '../approvals/spending/spend-entries.js';
 import type { PartyName } from '../core/errors.js';
 import { whyNot } from '../daemon/approvals/refusal.js';
 import type { PaymentRef } from '../daemon/claims/claim.js';
@@ -19,6 +20,8 @@ export interface Judged {
   /** Whether it needs nobody, and no hook or other policy can decide otherwise. */
   readonly isCertain: boolean;
   readonly denial: string | undefined;
+  /** Returns what this request and those ahead of it add to the spend totals. */
+  readonly after: () => readonly SpendCount[];
 }
 
 export const hasRows = (
@@ -49,6 +52,7 @@ export async function judge(
   drafts: readonly Draft[],
   client: string | undefined,
   covering: readonly PartyName[] | undefined,
+  ahead: readonly SpendCount[] = [],
 ): Promise<Judged> {
   const { key } = drafts[0]!.order;
   const open = await requestFor(parts, drafts, { client });
@@ -60,7 +64,7 @@ export async function judge(
     ...each,
     payment: { ...each.payment!, request: undefined },
   }));
-  const verdict = verdictOn(parts, isCovered ? asked : { ...asked, messages }, []);
+  const verdict = verdictOn(parts, isCovered ? asked : { ...asked, messages }, ahead);
   const isApproved = isCovered && basis.isApproved;
   const needsNobody = isAllowed(verdict) && (isApproved || signsUnasked(parts, key));
   const signers = needsNobody && isCovered ? covering : undefined;
@@ -72,6 +76,7 @@ export async function judge(
       needsNobody &&
       (signers?.every((each) => decidesAlike(parts, each, isApproved)) ?? !hasHook(parts, key)),
     denial: verdict?.is === 'deny' ? whyNot(verdict) : undefined,
+    after: () => verdict?.after() ?? ahead,
   };
 }
 
@@ -81,9 +86,10 @@ export async function largestUnasked(
   drafts: readonly Draft[],
   client: string | undefined,
   covering: readonly PartyName[] | undefined,
+  ahead?: readonly SpendCount[],
 ): Promise<[count: number, judged: Judged]> {
   for (let count = drafts.length; ; count >>= 1) {
-    const judged = await judge(parts, drafts.slice(0, count), client, covering);
+    const judged = await judge(parts, drafts.slice(0, count), client, covering, ahead);
     if (judged.needsNobody || count === 1) return [count, judged];
   }
 }

@@ -170,8 +170,9 @@ export class Lookup {
     const [isSelected, isWanted] = [payer.filter(params), paymentTestOf(params, service.context.clock.now())];
     if (params.whole) {
       await this.#catchUp(payer.keys(params));
-      this.#checkNoneLost(payer.keys(params), params.since);
-      if (params.since ?? params.until) await this.#tracker.checkDated();
+      const { since } = filterOf({ since: params.since }, service.context.clock.now());
+      this.#checkNoneLost(payer.keys(params), since);
+      if (since ?? params.until) await this.#tracker.checkDated(since ? Date.parse(since) : 0);
     }
     await files.indexAll();
     const known = namesOf(this.#parts);
@@ -232,7 +233,7 @@ export class Lookup {
     const { claims, service } = this.#parts;
     const lostBefore = Math.max(0, ...keys.map((key) => claims.copies.lostBefore(key)));
     const time = new Date(lostBefore).toISOString();
-    if (lostBefore === 0 || (filterOf({ since }, service.context.clock.now()).since ?? '') >= time) return;
+    if (lostBefore === 0 || (since ?? '') >= time) return;
     throw new MpcError(
       'USAGE',
       `the ledger may lack payments from before ${time}, because payment ids were lost`,

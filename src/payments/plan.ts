@@ -186,10 +186,22 @@ export async function planPieces<R extends Row>(
     counted = best!.ahead;
   };
 
-  const widest = policy && withoutFees(wereAsked ? withRoom(policy) : policy);
+  const fitAsNew = (alike: readonly R[]): boolean => {
+    let ahead = counted;
+    for (const [, verdict] of cut(alike, (some) => judge(some, ahead, policy && withoutFees(policy)))) {
+      if (verdict === undefined || verdict.is === 'deny') return false;
+      ahead = verdict.after();
+    }
+    return true;
+  };
+
   for (const alike of groupsOf(rows, assetKeyOf).flatMap(earlierGroupsOf)) {
     // Parts of a file that are merged could fall under another rule, which may have no room.
     const most = haveSums(alike) ? earlierSumOf(alike) : undefined;
+    // No sum bounds rows of which only some were asked for. The limits divide them, as in a new call.
+    const isMixed = most === undefined && earlierSumOf(alike) > 0n;
+    const ignoresLimits = wereAsked && !(isMixed && fitAsNew(alike));
+    const widest = policy && withoutFees(ignoresLimits ? withRoom(policy) : policy);
     for (const [group, verdict] of cut(alike, (some) => judge(some, counted, widest), most)) {
       const byAmounts = (under: ApprovalPolicy): Verdict =>
         withoutFees(under) === widest ? verdict! : judge(group, counted, withoutFees(under))!;

@@ -163,18 +163,22 @@ export class Replacements {
     const isOriginal = payer.client === undefined && order.party === parts.service.context.self;
     const owner = isOriginal && clientOf(parts, progress.owner ?? '') ? progress.owner! : payer.owner;
     const client = isOriginal && kind === 'cancel' ? order.client : clientOf(parts, owner);
-    const draftsAt = async (all: readonly Sent[], percent: bigint): Promise<Draft[]> => {
+    const draftsAt = async (
+      all: readonly Sent[],
+      percent: bigint,
+      tip: string | undefined,
+    ): Promise<Draft[]> => {
       const drafts: Draft[] = [];
       for (const each of all)
         drafts.push(
-          await draftOf(each, kind, node, feesAt(usual, percent, wishes.tip), usual, wishes.maxFee, payer.by),
+          await draftOf(each, kind, node, feesAt(usual, percent, tip), usual, wishes.maxFee, payer.by),
         );
       return drafts;
     };
     const covering = await coveringSigners(parts, originOf(binding), [order]);
     let [drafts, best] = [[], undefined] as [Draft[], Judged | undefined];
     for (const percent of [USUAL_CAP, LOW_CAP]) {
-      const tried = await draftsAt([sent], percent);
+      const tried = await draftsAt([sent], percent, wishes.tip);
       const judged = await judge(parts, tried, client, covering);
       if (best === undefined || !judged.denial) [drafts, best] = [tried, judged];
       if (!judged.denial) break;
@@ -210,19 +214,23 @@ export class Replacements {
     }
     const isAlone = kind === 'cancel' || best!.denial || payer.peer;
     const others = isAlone ? [] : await this.#underpricedWith(sent, funds);
-    const more = await draftsAt(others, USUAL_CAP);
+    // The caller has named a tip for one payment, so others pay it only if approvers see that.
+    const more = await draftsAt(others, USUAL_CAP, best!.needsNobody ? undefined : wishes.tip);
     const unfunded = more.findIndex((draft) => pool!.replace(draft));
     drafts.push(...(unfunded < 0 ? more : more.slice(0, unfunded)));
     const all = [sent, ...others];
     if (drafts.length === 1) return this.#submit([sent], kind, best!, owner);
     if (best!.needsNobody) {
       // The rows may exceed the `fee` of one request. A row that needs approvers waits for its own speed-up.
+      const planned: [Sent[], Judged][] = [];
       for (let size = drafts.length; drafts.length > 0; drafts.splice(0, size)) {
-        const [count, judged] = await largestUnasked(parts, drafts.slice(0, size), client, covering);
-        if (!judged.needsNobody && all[0] !== sent) return;
+        const ahead = planned.at(-1)?.[1].after();
+        const [count, judged] = await largestUnasked(parts, drafts.slice(0, size), client, covering, ahead);
+        if (!judged.needsNobody && planned.length > 0) break;
         size = count;
-        this.#submit(all.splice(0, size), kind, judged, owner);
+        planned.push([all.splice(0, size), judged]);
       }
+      for (const [some, judged] of planned) this.#submit(some, kind, judged, owner);
       return;
     }
     const whole = approvalRequest(await requestFor(parts, drafts, { client }));

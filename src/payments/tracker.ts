@@ -125,10 +125,10 @@ export class Tracker {
     }
   }
 
-  /** Throws while a final payment could still move to another period of the ledger. */
-  async checkDated(): Promise<void> {
+  /** Throws while a final payment could still move into or out of the period that begins at `since`. */
+  async checkDated(since: number): Promise<void> {
     await this.#archived;
-    this.#undated.checkNone();
+    this.#undated.checkNoneAfter(since);
   }
 
   async #archive(name: string): Promise<void> {

@@ -96,8 +96,25 @@ test('one speed-up also replaces the other rows of a file if each needs nobody',
   ]);
   cluster.ledger.baseFee = 100n * GWEI;
   await cluster.pass(20_000);
-  await cluster.run('alice', 'speed-up-payment', { id: 'row-1' });
+  await cluster.run('alice', 'speed-up-payment', { id: 'row-1', tip: '50' });
   await cluster.passUntil(() => areMinable(cluster.ledger), 'the replacements', 5_000);
+  assert.equal(cluster.ledger.pool.filter(({ tip }) => tip === 50n * GWEI).length, 1);
+});
+
+test('a speed-up takes along no more rows than a limit of fees has room for', async () => {
+  const cluster = await sentPayroll({ maxFee: '0.004' }, [
+    PAYROLL,
+    { ...RULES[1], amount: '3', fee: '0.02', feesPerDay: '0.032' },
+  ]);
+  cluster.ledger.baseFee = 100n * GWEI;
+  await cluster.pass(20_000);
+  await cluster.run('alice', 'speed-up-payment', { id: 'row-1' });
+  await cluster.pass(20_000);
+  const rows = await Promise.all([1, 2, 3].map((n) => cluster.get('alice', `row-${n}`)));
+  assert.deepEqual(
+    rows.map(({ replacement }) => replacement?.state),
+    ['sent', 'sent', undefined],
+  );
 });
 
 test('a node that gets no blocks is left while a payment is unmined', async (t) => {

@@ -7,6 +7,7 @@ import { MpcError } from '#src/core/errors.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { nameOf } from '#src/daemon/claims/claim.js';
 import { ClaimStore } from '#src/daemon/claims/claim-store.js';
+import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { ledgerCsv } from '#src/service/ledger/csv.js';
 import { PaymentConsoles } from '../support/approvals/payment-consoles.js';
 import { DaemonsWithKey } from '../support/daemons/daemons.js';
@@ -61,8 +62,19 @@ test('a final payment of version 0.5 gets its date, and no period is exported wi
   cluster.ledger.fails = () => Ledger.DOWN;
   await restart();
   await assert.rejects(csvAt(cluster, 'alice', period), /has not yet given the dates/);
+  cluster.ledger.fails = () => new NodeRefusal(-32603, 'internal error', undefined);
+  await cluster.pass(60_000);
+  await assert.rejects(csvAt(cluster, 'alice', period), /has not yet given the dates/);
+  assert.deepEqual(
+    rowsOf(
+      await csvAt(cluster, 'alice', {
+        since: new Date(cluster.clock.now().getTime() + 40 * 86_400_000).toISOString(),
+      }),
+    ),
+    [],
+  );
   cluster.ledger.fails = () => undefined;
-  await cluster.pass(40_000);
+  await cluster.pass(130_000);
   assert.equal(await csvAt(cluster, 'alice', period), csv);
 });
 

@@ -720,23 +720,25 @@ test('a takeover asks again for a single payment that waits for a limit', async 
   assert.equal(await waitingRequests(cluster, 'bob', 1), 1);
 });
 
-test('the parts of a file are not merged under a rule that has no room', async () => {
-  const rules = [
-    { ...PAYROLL, name: 'routine', amount: '4', fee: '0.01' },
-    { ...PAYROLL, perDay: '10' },
-  ];
-  const cluster = await start(rules);
-  cluster.approve((await cluster.pay('alice', 'earlier', '9', { asset: 'USDC' })).request!);
-  await cluster.reaches('alice', 'earlier', 'paid');
-  const payments = rows('2', '2', '2', '2');
-  await cluster.run('alice', 'pay', { payments });
-  await cluster.kill('alice');
-  const again = (await cluster.run('bob', 'pay', { payments })).payments;
-  assert.equal(await waitingRequests(cluster, 'bob', 4), 2);
-  for (const request of new Set(again.map((each) => each.request!)))
-    cluster.approve(request, 'bob', 'charlie');
-  for (const { id } of payments) await cluster.reaches('bob', id, 'paid');
-});
+for (const added of [[], ['1']])
+  test(`the parts of a file are not merged under a rule that has no room, with ${added.length} new rows`, async () => {
+    const rules = [
+      { ...PAYROLL, name: 'routine', amount: '4', fee: '0.01' },
+      { ...PAYROLL, perDay: '10' },
+    ];
+    const cluster = await start(rules);
+    cluster.approve((await cluster.pay('alice', 'earlier', '9', { asset: 'USDC' })).request!);
+    await cluster.reaches('alice', 'earlier', 'paid');
+    const payments = rows('2', '2', '2', '2');
+    await cluster.run('alice', 'pay', { payments });
+    await cluster.kill('alice');
+    const again = (await cluster.run('bob', 'pay', { payments: rows('2', '2', '2', '2', ...added) }))
+      .payments;
+    assert.equal(await waitingRequests(cluster, 'bob', 4), 2);
+    for (const request of new Set(again.map((each) => each.request!)))
+      cluster.approve(request, 'bob', 'charlie');
+    for (const { id } of payments) await cluster.reaches('bob', id, 'paid');
+  });
 
 test('the rest of a file keeps its sum under a rule with `value`, and if its claims had none', async () => {
   const cluster = await start([{ ...RULES[0], amount: undefined, perDay: '9', value: '1' }, RULES[2]!]);

@@ -183,7 +183,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'sums: the parts of a file are merged',
     file: 'payments/plan',
-    edits: [['order.sum !== undefined', 'false']],
+    edits: [['widest), most)', 'widest))']],
     test: 'payments/requests',
     named: 'are not merged under',
   },
