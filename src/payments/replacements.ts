@@ -16,6 +16,7 @@ import { MAX_ITEMS } from '../crypto/signatures/fields.js';
 import { boundOf, MAX_EARLIER, nameOf } from '../daemon/claims/claim.js';
 import type { Question } from '../daemon/claims/claim-messages.js';
 import { approvalRequest } from '../daemon/validate-request.js';
+import { transferOf } from '../service/ethereum/chain-queries.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
 import type { JournalTable } from '../storage/journal/journal.js';
 import { coveringSigners, hasRows, isOpenTo, type Judged, judge, largestUnasked } from './cover.js';
@@ -192,6 +193,17 @@ export class Replacements {
           hint: 'nodes take it only if it raises the fees: give a higher --max-fee or `maxFee`',
         },
       );
+    // The rules may allow no higher fee than the stopped transaction has. If the node lacks that one, nothing
+    // needs to be outbid, and its nonce would otherwise hold up the account for ever.
+    if (
+      kind === 'cancel' &&
+      best!.denial &&
+      !proven.isCancellation &&
+      !(await transferOf(node, proven.hash))
+    ) {
+      const judged = await judge(parts, [{ ...drafts[0]!, fees: proven.fees }], client, covering);
+      if (!judged.denial) best = judged;
+    }
     // A node would refuse the speed-up, and the transaction that it replaces is not sent again.
     const pool = kind === 'speed-up' ? await poolOf(parts, order, funds) : undefined;
     const lack = pool?.replace(drafts[0]!);
@@ -410,8 +422,12 @@ export class Replacements {
       }
       const binding = boundOf(claim)!;
       if (binding.transaction !== before.binding.transaction) return await this.#finish(request);
+      const standsIn =
+        kind === 'cancel' &&
+        !before.proven.isCancellation &&
+        isDeepStrictEqual(plain!.fees, before.proven.fees);
       // Nodes would keep the present transaction, and a later cancellation would outbid the wrong one.
-      if (binding.transaction !== signed && !outbids(plain!.fees, before.proven.fees)) {
+      if (binding.transaction !== signed && !standsIn && !outbids(plain!.fees, before.proven.fees)) {
         this.#end(name, { state: 'failed', reason: 'another replacement has raised the fees meanwhile' });
         if (kind === 'cancel' && !before.proven.isCancellation)
           await this.#cancelAgain(name, owner).catch((cause: unknown) => isFault(cause) && parts.warn(cause));

@@ -254,6 +254,26 @@ test('of the replacements that are outbid while they wait, a speed-up fails, and
   await cluster.passUntil(() => pooled().data === '0x', 'the cancellation');
 });
 
+test('a payment with the highest fee of its rule can be cancelled once the node has dropped it', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const { ledger } = cluster;
+  [ledger.isAutomatic, ledger.baseFee] = [false, 230n * GWEI];
+  await cluster.pay('alice', 'dear');
+  await cluster.passUntil(() => ledger.pool.length === 1, 'the transaction');
+  const cancel = async (): Promise<string | undefined> => {
+    await cluster.run('alice', 'cancel-payment', { id: 'dear' });
+    await cluster.pass(5_000);
+    return (await cluster.get('alice', 'dear')).replacement!.state;
+  };
+  assert.equal(await cancel(), 'failed');
+  ledger.pool.length = 0;
+  assert.equal(await cancel(), 'sent');
+  assert.deepEqual(
+    ledger.pool.map(({ from, to }) => from === to),
+    [true],
+  );
+});
+
 test('a cancellation ends up outbidding a transaction that only the node has', async () => {
   const cluster = await sentPayroll();
   const { ledger } = cluster;

@@ -271,9 +271,10 @@ export const INVOICE_CHECKS = {
       const isUndecided = [...requests, ...withNonce].some((request) =>
         trace.all('shown', { id: request }).some((each) => each.n > n),
       );
-      if (/^waits for a limit: .* budget/.test(reason) && waitsForBudget(trace, id, fact)) continue;
       // A dishonest leader can hold a payment up until an operator cancels it, so it only has to be named.
       const [, leader = party] = /^waits until (\w+) has had it signed/.exec(reason) ?? [];
+      const atLeader = trace.last('still waiting', { id, party: leader })?.reason ?? reason;
+      if (/^waits for a limit: .* budget/.test(atLeader) && waitsForBudget(trace, id, fact)) continue;
       if (trace.isHonest(leader) && !isUndecided && !NEEDS_OPERATOR.test(reason))
         yield [fact, `${id} needs nobody, and at ${party} it ${reason}`];
     }

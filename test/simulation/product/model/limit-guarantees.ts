@@ -89,6 +89,11 @@ function* unfairVerdicts(trace: Trace): Iterable<readonly [Fact<'denied' | 'show
   for (const fact of [...trace.honest('denied'), ...trace.honest('shown')]) {
     const request = trace.honest('requested', { id: fact.id, key: 'treasury', operation: 'sign' })[0];
     if (request === undefined || isPartOfFile(trace, request)) continue;
+    // A requester that denies its own payment leaves out all rules, so only its own verdict says anything.
+    const isForRecord =
+      request.role === 'payment request' &&
+      trace.last('denied', { id: fact.id, party: request.party }, fact.n);
+    if (isForRecord && fact.party !== request.party) continue;
     // A budget must not be the cause of a denial while it has room, also if the payment needs approvers.
     const onlyBudgets = fact.type === 'denied' && /Over \S+( month's)? budget/.test(fact.reason);
     if (!fits(trace, request, fact, { onlyBudgets })) continue;
