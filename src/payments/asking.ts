@@ -244,7 +244,11 @@ export class Asking {
   /** Plans the rows. Those of an asset that cannot be decoded any more fail, and the others go on. */
   async #piecesOf(rows: readonly JobRow[], client: string | undefined): Promise<Piece<JobRow>[]> {
     try {
-      const wereAsked = rows.some(({ job }) => job.stored.needsApprovers || job.order.sum);
+      // The sum tells of a peer's request. After a plan of its own, this party knows better: a row that needs
+      // nobody cannot wait for room, and would be planned again and again.
+      const wereAsked = rows.some(
+        ({ job, earlierCeiling }) => job.stored.needsApprovers || (job.order.sum && !earlierCeiling),
+      );
       return await planPieces(this.#parts, rows, client, wereAsked);
     } catch (error) {
       if (asMpcError(error).code !== 'CONTENT') throw error;

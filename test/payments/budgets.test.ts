@@ -53,6 +53,13 @@ test('a used-up budget denies new payments at every party, and an approved row w
   await assertAgreement(cluster.daemons, true);
 });
 
+test('a waiting payment fails if it comes to need nobody while its budget has no room', async () => {
+  const cluster = await PayingDaemons.start(shared, { policy: policyOf('5') });
+  await cluster.pay('alice', 'waiting', '4');
+  install(cluster, policyOf('3', [{ ...RULES[2], approvals: 0 }]));
+  assert.match((await cluster.reaches('alice', 'waiting', 'failed')).reason!, /budget "ether"/);
+});
+
 test('a warning says when waiting payments together exceed a budget, without paid or cancelled rows', async () => {
   const cluster = await PayingDaemons.start(shared, { policy: policyOf('10') });
   const call = (...amounts: string[]) => ({

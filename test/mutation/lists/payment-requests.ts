@@ -176,7 +176,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'sums: a takeover fails a payment that waits for room',
     file: 'payments/asking',
-    edits: [['|| job.order.sum', '']],
+    edits: [['job.order.sum && !earlierCeiling', 'false']],
     test: 'payments/requests',
     named: 'a takeover asks again for a single',
   },
@@ -193,6 +193,14 @@ export const mutants: readonly Mutant[] = [
     edits: [["await this.#tracker.send(claims.store.get(name), '');", '']],
     test: 'payments/fees',
     named: 'that a peer has made for it',
+  },
+  {
+    name: 'sums: a payment without room is planned for ever',
+    file: 'payments/asking',
+    edits: [['&& !earlierCeiling', '']],
+    test: 'payments/budgets',
+    named: 'comes to need nobody',
+    hangs: true,
   },
   {
     name: 'a party that takes over ignores the sum in the claim',

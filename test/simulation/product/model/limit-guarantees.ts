@@ -98,9 +98,10 @@ function* unfairVerdicts(trace: Trace): Iterable<readonly [Fact<'denied' | 'show
     const onlyBudgets = fact.type === 'denied' && /Over \S+( month's)? budget/.test(fact.reason);
     if (!fits(trace, request, fact, { onlyBudgets })) continue;
     // A recovered party waits for the report of a peer that is cut off, or of a liar until that is ignored.
-    // Meanwhile it denies only its own requests.
+    // Meanwhile it denies only its own requests, or plans its payments under a rule with approvers.
+    const judges = request.role === 'payment request' ? [fact.party, request.party] : [fact.party];
     const isKeptWaiting =
-      trace.last('lost', { party: fact.party }, fact.n) !== undefined &&
+      judges.some((party) => trace.last('lost', { party }, fact.n)) &&
       (fact.type === 'shown' ||
         (fact.party === request.party && fact.reason.includes('has the totals of its peers'))) &&
       (trace.actions(fact.n).some((action) => ['partition', 'kill', 'unwell'].includes(action)) ||
