@@ -3,6 +3,7 @@
  * SDK. It uses a cluster of `startCluster()`, and a node whose blocks it mines itself.
  */
 import { join } from 'node:path';
+import { parse } from 'csv-parse/sync';
 import { StandInNode } from '../support/network/stand-in-node.js';
 import { eventually } from './daemons.js';
 import { type Answer, linesOf, type Product } from './product.js';
@@ -13,6 +14,7 @@ const RULES = [
   { ...PAYS, name: 'small', amount: '1', perDay: '100', feesPerDay: '1', approvals: 0 },
   { ...PAYS, name: 'large', amount: '10', approvals: 2 },
 ];
+const BUDGETS = [{ name: 'ether', assets: [{ chain: 1, asset: 'ETH' }], perDay: '1000' }];
 
 const orderOf = (id: string, amount = '0.5'): object => ({ id, amount, asset: 'ETH', to: TO, note: 'rent' });
 
@@ -28,12 +30,19 @@ export async function payments(product: Product): Promise<void> {
   using node = await StandInNode.start();
   const { startCluster } = await product.load('ecdsa-mpc/testing');
   const lists = { payees: [{ address: TO, name: 'Acme Ltd' }] };
-  const cluster = await startCluster({ keys: ['secp256k1'], nodes: [node.address], rules: RULES, lists });
+  const cluster = await startCluster({
+    keys: ['secp256k1'],
+    nodes: [node.address],
+    rules: RULES,
+    lists,
+    budgets: BUDGETS,
+  });
   try {
     product.name(cluster.folder, '<cluster>');
     const { connect } = await product.load('ecdsa-mpc');
     const key = await (await connect({ url: cluster.url, secret: cluster.secret })).key('secp256k1');
-    for (const part of [commands, routes, library]) await part({ product, cluster, node, key });
+    for (const part of [commands, routes, library, retriesAndLedger])
+      await part({ product, cluster, node, key });
   } finally {
     await cluster.stop();
   }
@@ -69,15 +78,23 @@ const withoutProgress = ({ id, state, replacement }: Answer): object => ({
   replacement: { kind: replacement.kind },
 });
 
-async function commands(parts: Parts): Promise<void> {
-  const { product, cluster } = parts;
+/** Returns a function that records a command's last line. The states before it depend on the machine. */
+function runnerOf({
+  product,
+  cluster,
+}: Parts): (line: string, shown?: (last: Answer) => Answer) => Promise<void> {
   const where = `--config ${join(cluster.folder, 'cluster.json')} --self alice --json`;
-  // Which states a command sees before the last one depends on the machine.
-  const run = async (line: string, shown = (last: Answer): Answer => last): Promise<void> => {
+  return async (line, shown = (last) => last) => {
     const { status, stdout } = await product.output(`${line} ${where}`);
     product.note(`payments: ${line}`, [shown(linesOf(stdout).at(-1))], status);
   };
-  const pay = (amount: string, id: string): string => `pay ${amount} ETH --to ${TO} --id ${id}`;
+}
+
+const pay = (amount: string, id: string): string => `pay ${amount} ETH --to ${TO} --id ${id}`;
+
+async function commands(parts: Parts): Promise<void> {
+  const { product } = parts;
+  const run = runnerOf(parts);
   await run('balances');
   await run('nodes');
   await run(`${pay('0.5', 'one')} --dry-run`);
@@ -164,4 +181,24 @@ async function library({ product, cluster, key }: Parts): Promise<void> {
   await note('payment() that is unknown', key.payment('unknown'));
   await note('payments()', key.payments({ state: 'failed', limit: 1 }));
   await note('cancelPayment() that is too late', key.cancelPayment('sdk-1'));
+}
+
+/** From 0.6.0 on. These steps come last, because a payment changes the nonces and totals of later ones. */
+async function retriesAndLedger(parts: Parts): Promise<void> {
+  const { product, cluster, key, node } = parts;
+  const run = runnerOf(parts);
+  await run(`${pay('0.7', 'denied')} --retry --max-fee 0.05 --tip 3`);
+  node.ledger.finalise();
+  await run('payments denied#2 --final');
+  await run('payments cancel denied');
+  await run('payments confirm-ids');
+  const headers = { authorization: `Bearer ${cluster.secret}` };
+  const { status, text } = await product.fetch(Number(new URL(cluster.url).port), '/v1/payments.csv', {
+    headers,
+  });
+  const latestIn = (csv: string): object[] => parse(csv, { columns: true, bom: true, to: 1 });
+  product.note('payments: GET /v1/payments.csv', latestIn(text), status);
+  let csv = '';
+  for await (const piece of key.paymentsCsv({ since: '2000', to: 'Acme Ltd' })) csv += piece;
+  product.note('payments: paymentsCsv()', latestIn(csv));
 }

@@ -35,6 +35,7 @@ const rules = [
   { ...PAYS, name: 'large', perDay: '10', feesPerDay: '1', approvals: 2 },
   { name: 'keygen', operation: 'keygen', approvals: 0 },
 ];
+const budgets = [{ name: 'ether', assets: [{ chain: 1, asset: 'ETH' }], perDay: '20' }];
 
 const README = `State folders of daemons of version ${RELEASE} with payments, and in known.json what they hold.
 Every later version must go on with them: never make them anew. The passphrase is "${PASSPHRASE}".
@@ -81,7 +82,7 @@ export async function recordPayments(
     return (await reached(daemons, id, ({ request }) => request)).request!;
   };
   await daemons.startAll();
-  const text = JSON.stringify({ ...policyFile(), rules });
+  const text = JSON.stringify({ ...policyFile(), rules, budgets });
   for (const self of PARTIES) await daemons.call(self, 'install-approvals', { text });
   await daemons.request('alice', 'keygen', { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] });
 

@@ -71,7 +71,7 @@ const payment = hexToBytes(
  * Creates the recovery keys and trustees, and a file `NAME.to` with each party's backup recipient. Returns a
  * function that gives the settings of a party's daemon.
  */
-async function makeRecoveryKeys(folder: string): Promise<(self: string) => object> {
+async function makeRecoveryKeys(folder: string, elsewhere: string): Promise<(self: string) => object> {
   const types = { alice: 'rsa-3072', bob: 'p256', ann: 'p256', ben: 'rsa-3072' } as const;
   for (const [name, type] of Object.entries(types)) {
     const { publicPem, privatePem } = await generateRecipientKey(type);
@@ -81,9 +81,11 @@ async function makeRecoveryKeys(folder: string): Promise<(self: string) => objec
   }
   const keys = Object.fromEntries(TRUSTEES.map((name) => [name, `${name}.to`]));
   writeFileSync(join(folder, 'charlie.to'), JSON.stringify({ policy: { and: TRUSTEES }, keys }));
+  // The settings are backed up, and must not point into the checkout.
+  cpSync(folder, elsewhere, { recursive: true });
   return (self) => ({
     ...{ approval: 'policy', presignatures: 0 },
-    backup: { to: join(folder, `${self}.to`) },
+    backup: { to: join(elsewhere, `${self}.to`) },
   });
 }
 
@@ -97,7 +99,7 @@ export async function recordRelease(daemons: DaemonProcesses, folder: string): P
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder);
   writeFileSync(join(folder, 'README.md'), README);
-  const settings = await makeRecoveryKeys(folder);
+  const settings = await makeRecoveryKeys(folder, join(daemons.cwd, 'recovery-keys'));
   // Write the backup elsewhere and then copy it. A key's file stores the paths of its backups, and they must
   // not point into the checkout.
   const backUp = async (self: string, key: string, name: string): Promise<void> => {
