@@ -44,6 +44,7 @@ import type { PeerFacts } from './requests/chooser.js';
 import { DurableRequests } from './requests/durable/durable-requests.js';
 import { RequestEnds } from './requests/ends.js';
 import { Initiator } from './requests/initiator.js';
+import { abortForDisk } from './requests/own-attempts.js';
 import type { OwnRequest, RequestCaller } from './requests/own-request.js';
 import { Participant } from './requests/participant.js';
 import { Reviews } from './requests/reviews.js';
@@ -248,6 +249,7 @@ export class Daemon implements Disposable {
       this.#options.logger.warn({ reason: diskProblem(party, condition) }, `disk ${condition}`);
     if (party === self) {
       for (const peer of partiesOf(cluster)) if (peer !== self) post(peer, 'disk', { condition });
+      if (condition === 'stalled') abortForDisk(self, this.initiator.list());
     } else if (condition === 'stalled' || before === 'stalled')
       // Open requests keep a peer that is merely slow, because it does finish them.
       void this.#runOrShutDown(() => {

@@ -321,7 +321,9 @@ export class Tracker {
     if (this.#stalled.get(account)?.next !== next) this.#stalled.set(account, { next, since: now });
     const waited = now - this.#stalled.get(account)!.since;
     if (waited >= STUCK_MILLIS) await this.#remarkOnFees(first);
-    if (waited < STALLED_MILLIS) return;
+    // A leader with a slow disk may take minutes to count the votes for its transaction.
+    const isStranded = !first.isChosen && service.context.disks.conditionOf(first.promised.party) !== 'ok';
+    if (waited < STALLED_MILLIS && !isStranded) return;
     for (let nonce = next; boundAt(nonce) && !boundOf(boundAt(nonce))!.stops; nonce += 1)
       await this.continueAt(order, nonce);
   }

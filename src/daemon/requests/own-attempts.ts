@@ -3,9 +3,13 @@
  * message `begin` to the other participants. Then they all run the protocol together. One such run is a
  * session.
  */
+
 import { setImmediate } from 'node:timers/promises';
+import type { PartyName } from '../../core/errors.js';
 import type { OperationOutcome } from '../../party/operation.js';
+import { BusyError } from '../busy-error.js';
 import type { ControlBody } from '../control-messages.js';
+import { troubleText } from '../not-now.js';
 import { countSignatures } from '../validate-request.js';
 import { AttemptGate } from './gate.js';
 import type { HeadStart } from './head-start.js';
@@ -23,6 +27,14 @@ interface AttemptOptions {
   readonly headStart?: HeadStart;
 }
 
+const mayReserve = ({ request, commitState }: OwnRequest): boolean =>
+  request.operation.name === 'sign' && commitState === 'uncommitted';
+
+/** While this party's disk hangs, its signings would only keep a part of the limits from healthy quorums. */
+export function abortForDisk(self: PartyName, requests: readonly OwnRequest[]): void {
+  for (const own of requests.filter(mayReserve)) own.group?.abort(new BusyError(troubleText(self, 'disk')));
+}
+
 /**
  * Runs the next attempt for a group of requests in one session, together with all other participants. Returns
  * the outcome of each request.
@@ -38,6 +50,8 @@ export async function beginAttempt(
   const requests = group.map((own) => own.request);
   const exclusive = mode === 'exclusive';
   const isAgain = mode === 'again';
+  if (mayReserve(group[0]!) && context.disks.isStalled(context.self))
+    throw new BusyError(troubleText(context.self, 'disk'));
   using running = headStart ? undefined : new SessionGroup(group, 'running', context.signal);
   const { signal } = headStart ?? running!;
   // Create the `AttemptGate` before sending `begin`, because its constructor throws if the approval rules do

@@ -97,6 +97,10 @@ test('a signer of an interrupted attempt signs with others, unless it has releas
 test('a signer whose disk hangs frees its reservation when the request goes to another quorum', () =>
   assertNothingNew(3_002_805));
 
+test('a requester whose disk hangs keeps no limit reserved', () => assertNothingNew(3_200_441));
+
+test('the holders finish the vote of a leader with a slow disk', () => assertNothingNew(3_200_163));
+
 test('a failed signing keeps its nonces for no longer than one reservation in all', () =>
   assertNothingNew(3_001_639));
 
