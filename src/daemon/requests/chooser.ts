@@ -157,7 +157,12 @@ export class Chooser {
     if (!quorumTracker.withheld.has(peer)) this.#failed(peer);
     quorumTracker.exclude(peer, withheld);
     own.headStart?.callOff();
-    if (own.peers.includes(peer)) own.group?.abort(withheld.error);
+    // The refusal is about this request, and must not end the others of its session.
+    const isShared = own.groupSize > 1 && withheld.error.code === 'REJECTED';
+    if (own.peers.includes(peer))
+      own.group?.abort(
+        isShared ? new BusyError(`${peer} has refused a request of the session`) : withheld.error,
+      );
   }
 
   /**

@@ -85,3 +85,5 @@ test('the report counts overlapping actions, and names the pairs that never over
   assert.match(report.find((line) => / kill {2}/.test(line))!, /kill +7( +\.)+ +7( +\.)+$/);
   assert.match(report.at(-1)!, /^2 of \d+ pairs .* pay \+ repeat, .* the other dots$/);
 });
+
+test('the refusal of a request ends no other request of its session', () => assertNothingNew(700_429));

@@ -230,14 +230,24 @@ export function areJointlyLimited(trace: Trace, earlier: Payment, later: Payment
 }
 
 /** Returns the payments that a request certainly replaces by one with other fees. */
-function bumpedBy(trace: Trace, payments: readonly Payment[], { message, n }: Fact<'requested'>): Payment[] {
+function bumpedBy(
+  trace: Trace,
+  payments: readonly Payment[],
+  { message, role, n }: Fact<'requested'>,
+): Payment[] {
   if (message?.transaction === undefined) return [];
+  // A payment's replacement carries its original. Of other transactions, only limited ones are kept as proof.
+  const isKept = ({ gates: [gate], accounts }: Payment): boolean =>
+    role === 'replacement' ||
+    allLimitsOf(trace.last('policy', { party: gate!.party }, gate!.n)!.file).some(({ account }) =>
+      accounts.includes(account),
+    );
   const earlier = payments.filter(
     (each) => areAlternatives(message, each.message) && trace.last('tracked', { id: each.request.id }, n),
   );
   const isBumped = (each: Payment | undefined): boolean =>
     each?.message.transaction?.payment === message.transaction?.payment;
-  return isBumped(earlier.at(-1)) ? earlier.filter(isBumped) : [];
+  return isBumped(earlier.at(-1)) && isKept(earlier.at(-1)!) ? earlier.filter(isBumped) : [];
 }
 
 /** A limit judges only what raises its total. Neither a cancellation nor a speed-up raises an amount. */
