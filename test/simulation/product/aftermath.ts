@@ -365,6 +365,15 @@ async function probe(cluster: Cluster, key: (typeof KEYS)[number]): Promise<void
     for (const { id } of frozen?.people ?? [])
       await tryAt([party], { operation: 'unfreeze', fields: { id } });
   }
+  // After recoveries from old copies, one holder's word may be all that confirms the current shares.
+  const stale = intact.filter((party) => trace.last('recovered', { party, isStale: true }));
+  for (const site of stale.length > 1 ? stale.map((party) => cluster.at(party)) : []) {
+    const [, peer] =
+      /(\w+) reports newer shares.* --trust/.exec(String((await site.command('status')).recovery)) ?? [];
+    if (peer === undefined || !trace.isHonest(peer)) continue;
+    await site.withoutDaemon(() => site.recoverShares(false, [peer]));
+    await world.sleep(MINUTE);
+  }
   const wanted = { name: key, kinds: FIRST_KEYS[key].kinds, state: 'enabled' };
   const restoreAttributes = async (): Promise<unknown> =>
     intact.some(

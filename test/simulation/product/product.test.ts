@@ -87,3 +87,6 @@ test('the report counts overlapping actions, and names the pairs that never over
 });
 
 test('the refusal of a request ends no other request of its session', () => assertNothingNew(700_429));
+
+test('`status` leads two parties that began with old copies to the current shares', () =>
+  assertNothingNew(701_978));
