@@ -177,6 +177,14 @@ test('if two manifests claim the same name, a key gets it only if the other is n
     assert.match(restore(name)!, /another key here has the name treasury/);
     assert.ok(recoveryStateOf(store).lacksAttributes(printId(other.keyId)));
   }
+  // Either of the two random keys may be read first.
+  const retired = { ...manifest, attributes: { ...manifest.attributes!, ...deleted } };
+  writeFileSync(join(both, NAME), manifestText(retired, share));
+  writeFileSync(
+    join(both, name),
+    manifestText({ ...readManifest(join(both, name)), attributes: manifest.attributes }, otherShare),
+  );
+  assert.equal((await recover(both)).store.key(other.keyId)!.terms.name, 'treasury');
 });
 
 test('recovery fails if the folder lacks the backup of the current share', async () => {

@@ -178,11 +178,9 @@ test('a payment gives way to a transaction that has got its nonce while the part
     (frame.subject.startsWith('claim') ? to === 'alice' : from === 'bob' && frame.subject === 'request');
   assert.equal((await cluster.pay('bob', 'small', '0.5')).nonce, 0);
   await send({});
-  await cluster.passUntil(
-    async () => (await cluster.get('bob', 'small')).behind?.nonce === 0,
-    'the move',
-    5_000,
-  );
+  // After 30 seconds, the signing would be given up in any case.
+  await cluster.pass(15_000);
+  assert.equal((await cluster.get('bob', 'small')).behind?.nonce, 0);
 });
 
 test('the rows of a file fill a gap before a transaction of JSON-RPC, and go on behind it', async () => {

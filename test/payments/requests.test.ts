@@ -741,7 +741,12 @@ for (const added of [[], ['1']])
   });
 
 test('the rest of a file keeps its sum under a rule with `value`, and if its claims had none', async () => {
-  const cluster = await start([{ ...RULES[0], amount: undefined, perDay: '9', value: '1' }, RULES[2]!]);
+  const cluster = await start([
+    { ...RULES[0], amount: undefined, perDay: '9', value: '1', allow: [] },
+    RULES[2]!,
+  ]);
+  await cluster.pay('alice', 'alone', '0.5');
+  await cluster.reaches('alice', 'alone', 'paid');
   const payments = rows('0.5', '2').map((row) => ({ ...row, asset: 'ETH' }));
   await submit(cluster, payments);
   for (const self of PARTIES) {

@@ -340,9 +340,11 @@ test("a payment's speed-up adds only its excess fee, also at a party that has no
 test('a payment among other messages is refused', async () => {
   const { contentOf, ask } = await start();
   const [plain, tagged] = [contentOf('0.1', AB), contentOf('0.1', AB, { payment: { id: 'rent' } })];
-  await assert.rejects(ask({ ...plain, items: [...plain.items, ...tagged.items] }), {
-    message: /not the transaction of a payment/,
-  });
+  const mixed = [...plain.items, ...tagged.items];
+  for (const items of [mixed, mixed.toReversed()])
+    await assert.rejects(ask({ ...plain, items }), {
+      message: /not the transaction of a payment/,
+    });
 });
 
 test('a forged original, or that of another transaction, gives no discount', async () => {

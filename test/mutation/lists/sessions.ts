@@ -172,6 +172,7 @@ export const mutants: readonly Mutant[] = [
     edits: [["throw brokeProtocol([from], 'a hello echo before its hello');", ';']],
     test: 'protocol/session/refusal',
     named: 'a hello after the hello echo',
+    hangs: true,
   },
   {
     name: 'a second message replaces the first',

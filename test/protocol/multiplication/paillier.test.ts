@@ -77,6 +77,8 @@ test('c + d = a·χ for all inputs of a batch, also at the edges of their range'
 });
 
 test('one bad message of a batch is enough to refuse the batch, and no message fits another place in it', async () => {
+  // That exchange has secrets while it runs.
+  await honest;
   const live = Secret.live;
   const sids = ['first', 'second'];
   const inputs: ScalarPair[] = [
