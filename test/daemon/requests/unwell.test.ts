@@ -210,6 +210,8 @@ for (const [initiator, dropped] of [
       daemons.at(self).context.locks.takenBy(printId(sharing.keyId), '') !== undefined;
     await until(() => isTaken('alice') && isTaken('charlie'), 'the reservation');
     for (const { context } of [alice, daemons.at('charlie')]) context.disks.receiveReport('bob', 'stalled');
+    await settled();
+    assert.ok(!isTaken('charlie'), 'the key is free before its reservation expires');
     await sign();
     assert.deepEqual(signedBy(), ['charlie']);
   });

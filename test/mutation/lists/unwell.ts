@@ -6,6 +6,7 @@ const test = 'daemon/requests/unwell';
 export const mutants: readonly Mutant[] = [
   {
     name: 'a party that is not ready keeps its place in the quorum',
+    hangs: true,
     file: 'daemon/requests/chooser',
     edits: [['(hasTrouble || keepsFailing) &&', 'false &&']],
     test,
