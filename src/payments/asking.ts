@@ -7,7 +7,7 @@ import { capOf, contentOf } from '../content/ethereum/transfer.js';
 import { groupsOf } from '../core/collections.js';
 import { asMpcError } from '../core/errors.js';
 import { reasonOf } from '../daemon/approvals/refusal.js';
-import { isPartOfSum, isSameOrder, type Order, sumOf } from '../daemon/claims/claim.js';
+import { isPartOfSum, isSameOrder, judgedSumOf, type Order } from '../daemon/claims/claim.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import { paymentRequestOf } from '../daemon/validate-request.js';
 import { currentFees, estimateGas, type FeeWishes, ifFailing } from './fees.js';
@@ -46,7 +46,7 @@ type JobRow = Row & { readonly job: Job };
 /** Explains a denial of a row that a rule might allow alone. */
 const sumText = (order: Order): string =>
   isPartOfSum(order)
-    ? `; a rule must allow the ${decimal(sumOf(order), order.decimals)} ${order.asset} that were submitted together`
+    ? `; a rule must allow the ${decimal(judgedSumOf(order), order.decimals)} ${order.asset} that were submitted together`
     : '';
 
 export class Asking {
@@ -210,11 +210,11 @@ export class Asking {
     // The holders store the sum with their promise, so whoever takes the payment over has it.
     for (const piece of requests.flat())
       for (const { job } of piece.rows)
-        if (!isDenied(piece) && piece.sum > sumOf(job.order))
+        if (!isDenied(piece) && piece.sum > judgedSumOf(job.order))
           this.#jobs.change(job, { order: { ...job.order, sum: String(piece.sum) } });
     const leading = asked.filter(isNew).map(({ job }) => job);
     const needsPromise = ({ name, order }: Job): boolean =>
-      !parts.claims.hasBallot(name) || sumOf(order) > sumOf(parts.claims.store.get(name)?.order);
+      !parts.claims.hasBallot(name) || judgedSumOf(order) > judgedSumOf(parts.claims.store.get(name)?.order);
     if (!(await this.#leading.lead(leading.filter(needsPromise)))) return;
     const until = asked.length > 0 ? { until: clock.now().getTime() + longestLifetimeOf(settings) } : {};
     for (const request of requests) {
@@ -268,7 +268,7 @@ export class Asking {
     for (const job of jobs) {
       // A peer that has got the same file at the same time may have planned it first.
       const claimed = this.#parts.claims.store.get(job.name)?.order;
-      if (claimed && sumOf(claimed) > sumOf(job.order) && isSameOrder(claimed, job.order))
+      if (claimed && judgedSumOf(claimed) > judgedSumOf(job.order) && isSameOrder(claimed, job.order))
         this.#jobs.change(job, { order: { ...job.order, sum: claimed.sum } });
       const { order, maxFee, tip, state, isNeverAutomatic } = job.stored;
       const earlierCeiling = state.is === 'new' ? state.earlierCeiling : undefined;

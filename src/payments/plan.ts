@@ -21,7 +21,7 @@ import { getOrInsert, groupsOf } from '../core/collections.js';
 import { memoized } from '../core/memoized.js';
 import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
 import type { Verdict } from '../daemon/approvals/verdict.js';
-import { type Order, sumOf } from '../daemon/claims/claim.js';
+import { judgedSumOf, type Order } from '../daemon/claims/claim.js';
 import { approvalRequest } from '../daemon/validate-request.js';
 import {
   type FeeWishes,
@@ -116,7 +116,7 @@ const totalOf = (rows: readonly Row[]): bigint =>
   rows.reduce((sum, { order }) => sum + BigInt(order.units), 0n);
 
 const earlierSumOf = (rows: readonly Row[]): bigint =>
-  rows.reduce((most, { order }) => larger(most, sumOf(order)), 0n);
+  rows.reduce((most, { order }) => larger(most, judgedSumOf(order)), 0n);
 
 /**
  * Keeps rows of one asset apart if they were asked for with different sums. A row that is new is judged with

@@ -135,9 +135,9 @@ export const idSuffixOf = (id: string): string => hashOf(id, 6);
 export const isSameOrder = (a: Order, b: Order): boolean =>
   a.from === b.from && a.chain === b.chain && a.token === b.token && a.to === b.to && a.units === b.units;
 
-export const sumOf = (order: Order | undefined): bigint => BigInt(order?.sum ?? 0);
+export const judgedSumOf = (order: Order | undefined): bigint => BigInt(order?.sum ?? 0);
 
-export const isPartOfSum = (order: Order): boolean => sumOf(order) > BigInt(order.units);
+export const isPartOfSum = (order: Order): boolean => judgedSumOf(order) > BigInt(order.units);
 
 export const compareBallots = (a: Ballot, b: Ballot): number =>
   a.number - b.number || Number(a.party > b.party) - Number(a.party < b.party);

@@ -13,7 +13,7 @@ import {
   type Claim,
   compareBallots,
   isSameOrder,
-  sumOf,
+  judgedSumOf,
 } from './claim.js';
 import type { ProvenTransaction } from './proof.js';
 
@@ -39,7 +39,8 @@ export function promise(stored: Claim | undefined, asked: Claim): Claim | undefi
     return undefined;
   if (!bindsOrder(stored)) return { order, promised, reserved };
   if (!isSameOrder(stored.order, order)) return undefined;
-  const kept = sumOf(order) > sumOf(stored.order) ? { ...stored.order, sum: order.sum } : stored.order;
+  const kept =
+    judgedSumOf(order) > judgedSumOf(stored.order) ? { ...stored.order, sum: order.sum } : stored.order;
   return { order: kept, promised, reserved, accepted: stored.accepted };
 }
 

@@ -162,14 +162,14 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'sums: a holder keeps a claim without its sum',
     file: 'daemon/claims/votes',
-    edits: [['sumOf(order) > sumOf(stored.order)', 'false']],
+    edits: [['judgedSumOf(order) > judgedSumOf(stored.order)', 'false']],
     test: 'payments/requests',
     named: 'the rest of a file keeps its sum under',
   },
   {
     name: 'sums: a leader keeps the sum to itself',
     file: 'payments/asking',
-    edits: [['sumOf(order) > sumOf(parts.claims.store.get(name)?.order)', 'false']],
+    edits: [['judgedSumOf(order) > judgedSumOf(parts.claims.store.get(name)?.order)', 'false']],
     test: 'payments/requests',
     named: 'the rest of a file keeps its sum under',
   },
