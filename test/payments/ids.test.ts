@@ -276,6 +276,36 @@ test('a cancelled row keeps its rejection when the rest of its file is approved'
     );
 });
 
+test('a request that has come to need nobody erases no rejection', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const first = await waiting(cluster, 'a', '2');
+  cluster.reject(first);
+  await cluster.reaches('alice', 'a', 'failed');
+  await waiting(cluster, 'b', '2');
+  for (const self of ['bob', 'charlie', 'alice'])
+    cluster.daemons
+      .at(self)
+      .context.policyApprovals.install(paymentsPolicy([{ ...RULES[0], amount: '2' }, RULES[2]!]));
+  await cluster.reaches('alice', 'b', 'paid');
+  const id = await waitingFile(cluster, row('c', '2'), row('d', '4'));
+  assert.equal((await cluster.run('bob', 'request', { id })).request.earlierRejections?.[0]?.id, first);
+});
+
+test('a rejection that comes too late for a row is shown when that row comes back', async () => {
+  const cluster = await PayingDaemons.start(shared, {
+    policy: paymentsPolicy([{ ...RULES[1], approvals: 2 }]),
+  });
+  const first = await waitingFile(cluster, row('a', '1', 'USDC'), row('b', '900', 'USDC'));
+  await cluster.pass(5_000);
+  cluster.ledger.funds.token = 3_000_000n;
+  cluster.approve(first);
+  await cluster.reaches('alice', 'a', 'paid');
+  cluster.reject(first);
+  await cluster.reaches('alice', 'b', 'failed');
+  const id = await waitingFile(cluster, row('c', '1', 'USDC'));
+  assert.equal((await cluster.run('bob', 'request', { id })).request.earlierRejections?.[0]?.id, first);
+});
+
 test('the unchanged retry of a rejected row needs the approvers of its file', async () => {
   const cluster = await PayingDaemons.start(shared);
   cluster.reject(await waitingFile(cluster, row('a', '0.1'), row('b', '0.2'), row('c', '3')));

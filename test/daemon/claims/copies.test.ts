@@ -5,6 +5,7 @@ import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { nameOf } from '#src/daemon/claims/claim.js';
 import { Copies } from '#src/daemon/claims/copies.js';
 import { paymentIdProblems } from '#src/service/describe/payment-id-problems.js';
 import { DaemonsWithKey } from '../../support/daemons/daemons.js';
@@ -204,6 +205,23 @@ test('a cancellation that the confirmation overtakes ends as undecided, and a la
   for (const self of THREE) await cluster.up(self);
   await cluster.passUntil(() => cluster.ends.length === 2, 'both ends');
   assert.deepEqual(cluster.ends.toSorted(), ['alice kept failed', 'alice old undecided']);
+});
+
+test('an id that is being closed while the loss is confirmed may have been paid', async (t) => {
+  const cluster = await heldBy(THREE);
+  await pay(cluster, 'alice');
+  const { order } = cluster.daemons
+    .at('alice')
+    .daemon.claims.store.get(nameOf({ key: cluster.key, path: '', id: 'invoice' }))!;
+  await loseAllIds(cluster);
+  const { claims } = cluster.daemons.at('alice').daemon;
+  const lead = claims.lead.bind(claims);
+  t.mock.method(claims, 'lead', async (...asked: Parameters<typeof lead>) => {
+    await cluster.run('alice', 'confirm-payment-ids', {});
+    return lead(...asked);
+  });
+  await claims.decide([{ order, binding: { closed: 'cancelled' } }]);
+  assert.equal((await cluster.get('alice', 'invoice')).state, 'undecided');
 });
 
 test('a loss that a fast clock has dated is confirmed once, and marks the ledger for 400 days', async (t) => {

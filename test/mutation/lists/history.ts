@@ -80,6 +80,20 @@ export const mutants: readonly Mutant[] = [
     named: 'a cancelled row keeps its rejection',
   },
   {
+    name: 'a payment without approvals erases a rejection',
+    file: 'daemon/history/remember',
+    edits: [['approvals.length === 0', 'false']],
+    test: 'payments/ids',
+    named: 'need nobody erases no rejection',
+  },
+  {
+    name: 'a rejected file erases the rejection of its signed row',
+    file: 'daemon/history/remember',
+    edits: [["approvals.some(({ decision }) => decision === 'rejected')", 'false']],
+    test: 'payments/ids',
+    named: 'a rejection that comes too late',
+  },
+  {
     name: 'the retry of a rejected row needs nobody',
     file: 'payments/orders',
     edits: [['return isRejected ?', 'return false ?']],

@@ -187,6 +187,13 @@ export const mutants: readonly Mutant[] = [
     named: 'approved after a stop',
   },
   {
+    name: 'a confirmation that overtakes the closing of an id makes it fail',
+    file: 'daemon/claims/claims',
+    edits: [['hadLoss || hasLoss()', 'hasLoss()']],
+    test: 'daemon/claims/copies',
+    named: 'is being closed while the loss is confirmed',
+  },
+  {
     name: 'JSON-RPC replaces a payment of another party',
     file: 'service/ethereum/nonces',
     edits: [['isOfPayment || (', '(']],
