@@ -7,7 +7,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { capOf, parsePlain } from '../content/ethereum/transfer.js';
+import { parsePlain } from '../content/ethereum/transfer.js';
 import { anyOf } from '../core/abort-signal.js';
 import { fromHex } from '../core/bytes.js';
 import { type Condition, Semaphore } from '../core/condition.js';
@@ -15,43 +15,29 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { MAX_ITEMS } from '../crypto/signatures/fields.js';
 import { boundOf, MAX_EARLIER, nameOf } from '../daemon/claims/claim.js';
 import type { Question } from '../daemon/claims/claim-messages.js';
-import { approvalRequest } from '../daemon/validate-request.js';
-import { transferOf } from '../service/ethereum/chain-queries.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
 import type { JournalTable } from '../storage/journal/journal.js';
-import { coveringSigners, hasRows, isOpenTo, type Judged, judge, largestUnasked } from './cover.js';
-import { type FeeWishes, feesAt, LOW_CAP, USUAL_CAP } from './fees.js';
-import { coinOfChain, type Funds, feeText, fundsFor } from './funds.js';
+import { coveringSigners, hasRows, isOpenTo, type Judged, largestUnasked } from './cover.js';
+import type { FeeWishes } from './fees.js';
+import { coinOfChain, type Funds, fundsFor } from './funds.js';
 import { fromSigningOf05, signingOf05Schema } from './jobs.js';
 import { lagOf } from './lag.js';
 import { ANSWER_MILLIS } from './lookup.js';
-import { idText, isFault, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
+import { idText, isFault, type PaymentParts, TICK_MILLIS } from './parts.js';
 import type { Payer } from './payer.js';
 import {
-  draftOf,
   isUnderpriced,
   kindField,
   originOf,
   outbids,
   poolOf,
   type ReplacementKind,
-  raised,
   type Sent,
   sentFrom,
   sentOf,
 } from './replacement-drafts.js';
-import {
-  clientOf,
-  type Draft,
-  failureOf,
-  largestFitting,
-  requestFor,
-  signedOf,
-  signingsOf,
-  submit,
-  verdictOn,
-  withdraw,
-} from './requests.js';
+import { chooseFees, draftFor, groupDrafts } from './replacement-plan.js';
+import { clientOf, type Draft, failureOf, signedOf, signingsOf, submit, withdraw } from './requests.js';
 import { type Signing, signingSchema } from './state.js';
 import { type Stuck, StuckPayments } from './stuck.js';
 import type { Tracker } from './tracker.js';
@@ -155,106 +141,49 @@ export class Replacements {
     // A peer must not be able to prevent a cancellation by naming a false final nonce.
     const lag = kind === 'speed-up' && (await lagOf(parts, order));
     if (lag) throw lag;
-    const node = nodeOf(parts, order.chain);
     const funds = await fundsFor(parts, [
       kind === 'cancel' ? { ...order, ...coinOfChain(parts, order.chain), token: undefined } : order,
     ]);
-    const usual = funds.fees;
     // The rules may allow the payment only for its client. Whoever may change it here acts in that name.
     const isOriginal = payer.client === undefined && order.party === parts.service.context.self;
     const owner = isOriginal && clientOf(parts, progress.owner ?? '') ? progress.owner! : payer.owner;
     const client = isOriginal && kind === 'cancel' ? order.client : clientOf(parts, owner);
-    const draftsAt = async (
-      all: readonly Sent[],
-      percent: bigint,
-      tip: string | undefined,
-    ): Promise<Draft[]> => {
-      const drafts: Draft[] = [];
-      for (const each of all)
-        drafts.push(
-          await draftOf(each, kind, node, feesAt(usual, percent, tip), usual, wishes.maxFee, payer.by),
-        );
-      return drafts;
-    };
     const covering = await coveringSigners(parts, originOf(binding), [order]);
-    let [drafts, best] = [[], undefined] as [Draft[], Judged | undefined];
-    for (const percent of [USUAL_CAP, LOW_CAP]) {
-      const tried = await draftsAt([sent], percent, wishes.tip);
-      const judged = await judge(parts, tried, client, covering);
-      if (best === undefined || !judged.denial) [drafts, best] = [tried, judged];
-      if (!judged.denial) break;
-    }
-    const [{ gas, fees }] = drafts as [Draft];
-    if (capOf(fees) < raised(capOf(proven.fees)))
-      throw new MpcError(
-        'USAGE',
-        `a replacement needs a highest fee of at least ${feeText(parts, order.chain, gas * raised(capOf(proven.fees)))}`,
-        {
-          hint: 'nodes take it only if it raises the fees: give a higher --max-fee or `maxFee`',
-        },
-      );
-    // The rules may allow no higher fee than the stopped transaction has. If the node lacks that one, nothing
-    // needs to be outbid, and its nonce would otherwise hold up the account for ever.
-    if (
-      kind === 'cancel' &&
-      best!.denial &&
-      !proven.isCancellation &&
-      !(await transferOf(node, proven.hash))
-    ) {
-      const judged = await judge(parts, [{ ...drafts[0]!, fees: proven.fees }], client, covering);
-      if (!judged.denial) best = judged;
-    }
+    const terms = { ...wishes, kind, funds, by: payer.by, client, covering };
+    const [draft, best] = await chooseFees(parts, sent, terms);
     // A node would refuse the speed-up, and the transaction that it replaces is not sent again.
     const pool = kind === 'speed-up' ? await poolOf(parts, order, funds) : undefined;
-    const lack = pool?.replace(drafts[0]!);
+    const lack = pool?.replace(draft);
     if (lack) throw lack;
-    if (payer.peer && !isOpenTo(parts, payer.peer.name, payer.peer.client, best!))
+    if (payer.peer && !isOpenTo(parts, payer.peer.name, payer.peer.client, best))
       throw new MpcError('FORBIDDEN', `${payer.peer.name} must ask for this replacement itself`);
     this.#drop(
       name,
       kind === 'cancel' ? 'the payment is being cancelled' : 'the payment is sped up with other fees',
     );
-    if (!best!.needsNobody && progress.ceiling === undefined) {
+    if (!best.needsNobody && progress.ceiling === undefined) {
       const question = { is: kind, client: payer.client?.name, by: payer.by, ...wishes };
       const [peer] = await parts.claims.ask([order], question, (peers) => peers.length > 0);
       if (peer !== undefined && (await this.#isReplacedByPeer(sent, kind))) return;
       // A peer's promise must not keep the approvers from being asked. But a denial would hide that promise.
-      if (peer !== undefined && best!.denial)
+      if (peer !== undefined && best.denial)
         throw new MpcError('TIMEOUT', `${peer} has asked for the replacement, which is not signed yet`, {
           hint: `look at the payment at ${peer}`,
         });
     }
-    const isAlone = kind === 'cancel' || best!.denial || payer.peer;
+    const isAlone = kind === 'cancel' || best.denial || payer.peer;
     const others = isAlone ? [] : await this.#underpricedWith(sent, funds);
     // The caller has named a tip for one payment, so others pay it only if approvers see that.
-    const more = await draftsAt(others, USUAL_CAP, best!.needsNobody ? undefined : wishes.tip);
-    const unfunded = more.findIndex((draft) => pool!.replace(draft));
-    drafts.push(...(unfunded < 0 ? more : more.slice(0, unfunded)));
-    const all = [sent, ...others];
-    if (drafts.length === 1) return this.#submit([sent], kind, best!, owner);
-    if (best!.needsNobody) {
-      // The rows may exceed the `fee` of one request. A row that needs approvers waits for its own speed-up.
-      const planned: [Sent[], Judged][] = [];
-      for (let size = drafts.length; drafts.length > 0; drafts.splice(0, size)) {
-        const ahead = planned.at(-1)?.[1].after();
-        const [count, judged] = await largestUnasked(parts, drafts.slice(0, size), client, covering, ahead);
-        if (!judged.needsNobody && planned.length > 0) break;
-        size = count;
-        planned.push([all.splice(0, size), judged]);
-      }
-      for (const [some, judged] of planned) this.#submit(some, kind, judged, owner);
-      return;
+    const tip = best.needsNobody ? undefined : wishes.tip;
+    const drafts = [draft];
+    for (const other of others) {
+      const next = await draftFor(parts, other, { ...terms, tip });
+      if (pool!.replace(next)) break;
+      drafts.push(next);
     }
-    const whole = approvalRequest(await requestFor(parts, drafts, { client }));
-    const fits = (count: number): boolean =>
-      verdictOn(parts, { ...whole, messages: whole.messages.slice(0, count) }, [])?.is !== 'deny';
-    const count = Math.max(1, largestFitting(drafts.length, fits));
-    this.#submit(
-      all.slice(0, count),
-      kind,
-      await judge(parts, drafts.slice(0, count), client, covering),
-      owner,
-    );
+    const all = [sent, ...others];
+    for (const [count, judged] of await groupDrafts(parts, drafts, best, terms))
+      this.#submit(all.splice(0, count), kind, judged, owner);
   }
 
   /** Returns the other payments of the same request and asset that a speed-up should take along. */
