@@ -128,3 +128,6 @@ export async function draftOf(
     tag,
   };
 }
+
+export const howToRaise = ({ isCancellation }: Sent['proven']): string =>
+  isCancellation ? 'cancel it again' : 'speed it up';

@@ -3,7 +3,6 @@
 import { capOf } from '../content/ethereum/transfer.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { approvalRequest } from '../daemon/validate-request.js';
-import { transferOf } from '../service/ethereum/chain-queries.js';
 import { type Judged, judge, largestUnasked } from './cover.js';
 import { type FeeWishes, feesAt, LOW_CAP, USUAL_CAP } from './fees.js';
 import { type Funds, feeText } from './funds.js';
@@ -27,6 +26,12 @@ export function draftFor(
   percent = USUAL_CAP,
 ): Promise<Draft> {
   return draftOf(sent, kind, nodeOf(parts, sent.order.chain), feesAt(fees, percent, tip), fees, maxFee, by);
+}
+
+/** Whether the node says that it lacks the transaction. A node that fails may well have it. */
+export async function isDropped({ nodes }: PaymentParts, { order, proven }: Sent): Promise<boolean> {
+  const found = nodes.of(order.chain)?.call('eth_getTransactionByHash', proven.hash);
+  return (await found?.catch(() => undefined)) === null;
 }
 
 /** Takes the usual fees, or lower ones if the rules allow only those. */
@@ -54,7 +59,7 @@ export async function chooseFees(
   // The rules may allow no higher fee than the stopped transaction has. If the node lacks that one, nothing
   // needs to be outbid, and its nonce would otherwise hold up the account for ever.
   const isFirstCancellation = terms.kind === 'cancel' && !proven.isCancellation;
-  if (judged.denial && isFirstCancellation && !(await transferOf(nodeOf(parts, order.chain), proven.hash)))
+  if (judged.denial && isFirstCancellation && (await isDropped(parts, sent)))
     await takeIfAllowed({ ...draft, fees: proven.fees });
   return [draft, judged];
 }

@@ -26,6 +26,7 @@ import { ANSWER_MILLIS } from './lookup.js';
 import { idText, isFault, type PaymentParts, TICK_MILLIS } from './parts.js';
 import type { Payer } from './payer.js';
 import {
+  howToRaise,
   isUnderpriced,
   kindField,
   originOf,
@@ -36,7 +37,7 @@ import {
   sentFrom,
   sentOf,
 } from './replacement-drafts.js';
-import { chooseFees, draftFor, groupDrafts } from './replacement-plan.js';
+import { chooseFees, draftFor, groupDrafts, isDropped } from './replacement-plan.js';
 import { clientOf, type Draft, failureOf, signedOf, signingsOf, submit, withdraw } from './requests.js';
 import { type Signing, signingSchema } from './state.js';
 import { type Stuck, StuckPayments } from './stuck.js';
@@ -289,7 +290,7 @@ export class Replacements {
     if (!judged.needsNobody)
       parts.remarks.set(
         nameOf(order),
-        `its fees are too low, and ${judged.denial ? `the rules deny higher ones: ${judged.denial}` : 'higher ones need an approval: speed it up'}`,
+        `its fees are too low, and ${judged.denial ? `the rules deny higher ones: ${judged.denial}` : `higher ones need an approval: ${howToRaise(proven)}`}`,
       );
     else if (some.every(isCurrent))
       this.#submit(some, proven.isCancellation ? 'cancel' : 'speed-up', judged, owner);
@@ -337,6 +338,11 @@ export class Replacements {
       const [signed] = (await signedOf(parts, [signing])) ?? [];
       const plain = signed === undefined ? undefined : await parsePlain(fromHex(signed.slice(2))!);
       const before = await sentOf(parts, name);
+      const standsIn =
+        kind === 'cancel' &&
+        before?.proven.isCancellation === false &&
+        isDeepStrictEqual(plain?.fees, before.proven.fees) &&
+        (await isDropped(parts, before));
       if (this.#open.get(name) !== replacement) continue;
       const claim = claims.store.get(name);
       // Another party may have cancelled the payment while the speed-up waited for approvers.
@@ -351,10 +357,6 @@ export class Replacements {
       }
       const binding = boundOf(claim)!;
       if (binding.transaction !== before.binding.transaction) return await this.#finish(request);
-      const standsIn =
-        kind === 'cancel' &&
-        !before.proven.isCancellation &&
-        isDeepStrictEqual(plain!.fees, before.proven.fees);
       // Nodes would keep the present transaction, and a later cancellation would outbid the wrong one.
       if (binding.transaction !== signed && !standsIn && !outbids(plain!.fees, before.proven.fees)) {
         this.#end(name, { state: 'failed', reason: 'another replacement has raised the fees meanwhile' });

@@ -17,6 +17,7 @@ import { lagOf } from './lag.js';
 import { isFault, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import {
   draftOf,
+  howToRaise,
   isUnderpriced,
   originOf,
   type Pool,
@@ -176,11 +177,11 @@ export class StuckPayments {
         remark(
           isOutbid
             ? 'the node keeps a transaction with higher fees: cancel it again'
-            : 'it needs more gas, and would then pay more than twice the present price: speed it up',
+            : `it needs more gas, and would then pay more than twice the present price: ${howToRaise(proven)}`,
         );
       else if (fee > BigInt(progress.ceiling!))
         remark(
-          `the fees have risen above its ceiling of ${feeText(parts, order.chain, roundedUp(BigInt(progress.ceiling!)))}: wait, or speed it up`,
+          `the fees have risen above its ceiling of ${feeText(parts, order.chain, roundedUp(BigInt(progress.ceiling!)))}: wait, or ${howToRaise(proven)}`,
         );
       else {
         pool ??= await poolOf(parts, order, funds);

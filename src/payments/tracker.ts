@@ -34,6 +34,7 @@ import type { Jobs } from './jobs.js';
 import { showProblem } from './orphans.js';
 import { closedOutcomeOf } from './outcome.js';
 import { nodeOf, type PaymentParts, waitsForText } from './parts.js';
+import { howToRaise } from './replacement-drafts.js';
 import { UndatedPayments } from './undated.js';
 
 /** If an account's next nonce stays unused for this long, every holder sends its payment. */
@@ -336,10 +337,7 @@ export class Tracker {
     const proven = answers.get(accountOf(order)) === 'down' ? undefined : await claims.prove(claim);
     const usual = proven && (await currentFees(nodeOf(this.#parts, order.chain)).catch(() => undefined));
     if (proven && usual && capOf(proven.fees) < priceOf(usual, undefined))
-      remarks.set(
-        name,
-        `its fees are too low: wait, or ${proven.isCancellation ? 'cancel it again' : 'speed it up'}`,
-      );
+      remarks.set(name, `its fees are too low: wait, or ${howToRaise(proven)}`);
     else remarks.delete(name);
   }
 }

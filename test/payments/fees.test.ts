@@ -254,6 +254,24 @@ test('of the replacements that are outbid while they wait, a speed-up fails, and
   await cluster.passUntil(() => pooled().data === '0x', 'the cancellation');
 });
 
+test('a cancellation is asked for again if a speed-up with equal fees is approved first', async () => {
+  const cluster = await sentPayroll({ maxFee: '0.002' });
+  const [{ ledger }, id] = [cluster, 'row-1'];
+  ledger.baseFee = 100n * GWEI;
+  const cancellation = await cluster.run('bob', 'cancel-payment', { id });
+  for (const { payment } of [await cluster.run('alice', 'speed-up-payment', { id }), cancellation]) {
+    cluster.approve(payment.replacement!.request!);
+    await cluster.pass(5_000);
+  }
+  const { state, request } = (await cluster.get('bob', id)).replacement!;
+  assert.equal(state, 'waiting');
+  cluster.approve(request!);
+  await cluster.passUntil(() => ledger.pool.some(({ data }) => data === '0x'), 'the cancellation');
+  ledger.baseFee = 1_000n * GWEI;
+  await cluster.pass(120_000);
+  assert.match((await cluster.get('alice', id)).reason!, /above its ceiling .* or cancel it again$/);
+});
+
 test('a payment with the highest fee of its rule can be cancelled once the node has dropped it', async () => {
   const cluster = await PayingDaemons.start(shared);
   const { ledger } = cluster;
@@ -266,6 +284,10 @@ test('a payment with the highest fee of its rule can be cancelled once the node 
     return (await cluster.get('alice', 'dear')).replacement!.state;
   };
   assert.equal(await cancel(), 'failed');
+  ledger.fails = (method) =>
+    method === 'eth_getTransactionByHash' ? new NodeRefusal(-32603, 'internal error', undefined) : undefined;
+  assert.equal(await cancel(), 'failed');
+  ledger.fails = () => undefined;
   ledger.pool.length = 0;
   assert.equal(await cancel(), 'sent');
   assert.deepEqual(

@@ -188,6 +188,20 @@ export const mutants: readonly Mutant[] = [
     named: 'are not merged under',
   },
   {
+    name: 'a cancellation with equal fees counts although the node has the payment',
+    file: 'payments/replacements',
+    edits: [['await isDropped(parts, before)', 'true']],
+    test: 'payments/fees',
+    named: 'a speed-up with equal fees is approved first',
+  },
+  {
+    name: 'the error of a node says that it has dropped a payment',
+    file: 'payments/replacement-plan',
+    edits: [['catch(() => undefined)', 'catch(() => null)']],
+    test: 'payments/fees',
+    named: 'once the node has dropped it',
+  },
+  {
     name: 'a delegated cancellation reaches only the node of the delegate',
     file: 'payments/replacements',
     edits: [["await this.#tracker.send(claims.store.get(name), '');", '']],
