@@ -59,13 +59,16 @@ export class DiskWatch {
   /** Starts to time a sync of this party's disk. Dispose the result when the sync has finished. */
   watch(): Disposable {
     let isOverdue = false;
-    const slow = this.#afterSteps(10, SLOW_SYNCS.millis, () => {
+    const countAsSlow = (): void => {
       this.#count(1, 0);
       this.clock.after(SLOW_SYNCS.windowMillis, () => this.#count(-1, 0));
-    });
+    };
+    const slow = this.#afterSteps(10, SLOW_SYNCS.millis, countAsSlow);
     const stalled = this.#afterSteps(2, STALL_MILLIS, () => {
       isOverdue = true;
       this.#count(0, 1);
+      // A stall counts twice, or a disk that stalls in every sync would pass for healthy during the second.
+      countAsSlow();
     });
     return {
       [Symbol.dispose]: () => {

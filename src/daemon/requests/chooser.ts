@@ -134,8 +134,12 @@ export class Chooser {
     this.#heardAt.set(peer, this.#context.clock.millis());
   }
 
+  /**
+   * A daemon with a full disk signs now and then. So a peer that has failed repeatedly keeps half a failure
+   * until its second success, which puts it behind the healthy peers and ahead of the failing ones.
+   */
   succeeded({ peers }: OwnRequest): void {
-    for (const peer of peers) this.#failures.delete(peer);
+    for (const peer of peers) this.#failures.set(peer, (this.#failures.get(peer) ?? 0) > 1 ? 0.5 : 0);
   }
 
   /**

@@ -68,6 +68,14 @@ function hasHealthyQuorum(trace: Trace, unwell: Fact<'unwell'>, called: Fact<'ca
   return free.includes(party) && satisfies(free, policy);
 }
 
+/** What the party that is unwell has helped to sign counts again in another quorum, and may then not fit. */
+const lacksRoom = (trace: Trace, unwell: Fact<'unwell'>, { payment }: Fact<'invoiced'>): boolean =>
+  trace
+    .all('requested', { role: 'signing' })
+    .filter((each) => paymentsIn(each).includes(payment))
+    .flatMap(({ id }) => trace.all('denied', { id }))
+    .some(({ party, reason }) => party !== unwell.party && reason.startsWith("Over today's limit"));
+
 /** A disk that has been idle no longer counts as slow, and its party then does sign. */
 const isSignedSoon = (trace: Trace, { wei }: Fact<'invoiced'>, time: number): boolean =>
   trace.all('offered', { wei }).some((offer) => offer.time < time + NOTICE_MILLIS);
@@ -93,6 +101,7 @@ export const UNWELL_CHECKS = {
       const from = isUnconfirmed ? Math.max(due, unwell!.until) : due;
       const late = trace.facts.find(({ time }) => time > from + PROMPT_MILLIS);
       if (late === undefined || isNamed || trace.last('offered', { wei }, late.n)) continue;
+      if (lacksRoom(trace, unwell!, invoiced)) continue;
       const end = trace.last('told', { id, state: 'failed' }) ?? trace.last('invoice refused', { id });
       if (!/approval policy|exceed a limit/.test(end?.reason ?? ''))
         yield [late, `${id} needs nobody, and is not sent after ${PROMPT_MILLIS / 1000} seconds`];

@@ -99,6 +99,11 @@ test('a signer whose disk hangs frees its reservation when the request goes to a
 
 test('a requester whose disk hangs keeps no limit reserved', () => assertNothingNew(3_200_441));
 
+test('a signer that keeps exiting stays the last choice after one success', () =>
+  assertNothingNew(3_300_253));
+
+test('a named signer whose disk has just stalled gets no nonce to hold', () => assertNothingNew(3_301_663));
+
 test('the holders finish the vote of a leader with a slow disk', () => assertNothingNew(3_200_163));
 
 test('a failed signing keeps its nonces for no longer than one reservation in all', () =>
