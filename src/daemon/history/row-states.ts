@@ -21,7 +21,6 @@ export const namedSignersSchema = z.strictObject({
   from: z.string(),
   signers: z.array(z.string()),
   folders: z.array(z.string()),
-  until: z.number().optional(),
   /** Set once the requester has asked again for one of its payments. After its end, it is never reopened. */
   isReplaced: z.literal(true).optional(),
 });
@@ -52,17 +51,14 @@ export class RowStates {
   add({ id, from, quorum: signers, paymentRequest }: AuditEventOf<'requested'>): void {
     if (paymentRequest === undefined || signers === undefined) return;
     const until = this.context.clock.now().getTime() + KEPT_MILLIS;
-    this.#named.put(
-      id.slice(0, ID_DIGITS),
-      { id, from, signers, folders: paymentRequest.folders, until },
-      until,
-    );
+    this.#named.put(id.slice(0, ID_DIGITS), { id, from, signers, folders: paymentRequest.folders }, until);
   }
 
   noteReplaced(request: string, by: string): void {
     const named = this.signersOf(request);
-    if (named?.from === by && named.until && !named.isReplaced)
-      this.#named.put(request.slice(0, ID_DIGITS), { ...named, isReplaced: true }, named.until);
+    const key = request.slice(0, ID_DIGITS);
+    if (named?.from === by && !named.isReplaced)
+      this.#named.put(key, { ...named, isReplaced: true }, this.#named.keptUntil(key));
   }
 
   /** Returns undefined unless `request` is the id of a recent payment request, or its first digits. */
