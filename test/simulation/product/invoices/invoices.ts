@@ -120,7 +120,9 @@ export class Invoices {
         const request = cluster.trace.all('requested').find((each) => paymentsIn(each).includes(payment));
         if (request === undefined || !this.#isOpen(cluster.at(request.party))) return;
         const { party, id } = request;
-        if (await succeeds(cluster, party, cluster.at(party).command('cancel', { id })))
+        // Cancelling a request twice succeeds, and does not touch the request that has taken its place.
+        const hasEnded = cluster.trace.last('failed', { id }) !== undefined;
+        if ((await succeeds(cluster, party, cluster.at(party).command('cancel', { id }))) && !hasEnded)
           cluster.note({ type: 'invoice withdrawn', party, wei: String(order.wei) });
       }),
       'confirm-ids': async (_, site) => {

@@ -251,7 +251,11 @@ export const INVOICE_CHECKS = {
         trace.last('told', { id, state: 'failed' }, late.n) ??
         trace.all('invoiced', { id }, late.n).find((each) => each.wei !== wei) ??
         trace.last('invoice refused', { wei }, late.n);
-      if (isOver || waitsForBudget(trace, id, late)) continue;
+      // A file is refused as a whole if one of its ids is taken for another payment.
+      const isRefused =
+        !trace.last('told', { id }, late.n) &&
+        call.some((row) => trace.all('told', { id: row.id }, late.n).some((each) => each.wei !== row.wei));
+      if (isOver || isRefused || waitsForBudget(trace, id, late)) continue;
       if (trace.all('base fee', {}, late.n).every(({ gwei }) => gwei <= BEARABLE_GWEI))
         yield [late, `${id} needs nobody, and is not paid after ${PROMPT_MILLIS / 1000} seconds`];
     }

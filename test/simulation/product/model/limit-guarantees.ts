@@ -66,12 +66,12 @@ function* excesses(
   }
 }
 
-/** The rules judge such a payment request together with the other rows of its call. */
-function isPartOfFile(trace: Trace, { role, party, message, n }: Fact<'requested'>): boolean {
+/** The rules judge such a payment request together with the other rows of its call, at any party. */
+function isPartOfFile(trace: Trace, { role, message, n }: Fact<'requested'>): boolean {
   const rows = role === 'payment request' ? partsOf(message) : [];
   const own = rows.reduce((sum, { amount }) => sum + amount, 0);
   return rows.some(({ transaction }) =>
-    trace.all('invoiced', { party, payment: transaction!.payment }, n).some(({ sum }) => sum > own),
+    trace.all('invoiced', { payment: transaction!.payment }, n).some(({ sum }) => sum > own),
   );
 }
 
