@@ -40,6 +40,12 @@ const LAST_CHOICE_PENALTY = 1_000_000;
 const DISK_PENALTIES = { ok: 0, slow: 1_000, stalled: LAST_CHOICE_PENALTY } as const;
 
 /**
+ * A peer that is lost twice within this time ranks like one with a slow disk. A daemon with a full disk is
+ * back every few seconds, and even signs now and then, so its failed requests alone do not show it.
+ */
+const RESTARTS_MILLIS = 60_000;
+
+/**
  * A peer that keeps answering that it is busy is replaced after this many attempts. These attempts take about
  * half a minute in total.
  */
@@ -76,6 +82,8 @@ export class Chooser {
   readonly #failures = new Map<PartyName, number>();
   /** The monotonic time of each peer's latest answer to any request. */
   readonly #heardAt = new Map<PartyName, number>();
+  /** The monotonic times of each peer's latest loss, and of the one before. */
+  readonly #lostAt = new Map<PartyName, readonly [number, number]>();
   readonly #holds = new WeakMap<OwnRequest, Hold>();
 
   constructor(
@@ -103,12 +111,18 @@ export class Chooser {
   }
 
   failuresOf(peer: PartyName): number {
-    return (
-      (this.#failures.get(peer) ?? 0) +
-      (this.#peers.isUnwell(peer)
-        ? LAST_CHOICE_PENALTY
-        : DISK_PENALTIES[this.#context.disks.conditionOf(peer)])
+    const { clock, disks } = this.#context;
+    const keepsRestarting = clock.millis() < (this.#lostAt.get(peer)?.[1] ?? -Infinity) + RESTARTS_MILLIS;
+    const penalty = Math.max(
+      this.#peers.isUnwell(peer) ? LAST_CHOICE_PENALTY : 0,
+      DISK_PENALTIES[disks.conditionOf(peer)],
+      keepsRestarting ? DISK_PENALTIES.slow : 0,
     );
+    return (this.#failures.get(peer) ?? 0) + penalty;
+  }
+
+  countLoss(peer: PartyName): void {
+    this.#lostAt.set(peer, [this.#context.clock.millis(), this.#lostAt.get(peer)?.[0] ?? -Infinity]);
   }
 
   holdOf(own: OwnRequest): Hold | undefined {
@@ -134,12 +148,8 @@ export class Chooser {
     this.#heardAt.set(peer, this.#context.clock.millis());
   }
 
-  /**
-   * A daemon with a full disk signs now and then. So a peer that has failed repeatedly keeps half a failure
-   * until its second success, which puts it behind the healthy peers and ahead of the failing ones.
-   */
   succeeded({ peers }: OwnRequest): void {
-    for (const peer of peers) this.#failures.set(peer, (this.#failures.get(peer) ?? 0) > 1 ? 0.5 : 0);
+    for (const peer of peers) this.#failures.delete(peer);
   }
 
   /**

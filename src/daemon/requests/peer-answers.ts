@@ -99,6 +99,7 @@ export class PeerAnswers {
    */
   lost(peer: PartyName, error: MpcError): void {
     this.#quickPeers.delete(peer);
+    this.#chooser.countLoss(peer);
     const asked = [...this.#own.values()].filter(({ quorumTracker }) => quorumTracker.asked.has(peer));
     for (const own of asked) {
       own.losePeer(peer);

@@ -99,8 +99,9 @@ test('a signer whose disk hangs frees its reservation when the request goes to a
 
 test('a requester whose disk hangs keeps no limit reserved', () => assertNothingNew(3_200_441));
 
-test('a signer that keeps exiting stays the last choice after one success', () =>
-  assertNothingNew(3_300_253));
+test('a party that keeps exiting is chosen last, also after a success, and by a peer that has not asked it', async () => {
+  for (const seed of [3_300_253, 3_400_751]) await assertNothingNew(seed);
+});
 
 test('a named signer whose disk has just stalled gets no nonce to hold', () => assertNothingNew(3_301_663));
 
