@@ -35,6 +35,7 @@ export class DiskWatch {
   readonly #recovering = new Map<PartyName, Disposable>();
   #overdue = 0;
   #slowSyncs = 0;
+  #stallEndedAt = -Infinity;
 
   constructor(
     private readonly self: PartyName,
@@ -59,22 +60,23 @@ export class DiskWatch {
   /** Starts to time a sync of this party's disk. Dispose the result when the sync has finished. */
   watch(): Disposable {
     let isOverdue = false;
-    const countAsSlow = (): void => {
-      this.#count(1, 0);
-      this.clock.after(SLOW_SYNCS.windowMillis, () => this.#count(-1, 0));
-    };
-    const slow = this.#afterSteps(10, SLOW_SYNCS.millis, countAsSlow);
+    // A disk that stalls in every sync would otherwise pass for healthy during the second one.
+    const weight = this.clock.millis() < this.#stallEndedAt + SLOW_SYNCS.windowMillis ? SLOW_SYNCS.count : 1;
+    const slow = this.#afterSteps(10, SLOW_SYNCS.millis, () => {
+      this.#count(weight, 0);
+      this.clock.after(SLOW_SYNCS.windowMillis, () => this.#count(-weight, 0));
+    });
     const stalled = this.#afterSteps(2, STALL_MILLIS, () => {
       isOverdue = true;
       this.#count(0, 1);
-      // A stall counts twice, or a disk that stalls in every sync would pass for healthy during the second.
-      countAsSlow();
     });
     return {
       [Symbol.dispose]: () => {
         slow[Symbol.dispose]();
         stalled[Symbol.dispose]();
-        if (isOverdue) this.#count(0, -1);
+        if (!isOverdue) return;
+        this.#stallEndedAt = this.clock.millis();
+        this.#count(0, -1);
       },
     };
   }

@@ -141,6 +141,23 @@ test('a disk is slow from its third slow sync until these are two minutes old, a
   assert.deepEqual(disks.problems(), []);
 });
 
+test('a disk that has hung once is healthy at once, and slow from its next slow sync', () => {
+  const clock = new TestClock();
+  const disks = new DiskWatch('alice', clock, () => {});
+  const conditionAfter = (seconds: number, syncs: number): string => {
+    const watches = Array.from({ length: syncs }, () => disks.watch());
+    for (let turn = 0; turn < 10 * seconds; turn += 1) clock.pass(100);
+    for (const watch of watches) watch[Symbol.dispose]();
+    return disks.conditionOf('alice');
+  };
+  // The periodic probe hangs together with the sync of the log.
+  assert.deepEqual([conditionAfter(30, 2), conditionAfter(100, 0)], ['ok', 'ok']);
+  assert.deepEqual(
+    [conditionAfter(2, 1), conditionAfter(120, 0), conditionAfter(2, 1)],
+    ['slow', 'ok', 'ok'],
+  );
+});
+
 test('`status` names a peer with a slow disk, but a released SDK does not get that field', async (t) => {
   const { alice } = await DurablePair.of(two);
   alice.context.disks.receiveReport('bob', 'slow');

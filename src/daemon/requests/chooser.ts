@@ -40,10 +40,10 @@ const LAST_CHOICE_PENALTY = 1_000_000;
 const DISK_PENALTIES = { ok: 0, slow: 1_000, stalled: LAST_CHOICE_PENALTY } as const;
 
 /**
- * A peer that is lost twice within this time ranks like one with a slow disk. A daemon with a full disk is
- * back every few seconds, and even signs now and then, so its failed requests alone do not show it.
+ * A peer that is lost this often in a short time ranks like one with a slow disk. A daemon with a full
+ * disk is back every few seconds, and even signs now and then, so failed requests alone do not show it.
  */
-const RESTARTS_MILLIS = 60_000;
+const RESTARTS = { count: 3, windowMillis: 60_000 } as const;
 
 /**
  * A peer that keeps answering that it is busy is replaced after this many attempts. These attempts take about
@@ -82,8 +82,8 @@ export class Chooser {
   readonly #failures = new Map<PartyName, number>();
   /** The monotonic time of each peer's latest answer to any request. */
   readonly #heardAt = new Map<PartyName, number>();
-  /** The monotonic times of each peer's latest loss, and of the one before. */
-  readonly #lostAt = new Map<PartyName, readonly [number, number]>();
+  /** The monotonic times of each peer's latest losses. */
+  readonly #lostAt = new Map<PartyName, readonly number[]>();
   readonly #holds = new WeakMap<OwnRequest, Hold>();
 
   constructor(
@@ -112,7 +112,8 @@ export class Chooser {
 
   failuresOf(peer: PartyName): number {
     const { clock, disks } = this.#context;
-    const keepsRestarting = clock.millis() < (this.#lostAt.get(peer)?.[1] ?? -Infinity) + RESTARTS_MILLIS;
+    const since = this.#lostAt.get(peer)?.at(-RESTARTS.count) ?? -Infinity;
+    const keepsRestarting = clock.millis() < since + RESTARTS.windowMillis;
     const penalty = Math.max(
       this.#peers.isUnwell(peer) ? LAST_CHOICE_PENALTY : 0,
       DISK_PENALTIES[disks.conditionOf(peer)],
@@ -122,7 +123,8 @@ export class Chooser {
   }
 
   countLoss(peer: PartyName): void {
-    this.#lostAt.set(peer, [this.#context.clock.millis(), this.#lostAt.get(peer)?.[0] ?? -Infinity]);
+    const times = [...(this.#lostAt.get(peer) ?? []), this.#context.clock.millis()];
+    this.#lostAt.set(peer, times.slice(-RESTARTS.count));
   }
 
   holdOf(own: OwnRequest): Hold | undefined {
