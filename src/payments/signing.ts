@@ -6,7 +6,7 @@
 
 import { groupsOf } from '../core/collections.js';
 import type { ErrorCode } from '../core/errors.js';
-import type { Binding } from '../daemon/claims/claim.js';
+import { type Binding, boundOf } from '../daemon/claims/claim.js';
 import { RESERVATION_MILLIS } from '../daemon/claims/claims.js';
 import type { ChainNode } from '../service/ethereum/chain-node.js';
 import { isDevelopmentNode, transactionCountOf } from '../service/ethereum/chain-queries.js';
@@ -125,7 +125,10 @@ export class Signer {
     if (isBusy() || due.length === 0) return;
     const holder = claims.holderOf(this.#account, next);
     const isFree = (await this.#nonces.freeForPayments(node, this.#account, next)).first === next;
-    for (const job of due) job.behind = isFree ? undefined : { nonce: next, payment: holder?.order.id };
+    // The node counts nothing after a stopped payment that it lacks, so that one needs the operator first.
+    const nonce = boundOf(claims.holderOf(this.#account, this.#pending!))?.stops ? this.#pending! : next;
+    const payment = claims.holderOf(this.#account, nonce)?.order.id;
+    for (const job of due) job.behind = isFree ? undefined : { nonce, payment };
     // A peer's signing is soon over, so a turn may queue behind it. JSON-RPC may keep a nonce for hours.
     if (this.#turn === undefined && (isFree || holder !== undefined)) await this.#reserve(jobs, due, node);
     const first = this.#turn?.signings[0]?.nonce;

@@ -279,6 +279,8 @@ export const INVOICE_CHECKS = {
       const [, leader = party] = /^waits until (\w+) has had it signed/.exec(reason) ?? [];
       const atLeader = trace.last('still waiting', { id, party: leader })?.reason ?? reason;
       if (/^waits for a limit: .* budget/.test(atLeader) && waitsForBudget(trace, id, fact)) continue;
+      const [, ahead = ''] = /^waits behind the payment "(.+?)"/.exec(atLeader) ?? [];
+      if (trace.all('told', { id: ahead }).some((each) => each.reason?.startsWith('is stopped'))) continue;
       if (trace.isHonest(leader) && !isUndecided && !NEEDS_OPERATOR.test(reason))
         yield [fact, `${id} needs nobody, and at ${party} it ${reason}`];
     }

@@ -105,6 +105,9 @@ test('a party that keeps exiting is chosen last, also after a success, and by a 
 
 test('a named signer whose disk has just stalled gets no nonce to hold', () => assertNothingNew(3_301_663));
 
+test('a payment names the stopped one that holds it up, and not a transaction between them', () =>
+  assertNothingNew(3_500_536));
+
 test('the holders finish the vote of a leader with a slow disk', () => assertNothingNew(3_200_163));
 
 test('a failed signing keeps its nonces for no longer than one reservation in all', () =>
