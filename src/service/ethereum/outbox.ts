@@ -44,7 +44,6 @@ import { stillQueued } from './signing.js';
 import { blockingTransactionOf, stuckText } from './stuck.js';
 import {
   accountOf,
-  holdsNonce,
   isOpen,
   isPending,
   isRefusedButMayBeMined,
@@ -292,12 +291,10 @@ export class TransactionOutbox {
     for (const nonce of [...nonces].sort((a, b) => Number(a - b))) {
       const rivals = rivalsAt(nonce);
       if (!rivals.some((each) => isWatched(each) || (nonce < latest && isOpen(each)))) continue;
-      // `before` is an unused lower nonce that blocks `nonce`. `holder` is the transaction with that lower
-      // nonce, if there is one.
+      // `before` is an unused lower nonce that blocks `nonce`.
       const before = [view.pending, latest].find((each) => each < nonce);
-      const holder = rivalsAt(before ?? -1n).findLast((each) => !each.head.stopped && holdsNonce(each));
-      for (const each of rivals)
-        each.behind = before === undefined ? undefined : { nonce: Number(before), request: holder?.request };
+      const behind = before === undefined ? undefined : this.#store.waitFor(accountOf(this.#options), before);
+      for (const each of rivals) each.behind = behind;
       if (this.#busy.has(nonce)) continue;
       const work = (nonce < latest ? this.#settle(nonce, rivals, view) : this.#deliver(nonce, rivals, view))
         .catch((cause: unknown) => this.#reportFailure(rivals, cause))

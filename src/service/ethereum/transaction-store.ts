@@ -251,10 +251,19 @@ export class TransactionStore {
   describe(id: string): SentTransaction | undefined {
     const tracked = this.ofRequest(id);
     if (tracked === undefined || !isWatched(tracked)) return this.#outcomes.getIfIntact(id);
-    const { head, behind, nodeError } = tracked;
+    const { head, nodeError } = tracked;
+    let { behind } = tracked;
+    // A payment may have taken the nonce since the last poll, and whoever filled the gap would replace it.
+    if (behind && behind.request === undefined) behind = this.waitFor(accountOf(head), BigInt(behind.nonce));
     return isPending(tracked)
       ? { ...summaryOf(head), stopped: head.stopped, behind, nodeError }
       : outcomeOf(head);
+  }
+
+  /** Describes the wait for an unused nonce, with the request whose transaction is to use it. */
+  waitFor(account: string, nonce: bigint): SentTransaction['behind'] {
+    const holder = this.withNonce(account, nonce).findLast((each) => !each.head.stopped && holdsNonce(each));
+    return { nonce: Number(nonce), request: holder?.request };
   }
 
   /** Returns the latest transaction whose call has the hash `name`. */
