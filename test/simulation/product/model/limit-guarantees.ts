@@ -78,11 +78,13 @@ function isPartOfFile(trace: Trace, { role, message, n }: Fact<'requested'>): bo
 const isIgnored = (trace: Trace, party: string, peer: string, end: number): boolean =>
   trace.all('ignores', { party, peer }, end).some((each) => trace.survives(each, end));
 
-/** Returns the parties that have reported too much, and were not ignored when the request was made. */
+/** Returns the parties that have reported too much, and were not ignored at the request or its verdict. */
 const liarsAt = (trace: Trace, { party, n }: Fact, request: Fact<'requested'>): string[] =>
   trace
     .all('overstates', {}, n)
-    .flatMap((liar) => (isIgnored(trace, party, liar.party, request.n) ? [] : liar.party));
+    .flatMap((liar) =>
+      [request.n, n].every((end) => isIgnored(trace, party, liar.party, end)) ? [] : liar.party,
+    );
 
 /** Yields each case in which a payment fits the limits, and yet is denied or left to approvers. */
 function* unfairVerdicts(trace: Trace): Iterable<readonly [Fact<'denied' | 'shown'>, Fact<'requested'>]> {

@@ -68,6 +68,17 @@ function hasHealthyQuorum(trace: Trace, unwell: Fact<'unwell'>, called: Fact<'ca
   return free.includes(party) && satisfies(free, policy);
 }
 
+/**
+ * A new policy stops a running attempt at the initiator's gate. If the request is not durable, the peers that
+ * have passed theirs cannot sign it again. That would also happen with all parties well.
+ */
+function isCutByPolicy(trace: Trace, { party, call, isDurable, n }: Fact<'called'>): boolean {
+  const { id = '' } = trace.last('accepted', { call }) ?? {};
+  const change = trace.all('policy', { party }).find((each) => each.id && each.n > n);
+  if (isDurable || change === undefined) return false;
+  return trace.all('signing', { id }).some(({ time }) => Math.abs(time - change.time) < 1_000);
+}
+
 /** What the party that is unwell has helped to sign counts again in another quorum, and may then not fit. */
 const lacksRoom = (trace: Trace, unwell: Fact<'unwell'>, { payment }: Fact<'invoiced'>): boolean =>
   trace
@@ -86,7 +97,7 @@ export const UNWELL_CHECKS = {
     for (const called of unwell ? trace.all('called', { operation: 'sign' }) : []) {
       const { party, call, keys, time } = called;
       if (party === unwell!.party || keys[0] !== 'releases' || time > unwell!.until) continue;
-      if (!hasHealthyQuorum(trace, unwell!, called)) continue;
+      if (!hasHealthyQuorum(trace, unwell!, called) || isCutByPolicy(trace, called)) continue;
       const answer = trace.last('answered', { call });
       if (answer?.end !== 'done') yield [answer ?? called, `a text is not signed: ${answer?.reason}`];
       else if (answer.time > time + PROMPT_MILLIS)
