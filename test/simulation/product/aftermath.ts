@@ -244,13 +244,18 @@ async function finishRequests(cluster: Cluster): Promise<void> {
     (await site.command('requests', { from: site.name, limits: true })).requests.filter(({ id }) =>
       earlier.has(id),
     );
-  // An approved request waits while its key is frozen. Only its initiator's word excuses that.
-  const frozen = async (): Promise<string[]> =>
+  // An approved request waits while its key is frozen, or for a signer whose old share needs a resharing.
+  // Only its initiator's word excuses that.
+  const needsOperator = (reason: string): boolean => {
+    const [, party = ''] = /(\w+) is still recovering the key/.exec(reason) ?? [];
+    return /frozen/.test(reason) || trace.last('lost', { party })?.isCurrent === false;
+  };
+  const held = async (): Promise<string[]> =>
     (await Promise.all(sites.map(openAt)))
       .flat()
-      .flatMap(({ id, waitsBecause = '' }) => (/frozen/.test(waitsBecause) ? id : []));
+      .flatMap(({ id, waitsBecause = '' }) => (needsOperator(waitsBecause) ? id : []));
   const mayFinish = async (): Promise<boolean> => {
-    const excused = await frozen();
+    const excused = await held();
     return (await Promise.all(sites.map(openAt))).flat().some(({ id }) => !excused.includes(id));
   };
   const end = world.time + BACK_OFF_MILLIS;
@@ -260,7 +265,7 @@ async function finishRequests(cluster: Cluster): Promise<void> {
     await approveShown(cluster, round);
     await world.sleep(3 * MINUTE);
   }
-  const excused = await frozen();
+  const excused = await held();
   for (const site of sites)
     for (const { id, waitingFor } of await openAt(site)) {
       if (!excused.includes(id)) cluster.note({ type: 'open', party: site.name, id, waitsFor: waitingFor });

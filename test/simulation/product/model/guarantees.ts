@@ -586,6 +586,11 @@ export const CHECKS = {
       const { previous, proposed } =
         trace.last('called', { call: trace.last('accepted', { id: shown.id })?.call ?? -1 }) ?? {};
       const current = trace.last('policy', { party: shown.party }, shown.n)!;
+      // A party waits briefly for the requester to announce its policy, which a slow connection delays.
+      const isDelayed = trace
+        .all('slow', { peer: shown.party }, shown.n)
+        .some(({ until }) => until > shown.time);
+      if (isDelayed && shown.time < current.time + 5_000) continue;
       if (
         previous &&
         previous !== current.hash &&
