@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
-import type { Locator, Page } from 'playwright-core';
+import type { Locator, Page, Route } from 'playwright-core';
 import { nextDraft } from '#src/approvals/authoring/draft.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { APPROVALS_FILE } from '#src/approvals/policy.js';
@@ -241,6 +241,29 @@ test('the console works by keyboard alone, preserves the focus, and gives every 
   await ann.decide('Approve', /second/);
   await second;
   assert.deepEqual(faults, []);
+});
+
+test('the focus stays on Reject when Approve appears before it', { skip: NO_BROWSER }, async () => {
+  const ann = people[0]!;
+  const { page } = ann;
+  await visit(ann, 'bob');
+  let heldBack: Route | undefined;
+  await page.route(
+    /\/requests\/[0-9a-f]{64}$/,
+    (route) => {
+      heldBack = route;
+    },
+    { times: 1 },
+  );
+  const refused = assert.rejects(signed('text', Buffer.from('unread')), /rejected by ann/);
+  const messages = await until(() => heldBack, 'the page asks for the messages');
+  const reject = page.getByRole('button', { name: 'Reject' });
+  await reject.focus();
+  await messages.continue();
+  await page.getByRole('button', { name: 'Approve' }).waitFor();
+  assert.ok(await isFocused(reject));
+  await ann.decide('Reject', /unread/);
+  await refused;
 });
 
 const isFocused = (control: Locator): Promise<boolean> =>

@@ -107,6 +107,9 @@ export class Approver {
     if (!(await page.getByRole('heading', { name: 'Requests', level: 1 }).isVisible()))
       await this.goTo('Requests');
     const request = page.getByRole('listitem').filter({ has: page.getByRole('heading', { name: title }) });
+    await request.waitFor();
+    // The buttons move when the messages appear.
+    await request.getByText('Decoding…').waitFor({ state: 'detached' });
     await request.getByRole('button', { name: verb }).click();
     const dialogue = page.getByRole('dialog', { name: `${verb} this request?` });
     await dialogue.getByRole('heading', { name: title }).waitFor();

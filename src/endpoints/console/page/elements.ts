@@ -100,8 +100,12 @@ export function update(shown: Element, wanted: Element): void {
 const idOf = (node: Node): string | undefined =>
   node instanceof Element && node.id !== '' ? node.id : undefined;
 
+const actionOf = (node: Node): string | undefined =>
+  node instanceof HTMLButtonElement ? `${node.dataset.do} ${node.getAttribute('aria-label')}` : undefined;
+
+/** A button is never reused for another action, because the user may have focused it or be pressing it. */
 const isAlike = (one: Node, other: Node): boolean =>
-  one.nodeName === other.nodeName && idOf(one) === idOf(other);
+  one.nodeName === other.nodeName && idOf(one) === idOf(other) && actionOf(one) === actionOf(other);
 
 function copyAttributes(shown: Element, wanted: Element): void {
   for (const name of shown.getAttributeNames())
