@@ -29,7 +29,7 @@ export function draftFor(
 }
 
 /** Whether the node says that it lacks the transaction. A node that fails may well have it. */
-export async function isDropped({ nodes }: PaymentParts, { order, proven }: Sent): Promise<boolean> {
+async function isDropped({ nodes }: PaymentParts, { order, proven }: Sent): Promise<boolean> {
   const found = nodes.of(order.chain)?.call('eth_getTransactionByHash', proven.hash);
   return (await found?.catch(() => undefined)) === null;
 }

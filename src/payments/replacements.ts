@@ -37,7 +37,7 @@ import {
   sentFrom,
   sentOf,
 } from './replacement-drafts.js';
-import { chooseFees, draftFor, groupDrafts, isDropped } from './replacement-plan.js';
+import { chooseFees, draftFor, groupDrafts } from './replacement-plan.js';
 import { clientOf, type Draft, failureOf, signedOf, signingsOf, submit, withdraw } from './requests.js';
 import { type Signing, signingSchema } from './state.js';
 import { type Stuck, StuckPayments } from './stuck.js';
@@ -51,6 +51,8 @@ const MAX_CALLER_LENGTH = 64;
 export const replacementSchema = z.strictObject({
   kind: kindField,
   signing: z.union([signingSchema, signingOf05Schema]),
+  /** The hash of the payment's transaction when this was asked for. */
+  replaces: z.string().optional(),
   /** How often the transaction had been stopped when this was asked for. A speed-up undoes no later stop. */
   stops: z.int().optional(),
   /** The access key id of the client in whose name it was asked for. */
@@ -251,7 +253,8 @@ export class Replacements {
     const { claims, remarks } = this.#parts;
     const names = all.map(({ order }) => nameOf(order));
     for (const [at, signing] of signingsOf(request).entries()) {
-      const replacement = { kind, signing, stops: all[at]!.binding.stops, owner };
+      const { binding, proven } = all[at]!;
+      const replacement = { kind, signing, replaces: proven.hash, stops: binding.stops, owner };
       this.#table.put(names[at]!, replacement);
       this.#open.set(names[at]!, replacement);
       remarks.delete(names[at]!);
@@ -338,11 +341,6 @@ export class Replacements {
       const [signed] = (await signedOf(parts, [signing])) ?? [];
       const plain = signed === undefined ? undefined : await parsePlain(fromHex(signed.slice(2))!);
       const before = await sentOf(parts, name);
-      const standsIn =
-        kind === 'cancel' &&
-        before?.proven.isCancellation === false &&
-        isDeepStrictEqual(plain?.fees, before.proven.fees) &&
-        (await isDropped(parts, before));
       if (this.#open.get(name) !== replacement) continue;
       const claim = claims.store.get(name);
       // Another party may have cancelled the payment while the speed-up waited for approvers.
@@ -357,8 +355,10 @@ export class Replacements {
       }
       const binding = boundOf(claim)!;
       if (binding.transaction !== before.binding.transaction) return await this.#finish(request);
+      // A cancellation has equal fees on purpose if the node had dropped this very transaction.
+      const isAsPlanned = kind === 'cancel' && replacement.replaces === before.proven.hash;
       // Nodes would keep the present transaction, and a later cancellation would outbid the wrong one.
-      if (binding.transaction !== signed && !standsIn && !outbids(plain!.fees, before.proven.fees)) {
+      if (binding.transaction !== signed && !isAsPlanned && !outbids(plain!.fees, before.proven.fees)) {
         this.#end(name, { state: 'failed', reason: 'another replacement has raised the fees meanwhile' });
         if (kind === 'cancel' && !before.proven.isCancellation)
           await this.#cancelAgain(name, owner).catch((cause: unknown) => isFault(cause) && parts.warn(cause));

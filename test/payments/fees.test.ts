@@ -254,10 +254,15 @@ test('of the replacements that are outbid while they wait, a speed-up fails, and
   await cluster.passUntil(() => pooled().data === '0x', 'the cancellation');
 });
 
-test('a cancellation is asked for again if a speed-up with equal fees is approved first', async () => {
+test('a cancellation is asked for again if a speed-up with equal fees is approved first', async (t) => {
   const cluster = await sentPayroll({ maxFee: '0.002' });
   const [{ ledger }, id] = [cluster, 'row-1'];
   ledger.baseFee = 100n * GWEI;
+  // The speed-up has not reached bob's node yet, so that node knows no transaction of the payment.
+  const call = ledger.call.bind(ledger);
+  t.mock.method(ledger, 'call', async (...args: Parameters<typeof call>) =>
+    args[0] === 'eth_getTransactionByHash' ? null : await call(...args),
+  );
   const cancellation = await cluster.run('bob', 'cancel-payment', { id });
   for (const { payment } of [await cluster.run('alice', 'speed-up-payment', { id }), cancellation]) {
     cluster.approve(payment.replacement!.request!);
@@ -287,9 +292,15 @@ test('a payment with the highest fee of its rule can be cancelled once the node 
   ledger.fails = (method) =>
     method === 'eth_getTransactionByHash' ? new NodeRefusal(-32603, 'internal error', undefined) : undefined;
   assert.equal(await cancel(), 'failed');
-  ledger.fails = () => undefined;
   ledger.pool.length = 0;
+  // The node says once that it has dropped the payment, and is down when the cancellation is signed.
+  ledger.fails = (method) => {
+    if (method === 'eth_getTransactionByHash') ledger.fails = () => Ledger.DOWN;
+    return undefined;
+  };
   assert.equal(await cancel(), 'sent');
+  ledger.fails = () => undefined;
+  await cluster.passUntil(() => ledger.pool.length === 1, 'the cancellation');
   assert.deepEqual(
     ledger.pool.map(({ from, to }) => from === to),
     [true],

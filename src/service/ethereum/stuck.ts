@@ -41,7 +41,7 @@ export function stuckText(
   const advice =
     head.paymentId === undefined
       ? `send the same payment again with the nonce ${head.nonce} and higher fees`
-      : 'run `ecdsa-mpc payments speed-up ID`';
+      : 'run `ecdsa-mpc payments speed-up ID`, or repeat its cancellation';
   if (behind !== undefined)
     return `${behindText(behind)}${nodeError === undefined ? '' : ` (error of the node: ${nodeError})`}`;
   if (nodeError === undefined) return `is not mined: ${advice}`;

@@ -188,9 +188,9 @@ export const mutants: readonly Mutant[] = [
     named: 'are not merged under',
   },
   {
-    name: 'a cancellation with equal fees counts although the node has the payment',
+    name: 'a cancellation with equal fees counts although a speed-up came first',
     file: 'payments/replacements',
-    edits: [['await isDropped(parts, before)', 'true']],
+    edits: [['replacement.replaces === before.proven.hash', 'true']],
     test: 'payments/fees',
     named: 'a speed-up with equal fees is approved first',
   },
