@@ -18,7 +18,7 @@ import { exists, isTransient } from '#src/storage/files/files.js';
 import { freePort } from '../network/node.js';
 import { TestClock } from '../support/daemons/clock.js';
 import type { TestDaemon } from '../support/daemons/daemons.js';
-import { DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
+import { DaemonsWithKey, hasRequests, nobody, settled } from '../support/daemons/daemons.js';
 import { APPROVED, DurablePair, paramsOf } from '../support/daemons/durable.js';
 import { assembledAt } from '../support/daemons/params.js';
 import { command } from '../support/processes/command.js';
@@ -108,6 +108,22 @@ test('a peer whose disk hangs is replaced, and is chosen again when its disk wor
   assert.equal(await signersOf(pinned), 'alice,bob');
   await until(() => !pair.alice.context.disks.isStalled('bob'), 'the recovery');
   assert.equal(await signersOf(await pair.detach(paramsOf('after'))), 'alice,bob');
+});
+
+test('a peer is chosen last from its third loss in a minute, until that minute is over', async () => {
+  const pair = await DurablePair.of(three);
+  pair.decide(APPROVED);
+  await pair.daemons.start('charlie');
+  async function signersOf(text: string): Promise<unknown> {
+    await settled();
+    return (await pair.endOf(await pair.detach(paramsOf(text)))).parties?.join();
+  }
+  for (const _ of [1, 2]) await pair.daemons.separate('alice', 'bob');
+  assert.equal(await signersOf('after two losses'), 'alice,bob');
+  await pair.daemons.separate('alice', 'bob');
+  assert.equal(await signersOf('after three'), 'alice,charlie');
+  pair.ahead = 60_000;
+  assert.equal(await signersOf('a minute later'), 'alice,bob');
 });
 
 test('a suspended process does not report its disk as stalled, and a flapping peer stays stalled', () => {
