@@ -190,12 +190,13 @@ test('a payroll is uploaded, approved on a phone, listed and exported', { skip: 
 
   const rows = Array.from(
     { length: LARGE_FILE },
-    (_, at) => `jan-${at},${at === 77 ? UNLISTED : STAFF[at % 11]},${20 + at / 100},USDC,Bonus ${at}`,
+    (_, at) => `jan-${at},${at === 77 ? UNLISTED : STAFF[at % 11]},${(2_000 + at) / 100},USDC,Bonus ${at}`,
   );
   writeFileSync(join(folder, 'bonus.csv'), ['id,to,amount,asset,note', ...rows].join('\n'));
   await run('bob', 'pay', '--file', join(folder, 'bonus.csv'), '--detach');
   await ann.goTo('Requests');
   await request.getByText(/payments in “bonus\.csv”/).waitFor();
+  await request.getByText('Decoding…').waitFor({ state: 'detached' });
   assert.match(await request.locator('summary').first().innerText(), /^Not in any list.*Bonus 77$/s);
   await check('large');
   await tap('Approve…');
