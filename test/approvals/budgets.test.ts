@@ -234,6 +234,23 @@ test('a speed-up adds nothing elsewhere, but needs approvers if only they could 
   assert.equal(party.used(), '1');
 });
 
+test('a small payment with the same nonce does not let its rule speed up a large one', () => {
+  const policyWith = (perDay: string) =>
+    policyOf(
+      [],
+      [
+        { name: 'small', ...ETH, perDay },
+        { name: 'large', ...ETH, approvals: 2 },
+      ],
+    );
+  const speedUp = (amount: string): RuleMessage => ({ ...paying(amount, {}, '7'), signedFee: '0.0001' });
+  const party = new Party(policyWith('1'));
+  assert.equal(party.sign(paying('0.4', {}, '7')), 'small');
+  assert.equal(party.judge(speedUp('3')).decision, 'waiting');
+  party.policy = policyWith('0.1');
+  assert.equal(party.sign(speedUp('0.4')), 'small');
+});
+
 test('the narrowest rule is charged, and then the first by name, also for inner calls', async () => {
   const lists = { payees: [ACME, STRANGER] };
   const batch = { kind: 'ethereum', ...(await readSent(exec(multiSend(ether(1n), usdc(1n))))) };

@@ -76,9 +76,9 @@ export interface CountedSpend {
 type Replacing = Pick<RequestSpendCount, 'consumes' | 'signedFee'>;
 
 /**
- * Whether the rule needs no approvals, and the payment alone exceeds one of its limits. Another rule must
- * then have allowed the payment, and this one must not raise its fees. Otherwise a requester could outbid a
- * cancellation, or exceed the fee ceiling, without the payment's approvers.
+ * Whether the rule needs no approvals, and the payment alone exceeds one of its limits. The rule may then
+ * raise its fees only if it has counted the whole amount itself, under an earlier limit. Otherwise a
+ * requester could outbid a cancellation, or exceed the fee ceiling, without the payment's approvers.
  */
 function isBeyond({ rules }: ApprovalPolicy, name: string, message: RuleMessage): boolean {
   const rule = rules.find((each) => each.name === name);
@@ -166,9 +166,8 @@ export class Spending {
       if (counted === undefined || signedFee === undefined) return counted;
       return (name, sum) => {
         if (sum === 'fee') return larger(counted(name, sum), unitsOf(signedFee));
-        const isForeign =
-          sum === 'amount' && counted(name, sum) === 0n && isBeyond(policy, name, messages[at]!);
-        return isForeign ? 0n : ANY_AMOUNT;
+        const isForeign = sum === 'amount' && isBeyond(policy, name, messages[at]!);
+        return isForeign ? counted(name, sum) : ANY_AMOUNT;
       };
     });
   }

@@ -112,7 +112,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a rule that needs nobody speeds up any payment',
     file: 'approvals/spending/spending',
-    edits: [['isForeign ? 0n : ANY_AMOUNT', 'ANY_AMOUNT']],
+    edits: [['isForeign ? counted(name, sum) : ANY_AMOUNT', 'ANY_AMOUNT']],
     test: 'approvals/budgets',
     named: 'a speed-up adds nothing',
   },
