@@ -238,10 +238,16 @@ function objectionOf(evidence: RecoveryEvidence, peer: PartyName): string | unde
   const { self, key, stage, reports } = evidence;
   if (reports.get(peer)?.held === 'removed')
     return `${peer} reports that ${self} is not a holder; if that is right, run \`ecdsa-mpc keys forget KEY\``;
-  if (isAhead(evidence, peer))
-    return reports.get(peer)!.unverified
-      ? `${peer} has recovered shares of a higher epoch; ${abandonedHint(peer)}; otherwise recover the newest backups`
+  if (isAhead(evidence, peer)) {
+    const { unverified, confirmed } = reports.get(peer)!;
+    if (unverified)
+      return `${peer} has recovered shares of a higher epoch; ${abandonedHint(peer)}; otherwise recover the newest backups`;
+    return key.sharings.some(
+      ({ sharing }) => sharing.epoch === confirmed && hasSharing(evidence, peer, sharing),
+    )
+      ? `${peer} reports newer shares, which ${self} has recovered, but too few holders confirm them; start any holder that is down`
       : `${peer} reports newer shares; run \`ecdsa-mpc reshare --all --lost ${self}\` at ${peer}, or recover the newest backups`;
+  }
   // Normally a report conflicts only if its attributes are newer. But the manifest of an unconfirmed sharing
   // may be forged, with a high `number`. In that case any difference is a conflict, unless the peer is
   // recovering too.

@@ -134,6 +134,14 @@ for (const [what, dave, reason] of [
       waits(stepOf(twoOfFour, { bob: {}, charlie, dave }), reason);
   });
 
+test('does not advise to recover newer shares that the party has recovered already', () => {
+  const newer = unconfirmed(2);
+  const after = (bob: Says): RecoveryStep => stepOf([newer, twoOfThree], { bob, charlie: NONE });
+  waits(after({ confirmed: 2, ...holding(newer) }), /which alice has recovered, but too few .* --trust/);
+  waits(after({ confirmed: 3, ...holding(newer) }), /recover the newest backups/);
+  waits(after({ confirmed: 2, ...holding() }), /recover the newest backups/);
+});
+
 test('without attributes, only a key from a single backup file can sign, and only if its holders allow that', () => {
   const after = (stage: RecoveryStage, says: Says): RecoveryStep =>
     stepOf(allThree, { bob: says, charlie: says }, { stage, terms: DEFAULT_ATTRIBUTES });

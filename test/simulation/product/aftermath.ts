@@ -23,7 +23,7 @@ import {
   satisfies,
   sharingOf,
 } from './model/state.js';
-import { DAY, type KEYS, MINUTE, REFRESH_MILLIS, SECOND } from './plan.js';
+import { DAY, KEYS, MINUTE, REFRESH_MILLIS, SECOND } from './plan.js';
 import type { Site } from './site.js';
 
 /**
@@ -39,6 +39,7 @@ export async function aftermath(cluster: Cluster): Promise<void> {
   await noteStatus(cluster);
   await confirmRecoveryKeys(cluster);
   await alignPolicies(cluster);
+  await trustLastHolders(cluster);
   await overruleFalseTotals(cluster);
   await payTheRest(cluster);
   if (cluster.plan.paysInvoices) await cluster.invoices.passUndecided();
@@ -152,6 +153,26 @@ async function alignPolicies(cluster: Cluster): Promise<void> {
   cluster.agreedPolicy = text;
   // The daemons review their open requests after the command has returned.
   await cluster.world.sleep(SECOND);
+}
+
+/**
+ * After a recovery from an old copy, too few holders may be left to confirm the current shares. Only then do
+ * the operators follow the advice of `status`, and trust one.
+ */
+async function trustLastHolders({ sites, trace, world }: Cluster): Promise<void> {
+  const isStale = (party: string): boolean => trace.last('recovered', { party, isStale: true }) !== undefined;
+  for (const site of sites.filter(({ name }) => isStale(name))) {
+    const lacksWitnesses = KEYS.some((key) => {
+      const witnesses = intactHolders(trace, key).filter((party) => !isStale(party));
+      const policies = [trace.last('key', { party: site.name, key })?.policy, sharingOf(trace, key)?.policy];
+      return policies.some((policy) => policy !== undefined && !satisfies(witnesses, policy));
+    });
+    const { recovery } = await site.command('status');
+    const [, peer] = /(\w+) reports newer shares, which .* --trust/.exec(String(recovery)) ?? [];
+    if (!lacksWitnesses || peer === undefined || !trace.isHonest(peer)) continue;
+    await site.withoutDaemon(() => site.recoverShares(false, [peer]));
+    await world.sleep(MINUTE);
+  }
 }
 
 /** Whether the plan has dishonest parties make a claim whose name begins with `start`. */
@@ -369,15 +390,6 @@ async function probe(cluster: Cluster, key: (typeof KEYS)[number]): Promise<void
     if (frozen?.operators.includes(party)) await lift(cluster, site, { what: 'freeze', subject: key });
     for (const { id } of frozen?.people ?? [])
       await tryAt([party], { operation: 'unfreeze', fields: { id } });
-  }
-  // After recoveries from old copies, one holder's word may be all that confirms the current shares.
-  const stale = intact.filter((party) => trace.last('recovered', { party, isStale: true }));
-  for (const site of stale.length > 1 ? stale.map((party) => cluster.at(party)) : []) {
-    const [, peer] =
-      /(\w+) reports newer shares.* --trust/.exec(String((await site.command('status')).recovery)) ?? [];
-    if (peer === undefined || !trace.isHonest(peer)) continue;
-    await site.withoutDaemon(() => site.recoverShares(false, [peer]));
-    await world.sleep(MINUTE);
   }
   const wanted = { name: key, kinds: FIRST_KEYS[key].kinds, state: 'enabled' };
   const restoreAttributes = async (): Promise<unknown> =>
