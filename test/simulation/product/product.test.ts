@@ -92,3 +92,12 @@ test('a record shows no gap once a new transaction has taken the nonce', () => a
 
 test('`status` leads two parties that began with old copies to the current shares', () =>
   assertNothingNew(701_978));
+
+test('`status` leads a party that began with an old copy to trust the only other holder', () =>
+  assertNothingNew(843_022));
+
+test('a refused small payment lends its rule to no large one with its nonce', () =>
+  assertNothingNew(842_173));
+
+test("a speed-up under another rule adds only the fee's increase to that rule", () =>
+  assertNothingNew(840_463));

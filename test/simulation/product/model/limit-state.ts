@@ -85,7 +85,7 @@ export interface Payment {
   readonly request: Fact<'requested'>;
   readonly message: Message;
   readonly accounts: readonly string[];
-  /** The transactions of the message that were signed before with other fees, by whichever quorum. */
+  /** For each transaction of the message that any quorum has signed before, the version with the highest fee. */
   readonly spedUp: readonly Message[];
   /** The moments at which the honest signers have passed their gates, in order. The list is never empty. */
   readonly gates: readonly Fact<'signing'>[];
@@ -96,11 +96,14 @@ function spedUpIn(trace: Trace, { message, n }: Fact<'requested'>): Message[] {
   const signed = (own.length > 0 ? trace.all('requested', {}, n) : [])
     .filter(({ id, role }) => role !== 'payment request' && trace.last('effect', { id }, n))
     .flatMap((each) => partsOf(each.message));
-  return own.filter(({ transaction, amount, payee }) =>
-    signed.some(
-      (other) =>
-        other.transaction?.nonce === transaction!.nonce && other.amount === amount && other.payee === payee,
-    ),
+  return own.flatMap(({ transaction, amount, payee }) =>
+    signed
+      .filter(
+        (other) =>
+          other.transaction?.nonce === transaction!.nonce && other.amount === amount && other.payee === payee,
+      )
+      .toSorted((a, b) => a.fee! - b.fee!)
+      .slice(-1),
   );
 }
 
@@ -134,7 +137,8 @@ const areAlternatives = (one: Message, other: Message): boolean =>
 /**
  * Returns what the `chosen` payments must add to a limit. A message that is signed again, or a replacement,
  * adds only its excess over the earlier ones among `all` payments. A speed-up adds no amount, unless it is so
- * large that the rule could never have allowed it.
+ * large that the rule could never have allowed it. Of its fee it adds the increase, whichever rule allowed the
+ * original.
  */
 export function totalOf(limit: Limit, chosen: readonly Payment[], all: readonly Payment[]): number {
   return chosen.reduce((total, payment) => {
@@ -145,8 +149,8 @@ export function totalOf(limit: Limit, chosen: readonly Payment[], all: readonly 
           accounts.includes(limit.account) && areAlternatives(message, payment.message),
       )
       .map(({ message }) => sizeOf(limit, message));
-    const free = (limit.sum === 'amount' ? payment.spedUp : [])
-      .filter(({ amount }) => limit.isBudget || amount <= limit.max)
+    const free = payment.spedUp
+      .filter(({ amount }) => limit.sum === 'fee' || limit.isBudget || amount <= limit.max)
       .reduce((sum, part) => sum + sizeOf(limit, part), 0);
     return total + Math.max(0, sizeOf(limit, payment.message) - Math.max(free, ...earlier));
   }, 0);

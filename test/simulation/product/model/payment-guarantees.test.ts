@@ -119,6 +119,13 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       tracked('one', wrong ? 'queued' : 'refused'),
       paid('two', { payment: 1 }),
     ],
+    'a cancelled speed-up stops its original only if it was sent': (wrong) => [
+      sent('one'),
+      requested('faster'),
+      tracked('faster', wrong ? 'queued' : 'sent'),
+      make('cancelled', { id: 'faster' })(),
+      paid('two', { payment: 1 }),
+    ],
     'a pending nonce that was already in use when the caller asked for it': (wrong) => [
       requested('one'),
       second('pending', wrong ? Infinity : 0),

@@ -63,6 +63,19 @@ function hasVanished(trace: Trace, id: string, end: number): boolean {
   );
 }
 
+/** Whether the signed request was cancelled, or a later one with its nonce after that had been sent. */
+function isStopped(trace: Trace, id: string, end: number): boolean {
+  const { nonce, n } = trace.all('tracked', { id })[0]!;
+  return trace
+    .all('cancelled', {}, end)
+    .some(
+      (each) =>
+        each.id === id ||
+        (trace.last('tracked', { id: each.id, nonce, state: 'sent' }, each.n) &&
+          trace.all('tracked', { id: each.id })[0]!.n > n),
+    );
+}
+
 /**
  * Whether the request still has a claim to its nonce at the trace position `end`. It does if it is open, or
  * if the daemon is still expected to get its transaction mined.
@@ -73,7 +86,7 @@ export function isUnderWay(trace: Trace, id: string, end = Infinity): boolean {
     trace.last('requested', { id }, end) !== undefined &&
     (state === undefined
       ? trace.last('unsigned', { id }, end) === undefined && !hasVanished(trace, id, end)
-      : state !== 'refused' && state !== 'withdrawn' && trace.last('cancelled', { id }, end) === undefined)
+      : state !== 'refused' && state !== 'withdrawn' && !isStopped(trace, id, end))
   );
 }
 
