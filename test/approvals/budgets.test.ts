@@ -239,7 +239,7 @@ test('a small payment with the same nonce does not let its rule speed up a large
     policyOf(
       [],
       [
-        { name: 'small', ...ETH, perDay },
+        { name: 'small', ...ETH, perDay, perMonth: '10' },
         { name: 'large', ...ETH, approvals: 2 },
       ],
     );
@@ -249,6 +249,29 @@ test('a small payment with the same nonce does not let its rule speed up a large
   assert.equal(party.judge(speedUp('3')).decision, 'waiting');
   party.policy = policyWith('0.1');
   assert.equal(party.sign(speedUp('0.4')), 'small');
+  party.policy = policyWith('1');
+  party.now = new Date('2026-03-03T11:00:00Z');
+  assert.equal(party.judge(speedUp('1.2')).decision, 'waiting');
+});
+
+test('a speed-up is measured like its payment, with all inner calls and the attached coin', async () => {
+  const small = { ...ANYTHING, ...ETH, name: 'small', perDay: '1' };
+  const speedUp = (message: RuleMessage): RuleMessage => ({
+    ...message,
+    consumes: ['7'],
+    signedFee: '0.0001',
+  });
+  const batch = {
+    kind: 'ethereum',
+    ...(await readSent(exec(multiSend(ether(1n), ether(1n))))),
+    consumes: ['7'],
+  };
+  const party = new Party(policyOf([], [small, { ...ANYTHING, approvals: 2 }]));
+  for (const message of [batch, paying('0.1', { value: '5' })])
+    assert.equal(party.judge(speedUp(message)).decision, 'waiting');
+
+  const withTwoRules = new Party(policyOf([], [small, { ...small, name: 'spare' }]));
+  for (const message of [batch, speedUp(batch)]) assert.equal(withTwoRules.sign(message), 'small,spare');
 });
 
 test('the narrowest rule is charged, and then the first by name, also for inner calls', async () => {

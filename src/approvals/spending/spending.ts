@@ -15,7 +15,7 @@ import { larger, MAX_DECIMALS, unitsOf } from '../../content/amount.js';
 import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
-import { partsOf, type ReplacedTotals, type RuleMessage } from '../parts.js';
+import { partsOf, type ReplacedTotals, type RuleMessage, totalsOf } from '../parts.js';
 import type { ApprovalPolicy } from '../policy.js';
 import { limitsOf } from './limits.js';
 import {
@@ -76,17 +76,17 @@ export interface CountedSpend {
 type Replacing = Pick<RequestSpendCount, 'consumes' | 'signedFee'>;
 
 /**
- * Whether the rule needs no approvals, and the payment alone exceeds one of its limits. The rule may then
- * raise its fees only if it has counted the whole amount itself, under an earlier limit. Otherwise a
- * requester could outbid a cancellation, or exceed the fee ceiling, without the payment's approvers.
+ * If the rule needs no approvals, returns the periods of its limits that the payment exceeds alone. A
+ * speed-up is then credited only with what those limits have counted. Otherwise a requester could outbid a
+ * cancellation, or exceed the fee ceiling, without the payment's approvers.
  */
-function isBeyond({ rules }: ApprovalPolicy, name: string, message: RuleMessage): boolean {
-  const rule = rules.find((each) => each.name === name);
-  if (rule?.approvals !== 0) return false;
+function exceededPeriods(policy: ApprovalPolicy, name: string, message: RuleMessage): string[] {
+  const rule = policy.rules.find((each) => each.name === name);
+  if (rule?.approvals !== 0) return [];
   const own = partsOf([message], rule).filter(({ facts }) => facts.asset === rule.asset);
-  const amounts = own.map(({ facts }) => unitsOf(facts.amount ?? '0'));
-  return limitsOf(rule).some(
-    ({ sum, limit }) => sum === 'amount' && amounts.some((each) => each > unitsOf(limit)),
+  const { amount = ANY_AMOUNT } = totalsOf(own, rule, policy);
+  return limitsOf(rule).flatMap(({ sum, period, limit }) =>
+    sum === 'amount' && amount > unitsOf(limit) ? period : [],
   );
 }
 
@@ -152,22 +152,25 @@ export class Spending {
     messages: readonly RuleMessage[],
     time: number,
   ): (ReplacedTotals | undefined)[] {
-    const countedFor = memoized((group: ReplacementGroup): ReplacedTotals => {
-      const counted = countedOf(group);
-      return (name, sum, asset) => {
+    const totalsIn =
+      (counted: readonly SpendEntry[]): ReplacedTotals =>
+      (name, sum, asset) => {
         const { totals, assets = [] } = accountsOf(policy, sum).get(name) ?? {};
         const own = counted.filter((entry) => entry.rule === totals && entry.asset === (asset ?? assets[0]));
         return own.map(unitsIn).reduce(larger, 0n);
       };
-    });
+    const countedFor = memoized((group: ReplacementGroup) => totalsIn(countedOf(group)));
     return this.#groupsOf(messages, time).map((group, at): ReplacedTotals | undefined => {
       const { signedFee } = messages[at]!;
-      const counted = group && countedFor(group);
-      if (counted === undefined || signedFee === undefined) return counted;
+      if (group === undefined || signedFee === undefined) return group && countedFor(group);
       return (name, sum) => {
-        if (sum === 'fee') return larger(counted(name, sum), unitsOf(signedFee));
-        const isForeign = sum === 'amount' && isBeyond(policy, name, messages[at]!);
-        return isForeign ? counted(name, sum) : ANY_AMOUNT;
+        if (sum === 'fee') return larger(countedFor(group)(name, sum), unitsOf(signedFee));
+        const exceeded = sum === 'amount' ? exceededPeriods(policy, name, messages[at]!) : [];
+        if (exceeded.length === 0) return ANY_AMOUNT;
+        return totalsIn(countedOf(group).filter(({ period = 'day' }) => exceeded.includes(period)))(
+          name,
+          sum,
+        );
       };
     });
   }

@@ -112,9 +112,23 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a rule that needs nobody speeds up any payment',
     file: 'approvals/spending/spending',
-    edits: [['isForeign ? counted(name, sum) : ANY_AMOUNT', 'ANY_AMOUNT']],
+    edits: [['exceeded.length === 0', 'true']],
     test: 'approvals/budgets',
     named: 'a speed-up adds nothing',
+  },
+  {
+    name: "a speed-up is credited with another period's amount",
+    file: 'approvals/spending/spending',
+    edits: [['exceeded.includes(period)', 'true']],
+    test: 'approvals/budgets',
+    named: 'a small payment with the same nonce',
+  },
+  {
+    name: 'a speed-up of a batch is measured by one call',
+    file: 'approvals/spending/spending',
+    edits: [['totalsOf(own,', 'totalsOf(own.slice(0, 1),']],
+    test: 'approvals/budgets',
+    named: 'a speed-up is measured',
   },
   {
     name: "a payee's name skips its hold",
