@@ -131,8 +131,9 @@ export interface PartTotals extends Readonly<Record<SummedField, bigint | undefi
 /**
  * Returns the amount or fee that a rule has already counted for one group of replacements, or what a budget
  * has counted in `asset`. Each group has exactly one such function, which therefore identifies the group.
+ * `size` is how much of the message the rule takes, on which the answer for a speed-up depends.
  */
-export type ReplacedTotals = (rule: string, sum: TotalKind, asset?: string) => bigint;
+export type ReplacedTotals = (rule: string, sum: TotalKind, asset?: string, size?: bigint) => bigint;
 
 interface TallyContext extends Pick<Catalog, 'chains'> {
   readonly replaced?: readonly (ReplacedTotals | undefined)[] | undefined;
@@ -195,15 +196,17 @@ export class PartTally {
       return total !== undefined && facts[name] !== undefined ? total + more[name] : undefined;
     };
     const message = daily((sum) => (earlier ?? ZERO)[sum] + more[sum]);
-    const top =
-      group === undefined
-        ? (earlier ?? ZERO)
-        : (this.#largest.get(group) ?? daily((sum) => group(this.rule.name ?? '', sum)));
+    const top = (group === undefined ? earlier : this.#largest.get(group)) ?? ZERO;
     const largest = daily((sum) => larger(top[sum], message[sum]));
+    const uncounted = (sum: TotalName, size: bigint): bigint =>
+      larger(0n, size - (group?.(this.rule.name ?? '', sum, undefined, size) ?? 0n));
     // The part adds `more` to the totals. But the limit counts only the largest message of a group, so
-    // only `largest - top` is new. The rest of `more` is already counted. For example, if a payment of 7
+    // only the growth of that is new. The rest of `more` is already counted. For example, if a payment of 7
     // replaces one of 5, then 2 is new and 5 is already counted.
-    const counted = daily((sum) => this.#totals.counted[sum] + more[sum] - (largest[sum] - top[sum]));
+    const counted = daily(
+      (sum) =>
+        this.#totals.counted[sum] + more[sum] - (uncounted(sum, largest[sum]) - uncounted(sum, top[sum])),
+    );
     return {
       totals: { amount: plus('amount'), fee: plus('fee'), value: plus('value'), counted },
       message,

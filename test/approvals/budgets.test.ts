@@ -271,7 +271,9 @@ test('a speed-up is measured like its payment, with all inner calls and the atta
     assert.equal(party.judge(speedUp(message)).decision, 'waiting');
 
   const withTwoRules = new Party(policyOf([], [small, { ...small, name: 'spare' }]));
-  for (const message of [batch, speedUp(batch)]) assert.equal(withTwoRules.sign(message), 'small,spare');
+  const signedByOthers = { ...speedUp(batch), consumes: ['8'] };
+  for (const message of [batch, speedUp(batch), signedByOthers])
+    assert.equal(withTwoRules.sign(message), 'small,spare');
 });
 
 test('the narrowest rule is charged, and then the first by name, also for inner calls', async () => {

@@ -15,7 +15,7 @@ import { larger, MAX_DECIMALS, unitsOf } from '../../content/amount.js';
 import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
-import { partsOf, type ReplacedTotals, type RuleMessage, totalsOf } from '../parts.js';
+import type { ReplacedTotals, RuleMessage } from '../parts.js';
 import type { ApprovalPolicy } from '../policy.js';
 import { limitsOf } from './limits.js';
 import {
@@ -76,15 +76,13 @@ export interface CountedSpend {
 type Replacing = Pick<RequestSpendCount, 'consumes' | 'signedFee'>;
 
 /**
- * If the rule needs no approvals, returns the periods of its limits that the payment exceeds alone. A
+ * If the rule needs no approvals, returns the periods of its limits that this amount exceeds alone. A
  * speed-up is then credited only with what those limits have counted. Otherwise a requester could outbid a
  * cancellation, or exceed the fee ceiling, without the payment's approvers.
  */
-function exceededPeriods(policy: ApprovalPolicy, name: string, message: RuleMessage): string[] {
-  const rule = policy.rules.find((each) => each.name === name);
+function exceededPeriods({ rules }: ApprovalPolicy, name: string, amount: bigint): string[] {
+  const rule = rules.find((each) => each.name === name);
   if (rule?.approvals !== 0) return [];
-  const own = partsOf([message], rule).filter(({ facts }) => facts.asset === rule.asset);
-  const { amount = ANY_AMOUNT } = totalsOf(own, rule, policy);
   return limitsOf(rule).flatMap(({ sum, period, limit }) =>
     sum === 'amount' && amount > unitsOf(limit) ? period : [],
   );
@@ -163,14 +161,12 @@ export class Spending {
     return this.#groupsOf(messages, time).map((group, at): ReplacedTotals | undefined => {
       const { signedFee } = messages[at]!;
       if (group === undefined || signedFee === undefined) return group && countedFor(group);
-      return (name, sum) => {
+      return (name, sum, _asset, size = ANY_AMOUNT) => {
         if (sum === 'fee') return larger(countedFor(group)(name, sum), unitsOf(signedFee));
-        const exceeded = sum === 'amount' ? exceededPeriods(policy, name, messages[at]!) : [];
+        const exceeded = sum === 'amount' ? exceededPeriods(policy, name, size) : [];
         if (exceeded.length === 0) return ANY_AMOUNT;
-        return totalsIn(countedOf(group).filter(({ period = 'day' }) => exceeded.includes(period)))(
-          name,
-          sum,
-        );
+        const entries = countedOf(group).filter(({ period = 'day' }) => exceeded.includes(period));
+        return totalsIn(entries)(name, sum);
       };
     });
   }

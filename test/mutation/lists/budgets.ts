@@ -125,8 +125,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a speed-up of a batch is measured by one call',
-    file: 'approvals/spending/spending',
-    edits: [['totalsOf(own,', 'totalsOf(own.slice(0, 1),']],
+    file: 'approvals/parts',
+    edits: [['sum, undefined, size)', 'sum, undefined, more[sum])']],
     test: 'approvals/budgets',
     named: 'a speed-up is measured',
   },
