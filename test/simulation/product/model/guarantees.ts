@@ -4,7 +4,7 @@
  */
 import { INVOICE_CHECKS } from './invoice-guarantees.js';
 import { LIMIT_CHECKS } from './limit-guarantees.js';
-import { budgetsOf, limitsOf } from './limit-state.js';
+import { budgetsOf, limitsOf, linkOf } from './limit-state.js';
 import { PAYMENT_CHECKS } from './payment-guarantees.js';
 import {
   allowingAt,
@@ -485,6 +485,11 @@ export const CHECKS = {
         .all('policy', { party })
         .filter(({ n, id }) => id && n > answer.n && trace.last('policy', { id }, started.n));
       if (missed.length === 0 || !/^REJECTED.*approval policy/.test(answer.reason)) continue;
+      // The party cannot learn of the change from peers that have missed it, too.
+      const reached = trace.cast.parties.filter((peer) => linkOf(trace, party, peer, denial.time)?.isUp);
+      const isBehind = (peer: string): boolean =>
+        trace.last('policy', { party: peer }, denial.n)?.hash === own.hash;
+      if (reached.length > 0 && reached.every(isBehind)) continue;
       // A file that this party's operator has installed by hand may deny whatever that operator wants.
       if (missed[0]!.file.previous !== own.hash) continue;
       // If the refusing peer's operator has installed another policy file, that peer has not missed a change,

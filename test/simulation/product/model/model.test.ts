@@ -678,6 +678,16 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       answered({ reason: 'REJECTED: denied by the approval policy' }),
       policy(WITH_NEW_PAYEE),
     ],
+    'only a peer that has the change can tell of it': (wrong) => [
+      policy({ party: 'bob', ...WITH_NEW_PAYEE }),
+      started(),
+      link({ peer: 'carol' }),
+      wrong && link(),
+      called(),
+      requested({ message: { ...PAYMENT, payee: 'mill' } }),
+      answered({ reason: 'REJECTED: denied by the approval policy' }),
+      policy(WITH_NEW_PAYEE),
+    ],
   },
   'G8 invented freeze': {
     'a freeze that the operator has not asked for': (wrong) => [

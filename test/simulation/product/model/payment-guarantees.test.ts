@@ -126,6 +126,15 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       make('cancelled', { id: 'faster' })(),
       paid('two', { payment: 1 }),
     ],
+    'a speed-up that was ordered before its original was refused': (wrong) => [
+      second('pending', 0),
+      sent('one'),
+      requested('two', { payment: 1 }),
+      tracked('two', wrong ? 'refused' : 'queued'),
+      second('advice'),
+      tracked('two', 'refused'),
+      paid('faster', { payment: 1 }),
+    ],
     'a pending nonce that was already in use when the caller asked for it': (wrong) => [
       requested('one'),
       second('pending', wrong ? Infinity : 0),

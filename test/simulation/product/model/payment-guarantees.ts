@@ -31,14 +31,15 @@ const chosenAt = (trace: Trace, request: PaymentRequest): number =>
 /** Returns the requests of other payments that already had the nonce of `request`. */
 function displacedBy(trace: Trace, request: PaymentRequest): PaymentRequest[] {
   const call = callOf(trace, request);
-  const rivals = paymentRequests(trace).filter(
-    ({ id, nonce }) => nonce === request.nonce && isUnderWay(trace, id, request.n + 1),
-  );
+  const withNonce = paymentRequests(trace).filter(({ nonce }) => nonce === request.nonce);
+  const rivals = withNonce.filter(({ id }) => isUnderWay(trace, id, request.n + 1));
   const isOwn = ({ payment }: PaymentRequest): boolean =>
     payment === request.payment || payment === call?.cancels;
   // A replacement inherits the claim to the nonce from the transaction that it replaces, so use the payment's
-  // first request with this nonce.
-  const [first = request] = rivals.filter(isOwn);
+  // first request with this nonce. The node may have refused that one since the call was made.
+  const [first = request] = withNonce.filter(
+    (each) => isOwn(each) && (rivals.includes(each) || isUnderWay(trace, each.id, (call ?? request).n)),
+  );
   const since = chosenAt(trace, first);
   // Two callers may get the same `pending` nonce. It does not skip an unsigned request whose caller supplied
   // the nonce, because a rerun of that caller would then pay twice.
