@@ -151,9 +151,14 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
   const isListed = (party: PartyName): boolean => partiesOf(peers.cluster).includes(party);
   const log = { audit, record, sync, emit };
   const isUp = (peer: PartyName): boolean => peer !== self && isListed(peer) && peers.isUp(peer);
+  const lossesOf = (peer: PartyName): number => assembled?.daemon.lossesOf(peer) ?? 0;
   const post: DaemonContext['post'] = (to, subject, body) => {
     const encoded = encodeControl(subject, body);
-    const send = (): Promise<void> => peers.send(to, subject, encoded);
+    const losses = lossesOf(to);
+    // The daemon forgets what it has told a lost peer. So a message that has waited for a slow disk since
+    // before the loss must not arrive after it: nothing would end the request that it opens.
+    const send = (): Promise<void> =>
+      lossesOf(to) === losses ? peers.send(to, subject, encoded) : Promise.resolve();
     // A failed send is ignored here, because the network layer reports the lost connection separately.
     void (UNSYNCED_SUBJECTS.has(subject) ? send() : recorder.synced().then(send)).catch(() => {});
   };

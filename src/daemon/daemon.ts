@@ -84,6 +84,7 @@ export class Daemon implements Disposable {
   readonly clocks: ClockReports;
   readonly claims: Claims;
   readonly #options: DaemonOptions;
+  readonly #losses = new Map<PartyName, number>();
   readonly #refiller: PoolRefiller;
 
   constructor(options: DaemonOptions) {
@@ -301,6 +302,7 @@ export class Daemon implements Disposable {
    * that the peer has lost everything that it held in memory.
    */
   lost(peer: PartyName, error: MpcError): void {
+    this.#losses.set(peer, this.lossesOf(peer) + 1);
     void this.#runOrShutDown(() => {
       this.#options.context.disks.receiveReport(peer, 'ok');
       this.clocks.lost(peer);
@@ -316,6 +318,10 @@ export class Daemon implements Disposable {
       this.#refiller.lost(peer, error);
       this.#options.context.limits.exchange.peersChanged();
     });
+  }
+
+  lossesOf(peer: PartyName): number {
+    return this.#losses.get(peer) ?? 0;
   }
 
   /**

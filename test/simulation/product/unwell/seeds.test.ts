@@ -129,3 +129,6 @@ test('two leaders that bind one payment to the same nonce describe it alike', ()
   assertNothingNew(3_006_266));
 
 test('a payment request without approvers says that a freeze holds it', () => assertNothingNew(3_000_282));
+
+test('a request that waits for a slow disk does not reach a peer that was lost meanwhile', () =>
+  assertNothingNew(3_800_146));
