@@ -41,6 +41,13 @@ export const mutants: readonly Mutant[] = [
     named: 'a failed write of a key file or of the policy is fatal',
   },
   {
+    name: 'a message that waits for the disk outlives the loss of its peer',
+    file: 'daemon/assemble',
+    edits: [['lossesOf(to) === losses', 'true']],
+    test: 'simulation/product/unwell/seeds',
+    named: 'a request that waits for a slow disk does not reach a peer that was lost meanwhile',
+  },
+  {
     name: 'a console that is behind takes approvals',
     file: 'service/approvals/approvals',
     edits: [['daemon.exchange.mayHaveSuccessor(request.from)', 'false']],
