@@ -59,6 +59,8 @@ const signRequest = async (
 type Rest = [options?: SignCsrOptions, now?: Date];
 
 const DAY = 86_400_000;
+/** The CA is valid from today, so the dates of the tests must lie ahead. */
+const YEAR = new Date().getUTCFullYear() + 1;
 const dns = (...values: string[]) => values.map((value) => ({ type: 'dns' as const, value }));
 const root = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-requests-'));
 after(() => rmSync(root, { recursive: true }));
@@ -514,7 +516,7 @@ test('a certificate is valid for the requested number of days, but never longer 
 test('moves an earlier certificate aside, and never replaces any other file', async () => {
   const cluster = copyOfCa('ca-renewing');
   const { request } = await createCsr(partyMachine('renewing'), 'alice');
-  const now = new Date('2027-01-02T03:04:05.678Z');
+  const now = new Date(`${YEAR}-01-02T03:04:05.678Z`);
   assert.equal((await signRequest(cluster, request, {}, now)).outcome, 'made');
   const first = readFileSync(file(cluster, 'alice-cert.pem'));
   // If the same CSR is submitted again, for example together with those of other parties, the certificate is
@@ -525,11 +527,11 @@ test('moves an earlier certificate aside, and never replaces any other file', as
   }
   const { kept } = await signRequest(cluster, request, { days: 825 }, now);
   assert.ok(kept !== undefined);
-  assert.equal(kept, file(cluster, 'alice-cert-until-20270102T030405Z.pem'));
+  assert.equal(kept, file(cluster, `alice-cert-until-${YEAR}0102T030405Z.pem`));
   assert.deepEqual(readFileSync(kept), first);
   assert.ok(!readFileSync(file(cluster, 'alice-cert.pem')).equals(first));
   const again = await signRequest(cluster, request, { days: 825 }, now);
-  assert.equal(again.kept, file(cluster, 'alice-cert-until-20270102T030405Z-2.pem'), 'in the same second');
+  assert.equal(again.kept, file(cluster, `alice-cert-until-${YEAR}0102T030405Z-2.pem`), 'in the same second');
   assert.deepEqual(readFileSync(kept), first);
   for (const taken of [file(cluster, 'rootCA-key.pem'), cluster.path, request])
     await refuses(cluster, () => signRequest(cluster, request, { out: taken }, now), {
@@ -618,12 +620,12 @@ test('renewing with a new key installs key and certificate together, and the old
   const { request, publicKey } = await createCsr(alice, 'alice', { newKey: true });
   loadIdentity(alice, 'alice');
   const certificate = await signedFor(request);
-  const { kept } = installCertificate(alice, 'alice', certificate, new Date('2027-03-04T05:06:07Z'));
+  const { kept } = installCertificate(alice, 'alice', certificate, new Date(`${YEAR}-03-04T05:06:07Z`));
   assert.deepEqual(
     kept.map((path) => [basename(path), readFileSync(path, 'hex')]),
     [
-      ['alice-cert-until-20270304T050607Z.pem', before.get('certs/alice-cert.pem')],
-      ['alice-key-until-20270304T050607Z.pem', before.get('certs/alice-key.pem')],
+      [`alice-cert-until-${YEAR}0304T050607Z.pem`, before.get('certs/alice-cert.pem')],
+      [`alice-key-until-${YEAR}0304T050607Z.pem`, before.get('certs/alice-key.pem')],
     ],
   );
   const identity = loadIdentity(alice, 'alice');
