@@ -266,6 +266,33 @@ test('the focus stays on Reject when Approve appears before it', { skip: NO_BROW
   await refused;
 });
 
+test('details that were fetched before the daemon had decoded the request offer no Approve', {
+  skip: NO_BROWSER,
+}, async () => {
+  const ann = people[0]!;
+  const { page } = ann;
+  await visit(ann, 'bob');
+  const details = /\/requests\/[0-9a-f]{64}$/;
+  const fetched = new Set<string>();
+  await page.route(details, (route) => {
+    fetched.add(route.request().url());
+    return route.fulfill({ json: { messages: [] } });
+  });
+  const first = signed('text', Buffer.from('early'));
+  const request = page.locator('.request').filter({ hasText: 'early' });
+  await request.getByRole('button', { name: 'Reject' }).waitFor();
+  await until(() => fetched.size === 1, 'the page asks for the first details');
+  // The page draws what it has loaded before it loads again, so the second request is a barrier.
+  const second = signed('text', Buffer.from('barrier'));
+  await until(() => fetched.size === 2, 'the page asks for the second details');
+  assert.equal(await request.getByRole('button', { name: 'Approve' }).count(), 0);
+  assert.match(await request.innerText(), /Decoding…/);
+  await page.unroute(details);
+  const third = signed('text', Buffer.from('afterwards'));
+  for (const title of [/early/, /barrier/, /afterwards/]) await ann.decide('Approve', title);
+  await Promise.all([first, second, third]);
+});
+
 const isFocused = (control: Locator): Promise<boolean> =>
   control.first().evaluate((element) => element === element.ownerDocument.activeElement);
 

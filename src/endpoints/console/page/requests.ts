@@ -38,6 +38,15 @@ const messageCache = new Map<string, RequestContent>();
  */
 const fetchedWith = new WeakMap<RequestContent, string>();
 
+/**
+ * A daemon lists a peer's request before it has decoded it, and its details are then empty. They must not
+ * pass for the content of a request that turns out to have messages.
+ */
+function loadedContent({ id, contents }: ConsoleRequest): RequestContent | undefined {
+  const loaded = messageCache.get(id);
+  return contents.length > 0 && (loaded?.rows ?? loaded?.messages)?.length === 0 ? undefined : loaded;
+}
+
 export const REQUESTS: ConsolePage<HistoryDetails | null> = {
   name: 'requests',
   title: 'Requests',
@@ -149,7 +158,7 @@ const item = (request: ConsoleRequest, state: ConsoleState): HTMLElement =>
       element(
         'div',
         { class: 'content', tabindex: '0', role: 'group', 'aria-label': 'Request details' },
-        content(request, messageCache.get(request.id)),
+        content(request, loadedContent(request)),
       ),
     ),
     element('div', { class: 'stand' }, approvalStatus(request)),
@@ -161,10 +170,9 @@ const item = (request: ConsoleRequest, state: ConsoleState): HTMLElement =>
     ),
   );
 
-function decisions(
-  { id, state, explanation, isCommitted, waitsBecause, progress: [nearest] }: ConsoleRequest,
-  { person, forMe }: ConsoleState,
-): DomContent {
+function decisions(request: ConsoleRequest, { person, forMe }: ConsoleState): DomContent {
+  const { id, state, explanation, isCommitted, waitsBecause } = request;
+  const [nearest] = request.progress;
   if (explanation === undefined) return undefined;
   const isWanted = person === undefined || forMe.includes(id);
   // True if only one approval is missing, and it must be given at another console. Approving here would not
@@ -177,7 +185,7 @@ function decisions(
   return buttons(
     // Offer the Approve button only once the messages are loaded, so that nobody approves a request without
     // seeing its content.
-    state !== 'waiting' || waitsBecause !== undefined || !messageCache.has(id) || (hasApproved && !isWanted)
+    state !== 'waiting' || waitsBecause !== undefined || !loadedContent(request) || (hasApproved && !isWanted)
       ? undefined
       : button('Approve…', 'approved', id, { class: isWanted && !isLastElsewhere ? 'first' : undefined }),
     isCommitted ? undefined : button('Reject…', 'rejected', id, { class: 'danger' }),
@@ -199,7 +207,7 @@ function askToDecide(
     title: `${verb} this request?`,
     content: [
       heading(request),
-      element('div', { class: 'content' }, content(request, messageCache.get(id), true)),
+      element('div', { class: 'content' }, content(request, loadedContent(request), true)),
       isApproval ? undefined : field('Reason (optional; the requester and all parties see it)', reason),
       notice(
         'plain',
@@ -222,9 +230,11 @@ function askToDecide(
 async function fetchMessages({ requests, approvals }: ConsoleState): Promise<void> {
   for (const id of messageCache.keys())
     if (!requests.some((request) => request.id === id)) messageCache.delete(id);
-  for (const { id, contents, payments, state } of requests) {
+  for (const request of requests) {
+    const { id, contents, payments, state } = request;
     const version = JSON.stringify([approvals.hash, contents, payments && state]);
-    if (messageCache.has(id) && fetchedWith.get(messageCache.get(id)!) === version) continue;
+    const cached = loadedContent(request);
+    if (cached !== undefined && fetchedWith.get(cached) === version) continue;
     try {
       const loaded = await ask<RequestContent>(`/requests/${id}`);
       messageCache.set(id, loaded);
