@@ -288,6 +288,7 @@ test('details that were fetched before the daemon had decoded the request offer 
   assert.equal(await request.getByRole('button', { name: 'Approve' }).count(), 0);
   assert.match(await request.innerText(), /Decoding…/);
   await page.unroute(details);
+  // The page fetches again when the daemon's state changes.
   const third = signed('text', Buffer.from('afterwards'));
   for (const title of [/early/, /barrier/, /afterwards/]) await ann.decide('Approve', title);
   await Promise.all([first, second, third]);
