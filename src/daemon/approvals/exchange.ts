@@ -147,6 +147,10 @@ export class ApprovalExchange {
     if (this.#isStarting && [...this.#connected].some((peer) => !this.#greetings.has(peer))) return true;
     const parties = partiesOf(cluster);
     const peers = parties.filter((peer) => peer !== self);
+    // A peer that was recovered from a backup can have a newer policy without the proof of the change. The
+    // proof may still come from a peer that is about to connect.
+    const isAnyAbsent = peers.some((peer) => !this.#greetings.has(peer));
+    if (isAnyAbsent && [...this.#differing].some((peer) => this.#hasUnknownPolicy(peer))) return true;
     // A peer is unconfirmed if it has sent no greeting, or if it may have a successor of this party's policy.
     const unconfirmed = peers.filter((peer) => !this.#greetings.has(peer) || this.mayHaveSuccessor(peer));
     // A policy change needs more than half of all parties. If the unconfirmed peers are at most half, they
@@ -177,10 +181,15 @@ export class ApprovalExchange {
 
   /** Whether `peer` has a different approval policy and may still send a successor of this party's policy. */
   mayHaveSuccessor(peer: PartyName): boolean {
+    return this.#hasUnknownPolicy(peer) && this.#withoutSuccessor.get(peer) !== this.#ownHash;
+  }
+
+  /** Whether `peer` has announced a policy that is neither this party's, nor the one before it. */
+  #hasUnknownPolicy(peer: PartyName): boolean {
     const own = this.#options.context.policyApprovals.file.policy;
     const theirs = this.#greetings.get(peer)?.policy;
     if (own === undefined || theirs === undefined) return false;
-    return theirs !== own.hash && theirs !== own.previous && this.#withoutSuccessor.get(peer) !== own.hash;
+    return theirs !== own.hash && theirs !== own.previous;
   }
 
   /** Records that `peer` cannot supply a successor of the approval policy whose hash is `hash`. */

@@ -12,6 +12,7 @@ import { TestClock } from '../../support/daemons/clock.js';
 import {
   ask,
   assertSigned,
+  type Daemons,
   DaemonsWithKey,
   failure,
   nobody,
@@ -19,6 +20,7 @@ import {
   type TestDaemon,
 } from '../../support/daemons/daemons.js';
 import { assembledAt } from '../../support/daemons/params.js';
+import { until } from '../../support/until.js';
 
 const three = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 const five = new DaemonsWithKey(['alice', 'bob', 'charlie', 'dave', 'erin'], 2);
@@ -33,8 +35,8 @@ const policy = policyWith(CHANGES);
 const greet = ({ daemon }: TestDaemon, from: string, policy: Uint8Array): Promise<void> =>
   daemon.receive(from, 'greeting', encodeControl('greeting', { version: '0', policy, console: null }));
 
-test('a party that was offline signs a request that a missed policy change allows, even right after startup', async () => {
-  const { daemons, sharing } = await three.make();
+/** Lets bob and charlie allow all signing, and stops them. */
+async function changeWithoutAlice(daemons: Daemons): Promise<void> {
   for (const self of ['bob', 'charlie']) await daemons.start(self, { policy });
   await settled();
   const [bob, charlie] = [daemons.at('bob'), daemons.at('charlie')];
@@ -46,12 +48,53 @@ test('a party that was offline signs a request that a missed policy change allow
   await changed;
   await settled();
   for (const self of ['bob', 'charlie']) daemons.kill(self);
+}
 
+test('a party that was offline signs a request that a missed policy change allows, even right after startup', async () => {
+  const { daemons, sharing } = await three.make();
+  await changeWithoutAlice(daemons);
   const alice = await daemons.start('alice', { policy });
   const signed = ask(daemons, 'alice', sharing);
   await waitingAt(alice);
   await daemons.start('bob');
   assertSigned(sharing, await signed);
+});
+
+test('a party that meets a newer policy without its proof waits for the next peer', async (t) => {
+  const { daemons, sharing } = await three.make();
+  await changeWithoutAlice(daemons);
+  const bob = await daemons.start('bob');
+  // A backup has the policy, but not the proofs of its changes.
+  t.mock.method(bob.context.policyApprovals.file, 'changeAfter', () => undefined);
+  const clock = new TestClock();
+  const alice = await daemons.start('alice', { policy, clock });
+  await until(() => alice.daemon.exchange.isUnwell('bob'), "bob's answer");
+  assert.equal(alice.daemon.exchange.isBehind('alice'), true);
+  const signed = ask(daemons, 'alice', sharing);
+  await waitingAt(alice);
+  await daemons.start('charlie');
+  await settled();
+  clock.pass(1_000);
+  assertSigned(sharing, await signed);
+});
+
+test('a policy without a proof delays denials only briefly, and only while a peer is absent', async () => {
+  const { daemons, sharing } = await three.make();
+  const clock = new TestClock();
+  const alice = await daemons.start('alice', { policy, clock });
+  const { exchange } = alice.daemon;
+  const { hash } = alice.context.policyApprovals.file.policy!;
+  clock.pass(20_000);
+  await greet(alice, 'bob', new Uint8Array(32));
+  exchange.noChangeAfter('bob', hash);
+  await greet(alice, 'charlie', Buffer.from(hash, 'hex'));
+  assert.equal(exchange.isBehind('alice'), false);
+  exchange.lost('charlie');
+  assert.equal(exchange.isBehind('alice'), true);
+  const denied = failure(ask(daemons, 'alice', sharing));
+  await waitingAt(alice);
+  clock.pass(10_000);
+  assert.equal((await denied).code, 'REJECTED');
 });
 
 test('a party denies a request as soon as a peer has confirmed its policy', async () => {
@@ -109,7 +152,9 @@ test("a single peer that announces a different policy delays a party's denials o
     code: 'UNREACHABLE',
     message: /may have missed a policy change/,
   });
-  const denied = failure(ask(daemons, 'alice', sharing));
+  // Leave bob out, because his denial would end the request at once.
+  const denied = failure(ask(daemons, 'alice', sharing, { quorum: ['alice', 'charlie'] }));
+  await settled();
   await waitingAt(alice);
   assert.equal(alice.daemon.exchange.isBehind('alice'), true);
   clock.pass(10_000);

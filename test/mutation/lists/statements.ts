@@ -455,6 +455,18 @@ export const mutants: readonly Mutant[] = [
         "a single peer that announces a different policy delays a party's denials only for a few",
       ],
       [
+        'a peer without the proof of its policy ends the wait for a missed change',
+        'isAnyAbsent &&',
+        'false &&',
+        'a party that meets a newer policy without its proof waits for the next peer',
+      ],
+      [
+        'a party waits for a proof that no peer has',
+        'isAnyAbsent &&',
+        '',
+        'a policy without a proof delays denials only briefly, and only while a peer is absent',
+      ],
+      [
         'a minority denies requests before its peers have connected',
         'this.#isStarting ||',
         '',

@@ -99,5 +99,8 @@ test('`status` leads a party that began with an old copy to trust the only other
 test('a refused small payment lends its rule to no large one with its nonce', () =>
   assertNothingNew(842_173));
 
+test('a party that has missed a policy change denies nothing if it first meets a recovered peer', () =>
+  assertNothingNew(871_466));
+
 test("a speed-up under another rule adds only the fee's increase to that rule", () =>
   assertNothingNew(840_463));
