@@ -320,7 +320,8 @@ export class Machine {
     const listener: Listener = {
       handlers: new Set(),
       sessions,
-      link: (peer, up) => up && daemon.linkUp(peer),
+      // After a failed start, the machine has no daemon, and stays on the network until it is killed.
+      link: (peer, up) => up && this.life?.daemon.linkUp(peer),
       bundle: deployment?.bundle,
     };
     /**
@@ -341,7 +342,7 @@ export class Machine {
         if (isAlive()) watcher?.heard(this, from, subject, body);
       },
       notice: (from, what) => warn({ reason: `${from} has sent ${what}` }),
-      lost: (peer, error) => isAlive() && daemon.lost(peer, error),
+      lost: (peer, error) => isAlive() && this.life?.daemon.lost(peer, error),
     });
     end.signal.addEventListener('abort', () => {
       wires.leave(self);

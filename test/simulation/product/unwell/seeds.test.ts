@@ -132,3 +132,5 @@ test('a payment request without approvers says that a freeze holds it', () => as
 
 test('a request that waits for a slow disk does not reach a peer that was lost meanwhile', () =>
   assertNothingNew(3_800_146));
+
+test('a daemon that cannot start because of its disk takes no connection', () => assertNothingNew(3_820_286));
