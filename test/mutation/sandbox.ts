@@ -14,6 +14,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { NPM_ENVIRONMENT } from '../support/programs/npm.js';
 import { applyEdits, type Mutant, namePattern } from './mutant.js';
 import { type Ended, MARK } from './reporter.js';
 
@@ -141,6 +142,8 @@ export class Sandbox implements Disposable {
           // hash of each source with its cache, and therefore compiles the mutant anew.
           NODE_COMPILE_CACHE: join(this.#root, '.code'),
           NODE_EXTRA_CA_CERTS: undefined,
+          // In a fresh clone, tests install packages, and npm needs these authorities.
+          TEST_EXTRA_CA_CERTS: NPM_ENVIRONMENT.NODE_EXTRA_CA_CERTS,
         },
         detached: true,
         stdio: ['ignore', 'pipe', 'pipe'],
