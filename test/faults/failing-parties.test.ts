@@ -44,6 +44,8 @@ interface Disaster {
   readonly strike: (victim: PartyProcess, lines: Lines) => Promise<void> | void;
   /** The error codes with which the other parties may exit. */
   readonly codes: readonly ErrorCode[];
+  /** What an error with the code `PEER_LEFT` must say. */
+  readonly leftBecause?: RegExp;
   /** The time after the failure by which the other parties must have exited, in milliseconds. */
   readonly within: number;
 }
@@ -91,7 +93,7 @@ async function befalls(t: TestContext, what: string, disaster: Disaster): Promis
     const well = ended.filter(({ status }) => status === 0);
     if (LAST_STEPS.includes(step) && well.length > 0) assertSigned(well.map(doneOf));
     else assert.equal(well.length, 0, context);
-    for (const each of ended) if (each.status !== 0) assertNames(each, name, disaster.codes, context);
+    for (const each of ended) if (each.status !== 0) assertNames(each, name, disaster, context);
     if (well.length === 0) {
       const told = [...ended, victimEnded].filter(({ status }) => status === 3);
       assert.ok(told.some((each) => [disaster.codes[0], 'UNDECIDED'].includes(errorOf(each).code)));
@@ -104,7 +106,12 @@ async function befalls(t: TestContext, what: string, disaster: Disaster): Promis
 }
 
 /** Checks that a party has exited with status 3, and has named `victim` and no other party. */
-function assertNames(ended: Ended, victim: PartyName, codes: readonly ErrorCode[], context: string): void {
+function assertNames(
+  ended: Ended,
+  victim: PartyName,
+  { codes, leftBecause }: Disaster,
+  context: string,
+): void {
   const error = errorOf(ended);
   const told = `${context}: ${ended.stderr}`;
   assert.equal(ended.status, 3, told);
@@ -117,6 +124,7 @@ function assertNames(ended: Ended, victim: PartyName, codes: readonly ErrorCode[
   // `UNDECIDED` is also allowed. All parties are receivers, so a party that has sent its partial signature
   // does not know whether the victim could use it.
   assert.ok([...codes, 'UNDECIDED'].includes(error.code), told);
+  if (leftBecause !== undefined && error.code === 'PEER_LEFT') assert.match(error.message, leftBecause, told);
   assert.match(unfolded(ended), new RegExp(`(^|\n)ecdsa-mpc: .*\\b${victim}\\b`), told);
 }
 
@@ -187,7 +195,10 @@ describe('the other parties of a ceremony exit in time, and name', { concurrency
         assert.deepEqual([status, stderr.split('\n').at(-2)], [130, 'ecdsa-mpc: interrupted']);
       },
       codes: ['PEER_LEFT'],
-      within: 10_000,
+      // The victim must tell its peer, and not just fall silent. A short time limit cannot show that, because
+      // the peer first finishes its own backup steps, which are slow on a busy machine.
+      leftBecause: /^\w+ (has ended|left;)/,
+      within: HEARTBEAT_LIMIT_MILLIS,
     });
   });
 });
