@@ -47,16 +47,24 @@ export const RESHARING_POLICY = paymentsPolicy([
   { name: 'reshare', operation: 'reshare', approvals: 0 },
 ]);
 
-/** Pauses of less than a second pass by themselves, and quickly. */
+/**
+ * Pauses of less than a second pass by themselves, and quickly. Work counts only with its real duration, or
+ * one resharing on a busy machine would use up the time for which its requester may lock the key.
+ */
 class PausingClock extends TestClock {
-  readonly #start = systemClock.millis();
+  #offset = -systemClock.millis();
 
   override millis(): number {
-    return 10 * (systemClock.millis() - this.#start) + super.millis();
+    return systemClock.millis() + this.#offset + super.millis();
   }
 
   override after(millis: number, act: () => void): Disposable {
-    return millis < 900 ? systemClock.after(millis / 10, act) : super.after(millis, act);
+    if (millis >= 900) return super.after(millis, act);
+    const due = this.millis() + millis;
+    return systemClock.after(millis / 10, () => {
+      this.#offset += Math.max(0, due - this.millis());
+      act();
+    });
   }
 }
 
