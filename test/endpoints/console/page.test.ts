@@ -66,6 +66,36 @@ test('requests appear with their full content, and disappear when they end, with
   assert.deepEqual(faults, []);
 });
 
+test('the announcement of a request waits until the result of an action has timed out', {
+  skip: NO_BROWSER,
+}, async () => {
+  const context = await newBrowser();
+  await context.clock.install({ time: 0 });
+  await context.clock.pauseAt(Date.now());
+  const page = await openPage(context, await linkOf('bob'), faults);
+  const message = page.locator('.news');
+  await goTo(page, 'History');
+  await page.getByText('Searching…').waitFor({ state: 'detached' });
+  await page.getByRole('button', { name: 'Download CSV' }).click();
+  await message.getByText('The CSV contains').waitFor();
+
+  const signed = daemons.request('alice', 'sign', { items: [{ kind: 'text', message: Buffer.from('v2') }] });
+  await page
+    .getByRole('navigation')
+    .getByRole('link', { name: /Requests.*1/ })
+    .waitFor();
+  const shown: string[] = [];
+  while (shown.length < 3) {
+    shown.push(await message.innerText());
+    await context.clock.runFor(15_000);
+  }
+  await daemons.approve(['bob']);
+  await signed;
+  assert.match(shown.join('\n'), /^The CSV contains.*\nNew request.*\n$/);
+  assert.deepEqual(faults, []);
+  await context.close();
+});
+
 test('a deletion request explains what will be lost, and the key then shows its deletion date', {
   skip: NO_BROWSER,
 }, async () => {

@@ -9,14 +9,23 @@ const STATUS_MILLIS = 15_000;
 export const statusMessage = element('p', { role: 'status', class: 'news' });
 
 let fading: ReturnType<typeof setTimeout> | undefined;
+/** Set while a message of {@link tell} is shown: the announcement that follows it, which may be empty. */
+let queued: string | undefined;
 
-/** Shows a status message until it times out or another message replaces it. */
-export function tell(text: string): void {
+function show(text: string): void {
   clearTimeout(fading);
+  queued = undefined;
   statusMessage.textContent = text;
-  fading = setTimeout(() => {
-    statusMessage.textContent = '';
-  }, STATUS_MILLIS);
+  if (text !== '') fading = setTimeout(() => show(queued ?? ''), STATUS_MILLIS);
+}
+
+/**
+ * Shows an error or the result of an action, until it times out or the next call replaces it. Announcements
+ * wait for it, because they can arrive before the user has read it.
+ */
+export function tell(text: string): void {
+  show(text);
+  if (text !== '') queued = '';
 }
 
 // On a phone the message covers the header, so the next touch dismisses it.
@@ -46,12 +55,14 @@ export function announce({ requests, records }: ConsoleState): void {
     ...added.map((request) => `New request: ${title(request)}.`),
     ...done.filter(({ id }) => !open.has(id)).map((request) => `Done: ${title(request)}.`),
   ];
-  if (announcements.length > 0)
-    tell(
+  if (announcements.length > 0) {
+    const text =
       announcements.length > 2
         ? `${announcements[0]} And ${announcements.length - 1} more.`
-        : announcements.join(' '),
-    );
+        : announcements.join(' ');
+    if (queued === undefined) show(text);
+    else queued = text;
+  }
   known = open;
   for (const { since } of requests) if (since > newest) newest = since;
 }
