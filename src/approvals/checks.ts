@@ -292,6 +292,11 @@ function* fieldCombinationProblems(rule: Rule, field: string): Generator<ConfigP
   }
   if (rule.key !== undefined && !OPERATION_ROWS[operation].hasKey)
     yield { what: `${field}.key names a key, and ${operation} has none`, hint: 'remove the field' };
+  if (rule.feesPerFile !== undefined && typeof rule.chain !== 'number')
+    yield {
+      what: `${field}.feesPerFile requires an Ethereum chain`,
+      hint: 'add its chain, such as 1, or remove the field: Bitcoin and Solana have no payment files',
+    };
   if (rule.wildcards !== undefined && rule.names === undefined)
     yield { what: `${field}.wildcards requires names`, hint: 'add the names, such as "*.example.com"' };
   const called =

@@ -146,6 +146,9 @@ interface SharedCoin {
 
 const unitsIn = memoized((facts: DecodedFields, name: SummedField): bigint => unitsOf(facts[name] ?? '0'));
 
+export const feeOf = ({ facts }: RequestPart): bigint | undefined =>
+  facts.fee === undefined ? undefined : unitsIn(facts, 'fee');
+
 /** Adds up the parts that one rule allows. */
 export class PartTally {
   #totals: PartTotals = { amount: 0n, fee: 0n, value: 0n, counted: ZERO };

@@ -58,16 +58,17 @@ const MAX_REASONS = 20;
 export function unmetConditions(
   rules: readonly Rule[],
   { lists, chains }: ApprovalPolicy,
-  { request: { from, client, operation, key, items = [] }, keyNames, read, format, version }: RecordedRequest,
+  { request: recorded, keyNames, read, format, version }: RecordedRequest,
   time: number,
 ): readonly string[] {
+  const { from, client, operation, key, items = [], paymentRequest } = recorded;
   const isSigning = operation === 'sign';
   const rows = REQUEST_ROWS.filter(({ field }) => field !== 'key' || (isSigning && keyNames !== undefined));
   const messages = items.map((item, at) => messageOf(item, read?.facts[at], read?.readings?.[at]));
   let reasons: readonly string[] = [];
   for (const now of [new Date(time), new Date(time - RECORDING_MILLIS)])
     for (const keyName of keyNames ?? [undefined]) {
-      const request = { from, client, operation, key, keyName, messages };
+      const request = { from, client, operation, key, keyName, messages, paymentRequest };
       const setting: EvaluationContext = {
         request,
         lists: listsAt(lists, now),

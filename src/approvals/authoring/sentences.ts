@@ -187,6 +187,7 @@ const CLAUSES = {
     ) || 'the call has any arguments',
   value: (limit, context) => `at most ${money(limit, context, 'fee')} is attached to the calls`,
   fee: (limit, context) => `the fee is at most ${money(limit, context, 'fee')}`,
+  feesPerFile: (limit, context) => `the fees of a payment file are at most ${money(limit, context, 'fee')}`,
   feesPerDay: (limit, context) => `the fees of 24 hours are at most ${money(limit, context, 'fee')}`,
   codeHash: (hashes) =>
     `the message makes a new contract whose code has ${joined(

@@ -40,6 +40,8 @@ export interface ConditionRequest {
    */
   readonly keyName?: string | undefined;
   readonly messages: readonly RuleMessage[];
+  /** Set if the messages are the rows of a payment request, which are signed later and in smaller groups. */
+  readonly paymentRequest?: object | undefined;
 }
 
 /** The fields of a rule that change the meaning of another field. */
@@ -48,6 +50,8 @@ export interface RelatedRuleFields extends RuleViewFields {
   readonly approvals?: number;
   readonly kind?: readonly string[] | undefined;
   readonly type?: readonly string[] | undefined;
+  readonly fee?: string | undefined;
+  readonly feesPerFile?: string | undefined;
   readonly monthZone?: string | undefined;
   readonly days?: number | undefined;
   readonly minutes?: number | undefined;

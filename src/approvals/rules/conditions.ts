@@ -43,7 +43,7 @@ import {
 import { claimedHost, host } from './host-conditions.js';
 import { messageKind } from './kind-condition.js';
 import { days, minutes } from './lifetimes.js';
-import { attachedCoin, limitedSum, monthZone, periodSum } from './limit-conditions.js';
+import { attachedCoin, feesPerFile, maxAmount, maxFee, monthZone, periodSum } from './limit-conditions.js';
 import { isWildcard } from './name-patterns.js';
 import { isAtPath, pathPattern, pathText } from './paths.js';
 import { statuses } from './revocation-conditions.js';
@@ -98,7 +98,16 @@ export type ContentConditions = {
     readonly example: z.ZodType<DecodedFields[K]>;
   };
 } & Record<
-  'kind' | 'path' | 'allow' | 'perDay' | 'perMonth' | 'monthZone' | 'feesPerDay' | 'wildcards' | 'minutes',
+  | 'kind'
+  | 'path'
+  | 'allow'
+  | 'perDay'
+  | 'perMonth'
+  | 'monthZone'
+  | 'feesPerFile'
+  | 'feesPerDay'
+  | 'wildcards'
+  | 'minutes',
   RuleCondition<unknown>
 >;
 
@@ -180,11 +189,12 @@ export const CONTENT_CONDITIONS = {
           : judged,
       ),
   },
-  amount: limitedSum('amount', 'maximum amount per request, across all its messages'),
+  amount: maxAmount,
   perDay: periodSum('amount', 'day', 'maximum amount under this rule in any 24 hours'),
   perMonth: periodSum('amount', 'month', 'maximum amount under this rule in each calendar month'),
   monthZone,
-  fee: limitedSum('fee', "maximum fee per request, in the chain's native coin"),
+  fee: maxFee,
+  feesPerFile,
   feesPerDay: periodSum('fee', 'day', 'maximum total fees under this rule in any 24 hours'),
   value: attachedCoin,
   contract: oneText(

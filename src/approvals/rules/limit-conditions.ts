@@ -6,7 +6,7 @@ import { decimal, MAX_DECIMALS, unitsOf } from '../../content/amount.js';
 import type { Catalog } from '../../content/catalog.js';
 import { coinName } from '../../content/ethereum/assets.js';
 import { amount, timeZone } from '../fields.js';
-import { hasCoin, isForCoin, type RuleViewFields, type SummedField } from '../parts.js';
+import { feeOf, hasCoin, isForCoin, type RuleViewFields, type SummedField } from '../parts.js';
 import type { Period } from '../spending/limits.js';
 import { word } from '../wording.js';
 import { type ConditionContext, condition, ofEach, type TotalName } from './condition.js';
@@ -38,23 +38,50 @@ function* mustNotExceed(
   fact: SummedField,
   limit: string | undefined,
   judged: ConditionContext,
+  measure = (): bigint | undefined => judged.totals()[fact],
 ): Generator<string> {
   if (limit === undefined) return;
-  const sum = judged.totals()[fact];
+  const sum = measure();
   if (sum === undefined) yield `the ${TITLES[fact]} is not known`;
   else if (sum > unitsOf(limit))
     yield `the ${TITLES[fact]} ${withUnit(sum, fact, judged)} exceeds the limit of ${withUnit(unitsOf(limit), fact, judged)}`;
 }
 
-/** Defines a condition that limits the total amount or fee of one request. */
-export const limitedSum = <K extends TotalName>(fact: K, description: string) => ({
-  fact,
+export const maxAmount = {
+  fact: 'amount' as const,
   example: amount.optional(),
   ...condition({
-    schema: amount.optional().describe(description),
-    refusals: (limit, judged) => mustNotExceed(fact, limit, judged),
+    schema: amount.optional().describe('maximum amount per request, across all its messages'),
+    refusals: (limit, judged) => mustNotExceed('amount', limit, judged),
     covers: coversAmount,
   }),
+};
+
+const hasFileLimit = ({ rule, request }: ConditionContext): boolean =>
+  rule.feesPerFile !== undefined && request.paymentRequest !== undefined;
+
+/** `fee` judges the sum of a request. Where `feesPerFile` does that, `fee` judges each row. */
+export const maxFee = {
+  fact: 'fee' as const,
+  example: amount.optional(),
+  ...condition({
+    schema: amount.optional().describe("maximum fee per request, in the chain's native coin"),
+    refusals: (limit, judged) =>
+      hasFileLimit(judged)
+        ? ofEach(judged, (part) => mustNotExceed('fee', limit, judged, () => feeOf(part)))
+        : mustNotExceed('fee', limit, judged),
+    covers: coversAmount,
+  }),
+};
+
+export const feesPerFile = condition({
+  schema: amount
+    .optional()
+    .describe(
+      'maximum total of the [fee ceilings](payments.md#fees) in one payment request. `fee` then limits each row and each signing. Default: `fee`',
+    ),
+  refusals: (limit, judged) => (hasFileLimit(judged) ? mustNotExceed('fee', limit, judged) : []),
+  covers: (wide, narrow, rules) => coversAmount(wide ?? rules.wide.fee, narrow ?? rules.narrow.fee),
 });
 
 /** Defines a condition that limits the total amount or fee over a period. */

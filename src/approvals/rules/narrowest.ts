@@ -7,7 +7,7 @@ import { asAddress, expand, meansOwn, type NamedLists } from './comparisons.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
 
 const ROWS = [...REQUEST_ROWS, ...CONTENT_ROWS].filter(({ field }) => !LIMIT_FIELDS.includes(field));
-const SUBJECT_ROWS = ROWS.filter(({ field }) => !['amount', 'fee', 'value'].includes(field));
+const SUBJECT_ROWS = ROWS.filter(({ field }) => !['amount', 'fee', 'feesPerFile', 'value'].includes(field));
 
 /** Two rules can write the same recipient as a list, as a payee's name and as an address. */
 const expanded = memoized((lists: NamedLists) =>

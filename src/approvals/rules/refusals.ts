@@ -57,6 +57,7 @@ export function* contentRefusals(
 const LIMITS = {
   amount: { sum: 'amount', period: undefined, text: 'the limit for one request' },
   fee: { sum: 'fee', period: undefined, text: 'the limit for the fee' },
+  feesPerFile: { sum: 'fee', period: undefined, text: 'the limit for the fees of one file' },
   perDay: { sum: 'amount', period: 'day', text: "today's limit" },
   perMonth: { sum: 'amount', period: 'month', text: "this month's limit" },
   feesPerDay: { sum: 'fee', period: 'day', text: "today's limit for fees" },
@@ -118,6 +119,7 @@ const LIMIT_FIELDS: ReadonlySet<ConditionFailure['field']> = new Set([
   'perDay',
   'perMonth',
   'fee',
+  'feesPerFile',
   'feesPerDay',
   'value',
 ] as const);

@@ -34,7 +34,7 @@ const REMEDIES: Readonly<Record<ConditionFailure['field'], string>> = {
   ...sameRemedyFor('check the recipient', 'to'),
   ...sameRemedyFor('ask again after the hold has ended', 'notBefore'),
   ...sameRemedyFor('ask for a smaller amount', 'amount', 'value'),
-  ...sameRemedyFor('lower the fee', 'fee'),
+  ...sameRemedyFor('lower the fee', 'fee', 'feesPerFile'),
   ...sameRemedyFor(
     'ask for less, or wait until earlier requests have left the 24-hour limit',
     'perDay',

@@ -39,6 +39,7 @@ export const RULE_VALUES = {
   perMonth: AMOUNTS,
   monthZone: ['Europe/Zurich', 'Asia/Tokyo'],
   fee: AMOUNTS,
+  feesPerFile: AMOUNTS,
   feesPerDay: AMOUNTS,
   value: AMOUNTS,
   contract: ADDRESSES,
