@@ -11,6 +11,7 @@ import { spellingProblems } from '../config/catalog.js';
 import { type ConfigProblem, rule, show } from '../config/json-file.js';
 import { normalizedAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
+import type { Listing } from '../content/message-type.js';
 import { hasPairedBrackets, isDisplayName, skeleton } from '../core/display-name.js';
 import { text, textField } from './fields.js';
 import type { NamedLists } from './rules/comparisons.js';
@@ -102,14 +103,13 @@ function* addressesIn(lists: ListsWithNames) {
     }
 }
 
-/**
- * Returns the label that approvers see next to each address. The label is the address's name, if some list
- * gives one. Otherwise it is "in the list X", where X is the first list with the address.
- */
-export function namesIn(lists: ListsWithNames): ReadonlyMap<string, string> {
-  const names = new Map<string, string>();
-  for (const { address, name, list } of addressesIn(lists))
-    if (name !== undefined || !names.has(address)) names.set(address, name ?? `in the list ${list}`);
+/** Returns the first list of each address, and its name if any list gives one. */
+export function namesIn(lists: ListsWithNames): ReadonlyMap<string, Listing> {
+  const names = new Map<string, Listing>();
+  for (const { address, name, list } of addressesIn(lists)) {
+    const earlier = names.get(address);
+    names.set(address, { name: name ?? earlier?.name, list: earlier?.list ?? list });
+  }
   return names;
 }
 

@@ -15,6 +15,7 @@ import { normalizedAddress } from '../content/addresses.js';
 import { catalogOf } from '../content/catalog.js';
 import { parseStrictObject } from '../content/json.js';
 import { toHex } from '../core/bytes.js';
+import { encode, type PlainData } from '../core/codec.js';
 import { MpcError } from '../core/errors.js';
 import { hash } from '../core/transcript.js';
 import { printable } from '../core/untrusted.js';
@@ -81,7 +82,8 @@ export function parseApprovalPolicy(content: string, shown: string): ApprovalPol
  * ecdsa-mpc may have accepted wrong ones.
  */
 export function parseAcceptedPolicy(content: string, shown: string): ApprovalPolicy {
-  const file = parseFields(approvalPolicySchema, readJson(content, shown), shown, words);
+  const json = readJson(content, shown);
+  const file = parseFields(approvalPolicySchema, json, shown, words);
   const lists = textsIn(file.lists);
   const sampleOf = ({ request }: PolicyTest): PolicyTest['request'] => ({
     ...withSolanaChain(request, file),
@@ -90,6 +92,7 @@ export function parseAcceptedPolicy(content: string, shown: string): ApprovalPol
   const policy = {
     text: content,
     hash: toHex(hash('approval policy', [content])),
+    paymentHash: paymentHashOf(json as Record<string, PlainData>),
     previous: file.previous,
     rpId: file.rpId,
     consoles: new Map(Object.entries(file.consoles)),
@@ -111,6 +114,18 @@ export function parseAcceptedPolicy(content: string, shown: string): ApprovalPol
   for (const problem of listProblems(file.lists)) throw invalidFileError(shown, problem);
   for (const problem of problemsOf(policy)) throw invalidFileError(shown, problem);
   return policy;
+}
+
+/** The fields that may change while the approvals of a payment request keep counting. */
+const OUTSIDE_PAYMENT_HASH: readonly string[] = ['lists', 'budgets', 'viewers', 'tests', 'previous'];
+
+/**
+ * Hashes the file's own JSON and not the parsed policy, because a later version may add defaults to the
+ * schema, and must still arrive at the hash that approvers have signed.
+ */
+function paymentHashOf(json: Readonly<Record<string, PlainData>>): string {
+  const fields = Object.entries(json).filter(([field]) => !OUTSIDE_PAYMENT_HASH.includes(field));
+  return toHex(hash('payment policy', [encode(Object.fromEntries(fields))]));
 }
 
 /**

@@ -12,6 +12,7 @@ import { rule } from '../config/json-file.js';
 import { RULE_OPERATIONS } from '../config/operations.js';
 import { chainId } from '../config/token-list.js';
 import type { Catalog } from '../content/catalog.js';
+import type { Listing } from '../content/message-type.js';
 import type { PartyName } from '../core/errors.js';
 import { isKeyName } from '../storage/keystore/attributes.js';
 import {
@@ -262,6 +263,11 @@ export interface ApprovalPolicy extends Catalog {
   readonly text: string;
   /** The hash of `text`, with the domain tag `approval policy`, as 64 hex digits. */
   readonly hash: string;
+  /**
+   * The hash of the policy without `lists`, `budgets`, `viewers`, `tests` and `previous`, as 64 hex digits.
+   * Approvals of a payment request sign it, so that they outlast a change such as a new payee.
+   */
+  readonly paymentHash: string;
   /** The hash of the policy that this policy replaces. */
   readonly previous: string | null;
   readonly rpId: string;
@@ -274,11 +280,8 @@ export interface ApprovalPolicy extends Catalog {
   readonly viewers: ReadonlyMap<string, Viewer>;
   readonly groups: ReadonlyMap<string, readonly string[]>;
   readonly lists: NamedLists;
-  /**
-   * Maps each address in `lists` to the label that approvers see next to it. The addresses are normalised by
-   * `normalizedAddress`.
-   */
-  readonly names: ReadonlyMap<string, string>;
+  /** Has each address in `lists`, normalised by `normalizedAddress`. */
+  readonly names: ReadonlyMap<string, Listing>;
   /** The recipient addresses that are written directly in rules, and not in `lists`. */
   readonly payees: ReadonlySet<string>;
   readonly rules: readonly Rule[];

@@ -32,6 +32,15 @@ export interface SigningKey {
   readonly publicKey: (path: Path) => Uint8Array | undefined;
 }
 
+/** What the lists of the approval policy say about an address. */
+export interface Listing {
+  readonly name?: string | undefined;
+  /** The first list that has the address. */
+  readonly list: string;
+  /** The end of a hold that is running, in milliseconds since 1970. Only `listingsAt` sets it. */
+  readonly heldUntil?: number | undefined;
+}
+
 /** The inputs of a decoder besides the message. */
 export interface DecoderContext extends Partial<Catalog> {
   readonly key: SigningKey;
@@ -41,7 +50,7 @@ export interface DecoderContext extends Partial<Catalog> {
    * A map from address to name, built from the address lists in the approval policy. The addresses are
    * normalised with `normalizedAddress`. Undefined if the party does not use an approval policy.
    */
-  readonly names?: ReadonlyMap<string, string> | undefined;
+  readonly names?: ReadonlyMap<string, Listing> | undefined;
   /**
    * The recipient addresses that are written directly in a rule of the approval policy, and not in an address
    * list.

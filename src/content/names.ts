@@ -6,18 +6,27 @@
 import { legible } from '../core/untrusted.js';
 import { normalizedAddress } from './addresses.js';
 import { marked } from './marks.js';
-import type { DecoderContext } from './message-type.js';
+import { type DecoderContext, type Listing, timeText } from './message-type.js';
 
 /** Escapes a display name from the configuration for use in summaries and display fields. */
 export const shownName = <T extends string | undefined>(name: T): string | T =>
   name && legible(name, Number.POSITIVE_INFINITY);
+
+export const holdEndText = (until: number): string => timeText(Math.ceil(until / 1000));
+
+/** Returns the label that approvers see next to a listed address. It is not escaped. */
+export function listingText(listing: Listing | undefined): string | undefined {
+  if (listing === undefined) return undefined;
+  const { list, name = `in the list ${list}`, heldUntil } = listing;
+  return heldUntil === undefined ? name : `${name}, on hold until ${holdEndText(heldUntil)}`;
+}
 
 /**
  * Returns the name of `address` in the address lists of the approval policy, or undefined if no list has the
  * address.
  */
 export const listedName = (address: string, { names }: DecoderContext): string | undefined =>
-  shownName(names?.get(normalizedAddress(address) ?? address));
+  shownName(listingText(names?.get(normalizedAddress(address) ?? address)));
 
 export const labelled = (
   address: string,

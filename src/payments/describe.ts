@@ -3,6 +3,7 @@
 import type { ClusterConfig } from '../config/cluster.js';
 import { decimal } from '../content/amount.js';
 import { COIN_DECIMALS, tokenAt } from '../content/ethereum/assets.js';
+import type { Listing } from '../content/message-type.js';
 import { loadEthSigner } from '../content/packages.js';
 import { getOrInsert } from '../core/collections.js';
 import { memoized } from '../core/memoized.js';
@@ -74,7 +75,7 @@ export const trackedOf = (
  */
 export interface Names {
   readonly tokens: ClusterConfig['tokens'];
-  readonly addresses: ReadonlyMap<string, string> | undefined;
+  readonly addresses: ReadonlyMap<string, Listing> | undefined;
   key(id: string): string | undefined;
   coin(chain: number): string;
 }
@@ -94,7 +95,6 @@ export function namesOf(parts: PaymentParts): Names {
 function fieldsOf(names: Names, order: Order, from: string, to: string) {
   const { id, key, chain, note, party, client, by } = order;
   const token = order.token === undefined ? undefined : tokenAt(names.tokens, chain, order.token);
-  const listed = names.addresses?.get(order.to);
   const decimals = order.token === undefined ? COIN_DECIMALS : (token?.decimals ?? order.decimals);
   return {
     id,
@@ -106,7 +106,7 @@ function fieldsOf(names: Names, order: Order, from: string, to: string) {
     asset: token?.symbol ?? order.asset,
     amount: decimal(BigInt(order.units), decimals),
     to,
-    payee: listed?.startsWith('in the list ') === false ? listed : order.payee,
+    payee: names.addresses?.get(order.to)?.name ?? order.payee,
     note,
     party,
     client,

@@ -72,8 +72,9 @@ function assetOf(parts: PaymentParts, { asset, chain }: OrderParams): Asset {
 /** Returns the address and name of each Ethereum payee that the approval policy names. */
 function payeesOf({ service }: PaymentParts): (readonly [address: string, name: string])[] {
   const names = service.context.policyApprovals.file.policy?.names ?? [];
-  // An entry without a name has a label that no name may resemble (approvals/lists.ts).
-  return [...names].filter(([address, name]) => address.startsWith('0x') && !name.startsWith('in the list '));
+  return [...names].flatMap(([address, { name }]) =>
+    address.startsWith('0x') && name !== undefined ? [[address, name] as const] : [],
+  );
 }
 
 async function recipientOf(

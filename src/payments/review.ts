@@ -1,8 +1,10 @@
 /** Describes payments as people decide on them: by payee, amount and note, and by what is unusual. */
-import { labelsAt } from '../approvals/authoring/holds.js';
+import { listingsAt } from '../approvals/authoring/holds.js';
 import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import { COIN_DECIMALS, chainName } from '../content/ethereum/assets.js';
 import { contentOf } from '../content/ethereum/transfer.js';
+import type { Listing } from '../content/message-type.js';
+import { listingText } from '../content/names.js';
 import { riskFlagWords } from '../content/risk-flag-words.js';
 import { groupsOf } from '../core/collections.js';
 import type { Duplicate } from '../core/payment.js';
@@ -110,8 +112,8 @@ function transfersOf(service: Service, valid: ValidRequest | undefined): readonl
   return all.every((each) => each !== undefined) ? all : undefined;
 }
 
-const labelOf = ({ context: { policyApprovals, clock } }: Service, to: string): string | undefined =>
-  policyApprovals.file.policy && labelsAt(policyApprovals.file.policy, clock.now()).get(to.toLowerCase());
+const listingOf = ({ context: { policyApprovals, clock } }: Service, to: string): Listing | undefined =>
+  policyApprovals.file.policy && listingsAt(policyApprovals.file.policy, clock.now()).get(to.toLowerCase());
 
 /** Returns undefined for a request that is shown as the decoder describes it. */
 export function headingOf(service: Service, valid: ValidRequest | undefined): PaymentHeading | undefined {
@@ -123,7 +125,7 @@ export function headingOf(service: Service, valid: ValidRequest | undefined): Pa
   const senders = new Set(valid!.messages.map(({ payment }) => payment!.by));
   return {
     count: transfers.length,
-    first: { amount, asset, payee: labelOf(service, to) },
+    first: { amount, asset, payee: listingText(listingOf(service, to)) },
     by: [...senders].filter(Boolean).join(', ') || undefined,
     file: file && {
       name: legibleLines(file.name),
@@ -162,12 +164,12 @@ export async function rowsOf(
   const rows: PaymentRow[] = [];
   for (const [at, { warnings, ...transfer }] of transfers.entries()) {
     const { to, note, chain } = transfer;
-    const [payee, times] = [labelOf(service, to), seen.get(to.toLowerCase())!];
+    const [listing, times] = [listingOf(service, to), seen.get(to.toLowerCase())!];
     const texts: Readonly<Record<(typeof REMARKS)[number], readonly string[] | string | false | undefined>> =
       {
         warning: warnings,
-        unlisted: payee === undefined && 'Not in any list',
-        hold: payee?.includes(', on hold until ') && 'On hold',
+        unlisted: listing === undefined && 'Not in any list',
+        hold: listing?.heldUntil !== undefined && 'On hold',
         ...amountRemarks(service, transfer, medians.get(`${chain} ${transfer.asset}`)!),
         duplicate: likely[at] && duplicateRemark(likely[at]),
         several: times > 1 && !likely[at] && `${times} payments to this address`,
@@ -177,7 +179,7 @@ export async function rowsOf(
       ...transfer,
       to: await checksummed(to.toLowerCase()),
       note: note && legibleLines(note),
-      payee,
+      payee: listingText(listing),
       chainName: chainName(chain, service.context.cluster),
       remarks: ends[at] ? [...remarks, ends[at]] : remarks,
     });

@@ -221,6 +221,7 @@ function unchecked(sections: object): {
       next: file.next && { ...file.next, consoles: map(file.next.consoles) },
       text,
       hash: '',
+      paymentHash: '',
       lists: textsIn(file.lists),
       names: new Map(),
       payees: new Set(),

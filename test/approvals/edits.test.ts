@@ -54,7 +54,7 @@ test('a change followed by its reverse restores the text, including its layout',
     assert.equal(remove(next, { name }, 'draft'), same);
   }
   const paid = edits.addPayee(text, { address: PAYEE, name: 'Acme Ltd' });
-  assert.equal(read(paid).names.get(PAYEE.toLowerCase()), 'Acme Ltd');
+  assert.equal(read(paid).names.get(PAYEE.toLowerCase())?.name, 'Acme Ltd');
   for (const payee of ['Acme Ltd', PAYEE.toLowerCase()])
     assert.equal(edits.removePayee(paid, { payee }, 'draft'), same);
 });

@@ -4,12 +4,13 @@ import { test } from 'node:test';
 import { changesOf, newWarnings } from '#src/approvals/authoring/changes.js';
 import { addPayee } from '#src/approvals/authoring/edits.js';
 import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
-import { labelsAt } from '#src/approvals/authoring/holds.js';
+import { listingsAt } from '#src/approvals/authoring/holds.js';
 import { summaryOf } from '#src/approvals/authoring/summary.js';
 import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
 import { evaluatePolicy } from '#src/approvals/rules/rules.js';
 import type { DecodedFields } from '#src/content/message-type.js';
+import { listingText } from '#src/content/names.js';
 import { PAYEE, policyFile } from '../support/approvals/approvals.js';
 
 const END = '2099-03-02T10:30:00+01:00';
@@ -121,7 +122,7 @@ test("the policy's tests meet a hold at their own time", () => {
 
 test('approvers see the hold in the label of the address, and in the summary of the rules', () => {
   const labelAt = (time: number, policy = POLICY) =>
-    labelsAt(policy, new Date(time)).get(PAYEE.toLowerCase());
+    listingText(listingsAt(policy, new Date(time)).get(PAYEE.toLowerCase()));
   assert.deepEqual([labelAt(ENDS - 1), labelAt(ENDS)], [`Acme Ltd, on hold until ${END_TEXT}`, 'Acme Ltd']);
   assert.equal(labelAt(0, policyWith({ payees: [HELD], old: [PAYEE] })), 'Acme Ltd');
   const summary = summaryOf(POLICY);

@@ -13,11 +13,11 @@ test('rules use the addresses in a list, and approvers see their names', () => {
   const { lists, names } = read([acme, { address: OTHER }], { first: [PAYEE.toLowerCase()], again: [acme] });
   assert.deepEqual(lists.get('payees'), [PAYEE, OTHER]);
   assert.deepEqual(Object.fromEntries(names), {
-    [PAYEE.toLowerCase()]: acme.name,
-    [OTHER]: 'in the list payees',
+    [PAYEE.toLowerCase()]: { name: acme.name, list: 'first' },
+    [OTHER]: { name: undefined, list: 'payees' },
   });
-  assert.equal(read([acme], { last: [] }).names.get(PAYEE.toLowerCase()), acme.name);
-  assert.equal(read([acme, PAYEE]).names.get(PAYEE.toLowerCase()), acme.name);
+  assert.equal(read([acme], { last: [] }).names.get(PAYEE.toLowerCase())?.name, acme.name);
+  assert.equal(read([acme, PAYEE]).names.get(PAYEE.toLowerCase())?.name, acme.name);
 });
 
 test('rejects a name that imitates an address or the text around an address', () => {
@@ -39,7 +39,7 @@ test('rejects a name that imitates an address or the text around an address', ()
   ] as const)
     assert.throws(() => read([{ address: PAYEE, name }]), error, name);
   for (const name of ['0x Exchange Proxy', 'Change Ltd', "O'Neil & Sons, Inc."])
-    assert.equal(read([{ address: OTHER, name }]).names.get(OTHER), name);
+    assert.equal(read([{ address: OTHER, name }]).names.get(OTHER)?.name, name);
 });
 
 test('reports an invalid list item with its position', () => {

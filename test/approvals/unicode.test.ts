@@ -131,7 +131,11 @@ test('names and titles may be in any language, and identifiers may not', () => {
   for (const text of TEXTS) {
     const policy = read({ ...payees(text), ...rules(text), ...chains(text) });
     assert.deepEqual(
-      [...policy.names.values(), rule.parse(policy.rules[0]!.name), policy.chains[0]!.name],
+      [
+        ...Array.from(policy.names.values(), ({ name }) => name),
+        rule.parse(policy.rules[0]!.name),
+        policy.chains[0]!.name,
+      ],
       [text, text, text],
     );
   }

@@ -258,7 +258,7 @@ test('the summary warns of a burn address first, and truncation keeps the warnin
     address.toBech32(Buffer.alloc(32), 0, 'bc'),
     ...[0, 5].map((version) => address.toBase58Check(Buffer.alloc(20), version)),
   ];
-  const names = new Map([[PAYEE, 'Acme '.repeat(12)]]);
+  const names = new Map([[PAYEE, { name: 'Acme '.repeat(12), list: 'payees' }]]);
   for (const burn of [...zeros, '1BitcoinEaterAddressDontSendf59kuE', '1CounterpartyXXXXXXXXXXXXXXXUWLpVr']) {
     const outputs = [
       payment,
@@ -281,7 +281,7 @@ test('the summary warns of a burn address first, and truncation keeps the warnin
 test('the summary names the recipient with the largest total, even if it is split into small outputs', async () => {
   const small = { address: other, value: 20_000_000n };
   const psbt = psbtOf([coin], [payment, small, small, { ...single('m/1/6'), value: 29_990_000n }]);
-  const names = new Map([[other, 'Acme Ltd']]);
+  const names = new Map([[other, { name: 'Acme Ltd', list: 'payees' }]]);
   const decoded = await read(psbt, { ...context, names });
   assert.equal(
     decoded.summary,

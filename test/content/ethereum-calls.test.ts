@@ -66,7 +66,7 @@ test('shows every argument of a listed function, and sets asset, amount and reci
 
 test('shows values of every type in full, and labels addresses with their listed names', async () => {
   const abi = 'f((address who, int8[2] by)[] all, (bool yes)[] none, string text, bytes2 id, address[] more)';
-  const context = { ...vaultWith(abi), names: new Map([[BOB, 'Acme Ltd']]) };
+  const context = { ...vaultWith(abi), names: new Map([[BOB, { name: 'Acme Ltd', list: 'payees' }]]) };
   const data = calldata(abi, [[BOB, [-1, 2]]], [], 'a\u202e"', '0xABCD', [USDC, VAULT, CAROL]);
   const decoded = await readSent({ data }, context);
   assert.deepEqual(callLines(decoded).slice(2), [

@@ -103,7 +103,7 @@ test('recognises a permit only by its full type definition, and only for a liste
 });
 
 test('addresses and contracts are shown with their names', async () => {
-  const names = new Map([[BOB, 'Acme Ltd']]);
+  const names = new Map([[BOB, { name: 'Acme Ltd', list: 'payees' }]]);
   const decoded = await read(PERMIT, at(USDC), { ...permit, owner: OTHER }, { names });
   assert.match(decoded.summary, /^a permission for 0x\w+ \(Acme Ltd\)/);
   assert.deepEqual(lines(decoded).slice(0, 2), [

@@ -50,7 +50,7 @@ const [DEPOSIT, DISPERSE] = [
 
 const context: DecoderContext = {
   ...CONTEXT,
-  names: new Map([[BOB, 'Acme']]),
+  names: new Map([[BOB, { name: 'Acme', list: 'payees' }]]),
   contracts: [
     ...CONTRACTS,
     { chain: 1, address: DEEDS, name: 'Deeds', functions: [{ abi: FOR_ALL }] },

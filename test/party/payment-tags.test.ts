@@ -20,7 +20,7 @@ import { callOf, OWN, PAYEE, STRANGER, TOKENS, transaction, USDC } from '../supp
 
 const curve = curveByName('secp256k1');
 const key = { curve, keyId: new Uint8Array(16), publicKey: curve.multiplyBase(7n) } as DecodingKey;
-const names = new Map([[normalizedAddress(PAYEE)!, 'Acme Ltd']]);
+const names = new Map([[normalizedAddress(PAYEE)!, { name: 'Acme Ltd', list: 'payees' }]]);
 
 const FEES = { chainId: 1, nonce: 4, gas: 100_000n, maxFeePerGas: parseGwei('1'), maxPriorityFeePerGas: 1n };
 const INVOICE = { ...FEES, to: USDC, data: callOf('transfer', PAYEE, 250_000_000n) };

@@ -10,7 +10,7 @@ import type { AuditEventOf } from '../../storage/audit/record.js';
 import { hasCoin, isForCoin, partsOf, type RequestPart, type RuleMessage, totalsOf } from '../parts.js';
 import type { ApprovalPolicy, Rule } from '../policy.js';
 import { conditionContextOf, type EvaluationContext } from '../rules/call-assignment.js';
-import { listsAt } from '../rules/comparisons.js';
+import { listsAt, refusalText } from '../rules/comparisons.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from '../rules/conditions.js';
 import { pathOf } from '../rules/paths.js';
 import { LIMIT_FIELDS } from '../spending/limits.js';
@@ -78,7 +78,9 @@ export function unmetConditions(
       };
       reasons = [
         ...rules.flatMap((rule) =>
-          rows.flatMap((row) => [...row.refusals(rule[row.field], conditionContextOf(rule, setting))]),
+          rows.flatMap((row) =>
+            [...row.refusals(rule[row.field], conditionContextOf(rule, setting))].map(refusalText),
+          ),
         ),
         ...(isSigning ? unmetByContent(rules, setting, read, { format, version }) : []),
       ];
@@ -123,7 +125,9 @@ function unmetByContent(
     const totals = totalsOf(parts, rule, setting);
     return rows.flatMap((row) => {
       const seen = row.field === 'wildcards' && mayBeBefore05(version) ? parts.map(asInVersion04) : parts;
-      return [...row.refusals(rule[row.field], { ...setting, rule, parts: seen, totals: () => totals })];
+      return [...row.refusals(rule[row.field], { ...setting, rule, parts: seen, totals: () => totals })].map(
+        refusalText,
+      );
     });
   };
   const parts = partsOf(setting.request.messages, rules[0]!);

@@ -301,7 +301,7 @@ export const addPayee: PolicyTextEdit<NewPayee> = edit(
     // A name must belong to one address only. Approvers recognise a recipient by its name, and `removePayee`
     // also finds a recipient by its name.
     const namesake = [...policy.names].find(
-      ([other, its]) => isSameName(its, name) && !isSameAddress(other, address),
+      ([other, its]) => isSameName(its.name, name) && !isSameAddress(other, address),
     );
     if (namesake !== undefined)
       throw refusal(
@@ -323,7 +323,7 @@ export const addPayee: PolicyTextEdit<NewPayee> = edit(
 export const removePayee: PolicyTextEdit<{ readonly payee: string; readonly list?: string | undefined }> =
   edit((policy, { payee, list: named }) => {
     const shouldRemove = (item: string): boolean =>
-      isSameAddress(item, payee) || isSameName(policy.names.get(normalizedAddress(item) ?? ''), payee);
+      isSameAddress(item, payee) || isSameName(policy.names.get(normalizedAddress(item) ?? '')?.name, payee);
     const lists = named === undefined ? payeeLists(policy) : [listNamed(policy, named)];
     let { text } = policy;
     for (const list of lists)

@@ -8,11 +8,10 @@
  */
 import { normalizedAddress } from '../../content/addresses.js';
 import { durationText } from '../../content/duration.js';
-import { shownName } from '../../content/names.js';
+import { holdEndText, shownName } from '../../content/names.js';
 import { memoized } from '../../core/memoized.js';
 import { listedOf } from '../checks.js';
 import type { ApprovalPolicy } from '../policy.js';
-import { holdEndText } from '../rules/comparisons.js';
 import { titled } from '../wording.js';
 import type { ItemDifference } from './differences.js';
 
@@ -60,8 +59,8 @@ function* heldIn(policy: ApprovalPolicy): Generator<readonly [string, ListEntry]
 }
 
 function payeeText(address: string, { text, list }: ListEntry, { names }: ApprovalPolicy): string {
-  const name = names.get(address);
-  const label = name === undefined || name.startsWith('in the list ') ? '' : ` (${shownName(name)})`;
+  const name = names.get(address)?.name;
+  const label = name === undefined ? '' : ` (${shownName(name)})`;
   return `${text}${label} in the list ${list}`;
 }
 
@@ -75,7 +74,7 @@ const runningAt = (policy: ApprovalPolicy, now: Date): readonly (readonly [strin
 export const holdLinesOf = (policy: ApprovalPolicy, now: Date): readonly string[] =>
   runningAt(policy, now).map(([address, entry]) => holdText(address, entry, policy));
 
-const labelCache = new WeakMap<
+const listingCache = new WeakMap<
   ApprovalPolicy,
   { readonly held: number; readonly names: ApprovalPolicy['names'] }
 >();
@@ -86,18 +85,17 @@ const firstEndsOf = memoized((policy: ApprovalPolicy): readonly (readonly [strin
 );
 
 /**
- * Returns the labels of addresses at the time `now`. A rule without `to` can pay an address that is on hold,
+ * Returns the listed addresses at the time `now`. A rule without `to` can pay an address that is on hold,
  * so its approvers must not take it for an established payee.
  */
-export function labelsAt(policy: ApprovalPolicy, now: Date): ApprovalPolicy['names'] {
+export function listingsAt(policy: ApprovalPolicy, now: Date): ApprovalPolicy['names'] {
   const held = firstEndsOf(policy).filter(([, until]) => now.getTime() < until);
   if (held.length === 0) return policy.names;
-  const cached = labelCache.get(policy);
+  const cached = listingCache.get(policy);
   if (cached?.held === held.length) return cached.names;
   const names = new Map(policy.names);
-  for (const [address, until] of held)
-    names.set(address, `${names.get(address)}, on hold until ${holdEndText(until)}`);
-  labelCache.set(policy, { held: held.length, names });
+  for (const [address, until] of held) names.set(address, { ...names.get(address)!, heldUntil: until });
+  listingCache.set(policy, { held: held.length, names });
   return names;
 }
 
@@ -148,7 +146,8 @@ export function* shortenedHoldWarnings(
     if (entry === undefined || old.until <= Math.max(entry.until, now.getTime())) continue;
     // If the address has only left this list, its other entries allow no more than they did. But a rule that
     // names the payee has waited for all its holds.
-    const isNamed = named.has(after.names.get(address)!);
+    const name = after.names.get(address)?.name;
+    const isNamed = name !== undefined && named.has(name);
     if (!isNamed && entriesOf(before).get(address)!.get(entry.list)?.until === entry.until) continue;
     const from = entry.until <= now.getTime() ? 'at once' : `from ${holdEndText(entry.until)}`;
     yield `${payeeText(address, entry, after)} can be paid ${from}, although it is on hold until ${holdEndText(old.until)}`;

@@ -249,6 +249,6 @@ function fieldsWantedBy(
   return [...wanted];
 }
 
-/** All arguments share one field, so only the reason tells a missing argument from a wrong one. */
-const isAboutOmission = ({ field, reason }: ConditionFailure): boolean =>
-  field !== 'arguments' || reason.startsWith('there is no argument');
+/** All arguments share one field, so only the tag tells a missing argument from a wrong one. */
+const isAboutOmission = ({ field, is }: ConditionFailure): boolean =>
+  field !== 'arguments' || is === 'omission';

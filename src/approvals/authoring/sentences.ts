@@ -8,7 +8,7 @@ import { normalizedAddress } from '../../content/addresses.js';
 import { CLOCK_TOLERANCE, durationText } from '../../content/duration.js';
 import { chainText } from '../../content/ethereum/assets.js';
 import { countOf } from '../../content/message-type.js';
-import { shownName } from '../../content/names.js';
+import { listingText, shownName } from '../../content/names.js';
 import type { RiskFlag } from '../../content/risk-flags.js';
 import { approversOf, consolesOf, heldListsOf } from '../checks.js';
 import type { Hours } from '../fields.js';
@@ -109,7 +109,7 @@ const listed = (
       if (text.startsWith('@') && policy.lists.has(text.slice(1)))
         return `${item} in the list ${text.slice(1)}${heldListsOf(policy).has(text) ? ' (once its hold, if any, has ended)' : ''}`;
       if (policy.lists.payees?.has(text) && item === 'an address') return `the payee ${titled(text)}`;
-      const name = policy.names.get(normalizedAddress(text) ?? '');
+      const name = listingText(policy.names.get(normalizedAddress(text) ?? ''));
       return name === undefined ? word(text) : `${text} (${shownName(name)})`;
     }),
     'or',

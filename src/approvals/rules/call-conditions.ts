@@ -13,7 +13,7 @@ import { RISK_FLAG_NAMES } from '../../content/risk-flags.js';
 import { memoized } from '../../core/memoized.js';
 import { oneOf, text, textField } from '../fields.js';
 import type { RequestPart } from '../parts.js';
-import { asAddress, asValue, isSubset, mustAllBe, mustBeOne, shown } from './comparisons.js';
+import { asAddress, asValue, isSubset, mustAllBe, mustBeOne, type Refusal, shown } from './comparisons.js';
 import { type ConditionContext, condition, coversTexts, ofEach } from './condition.js';
 
 export const riskFlagList = z.preprocess(
@@ -239,11 +239,11 @@ function* argumentRefusals(
   allowed: AllowedArgumentValues,
   { facts, own }: RequestPart,
   { lists }: ConditionContext,
-): Generator<string> {
+): Generator<Refusal> {
   const title = `argument ${name}`;
   const given = facts.arguments === undefined ? [] : valuesOf(facts.arguments, name);
   if (Array.isArray(allowed)) return yield* mustAllBe(title, given, allowed, lists, asValue, own);
-  if (given.length === 0) return yield `there is no ${title}`;
+  if (given.length === 0) return yield { is: 'omission', reason: `there is no ${title}` };
   const { min, max } = allowed;
   for (const value of extremesOf(given)) {
     if (!INTEGER.test(value)) return yield `the ${title} ${shown(value)} is not an integer`;

@@ -4,7 +4,8 @@
  */
 import { normalizedAddress } from '../../content/addresses.js';
 import { hasWrongChecksum } from '../../content/checksums.js';
-import { type DecodedFields, timeText } from '../../content/message-type.js';
+import type { DecodedFields } from '../../content/message-type.js';
+import { holdEndText } from '../../content/names.js';
 import { ANY_PURPOSE, purposeName, TLS_PURPOSES } from '../../content/x509/purposes.js';
 import { memoized } from '../../core/memoized.js';
 import { quoted } from '../../core/untrusted.js';
@@ -29,7 +30,14 @@ const copiesAt = memoized((now: Date) =>
   memoized((lists: NamedLists): NamedLists => Object.assign(new Map(lists), { ...lists, now })),
 );
 
-export const holdEndText = (until: number): string => timeText(Math.ceil(until / 1000));
+/**
+ * Why a condition is not met. A reason that other code must recognise has a tag: the value is refused only
+ * because of its `hold`, or the request has no such value (`omission`).
+ */
+export type Refusal = string | { readonly is: 'hold' | 'omission'; readonly reason: string };
+
+export const refusalText = (refusal: Refusal): string =>
+  typeof refusal === 'string' ? refusal : refusal.reason;
 
 /** Returns the items of the list if `text` has the form `@name`, and otherwise `text` itself. */
 export const expand = (text: string, named: NamedLists): readonly string[] =>
@@ -211,24 +219,20 @@ export function* mustBeOne(
   lists = NO_LISTS,
   comparison = exactly,
   own: string | undefined = undefined,
-): Generator<string> {
+): Generator<Refusal> {
   if (allowed === undefined) return;
-  if (value === undefined) yield `the ${title} is not known`;
-  else if (!isOwn(value, own, allowed, lists)) {
-    const why = allows(allowed, value, lists, comparison)
-      ? holdOn(value, allowed, lists, comparison)
-      : `is not ${allowedText(allowed, lists)}`;
-    if (why !== undefined) yield `the ${title} ${shown(value)} ${why}`;
-  }
+  if (value === undefined) return yield `the ${title} is not known`;
+  if (isOwn(value, own, allowed, lists)) return;
+  if (!allows(allowed, value, lists, comparison))
+    return yield `the ${title} ${shown(value)} is not ${allowedText(allowed, lists)}`;
+  const hold = holdOn(value, allowed, lists, comparison);
+  if (hold !== undefined) yield { is: 'hold', reason: `the ${title} ${shown(value)} ${hold}` };
 }
 
 /** The result is cached, so that {@link allowedBy} can cache its values. */
 const without = memoized((allowed: readonly string[], ...texts: string[]): readonly string[] =>
   allowed.filter((text) => !texts.includes(text)),
 );
-
-/** The words that a reason has if a value is refused only because of its hold. */
-export const ON_HOLD = 'is on hold in the list';
 
 /**
  * Describes the hold on `value`, if the condition allows it only through list entries that are on hold. A
@@ -251,7 +255,7 @@ function holdOn(
   const rest = without(allowed, ...names, ...running.map(([list]) => `@${list}`));
   if (allows(rest, value, lists, comparison)) return undefined;
   const [list, until] = running.find(([each]) => allowed.includes(`@${each}`)) ?? running.at(-1)!;
-  return `${ON_HOLD} ${list} until ${holdEndText(until)}${now === undefined ? ', and the time is not known' : ''}`;
+  return `is on hold in the list ${list} until ${holdEndText(until)}${now === undefined ? ', and the time is not known' : ''}`;
 }
 
 /** Describes the values that a condition allows, in words that can follow "is not". */
@@ -276,9 +280,9 @@ export function* mustAllBe(
   lists: NamedLists,
   comparison = exactly,
   own: string | undefined = undefined,
-): Generator<string> {
+): Generator<Refusal> {
   if (allowed === undefined) return;
-  if (values === undefined || values.length === 0) yield `there is no ${title}`;
+  if (values === undefined || values.length === 0) yield { is: 'omission', reason: `there is no ${title}` };
   for (const value of distinct(values ?? []))
     for (const reason of mustBeOne(title, value, allowed, lists, comparison, own)) {
       yield reason;

@@ -25,6 +25,7 @@ import {
   mustAllBe,
   mustBeOne,
   type NamedLists,
+  type Refusal,
   type ValueComparison,
 } from './comparisons.js';
 
@@ -107,7 +108,7 @@ export interface RuleCondition<V, S extends z.ZodType = z.ZodType> {
    * Returns the reasons why the request does not meet the condition. `wanted` is the value of the field in
    * the rule. If the condition holds for a set of parts, it must also hold for every subset of these parts.
    */
-  refusals(wanted: V, judged: ConditionContext): Iterable<string>;
+  refusals(wanted: V, judged: ConditionContext): Iterable<Refusal>;
   /** Whether the value `wide` allows everything that the value `narrow` allows. */
   covers(
     wide: V,
@@ -138,8 +139,8 @@ export const condition = <S extends z.ZodType>(
 /** Runs a check on each part of the request, and yields all reasons. */
 export function* ofEach(
   { parts }: ConditionContext,
-  refusals: (part: RequestPart) => Iterable<string>,
-): Generator<string> {
+  refusals: (part: RequestPart) => Iterable<Refusal>,
+): Generator<Refusal> {
   for (const part of parts) yield* refusals(part);
 }
 
@@ -165,7 +166,7 @@ type FactOf<T> = {
 const onTexts =
   <T>(
     example: z.ZodType<T | undefined>,
-    mustBe: (title: string, value: T | undefined, ...rest: ComparisonArguments) => Iterable<string>,
+    mustBe: (title: string, value: T | undefined, ...rest: ComparisonArguments) => Iterable<Refusal>,
   ) =>
   <K extends FactOf<T>>(fact: K, title: string, description: string, comparison = exactly) => ({
     fact,

@@ -28,6 +28,7 @@ import {
   mustAllBe,
   mustBeOne,
   NO_LISTS,
+  type Refusal,
   shown,
   shownAll,
 } from './comparisons.js';
@@ -180,7 +181,7 @@ export const CONTENT_CONDITIONS = {
   function: calledFunction,
   to: {
     ...recipients,
-    refusals: (wanted: string[] | undefined, judged: ConditionContext): Iterable<string> =>
+    refusals: (wanted: string[] | undefined, judged: ConditionContext): Iterable<Refusal> =>
       recipients.refusals(
         wanted,
         // Skip Solana transactions that only cancel a payment, because they have no recipient.
@@ -221,7 +222,7 @@ export const CONTENT_CONDITIONS = {
       'name',
       'allowlist of certificate names, SSH principals or attested artifacts, with [patterns](#name-patterns) such as `*.example.com`',
     ),
-    refusals: (wanted: string[] | undefined, judged: ConditionContext): Iterable<string> =>
+    refusals: (wanted: string[] | undefined, judged: ConditionContext): Iterable<Refusal> =>
       wanted === undefined
         ? []
         : ofEach(judged, ({ kind, facts }) =>

@@ -13,6 +13,7 @@ import {
   asHost,
   itemsOf,
   type NamedLists,
+  type Refusal,
   shown,
   type ValueComparison,
 } from './comparisons.js';
@@ -40,7 +41,7 @@ const nameOf = (server: string): string =>
 function serverCondition<K extends 'host' | 'claimedHost'>(fact: K, title: string, description: string) {
   return {
     ...oneText(fact, title, description),
-    refusals: (wanted: string[] | undefined, judged: ConditionContext): Iterable<string> =>
+    refusals: (wanted: string[] | undefined, judged: ConditionContext): Iterable<Refusal> =>
       ofEach(judged, function* ({ facts }) {
         if (wanted === undefined) return;
         const { lists } = judged;

@@ -8,13 +8,14 @@ import { ruleOperationOf } from '../../config/operations.js';
 import { larger, unitsOf } from '../../content/amount.js';
 import type { Rule } from '../policy.js';
 import type { TotalKey } from '../spending/spend-entries.js';
-import { allows, asAddress, distinct, mustBeOne, ON_HOLD } from './comparisons.js';
+import { allows, asAddress, distinct, mustBeOne, type Refusal } from './comparisons.js';
 import type { ConditionContext } from './condition.js';
 import { CONTENT_ROWS, type ConditionName, REQUEST_ROWS } from './conditions.js';
 import { withUnit } from './limit-conditions.js';
 
 export interface ConditionFailure {
   readonly reason: string;
+  readonly is?: Exclude<Refusal, string>['is'];
   /** The field of the rule that is not met. `notBefore` is the field of a recipient that is on hold. */
   readonly field: ConditionName | 'operation' | 'approvals' | 'notBefore' | 'budget';
   /** The sentence with which a denial begins, if it says more than the field does. */
@@ -29,6 +30,9 @@ export interface ConditionFailure {
   readonly payee?: { readonly address: string; readonly list: string } | undefined;
 }
 
+const failureOf = (field: ConditionName, refusal: Refusal): ConditionFailure =>
+  typeof refusal === 'string' ? { field, reason: refusal } : { field, ...refusal };
+
 /** Yields the failed conditions on the operation, the requester, the key and the time. */
 export function* requestRefusals(rule: Rule, judged: ConditionContext): Generator<ConditionFailure> {
   if (ruleOperationOf(judged.request.operation) !== rule.operation) {
@@ -36,7 +40,7 @@ export function* requestRefusals(rule: Rule, judged: ConditionContext): Generato
     return;
   }
   for (const { field, refusals } of REQUEST_ROWS)
-    for (const reason of refusals(rule[field], judged)) yield { field, reason };
+    for (const refusal of refusals(rule[field], judged)) yield failureOf(field, refusal);
 }
 
 export function* contentRefusals(
@@ -46,9 +50,9 @@ export function* contentRefusals(
 ): Generator<ConditionFailure> {
   for (const { field, refusals } of rows) {
     let isFirst = true;
-    for (const reason of refusals(rule[field], judged)) {
+    for (const refusal of refusals(rule[field], judged)) {
       const payee = isFirst && field === 'to' ? unlistedPayee(rule, judged) : undefined;
-      yield { field, reason, payee, ...excessOf(rule, field, judged) };
+      yield { ...failureOf(field, refusal), payee, ...excessOf(rule, field, judged) };
       isFirst = false;
     }
   }
@@ -175,7 +179,7 @@ export function explain({ contract, to }: Rule, refusals: Iterable<ConditionFail
   const failures = new Map<string, ConditionFailure>();
   const fields = new Set<ConditionFailure['field']>();
   for (const refusal of refusals) {
-    const isHold = refusal.field === 'to' && refusal.reason.includes(ON_HOLD);
+    const isHold = refusal.field === 'to' && refusal.is === 'hold';
     const failure: ConditionFailure = isHold ? { field: 'notBefore', reason: refusal.reason } : refusal;
     const { field, reason } = failure;
     if (LIMIT_FIELDS.has(field) && (fields.has('asset') || fields.has('chain'))) continue;

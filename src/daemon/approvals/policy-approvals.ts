@@ -7,7 +7,7 @@
  */
 
 import { changesOf, describeChange, newWarnings } from '../../approvals/authoring/changes.js';
-import { labelsAt } from '../../approvals/authoring/holds.js';
+import { listingsAt } from '../../approvals/authoring/holds.js';
 import type { TotalKind } from '../../approvals/parts.js';
 import { Enrolments, type FirstUse } from '../../approvals/people/enrolments.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
@@ -113,7 +113,7 @@ export class PolicyApprovals {
   /** The human-readable names that the approval policy gives to addresses, such as those of recipients. */
   get names(): ApprovalPolicy['names'] | undefined {
     const { policy } = this.file;
-    return this.isInForce && policy !== undefined ? labelsAt(policy, this.#context.clock.now()) : undefined;
+    return this.isInForce && policy !== undefined ? listingsAt(policy, this.#context.clock.now()) : undefined;
   }
 
   reread(): () => void {

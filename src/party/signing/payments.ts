@@ -10,6 +10,7 @@ import { parseSignedTransaction, type SignedTransaction } from '../../content/et
 import { capOf, parsePlain } from '../../content/ethereum/transfer.js';
 import { remarked, withMarks } from '../../content/marks.js';
 import { type DecodedMessage, type DecoderContext, refusal } from '../../content/message-type.js';
+import { listingText } from '../../content/names.js';
 import { asMpcError } from '../../core/errors.js';
 import { quoted, quotedText } from '../../core/untrusted.js';
 import type { PaymentTerms } from '../../storage/audit/fields.js';
@@ -100,7 +101,7 @@ export function asPayment(
       id,
       by,
       note: note || undefined,
-      payee: listed?.startsWith('in the list ') ? undefined : listed,
+      payee: listed?.name && listingText(listed),
       replaces: replaced?.hash,
       request,
       terms,

@@ -4,7 +4,7 @@
  */
 
 import type { CommandParams } from '../../api/schemas.js';
-import { labelsAt } from '../../approvals/authoring/holds.js';
+import { listingsAt } from '../../approvals/authoring/holds.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { type ClusterConfig, partiesOf } from '../../config/cluster.js';
 import { catalogOf } from '../../content/catalog.js';
@@ -70,7 +70,7 @@ export async function requestUnder(trial: DraftTrial): Promise<ApprovalRequest> 
       key.sharing,
       {
         ...catalogOf(draft),
-        names: labelsAt(draft, new Date()),
+        names: listingsAt(draft, new Date()),
         payees: draft.payees,
         hosts: cluster?.hosts ?? new Map(),
       },

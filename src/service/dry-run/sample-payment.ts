@@ -9,7 +9,7 @@ import { COIN_DECIMALS, chainText, coinName } from '../../content/ethereum/asset
 import { contentOf } from '../../content/ethereum/transfer.js';
 import { unsignedTransaction } from '../../content/ethereum/unsigned.js';
 import type { DecodedFields } from '../../content/message-type.js';
-import { shownName } from '../../content/names.js';
+import { listingText, shownName } from '../../content/names.js';
 import { isSolanaAddress, solanaAddressOf } from '../../content/solana/address.js';
 import { quoted, quotedText } from '../../core/untrusted.js';
 import type { DecodedItem } from '../../party/operation.js';
@@ -74,7 +74,7 @@ export function sampleOf(policy: ApprovalPolicy, payment: TriedPayment): SampleP
   const feeUnits = token && kind === 'ethereum' ? TOKEN_FEE : COINS[kind].fee;
   const [amount, fee] = [decimal(units, decimals), decimal(feeUnits, COINS[kind].decimals)];
   const coin = chain === undefined ? asset : coinName(chain, policy);
-  const name = policy.names.get(to);
+  const name = listingText(policy.names.get(to));
   const summary = `pay ${amount} ${asset} to ${to}${name === undefined ? '' : ` (${shownName(name)})`} on ${network}`;
   return {
     kind,

@@ -283,7 +283,7 @@ test('approvers are warned when a hold ends while its proposal waits', async () 
   await approveAt(alice, bob);
   await changed;
   await inForce(daemons, text);
-  assert.match(bob.context.cluster.names!.get(`0x${'35'.repeat(20)}`)!, /, on hold until /);
+  assert.ok(bob.context.cluster.names!.get(`0x${'35'.repeat(20)}`)!.heldUntil);
 });
 
 test('no party counts the approvals of a suspended approver', async () => {

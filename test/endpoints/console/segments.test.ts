@@ -85,7 +85,10 @@ async function highlights(
   const message = hexToBytes(
     serializeTransaction({ ...payment, to: to as `0x${string}`, data: toHex(reference) }),
   );
-  const context = { key: keyFor('ethereum'), names: new Map([[normalizedAddress(PAYEE)!, name]]) };
+  const context = {
+    key: keyFor('ethereum'),
+    names: new Map([[normalizedAddress(PAYEE)!, { name, list: 'payees' }]]),
+  };
   const { summary, fields, marks = [] } = await decodeMessage('ethereum', message, context);
   const drawn = [
     ['summary', moneySegments(summary, summaryMarks(summary, marks))] as const,

@@ -72,9 +72,7 @@ function paymentEntry(payment: ShownPayment, account: AccountView, isExpanded: b
   // A payment's id can contain quotes, and `update` puts an element's id into a selector.
   const name = `payment-${encodeURIComponent(id)}`;
   const label =
-    payee === undefined || payee.startsWith('in the list ')
-      ? `${to.slice(0, 8)}…${to.slice(-6)}`
-      : readable(payee);
+    payee === undefined || !payment.isNamed ? `${to.slice(0, 8)}…${to.slice(-6)}` : readable(payee);
   const toggle = button([label, element('span', { class: 'unseen' }, `, details of ${id}`)], 'details', id, {
     class: 'open',
     'aria-expanded': String(isExpanded),

@@ -7,7 +7,7 @@ import { OPERATION_NAMES } from '../../../config/operations.js';
 import { normalizedAddress } from '../../../content/addresses.js';
 import { type Mark, marked, summaryMarks, withMarks } from '../../../content/marks.js';
 import { countOf, type DisplayField } from '../../../content/message-type.js';
-import { labelled, shownName } from '../../../content/names.js';
+import { labelled, listingText, shownName } from '../../../content/names.js';
 import { riskFlagWords } from '../../../content/risk-flag-words.js';
 import { asMpcError } from '../../../core/errors.js';
 import { transactionLines } from '../../../core/sent-transaction.js';
@@ -94,7 +94,7 @@ const escapeUntruncated = (text: string): string => legible(text, Number.POSITIV
 
 /** Returns the name that the current approval policy gives to an address. */
 export const nameOf = ({ policyApprovals }: PublicContext, address: string): string | undefined =>
-  policyApprovals.file.policy?.names.get(normalizedAddress(address) ?? address);
+  listingText(policyApprovals.file.policy?.names.get(normalizedAddress(address) ?? address));
 
 /** Returns the key's name as recorded in the history entry, or otherwise its current name. */
 export const keyNameOf = ({ store }: PublicContext, entry: StoredHistoryEntry): string | undefined =>

@@ -5,6 +5,7 @@ import { payeeLists } from '../../../approvals/authoring/edits.js';
 import { mayChangePayment } from '../../../approvals/people/users.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { chainName } from '../../../content/ethereum/assets.js';
+import { listingText } from '../../../content/names.js';
 import { asMpcError, MpcError } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
 import { type FileProgress, hasEnded, type Payment } from '../../../core/payment.js';
@@ -59,6 +60,8 @@ export interface AccountView {
   readonly payees: readonly Payee[];
   /** One page of payments, the latest first. `next` leads to the older ones. */
   readonly payments: readonly (Payment & {
+    /** Whether `payee` is a name, and not only the list that has the address. */
+    readonly isNamed: boolean;
     readonly chainName: string;
     readonly actions: readonly Change[];
     /** The transaction's page at the block explorer, if the policy names one. */
@@ -112,7 +115,7 @@ const payeesOf = memoized((policy: ApprovalPolicy): Payee[] => {
   return [
     ...new Set(listed.filter((text) => /^0x[0-9a-f]{40}$/i.test(text)).map((text) => text.toLowerCase())),
   ]
-    .map((address) => ({ name: policy.names.get(address) ?? '', address }))
+    .map((address) => ({ name: listingText(policy.names.get(address)) ?? '', address }))
     .sort((a, b) => BY_NAME.compare(a.name, b.name));
 });
 
@@ -189,6 +192,7 @@ async function describeAccount(call: ConsoleCall, listed: ListedKey, query: Quer
     payees: policy === undefined ? [] : payeesOf(policy),
     payments: payments.map((payment) => ({
       ...withLabel(payment, policy),
+      isNamed: policy?.names.get(payment.to.toLowerCase())?.name !== undefined,
       chainName: chainName(payment.chain, policy),
       actions: isOthers(payment) ? [] : actionsFor(payment, self),
       explorer: explorerOf(payment, policy),

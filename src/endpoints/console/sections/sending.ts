@@ -7,9 +7,10 @@
  */
 import { z } from 'zod';
 import { orderSchema as anyOrderSchema, type PaymentResult } from '../../../api/payment-schemas.js';
-import { labelsAt } from '../../../approvals/authoring/holds.js';
+import { listingsAt } from '../../../approvals/authoring/holds.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { decimal, MAX_DECIMALS, roundedUp, unitsOf } from '../../../content/amount.js';
+import { listingText } from '../../../content/names.js';
 import { MpcError } from '../../../core/errors.js';
 import type { Payment } from '../../../core/payment.js';
 import { hash } from '../../../core/transcript.js';
@@ -70,7 +71,7 @@ export const withLabel = <P extends Pick<Payment, 'to' | 'payee'>>(
   policy?: ApprovalPolicy,
 ): P => ({
   ...payment,
-  payee: policy && labelsAt(policy, new Date()).get(payment.to.toLowerCase()),
+  payee: policy && listingText(listingsAt(policy, new Date()).get(payment.to.toLowerCase())),
 });
 
 /** Says what sending would do, with `retry` under the id that `pay --retry` would take. Creates nothing. */
