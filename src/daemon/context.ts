@@ -151,7 +151,7 @@ type EndpointTable =
   | 'payment jobs'
   | 'payment replacements'
   | 'finished claims'
-  | 'ledger pages';
+  | 'ledger pages 2';
 
 /** Called when an operation that a peer asked for fails here. */
 export type FailureListener = (initiator: PartyName, error: MpcError) => void;

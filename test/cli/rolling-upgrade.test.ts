@@ -46,10 +46,10 @@ const POLICY = {
  * no fixture has its open JSON-RPC transactions, or its freezes and suspensions that peers have missed. The
  * short form takes only the latest release.
  */
-const ORIGINS = [['0.5.0', '0.5'], ...either([], [['0.4.0', '0.3 or 0.4'] as const])] as const;
+const ORIGINS = [['0.6.0', '0.6'], ...either([], [['0.4.0', '0.3 or 0.4'] as const])] as const;
 type Origin = (typeof ORIGINS)[number][0];
 
-const SDKS = ['0.3.0', '0.4.0', '0.5.0'] as const;
+const SDKS = ['0.3.0', '0.4.0', '0.5.0', '0.6.0'] as const;
 type Sdk = (typeof SDKS)[number];
 
 const checkouts = new Map<Sdk, string>();
@@ -216,7 +216,7 @@ function testUpgrade(origin: Origin, old: string): void {
     applications = {
       alice: await application('0.3.0', 'alice'),
       bob: await application(origin, 'bob'),
-      charlie: await application('0.4.0', 'charlie'),
+      charlie: await application(origin === '0.4.0' ? '0.5.0' : '0.4.0', 'charlie'),
     };
   });
 
@@ -334,7 +334,7 @@ test('the answers that old SDKs parse have no field or value that they would ref
   skip: LACKS_RELEASES,
 }, async () => {
   for (const release of SDKS) {
-    const old = await load(release, 'service/schemas.js');
+    const old = await load(release, release < '0.6.0' ? 'service/schemas.js' : 'api/schemas.js');
     for (const name of ['public-key', 'keys', 'request-state', 'lasting-requests', 'cancel'] as const) {
       const known = membersOf(old.COMMANDS[name].result);
       const added = membersOf(COMMANDS[name].result).filter((member) => !known.includes(member));
@@ -346,7 +346,7 @@ test('the answers that old SDKs parse have no field or value that they would ref
       );
     }
   }
-  for (const release of ['0.4.0', '0.5.0'] as const) {
+  for (const release of ['0.4.0', '0.5.0', '0.6.0'] as const) {
     const old = await load(release, 'party/operations/sign-schemas.js');
     assert.deepEqual(membersOf(signResult), membersOf(old.signResult), release);
   }

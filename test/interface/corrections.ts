@@ -21,7 +21,7 @@ const AUTOMATIC_BACKUPS: Correction = {
 };
 
 const AUDIT_FORMAT: Correction = {
-  difference: /^audit show: opened\.format was [2456], and is \d+$/,
+  difference: /^audit show: opened\.format was [24567], and is \d+$/,
   reason: 'The number names the format of the audit log, which has further records.',
 };
 
@@ -43,6 +43,7 @@ const PAYMENT_REQUESTS: readonly Correction[] = [
 
 /** The corrections, indexed by the name of the file in test/fixtures. */
 export const CORRECTIONS: Readonly<Record<string, readonly Correction[]>> = {
+  'interface-0.6.0.jsonl': [AUDIT_FORMAT],
   'interface-0.5.0.jsonl': [AUDIT_FORMAT, ...PAYMENT_REQUESTS],
   'interface-0.4.0.jsonl': [
     AUDIT_FORMAT,

@@ -14,6 +14,12 @@ import { abortedBy, explained, messageOf, notBytes, timedOut } from './errors.js
 import type { CheckedCall } from './options.js';
 import type { Transport } from './types.js';
 
+/**
+ * Installed apps cannot upgrade together with their server, so this number does not follow the daemons'
+ * protocol version, and the messages of released calls must not change.
+ */
+const LIBRARY_PROTOCOL_VERSION = 6;
+
 const MAX_RUNNING = 256;
 
 /**
@@ -79,6 +85,7 @@ export class Calls {
       },
     };
     this.#router = new SessionRouter(network, {
+      version: LIBRARY_PROTOCOL_VERSION,
       earlyOperations: PREFIXES.length * MAX_RUNNING,
       refuse: (operation) => {
         const failure = this.#ended.get(operation.slice(PREFIXES[0].length));

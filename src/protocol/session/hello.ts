@@ -7,18 +7,18 @@ import { encode } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
 import { printable, quotedPair } from '../../core/untrusted.js';
-import { type HelloFrame, PROTOCOL_VERSION } from './frames.js';
+import type { HelloFrame } from './frames.js';
 import { type HeldSharing, ofPeer, type PeerMap, peerMap } from './run.js';
 
 const SHOWN_DIFFERENCES = 5;
 const HINT = 'start every party with the same version, configuration, key and message';
 
-export const versionsDiffer = (peer: PartyName, theirs: number): MpcError =>
+export const versionsDiffer = (peer: PartyName, theirs: number, own: number): MpcError =>
   new MpcError(
     'DISAGREEMENT',
-    `${peer} speaks version ${theirs} of the protocol, this party version ${PROTOCOL_VERSION}`,
+    `${peer} speaks version ${theirs} of the protocol, this party version ${own}`,
     {
-      hint: `upgrade ecdsa-mpc ${theirs < PROTOCOL_VERSION ? `at ${peer}` : 'here'}`,
+      hint: `upgrade ecdsa-mpc ${theirs < own ? `at ${peer}` : 'here'}`,
     },
   );
 

@@ -8,7 +8,14 @@ import { asMpcError, invariant, MpcError, type PartyName } from '../../core/erro
 import { printable, quoted } from '../../core/untrusted.js';
 import { abortFrame, brokeProtocol } from './blame.js';
 import { Channel, type ChannelOptions, type Notice } from './channel.js';
-import { type ControlFrame, decodeFrame, encodeFrame, type Frame, type OperationFrame } from './frames.js';
+import {
+  type ControlFrame,
+  decodeFrame,
+  encodeFrame,
+  type Frame,
+  type OperationFrame,
+  PROTOCOL_VERSION,
+} from './frames.js';
 import type { Network } from './network.js';
 
 /** Limits for each peer on frames kept for operations that are not open yet. */
@@ -41,6 +48,8 @@ const REFUSED_OPERATIONS = 64;
 type Answering = Pick<Channel, 'operation' | 'hello' | 'answered'>;
 
 export interface SessionRouterOptions {
+  /** The protocol version that this party sends, and requires of its peers. Default: that of the daemons. */
+  readonly version?: number;
   /** Limit for each peer on the operations that are not open yet, and whose frames are kept. Default: 64. */
   readonly earlyOperations?: number;
   /** Called to log that a peer's frame was dropped, and that no honest peer sends such a frame. */
@@ -65,6 +74,7 @@ export interface SessionRouterOptions {
 
 export class SessionRouter {
   readonly network: Network;
+  readonly version: number;
   readonly #options: SessionRouterOptions;
   readonly #unsubscribe: () => void;
   readonly #open = new Map<string, Channel>();
@@ -78,6 +88,7 @@ export class SessionRouter {
 
   constructor(network: Network, options: SessionRouterOptions = {}) {
     this.network = network;
+    this.version = options.version ?? PROTOCOL_VERSION;
     this.#options = options;
     this.#unsubscribe = network.subscribe({
       message: (from, bytes) => this.#receive(from, bytes),
@@ -99,14 +110,15 @@ export class SessionRouter {
     for (const [from, operations] of this.#early) {
       const waiting = operations.get(channel.operation) ?? [];
       operations.delete(channel.operation);
-      for (const bytes of waiting) this.#deliver(channel, from, decodeKept(bytes), bytes);
+      for (const bytes of waiting) this.#deliver(channel, from, decodeKept(bytes, this.version), bytes);
     }
   }
 
   /** Asks `refuse` again about the hellos that are kept for `operation`, which this party will not open. */
   refuseEarly(operation: string): void {
     for (const [from, operations] of this.#early)
-      for (const bytes of operations.get(operation) ?? []) this.#refuses(from, decodeKept(bytes));
+      for (const bytes of operations.get(operation) ?? [])
+        this.#refuses(from, decodeKept(bytes, this.version));
   }
 
   /**
@@ -205,7 +217,7 @@ export class SessionRouter {
    */
   #decode(from: PartyName, bytes: Uint8Array): Frame | undefined {
     try {
-      return decodeFrame(bytes);
+      return decodeFrame(bytes, this.version);
     } catch (error) {
       const what = `an undecodable frame (${printable(asMpcError(error).message, 100)})`;
       this.#notice(from, what);
@@ -230,7 +242,7 @@ export class SessionRouter {
     const operations = this.#early.get(from) ?? new Map<string, Uint8Array[]>();
     this.#early.set(from, operations);
     // A hello after an abort in the same operation means that the peer has restarted.
-    if (isHello(frame) && hasAbort(operations.get(frame.operation))) operations.delete(frame.operation);
+    if (isHello(frame) && this.#hasAbort(operations.get(frame.operation))) operations.delete(frame.operation);
     const kept = operations.get(frame.operation) ?? [];
     if (kept.length >= EARLY_FRAMES || kept.some((other) => equalBytes(other, bytes))) return;
     // Copy the bytes, because the network's array may be a small part of a large buffer.
@@ -240,7 +252,7 @@ export class SessionRouter {
       const [oldest = ''] = operations.keys();
       // Dropping an aborted operation is not logged, because honest peers cause this too: a peer opens a
       // session early for a request, and aborts it when this party refuses the request.
-      const isOver = hasAbort(operations.get(oldest));
+      const isOver = this.#hasAbort(operations.get(oldest));
       operations.delete(oldest);
       if (isOver) continue;
       this.#notice(
@@ -282,6 +294,10 @@ export class SessionRouter {
     for (const bytes of [hello, encodeFrame(abortFrame(operation, closed))]) this.#post(from, bytes);
   }
 
+  #hasAbort(frames: readonly Uint8Array[] = []): boolean {
+    return frames.some((bytes) => decodeKept(bytes, this.version).kind === 'abort');
+  }
+
   /** Sends without waiting. Failures are ignored: `lost` reports a lost peer. */
   #post(to: PartyName, bytes: Uint8Array): void {
     this.network.send(to, bytes).catch(() => {});
@@ -294,7 +310,7 @@ export class SessionRouter {
   #lost(peer: PartyName, error: MpcError): void {
     // Of the kept frames only an abort still matters, because it explains why the peer has left.
     const operations = this.#early.get(peer) ?? new Map<string, Uint8Array[]>();
-    for (const [operation, frames] of operations) if (!hasAbort(frames)) operations.delete(operation);
+    for (const [operation, frames] of operations) if (!this.#hasAbort(frames)) operations.delete(operation);
     // When the peer returns it is a new process, which does not know what was refused.
     this.#refused.delete(peer);
     for (const channel of this.#open.values()) if (channel.hears(peer)) channel.lost(peer, error);
@@ -303,16 +319,13 @@ export class SessionRouter {
   }
 }
 
-function decodeKept(bytes: Uint8Array): OperationFrame {
-  const frame = decodeFrame(bytes);
+function decodeKept(bytes: Uint8Array, version: number): OperationFrame {
+  const frame = decodeFrame(bytes, version);
   invariant(frame.kind !== 'control', 'a control message was kept for an operation');
   return frame;
 }
 
 const isHello = (frame: OperationFrame): boolean => frame.kind === 'hello' || frame.kind === 'foreign hello';
-
-const hasAbort = (frames: readonly Uint8Array[] = []): boolean =>
-  frames.some((bytes) => decodeFrame(bytes).kind === 'abort');
 
 const sizeOf = (operations: ReadonlyMap<string, readonly Uint8Array[]>): number =>
   [...operations.values()].flat().reduce((sum, bytes) => sum + bytes.length, 0);

@@ -8,7 +8,7 @@
 import { whenAborted } from '../../core/abort-signal.js';
 import type { Random } from '../../core/bytes.js';
 import { asMpcError, invariant, type PartyName } from '../../core/errors.js';
-import { type HelloFrame, MAX_SHARINGS, NONCE_BYTES, PROTOCOL_VERSION } from './frames.js';
+import { type HelloFrame, MAX_SHARINGS, NONCE_BYTES } from './frames.js';
 import type { AnyRound, Compute, HeldSharing, Progress, Run } from './run.js';
 import type { SessionRouter } from './session-router.js';
 import { SessionRun } from './session-run.js';
@@ -58,7 +58,7 @@ export async function withSession<T>(
 ): Promise<T> {
   const { rounds, signal } = options;
   const parties = options.parties.toSorted();
-  const channel = router.open({ parties, rounds, hello: helloOf(options, parties) });
+  const channel = router.open({ parties, rounds, hello: helloOf(options, parties, router.version) });
   const stopListening = whenAborted(signal, (reason) => channel.giveUp(reason));
   let run: SessionRun | undefined;
   try {
@@ -79,7 +79,7 @@ export async function withSession<T>(
   }
 }
 
-function helloOf(options: SessionOptions, parties: readonly PartyName[]): HelloFrame {
+function helloOf(options: SessionOptions, parties: readonly PartyName[], version: number): HelloFrame {
   invariant(
     options.descriptor.parties === undefined,
     'the descriptor’s field parties is added by the session',
@@ -87,7 +87,7 @@ function helloOf(options: SessionOptions, parties: readonly PartyName[]): HelloF
   return {
     kind: 'hello',
     operation: options.operation,
-    version: PROTOCOL_VERSION,
+    version,
     descriptor: { ...options.descriptor, parties: parties.join(', ') },
     sharings: listed(options.sharings ?? []).map(({ epoch, shid }) => ({ epoch, shid })),
     nonce: options.random(NONCE_BYTES),

@@ -74,8 +74,9 @@ export { FAILED_STATES, passkeyApproval, passkeyDecision, request } from './fiel
  *   daemon, the field `predecessors`, and sent transactions.
  * - Format 6 added `totals-ignored`, rotations of secrets, payments, and idempotency keys.
  * - Format 7 added payment requests, and the terms of each payment's transaction.
+ * - Format 8 added approvals of payment requests that name the policy's reduced hash.
  */
-export const FORMAT_VERSION = 7;
+export const FORMAT_VERSION = 8;
 
 /**
  * The maximum length of a line. The longest possible record has the decoded fields and the notes of a payment

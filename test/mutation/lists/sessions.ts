@@ -243,6 +243,13 @@ export const mutants: readonly Mutant[] = [
     named: 'a check tries every peer',
   },
   {
+    name: 'a well-formed hello of another version is accepted',
+    file: 'protocol/session/channel',
+    edits: [['frame.version !== version', 'false']],
+    test: 'library/protocol/released',
+    named: 'the library refuses a hello',
+  },
+  {
     name: 'an operation can be opened twice',
     file: 'protocol/session/session-router',
     edits: [['invariant(!this.#open.has(operation)', 'void (!this.#open.has(operation)']],

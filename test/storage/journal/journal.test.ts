@@ -263,7 +263,7 @@ test('refuses a file that is missing, truncated, from another folder or from a n
     [whole.subarray(0, framesOf(whole)[1]), /00001 has lost its end/],
     [whole.subarray(0, -1), /00001 is damaged/],
     [read('journal-00000002'), /00001 is damaged/],
-    [Buffer.from('ecdsa-mpc journal 5\n'), /newer version/],
+    [Buffer.from('ecdsa-mpc journal 6\n'), /newer version/],
   ] as const)
     without(FIRST, () => {
       write(FIRST, bytes);

@@ -71,11 +71,11 @@ export class Team implements Disposable {
     for (const name of names) this.restart(name);
   }
 
-  /** Replaces a party object. The old one sends nothing more. */
-  restart(self: string): void {
+  /** Replaces a party object. The old one sends nothing more. `create` may be that of a release. */
+  restart(self: string, create: typeof createParty = createParty): void {
     const { send, subscribe } = this.#transports[self]!;
     const old = this.#parties.get(self);
-    const party: Party = createParty({
+    const party: Party = create({
       self,
       transport: {
         subscribe,

@@ -34,7 +34,7 @@ import { type DaemonProcesses, resultIn } from '../daemons/daemon-processes.js';
 import { eventsIn } from '../processes/cluster-folder.js';
 import { openKeystore, PASSPHRASE } from '../storage/stored-keys.js';
 import { until } from '../until.js';
-import { JOURNAL_TABLES } from './journal-tables.js';
+import { FORMER_TABLES, JOURNAL_TABLES } from './journal-tables.js';
 import { ether } from './old-cluster.js';
 import { PARTIES } from './release.js';
 import { RELEASE } from './released-formats.js';
@@ -96,7 +96,7 @@ export async function insideOf(state: string, party: string): Promise<object> {
     pause: async () => {},
     warn: assert.ifError,
   });
-  const tables = Object.entries(JOURNAL_TABLES).map(([name, schema]) => {
+  const tables = Object.entries({ ...JOURNAL_TABLES, ...FORMER_TABLES }).map(([name, schema]) => {
     const table = journal.table(name, schema);
     return [name, table.keys().filter((key) => table.get(key) !== undefined)];
   });

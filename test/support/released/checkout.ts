@@ -12,6 +12,7 @@ export const COMMITS = {
   '0.3.0': '9091e883',
   '0.4.0': '2a68cda1',
   '0.5.0': '08ee9585',
+  '0.6.0': 'bbb2c36e',
 } as const;
 export type Release = keyof typeof COMMITS;
 
@@ -22,11 +23,13 @@ const isInHistory = (commit: string): boolean =>
 export const LACKS_RELEASES =
   !Object.values(COMMITS).every(isInHistory) && 'the history lacks the releases: run git fetch --unshallow';
 
+const ENTRIES = { sdk: 'src/library/connect.ts', library: 'src/library/protocol/protocol.ts' } as const;
+
 /**
- * Returns a temporary folder with the program of `version`, or with only its SDK. It has no console page. It
+ * Returns a temporary folder with the program of `version`, or with only a part. It has no console page. It
  * uses this clone's packages, which include those of the releases in the same versions.
  */
-export function buildRelease(version: Release, part: 'program' | 'sdk'): string {
+export function buildRelease(version: Release, part: 'program' | keyof typeof ENTRIES): string {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'mpc-release-')));
   process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
   const paths = ['package.json', 'tsconfig.json', 'src', 'scripts/ecdsa-mpc.js'];
@@ -38,7 +41,7 @@ export function buildRelease(version: Release, part: 'program' | 'sdk'): string 
   // Without declarations, and before the packages are linked, the compiler has little to read.
   const off = { composite: false, declaration: false, declarationMap: false, sourceMap: false };
   const compilerOptions = { ...off, tsBuildInfoFile: null, noCheck: true, types: [] };
-  const files = part === 'sdk' ? { include: ['src/library/connect.ts'] } : {};
+  const files = part === 'program' ? {} : { include: [ENTRIES[part]] };
   writeFileSync(
     join(folder, 'build.json'),
     JSON.stringify({ extends: './tsconfig.json', compilerOptions, ...files }),

@@ -43,7 +43,7 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'key labels': labelsSchema,
   'lasting-ended': endedSchema,
   'lasting-open': openSchema,
-  'ledger pages': byteString,
+  'ledger pages 2': byteString,
   'named signers': namedSignersSchema,
   'payment jobs': jobSchema,
   'payment replacements': replacementSchema,
@@ -58,3 +58,6 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'reported requests': reportedRequestSchema,
   webhooks: undeliveredSchema,
 };
+
+/** The tables that a release has written, and that this version does not read. */
+export const FORMER_TABLES: Readonly<Record<string, z.ZodType>> = { 'ledger pages': byteString };
