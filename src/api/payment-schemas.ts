@@ -1,7 +1,7 @@
 /** The schemas of the commands for payments. They are part of the table in `schemas.ts`. */
 import { z } from 'zod';
 import { type FileProgress, PAYMENT_STATES, type Payment } from '../core/payment.js';
-import { paymentIdField as id } from '../party/payment-fields.js';
+import { causeField, paymentIdField as id } from '../party/payment-fields.js';
 import { fileNameField, noteField } from '../party/request-fields.js';
 import { DRY_RUN_COMMANDS } from './dry-run-schemas.js';
 
@@ -63,6 +63,7 @@ export const paymentSchema = z.strictObject({
   id: z.string(),
   state: z.enum(PAYMENT_STATES),
   reason: text,
+  cause: causeField.optional(),
   key: z.string(),
   keyName: text,
   path: text,
@@ -110,7 +111,7 @@ const fileProgressSchema = z.strictObject({
   totals,
   paid: totals,
   states: z.partialRecord(z.enum(PAYMENT_STATES), z.int()),
-  unpaid: z.array(paymentSchema.pick({ id: true, state: true, reason: true })),
+  unpaid: z.array(paymentSchema.pick({ id: true, state: true, reason: true, cause: true })),
 }) satisfies z.ZodType<FileProgress>;
 
 const filterText = z.string().max(200).optional();
@@ -244,6 +245,20 @@ export const PAYMENT_COMMANDS = {
     waitsFor: 'nothing',
     params: named,
     result: one,
+  },
+  /** Cancels all open payments of a file, and returns all its payments. */
+  'cancel-file': {
+    route: {
+      operationId: 'cancelFile',
+      summary: 'Cancel all open payments of a file',
+      isRepeatable: false,
+    },
+    waitsFor: 'nothing',
+    params: z.strictObject({
+      ...account,
+      file: fileNameField.describe('`file.id` or `file.name` of its payments'),
+    }),
+    result: many,
   },
   /** Returns an account's address, and its balances on each chain that has a node. */
   balances: {

@@ -13,6 +13,50 @@
 export const PAYMENT_STATES = ['waiting', 'sent', 'paid', 'failed', 'undecided'] as const;
 export type PaymentState = (typeof PAYMENT_STATES)[number];
 
+/** Why a payment waits, has failed or is undecided. docs/reference/payments.md explains each cause. */
+export const PAYMENT_CAUSES = [
+  // The payment goes on.
+  'in-progress',
+  'approval',
+  'rest-of-file',
+  'signer',
+  'leader',
+  'holders',
+  'funds',
+  'fees',
+  'limit',
+  'would-revert',
+  'nonce',
+  'frozen',
+  'node',
+  'stopped',
+  // It has failed, or is about to.
+  'rejected',
+  'denied',
+  'cancelled',
+  'withdrawn',
+  'expired',
+  'payee-removed',
+  'client-removed',
+  'reverted',
+  'displaced',
+  // Its outcome is unknown.
+  'no-transfer',
+  'equal-transaction',
+  'equal-payment',
+  'unconfirmed',
+  // These occur before and after its end.
+  'lost-ids',
+  'error',
+] as const;
+export type PaymentCause = (typeof PAYMENT_CAUSES)[number];
+
+/** A cause for code to decide by, and the sentence that people read. */
+export interface Explanation {
+  readonly cause: PaymentCause;
+  readonly reason: string;
+}
+
 export const hasEnded = (state: PaymentState): boolean => state !== 'waiting' && state !== 'sent';
 
 /** Whether a wait for a payment is over. A payment that has failed without a transaction has no block. */
@@ -59,7 +103,7 @@ export interface FileProgress extends PaymentFileRef {
   /** How many payments are in each state. */
   readonly states: Readonly<Partial<Record<PaymentState, number>>>;
   /** The first few that have failed or are undecided. */
-  readonly unpaid: Pick<Payment, 'id' | 'state' | 'reason'>[];
+  readonly unpaid: Pick<Payment, 'id' | 'state' | 'reason' | 'cause'>[];
 }
 
 export interface Payment {
@@ -68,6 +112,8 @@ export interface Payment {
   readonly state: PaymentState;
   /** What the payment waits for, or why it has failed or is undecided. If it is paid, a warning. */
   readonly reason?: string | undefined;
+  /** Given with each `reason`, whose words may change. Later versions may add causes. */
+  readonly cause?: PaymentCause | undefined;
   /** The full id of the key, its name, and the path of a derived key. */
   readonly key: string;
   readonly keyName?: string | undefined;

@@ -55,7 +55,7 @@ import { Account } from './payments.js';
 import { socketEndpoint } from './socket.js';
 
 export { MpcError } from '../core/errors.js';
-export type { Payment, PaymentState } from '../core/payment.js';
+export type { Payment, PaymentCause, PaymentState } from '../core/payment.js';
 export { PaymentError } from '../core/payment-error.js';
 export { Signature } from '../crypto/curve/ecdsa.js';
 export { SchnorrSignature } from '../crypto/schnorr/signature.js';

@@ -1,6 +1,7 @@
 /** The fields by which a signing request refers to a payment (src/payments). */
 import { z } from 'zod';
 import { cancellationOf, isSameContent, type TransactionContent } from '../content/ethereum/transfer.js';
+import { PAYMENT_CAUSES } from '../core/payment.js';
 import { type PaymentTerms, paymentTermsField } from '../storage/audit/fields.js';
 import { hashOfContent } from '../storage/audit/request-id.js';
 
@@ -11,6 +12,8 @@ export const paymentIdField = z
     /^[\x21-\x7e]([\x20-\x7e]{0,126}[\x21-\x7e])?$/,
     'cannot be used: take 1 to 128 printable ASCII characters, such as invoice-2041',
   );
+
+export const causeField = z.enum(PAYMENT_CAUSES);
 
 /** Marks a message as the transaction of a payment. `id`, `by` and `note` are the initiator's word. */
 export const paymentTagSchema = z.strictObject({

@@ -47,7 +47,7 @@ export class Changes {
     let payment = await this.#lookup.current(name);
     payer.checkMayChange(payment);
     if (kind === 'cancel' && payment.state === 'waiting') {
-      payment = await this.#close(name, payer, signal, 'it');
+      payment = (await this.#close([name], payer, signal, 'it'))[0]!;
       if (payment.state === 'waiting') return payment;
     }
     if (kind === 'cancel' && isCalledOff(payment)) return payment;
@@ -67,27 +67,33 @@ export class Changes {
           : 'it is too late to change it',
       });
     }
-    claims.store.setProgress(name, { owner: claims.store.progressOf(name)?.owner ?? payer.owner });
-    const missing = kind === 'cancel' ? await this.#replacements.stop(name) : [];
-    if (missing.length > 0)
-      throw new MpcError('UNREACHABLE', stoppedText([payment.id], missing), {
-        hint: 'cancel it again when they are back',
-        culprits: missing,
-      });
-    await this.#replacements.ask(name, kind, payer, wishesOf(params)).catch((cause: unknown) => {
-      const { code, message } = asMpcError(cause);
-      if (kind !== 'cancel' || !boundOf(claims.store.get(name))?.stops || code === 'BUG') throw cause;
-      const text = `${stoppedText([payment.id], [])}, and it cannot be cancelled on the chain for now: ${message}`;
-      throw new MpcError(code, text, {
-        hint: 'cancel it again when that has changed; until then it holds up later payments',
-      });
-    });
+    await this.#replace(kind, name, payer, wishesOf(params));
     return await this.#lookup.until(
       name,
       ({ replacement }) => replacement?.state !== 'waiting',
       SIGNING_MILLIS,
       signal,
     );
+  }
+
+  async #replace(kind: ReplacementKind, name: string, payer: Payer, wishes: FeeWishes): Promise<void> {
+    const { claims } = this.#parts;
+    const { id } = claims.store.get(name)!.order;
+    claims.store.setProgress(name, { owner: claims.store.progressOf(name)?.owner ?? payer.owner });
+    const missing = kind === 'cancel' ? await this.#replacements.stop(name) : [];
+    if (missing.length > 0)
+      throw new MpcError('UNREACHABLE', stoppedText([id], missing), {
+        hint: 'cancel it again when they are back',
+        culprits: missing,
+      });
+    await this.#replacements.ask(name, kind, payer, wishes).catch((cause: unknown) => {
+      const { code, message } = asMpcError(cause);
+      if (kind !== 'cancel' || !boundOf(claims.store.get(name))?.stops || code === 'BUG') throw cause;
+      const text = `${stoppedText([id], [])}, and it cannot be cancelled on the chain for now: ${message}`;
+      throw new MpcError(code, text, {
+        hint: 'cancel it again when that has changed; until then it holds up later payments',
+      });
+    });
   }
 
   /** Asks again for the unsigned rows of a job's payment request, with the present fees and signers. */
@@ -109,17 +115,53 @@ export class Changes {
     return await this.#lookup.current(name);
   }
 
-  /** Makes a waiting payment fail, unless it turns out to be sent. Returns its new state. */
-  #close(name: string, payer: Payer, signal: AbortSignal, what: 'it' | 'its request'): Promise<Payment> {
+  /** Withdraws the waiting rows of a file, and cancels its sent ones. Returns all its rows. */
+  async cancelFile(params: PaymentParams<'cancel-file'>, payer: Payer, { signal }: User): Promise<Payment[]> {
+    const { claims } = this.#parts;
+    const rows = await this.#lookup.findFile(params, payer);
+    for (const row of rows.values()) payer.checkMayChange(row);
+    const names = [...rows.keys()];
+    await this.#close(
+      names.filter((name) => !claims.store.get(name)?.isChosen),
+      payer,
+      signal,
+      'its file',
+    );
+    const states = await this.#lookup.describeAll(names, signal);
+    const sent = names.filter((_, at) => states[at]!.state === 'sent' && states[at]!.block === undefined);
+    const nonceOf = (name: string): number => boundOf(claims.store.get(name))?.nonce ?? 0;
+    await Promise.all(sent.map((name) => this.#replacements.stop(name)));
+    // A mined cancellation would clear the way for the rows behind it, so the last nonce is cancelled first.
+    for (const name of sent.sort((a, b) => nonceOf(b) - nonceOf(a)))
+      if (!claims.store.progressOf(name)?.mined) await this.#replace('cancel', name, payer, {});
+    const isSigned = (name: string): boolean =>
+      claims.store.progressOf(name)?.replacement?.state !== 'waiting';
+    await this.#lookup.news(() => sent.every(isSigned), SIGNING_MILLIS, signal);
+    return await this.#lookup.describeAll(names, signal);
+  }
+
+  /** Makes waiting payments fail, unless they turn out to be sent. Returns their new states. */
+  async #close(
+    names: readonly string[],
+    payer: Payer,
+    signal: AbortSignal,
+    what: 'it' | 'its request' | 'its file',
+  ): Promise<Payment[]> {
     const { claims, service } = this.#parts;
-    const order = this.#jobs.get(name)?.order ?? claims.store.get(name)!.order;
-    const job = this.#queues.submit({ order }, payer, name);
     const who =
       payer.by ??
       (payer.client ? `the client ${payer.client.name}` : `the operator of ${service.context.self}`);
-    // The retry of a file tells by these words which rows to skip.
-    this.#jobs.move(job, { is: 'cancelled', reason: `${who} has cancelled ${what}` });
-    return this.#lookup.until(name, ({ state }) => state !== 'waiting', ANSWER_MILLIS, signal);
+    for (const name of names) {
+      const order = this.#jobs.get(name)?.order ?? claims.store.get(name)!.order;
+      const job = this.#queues.submit({ order }, payer, name);
+      this.#jobs.move(job, { is: 'cancelled', reason: `${who} has cancelled ${what}` });
+    }
+    await this.#lookup.news(
+      () => names.every((name) => claims.store.get(name)?.isChosen),
+      ANSWER_MILLIS,
+      signal,
+    );
+    return await this.#lookup.describeAll(names, signal);
   }
 
   /**
@@ -152,8 +194,11 @@ export class Changes {
       ({ stored: { state, predecessors } }) =>
         predecessors?.includes(request) || requestOf(state) === request,
     );
-    const closed = await Promise.all(
-      jobs.map(({ name }) => this.#close(name, payer, user.signal, 'its request')),
+    const closed = await this.#close(
+      jobs.map(({ name }) => name),
+      payer,
+      user.signal,
+      'its request',
     );
     const sent = transactionsOf(parts.service.context).all.filter(
       ({ head }) =>

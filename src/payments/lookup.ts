@@ -3,8 +3,9 @@
 import { MAX_LISTED_PAYMENTS, type PaymentParams, type PaymentResult } from '../api/payment-schemas.js';
 import { anyOf } from '../core/abort-signal.js';
 import { pause } from '../core/clock.js';
-import { MpcError } from '../core/errors.js';
-import type { Payment } from '../core/payment.js';
+import { asMpcError, MpcError } from '../core/errors.js';
+import { hasEnded, type Payment } from '../core/payment.js';
+import { quotedText } from '../core/untrusted.js';
 import { boundOf, idSuffixOf, nameOf, type Order } from '../daemon/claims/claim.js';
 import { MAX_BATCH } from '../daemon/claims/claim-messages.js';
 import { bindsOrder } from '../daemon/claims/votes.js';
@@ -39,6 +40,8 @@ const MAX_SCANNED = 2_000;
 export const ANSWER_MILLIS = 8_000;
 
 const COPY_POLL_MILLIS = 50;
+
+const MAX_FILES_IN_HINT = 10;
 
 export class Lookup {
   readonly #parts: PaymentParts;
@@ -82,6 +85,36 @@ export class Lookup {
       });
     throw new MpcError('USAGE', `there is no payment ${idText(id)}`, {
       hint: 'check the id in the list of payments',
+    });
+  }
+
+  /**
+   * Returns the payments of the file that a caller means, by their names. Each month's payroll may have the
+   * same name, which therefore stands for the file that has open rows, or else for the latest.
+   */
+  async findFile(params: PaymentParams<'cancel-file'>, payer: Payer): Promise<Map<string, Payment>> {
+    const [isSelected, title] = [payer.filter(params), quotedText(params.file, 200)];
+    // A party that is cut off can still stop the rows that it knows, so only a fruitless search fails.
+    const gap = await this.#catchUp(payer.keys(params)).catch(asMpcError);
+    await this.#tracker.files.indexAll();
+    const files = this.#parts.indexes.ledger.filesCalled(params.file).flatMap((entries) => {
+      const rows = entries.flatMap(({ name }): [string, Payment][] => {
+        const row = briefOf(this.#parts, name, this.#jobs.get(name));
+        return row && isSelected({ ...row, path: row.path ?? '' }) ? [[name, row]] : [];
+      });
+      return rows.length > 0 ? [rows] : [];
+    });
+    const open = files.filter((rows) => rows.some(([, { state }]) => !hasEnded(state)));
+    if (open.length > 1) {
+      const ids = open.map((rows) => `${rows[0]![1].file!.id} (${rows[0]![1].since.slice(0, 16)}Z)`);
+      throw new MpcError('USAGE', `${open.length} files with the name ${title} have open payments`, {
+        hint: `give the id of one in place of its name: ${ids.slice(0, MAX_FILES_IN_HINT).join(', ')}`,
+      });
+    }
+    if (open.length === 0 && gap) throw gap;
+    if (files.length > 0) return new Map(open[0] ?? files[0]);
+    throw new MpcError('USAGE', `no payments were submitted in a file ${title}`, {
+      hint: '`ecdsa-mpc payments ID` names the file of a payment',
     });
   }
 
@@ -222,7 +255,7 @@ export class Lookup {
         `the ledger may lack payments that only ${missing.join(', ')} can know`,
         {
           culprits: missing,
-          hint: "export it when more than half of the key's holders are connected, and have had time to catch up",
+          hint: "try again when more than half of the key's holders are connected, and have had time to catch up",
         },
       );
     }

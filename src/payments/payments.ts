@@ -200,6 +200,10 @@ export class Payments {
       ...this.#head('payment'),
       payment: await this.#changes.change('cancel', params, payer, user),
     }),
+    'cancel-file': async (params, payer, user) => ({
+      ...this.#head('payments'),
+      payments: await this.#changes.cancelFile(params, payer, user),
+    }),
     balances: async (params, payer) => {
       const account = await payer.account(params);
       const { key, path, from } = account;

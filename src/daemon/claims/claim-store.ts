@@ -102,8 +102,11 @@ export class ClaimStore {
   copyOf(name: string): Copy | undefined {
     const { claim, progress } = this.#claims.get(name) ?? {};
     if (claim === undefined || !progress?.mined?.final) return claim;
-    const { state, reason, hash, block, time, fee } = progress.mined;
-    return { ...claim, outcome: outcomeSchema.safeParse({ state, reason, hash, block, time, fee }).data };
+    const { state, reason, cause, hash, block, time, fee } = progress.mined;
+    return {
+      ...claim,
+      outcome: outcomeSchema.safeParse({ state, reason, cause, hash, block, time, fee }).data,
+    };
   }
 
   /** Changes fields of what only this party knows about a claim. Peers are not told of that. */

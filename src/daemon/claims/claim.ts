@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { MAX_DECIMALS } from '../../content/amount.js';
 import { memoized } from '../../core/memoized.js';
 import { timeField } from '../../core/time-fields.js';
-import { paymentIdField } from '../../party/payment-fields.js';
+import { causeField, paymentIdField } from '../../party/payment-fields.js';
 import { clientNameField, fileNameField, noteField, partyField } from '../../party/request-fields.js';
 import { MAX_ROWS } from '../../storage/audit/fields.js';
 
@@ -55,6 +55,15 @@ export const orderSchema = paymentRefSchema.extend({
     .string()
     .regex(/^[1-9]\d{0,81}$/)
     .optional(),
+  /** Set once approvers or an operator must decide on it, or on an earlier attempt. It then needs people. */
+  asked: z.literal(true).optional(),
+  /** Set if the approval policy has listed the recipient. */
+  listed: z.literal(true).optional(),
+  /** Identifies the call that has first submitted it. Missing in orders from before version 0.7. */
+  call: z
+    .string()
+    .regex(/^[0-9a-f]{16}$/)
+    .optional(),
   /** Of its `rows`, the `earlier` ones had been submitted in another way, and do not have this file's id. */
   file: z
     .strictObject({ id: keyHexField, name: fileNameField, row: rowField, rows: rowField, earlier: rowField })
@@ -97,6 +106,7 @@ const bindingSchema = z.union([
   nonceBindingSchema,
   z.strictObject({
     closed: z.string().max(MAX_REASON),
+    cause: causeField.optional(),
     request: requestHexField.optional(),
     /** Set if the id was closed while ids may have been lost, so that it may have been paid before. */
     mayBePaid: z.literal(true).optional(),
@@ -138,6 +148,17 @@ export const isSameOrder = (a: Order, b: Order): boolean =>
 export const judgedSumOf = (order: Order | undefined): bigint => BigInt(order?.sum ?? 0);
 
 export const isPartOfSum = (order: Order): boolean => judgedSumOf(order) > BigInt(order.units);
+
+/**
+ * Returns `order` with the larger `sum` of the two, and with `asked` if either has it. If `other` adds
+ * nothing, or is another order, the result is `order` itself.
+ */
+export function withDecisionsOf(order: Order, other: Order | undefined): Order {
+  if (other === undefined || !isSameOrder(order, other)) return order;
+  const sum = judgedSumOf(other) > judgedSumOf(order) ? other.sum : order.sum;
+  const asked = order.asked ?? other.asked;
+  return sum === order.sum && asked === order.asked ? order : { ...order, sum, asked };
+}
 
 export const compareBallots = (a: Ballot, b: Ballot): number =>
   a.number - b.number || Number(a.party > b.party) - Number(a.party < b.party);

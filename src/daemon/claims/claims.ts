@@ -33,6 +33,7 @@ import {
   nameOf,
   type Order,
   type PaymentRef,
+  withDecisionsOf,
 } from './claim.js';
 import { type ClaimMessage, type Copy, MAX_BATCH, type Question, type Vote } from './claim-messages.js';
 import { ClaimStore } from './claim-store.js';
@@ -262,7 +263,13 @@ export class Claims implements Disposable {
       const mayBePaid = 'closed' in binding && (hadLoss || hasLoss());
       const wished: Binding = mayBePaid ? { ...binding, mayBePaid } : binding;
       return isLed
-        ? [{ order: stored, promised: ballot, accepted: { ballot, binding: adopted ?? wished } }]
+        ? [
+            {
+              order: withDecisionsOf(stored, order),
+              promised: ballot,
+              accepted: { ballot, binding: adopted ?? wished },
+            },
+          ]
         : [];
     });
     const { missing } = await this.#inBatches(
@@ -414,7 +421,9 @@ export class Claims implements Disposable {
     this.store.put(isChosen && !next.isChosen ? { ...next, isChosen } : next, from);
     // A leader that comes second takes over the chosen claim, so that all holders describe the payment alike.
     const isNews = step === 'promise' ? next.accepted : stored?.isChosen;
-    return { agrees: true, claim: isNews ? next : undefined, isLeading };
+    // A leader that was down may not know that people were asked. Some holder in each majority does.
+    const knowsMore = withDecisionsOf(asked.order, next.order) !== asked.order;
+    return { agrees: true, claim: isNews || knowsMore ? next : undefined, isLeading };
   }
 
   /** Returns the claim of another payment that stands in the way. Only a binding keeps a binding away. */

@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import { PAYMENT_STATES } from '../../core/payment.js';
 import { timeField } from '../../core/time-fields.js';
+import { causeField } from '../../party/payment-fields.js';
 import { partyField } from '../../party/request-fields.js';
 
 const state = z.enum(PAYMENT_STATES);
@@ -17,6 +18,7 @@ export const outcomeSchema = z.strictObject({
     .string()
     .regex(/^[ -~]{1,500}$/)
     .optional(),
+  cause: causeField.optional(),
   hash: z.string().regex(/^0x[0-9a-f]{64}$/),
   block: z.int().min(0),
   time: timeField.optional(),
@@ -32,6 +34,7 @@ export type Report = z.output<typeof reportSchema>;
 const minedSchema = z.strictObject({
   state,
   reason: text,
+  cause: causeField.optional(),
   hash: z.string(),
   block: z.int(),
   blockHash: text,

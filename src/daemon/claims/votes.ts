@@ -13,7 +13,7 @@ import {
   type Claim,
   compareBallots,
   isSameOrder,
-  judgedSumOf,
+  withDecisionsOf,
 } from './claim.js';
 import type { ProvenTransaction } from './proof.js';
 
@@ -30,6 +30,12 @@ export const bindsOrder = (claim: Claim): boolean => claim.accepted !== undefine
 
 const higher = (a: Ballot, b: Ballot): Ballot => (compareBallots(a, b) >= 0 ? a : b);
 
+/** Whichever of two claims prevails, no holder may forget that people were asked, nor for which sum (G5). */
+function keeping(claim: Claim, other: Claim): Claim {
+  const order = withDecisionsOf(claim.order, other.order);
+  return order === claim.order ? claim : { ...claim, order };
+}
+
 /** Phase 1. `asked` has the leader's order, its ballot as `promised`, and the nonce that it reserves. */
 export function promise(stored: Claim | undefined, asked: Claim): Claim | undefined {
   const { order, promised, reserved } = asked;
@@ -37,23 +43,21 @@ export function promise(stored: Claim | undefined, asked: Claim): Claim | undefi
   // If two parties get a new id at once, the first to reach a majority thus keeps the lead.
   if (promised.number === 1 || stored.isChosen || compareBallots(promised, stored.promised) <= 0)
     return undefined;
-  if (!bindsOrder(stored)) return { order, promised, reserved };
+  if (!bindsOrder(stored)) return keeping({ order, promised, reserved }, stored);
   if (!isSameOrder(stored.order, order)) return undefined;
-  const kept =
-    judgedSumOf(order) > judgedSumOf(stored.order) ? { ...stored.order, sum: order.sum } : stored.order;
-  return { order: kept, promised, reserved, accepted: stored.accepted };
+  return { order: withDecisionsOf(stored.order, order), promised, reserved, accepted: stored.accepted };
 }
 
 /** Phase 2. `asked` has the leader's ballot and binding as `accepted`. */
 export function accept(stored: Claim | undefined, asked: Claim): Claim | undefined {
   const { order, accepted } = asked;
   if (accepted === undefined) return undefined;
-  if (stored?.isChosen) return isSameValue(stored, asked) ? stored : undefined;
+  if (stored?.isChosen) return isSameValue(stored, asked) ? keeping(stored, asked) : undefined;
   if (stored !== undefined && compareBallots(accepted.ballot, stored.promised) < 0) return undefined;
   // A leader that runs on an old copy of its state folder could use one ballot for two values.
   const isRepeated = stored?.accepted && compareBallots(accepted.ballot, stored.accepted.ballot) === 0;
   if (isRepeated && !isSameValue(stored, asked)) return undefined;
-  return { order, promised: accepted.ballot, accepted };
+  return { order: withDecisionsOf(order, stored?.order), promised: accepted.ballot, accepted };
 }
 
 /**
@@ -62,7 +66,10 @@ export function accept(stored: Claim | undefined, asked: Claim): Claim | undefin
  * whether the copy's transaction {@link outranks} the stored one.
  */
 export function merge(stored: Claim | undefined, copy: Claim, winsTie = false): Claim {
-  if (stored === undefined) return copy;
+  return stored === undefined ? copy : [stored, copy].reduce(keeping, mergeVotes(stored, copy, winsTie));
+}
+
+function mergeVotes(stored: Claim, copy: Claim, winsTie: boolean): Claim {
   if (stored.isChosen) {
     const isReplaced = isSameValue(stored, copy) && isLater(copy, stored, winsTie);
     return isReplaced ? { ...stored, accepted: copy.accepted } : stored;

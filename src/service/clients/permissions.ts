@@ -86,6 +86,7 @@ const COMMAND_PERMISSIONS: { readonly [N in CommandName]?: CommandPermission<N> 
   payments: FOR_READERS,
   'speed-up-payment': FOR_SIGNERS,
   'cancel-payment': FOR_SIGNERS,
+  'cancel-file': FOR_SIGNERS,
   balances: FOR_READERS,
 };
 

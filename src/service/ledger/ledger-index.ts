@@ -52,6 +52,8 @@ const nameOfPayee = ({ chain, asset, to }: Payee): string => `${chain} ${to.toLo
 export class LedgerIndex {
   readonly #byName = new Map<string, LedgerEntry>();
   readonly #files = new Map<string, LedgerEntry[]>();
+  /** The name of each file, by its id. */
+  readonly #fileNames = new Map<string, string>();
   readonly #recent = new Map<string, readonly LedgerEntry[]>();
   /** Sorted only when it is read. Until then, it can have entries that later ones have replaced. */
   #entries: LedgerEntry[] = [];
@@ -65,6 +67,7 @@ export class LedgerIndex {
       const earlier = entry?.file as LedgerEntry[] | undefined;
       earlier?.splice(earlier.indexOf(entry!), 1);
       if (file && !this.#files.has(file.id)) this.#files.set(file.id, []);
+      if (file) this.#fileNames.set(file.id, file.name);
       const rows = file && this.#files.get(file.id);
       entry = { since, row: file?.row ?? 0, name, file: rows };
       rows?.splice(indexAfter(rows, entry), 0, entry);
@@ -90,6 +93,15 @@ export class LedgerIndex {
 
   rowsOf(file: string): readonly LedgerEntry[] {
     return this.#files.get(file) ?? [];
+  }
+
+  /** Returns the rows of each file that has this id or name, the latest file first. */
+  filesCalled(wanted: string): (readonly LedgerEntry[])[] {
+    const named = [...this.#fileNames].filter(([, name]) => name.normalize() === wanted.normalize());
+    return (this.#files.has(wanted) ? [wanted] : named.map(([id]) => id))
+      .map((id) => this.rowsOf(id))
+      .filter(({ length }) => length > 0)
+      .sort(([a], [b]) => compare(a!, b!));
   }
 
   /** Returns the names of the latest paid payments of one asset to one address. */
