@@ -71,6 +71,8 @@ export const APPROVAL_COMMANDS = {
       ...limitsParam,
       /** Asks for `viewers`. Released programs refuse a result with a field that they do not know. */
       viewers: z.boolean().optional(),
+      /** The text of a draft. `voids` then describes the change to this policy, and not any change. */
+      next: z.string().optional(),
     }),
     result: z.strictObject({
       event: z.literal('approval-policy'),
@@ -80,7 +82,7 @@ export const APPROVAL_COMMANDS = {
       text: z.string().optional(),
       /** The hash of the policy that this policy replaced. */
       previous: z.string().optional(),
-      /** The approvals and proposals that a policy change would void, in words. Sent only with `limits`. */
+      /** What a policy change would do to the open requests, in words. Sent only with `limits`. */
       voids: z.array(z.string()).optional(),
       rpId: z.string().optional(),
       /**

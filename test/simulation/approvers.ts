@@ -116,7 +116,7 @@ export class Approvers {
     if (machine.life === undefined) return;
     const { context, clock } = machine.life;
     const { person, origin, authenticator } = PEOPLE.get(machine.self)!;
-    const policy = context.policyApprovals.file.policy!.hash;
+    const policy = context.statements.decisions.hashToSign(id);
     const until = clock.now().getTime() + APPROVAL_MILLIS;
     const approval = authenticator.approve(id, { person, decision, until, policy }, { origin });
     if (decision === 'rejected') this.#witness.rejections.set(approval.signature, id);

@@ -19,6 +19,7 @@ import { parseAcceptedPolicy } from '../parse.js';
 import {
   checkPasskeyApproval,
   checkRejection,
+  isGivenUnder,
   liftingsIn,
   type PasskeyApproval,
 } from '../people/assertion.js';
@@ -75,6 +76,7 @@ interface OpenAuditedRequest {
  */
 export class RecordedApprovals {
   #policy: ApprovalPolicy | undefined;
+  /** The policies so far, by both their hashes. Those with one payment hash have the same passkeys. */
   readonly #policies = new Map<string, ApprovalPolicy>();
   #settings: Partial<Pick<AuditEventOf<'opened'>, 'approval' | 'facts'>> = {};
   readonly #ids = new RequestIdChecker();
@@ -214,7 +216,7 @@ export class RecordedApprovals {
   #isRejection(id: string, decided: PasskeyApproval): boolean {
     return (
       decided.decision === 'rejected' &&
-      [...this.#policies.values()].some((each) => isValidRejection(each, id, decided))
+      [...new Set(this.#policies.values())].some((each) => isValidRejection(each, id, decided))
     );
   }
 
@@ -235,7 +237,9 @@ export class RecordedApprovals {
       return this.#isLogComplete
         ? `has a decision of ${person} that no approval policy of the log proves`
         : undefined;
-    const console = checkPasskeyApproval(policy, id, approval);
+    // The approval of a request that is not open counts for nothing, so either hash will do.
+    const isPaymentRequest = open === undefined || open.request.paymentRequest !== undefined;
+    const console = checkPasskeyApproval(policy, id, approval, isPaymentRequest);
     open?.given.push({ person, until, policy: hash, console, liftings: liftingsIn(approval) });
     return undefined;
   }
@@ -344,8 +348,9 @@ export class RecordedApprovals {
       return `approves ${id} by ${named}, which ${together ? 'do' : 'does'} not allow it: ${unmet.join(', ')}`;
     }
     const given = this.#approvedAs(open)?.given ?? [];
+    // `given` has approvals under a payment hash only if they are for a payment request.
     const counted = given
-      .filter((each) => each.policy === policy.hash && each.until > Date.parse(time))
+      .filter((each) => isGivenUnder(policy, each, true) && each.until > Date.parse(time))
       .filter(({ person }) => approvers?.includes(person) ?? true);
     const judgeBy = (each: Rule): RuleEvaluation =>
       evaluateApprovals(each, { policy, request: { from }, given: counted });
@@ -369,7 +374,7 @@ export class RecordedApprovals {
     const before = this.#policy;
     const policy = parseAcceptedPolicy(text, 'the approval policy');
     this.#policy = policy;
-    this.#policies.set(policy.hash, policy);
+    this.#policies.set(policy.hash, policy).set(policy.paymentHash, policy);
     if (policy.hash !== hash) return `has an approval policy whose hash is not ${hash}`;
     if (request === undefined || before === undefined) return undefined;
     if (policy.previous !== before.hash)

@@ -26,7 +26,7 @@ export interface PasskeyApproval {
   readonly decision: 'approved' | 'rejected';
   /** The time at which the approval expires, in milliseconds since 1970. */
   readonly until: number;
-  /** The hash of the approval policy under which the approval was given, in hex. */
+  /** The `hash` or `paymentHash` of the approval policy under which the approval was given. */
   readonly policy: string;
   /** The id of the passkey. */
   readonly credential: string;
@@ -98,6 +98,13 @@ export function liftingsIn(approval: PasskeyApproval): readonly string[] {
   return toHex(ids).match(new RegExp(`.{${2 * LIFTING_ID_BYTES}}`, 'g')) ?? [];
 }
 
+/** Whether a decision was given under `policy`. Only one on a payment request may name the payment hash. */
+export const isGivenUnder = (
+  policy: ApprovalPolicy,
+  { policy: named }: Pick<PasskeyApproval, 'policy'>,
+  isPaymentRequest: boolean,
+): boolean => named === policy.hash || (isPaymentRequest && named === policy.paymentHash);
+
 /**
  * Verifies an approval of the request `id`, and returns the party at whose console it was given. The expiry
  * (`until`) is not checked here. Throws `FORBIDDEN` with the reason if the approval is invalid.
@@ -106,10 +113,12 @@ export function checkPasskeyApproval(
   policy: ApprovalPolicy,
   id: string,
   approval: PasskeyApproval,
+  isPaymentRequest = false,
 ): PartyName {
   const { person } = approval;
   passkeyOf(policy, approval);
-  if (approval.policy !== policy.hash) throw refused(person, 'has decided under another approval policy');
+  if (!isGivenUnder(policy, approval, isPaymentRequest))
+    throw refused(person, 'has decided under another approval policy');
   if (approval.reason !== undefined && approval.decision !== 'rejected')
     throw refused(person, 'has given a reason, which only a rejection can have');
   return checkAssertion(policy, approval, approvalChallenge(id, approval, liftingsIn(approval)));

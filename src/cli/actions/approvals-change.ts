@@ -10,7 +10,7 @@ import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
 import { exists, PUBLIC, writeNewFile } from '../../storage/files/files.js';
 import { warn } from '../backup-warnings.js';
-import { askDaemon, findDaemon, withLimits } from '../daemon.js';
+import { askDaemon, findDaemon, withLimits, withParam } from '../daemon.js';
 import { runOperation } from '../daemon-or-store.js';
 import { findSelf } from '../find-self.js';
 import type { CommandContext, SharedOptions } from '../options.js';
@@ -82,10 +82,18 @@ export async function proposeFile(
   await propose(policy.text, options, context);
 }
 
-/** Warns of the approvals and proposals that any change of the approval policy would void at present. */
-export async function warnOfVoided(options: SharedOptions, context: CommandContext): Promise<void> {
+/** Warns of what a change to the policy `text` would do to the requests that are open at present. */
+export async function warnOfVoided(
+  text: string,
+  options: SharedOptions,
+  context: CommandContext,
+): Promise<void> {
   if (options.self === undefined || (await findDaemon(options, options.self)) === undefined) return;
-  const { voids = [] } = await withLimits((param) => askDaemon('approval-policy', param, options, context));
+  const { voids = [] } = await withLimits((param) =>
+    withParam('next', ({ next }) =>
+      askDaemon('approval-policy', { ...param, next: next && text }, options, context),
+    ),
+  );
   for (const warning of voids) warn(warning);
 }
 
@@ -95,7 +103,7 @@ export async function warnOfVoided(options: SharedOptions, context: CommandConte
  */
 export async function propose(text: string, options: SharedOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
-  await warnOfVoided(options, context);
+  await warnOfVoided(text, options, context);
   await warnOfLockOut(options, context);
   await asParty(self, options, async (emit) => {
     const result = await runOperation('approvals', { text }, { self, options, context, emit });

@@ -76,7 +76,7 @@ async function change(options: EditOptions, context: CommandContext, apply: Draf
   const output = options.json || options.detach ? process.stderr : process.stdout;
   for (const line of describe(describeChange(changes, warnings))) output.write(`${terminalSafe(line)}\n`);
   if (file === undefined && !options.dryRun) return await propose(after.text, options, context);
-  if (file === undefined) await warnOfVoided(options, context);
+  if (file === undefined) await warnOfVoided(after.text, options, context);
   const written = options.dryRun ? undefined : file;
   if (written !== undefined) putInPlace(written, after.text, PUBLIC);
   if (options.json) return printJson({ event: 'approvals-draft', file: written, hash: after.hash, warnings });

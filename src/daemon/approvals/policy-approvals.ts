@@ -172,7 +172,7 @@ export class PolicyApprovals {
 
   /**
    * Returns why this party cannot decide on a waiting request yet, even if approvers approve it. Approvals
-   * that are given under the initiator's policy do not count at a party that is behind.
+   * that are given under the initiator's policy may not count at a party that is behind.
    */
   delayOf(request: ApprovalRequest): Delay | undefined {
     if (this.#isRecovering(request)) return 'recovery';

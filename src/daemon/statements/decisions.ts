@@ -16,6 +16,7 @@ import { z } from 'zod';
 import {
   checkPasskeyApproval,
   checkRejection,
+  isGivenUnder,
   type PasskeyApproval,
   passkeyDecisionSchema,
 } from '../../approvals/people/assertion.js';
@@ -27,11 +28,13 @@ import { boundsOf } from '../../core/clock.js';
 import { getOrInsert } from '../../core/collections.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import type { RequestSummaryFields } from '../../party/operation.js';
+import type { OperationRequest } from '../../party/operations/table.js';
 import { partiesField } from '../../party/request-fields.js';
 import { commitStateOf } from '../../storage/audit/commit-state.js';
 import { creationTimeOf, requestId } from '../../storage/audit/request-id.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import { MAX_APPROVALS } from '../control-messages.js';
+import { paymentRequestOf } from '../validate-request.js';
 import { type DecidedRequests, holdersOfKey, policyOf, type StatementsContext } from './context.js';
 import type { Prohibitions } from './prohibitions.js';
 import { identitySchema, type StatementOf, type StatementRules } from './statement.js';
@@ -70,6 +73,7 @@ export interface CheckedApproval {
 
 interface RequestDecisions {
   readonly operation: string;
+  readonly isPaymentRequest: boolean;
   /** The approval policy that was in force when the request arrived. */
   readonly policy: ApprovalPolicy | undefined;
   /** Whether the request's approvals are written to the audit log. */
@@ -137,10 +141,15 @@ export class Decisions {
   open(
     id: string,
     operation: string,
-    asked?: { readonly from: PartyName; readonly facts: RequestSummaryFields },
+    asked?: {
+      readonly from: PartyName;
+      readonly facts: RequestSummaryFields;
+      readonly content?: OperationRequest;
+    },
   ): Disposable {
     const open: RequestDecisions = {
       operation,
+      isPaymentRequest: asked?.content !== undefined && paymentRequestOf(asked.content) !== undefined,
       policy: this.#context.policyApprovals.file.policy,
       isLogged: false,
     };
@@ -177,7 +186,23 @@ export class Decisions {
     const given = this.#open.get(id)?.given;
     return given === undefined
       ? []
-      : [...given.values()].filter(({ approval }) => !this.#whyInvalid(approval));
+      : [...given.values()].filter(({ approval }) => !this.#whyInvalid(id, approval));
+  }
+
+  /** Returns the hash of the policy in force that a new decision on the request signs. */
+  hashToSign(id: string): string {
+    const { hash, paymentHash } = policyOf(this.#context);
+    return this.#isPaymentRequest(id) ? paymentHash : hash;
+  }
+
+  /** Whether a decision on the request names `policy`, by a hash that this sort of request accepts. */
+  isUnder(policy: ApprovalPolicy, id: string, decision: Pick<PasskeyApproval, 'policy'>): boolean {
+    return isGivenUnder(policy, decision, this.#isPaymentRequest(id));
+  }
+
+  /** Like `checkPasskeyApproval`, under the policy in force. Stores nothing. */
+  verify(id: string, approval: PasskeyApproval): PartyName {
+    return checkPasskeyApproval(policyOf(this.#context), id, approval, this.#isPaymentRequest(id));
   }
 
   rejectionOf(id: string): CheckedApproval | undefined {
@@ -193,7 +218,7 @@ export class Decisions {
     const all: StatementOf<'approval'>[] = [];
     for (const id of ids)
       for (const { approval } of this.#open.get(id)?.given?.values() ?? [])
-        if (approval.policy === policyOf(this.#context).hash) all.push({ type: 'approval', id, approval });
+        if (this.isUnder(policyOf(this.#context), id, approval)) all.push({ type: 'approval', id, approval });
     return all;
   }
 
@@ -217,6 +242,14 @@ export class Decisions {
     });
   }
 
+  /** After a restart, a request is only in the audit log until its initiator sends it again. */
+  #isPaymentRequest(id: string): boolean {
+    return (
+      this.#open.get(id)?.isPaymentRequest ??
+      this.#context.audit.unfinished().get(id)?.request.paymentRequest !== undefined
+    );
+  }
+
   #storedRejection(from: PartyName, id: string): PasskeyApproval | undefined {
     return (
       this.#context.audit.begun(from).rejections.get(id) ?? this.#relayed.getIfIntact(id)?.message.approval
@@ -227,9 +260,9 @@ export class Decisions {
     return [...this.#predecessors].flatMap(([successor, ids]) => (ids.includes(id) ? successor : []));
   }
 
-  #whyInvalid(approval: PasskeyApproval): string | undefined {
+  #whyInvalid(id: string, approval: PasskeyApproval): string | undefined {
     if (approval.until <= this.#context.clock.now().getTime()) return 'it has expired';
-    if (approval.policy !== policyOf(this.#context).hash) return 'it names another approval policy';
+    if (!this.isUnder(policyOf(this.#context), id, approval)) return 'it names another approval policy';
     return this.#prohibitions.whyApprovalInvalid(approval);
   }
 
@@ -252,8 +285,8 @@ export class Decisions {
       new MpcError('FORBIDDEN', `the approval of ${person} does not count: ${why}`);
     if (approval.until - clock.now().getTime() > MAX_VALIDITY_MILLIS)
       throw invalidApprovalError('it would count for more than 31 days');
-    const console = checkPasskeyApproval(policyOf(this.#context), id, approval);
-    const why = this.#whyInvalid(approval);
+    const console = this.verify(id, approval);
+    const why = this.#whyInvalid(id, approval);
     if (why !== undefined) {
       if (sender === self) this.#prohibitions.prefer(person);
       throw invalidApprovalError(why);
@@ -262,7 +295,7 @@ export class Decisions {
     // Do not store a second approval from the same approver and console while the first is valid. It would
     // only fill the audit log. But if it comes from a peer, throw so that it is deferred and not lost: the
     // first one may be about to expire.
-    if (earlier !== undefined && !this.#whyInvalid(earlier.approval)) {
+    if (earlier !== undefined && !this.#whyInvalid(id, earlier.approval)) {
       if (sender === self) return false;
       throw invalidApprovalError('an earlier one still counts');
     }
@@ -299,7 +332,8 @@ export class Decisions {
     // A rejection names the version of the approval policy under which it was given. If that version was in
     // force when the request arrived, verify the rejection under it. The approver may have been removed from
     // the current policy while the rejection was in transit.
-    const policy = open?.policy?.hash === approval.policy ? open.policy : policyOf(this.#context);
+    const policy =
+      open?.policy && this.isUnder(open.policy, id, approval) ? open.policy : policyOf(this.#context);
     const console = checkRejection(policy, id, approval);
     if (open?.rejection !== undefined) return false;
     // A suspended approver cannot reject a policy change or an unfreeze. Otherwise a thief with a stolen

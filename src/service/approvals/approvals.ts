@@ -5,7 +5,6 @@
  */
 
 import type { CommandParams, CommandResult } from '../../api/schemas.js';
-import { checkPasskeyApproval } from '../../approvals/people/assertion.js';
 import type { Enrolment } from '../../approvals/people/enrolments.js';
 import { userOf } from '../../approvals/people/users.js';
 import type { Passkey } from '../../approvals/policy.js';
@@ -50,7 +49,7 @@ const describeViewers = (context: PublicContext): CommandResult<'approval-policy
 
 export function describeApprovalPolicy(
   { context, daemon }: DaemonView,
-  { limits, viewers }: CommandParams<'approval-policy'> = {},
+  { limits, viewers, next }: CommandParams<'approval-policy'> = {},
 ): CommandResult<'approval-policy'> {
   const { self, cluster, policyApprovals, statements } = context;
   const { file, people } = policyApprovals;
@@ -84,7 +83,9 @@ export function describeApprovalPolicy(
     budgets: limits
       ? unlessEmpty(policy?.budgets.flatMap((each) => budgetFiguresOf(context, policy, each)) ?? [])
       : undefined,
-    voids: limits ? unlessEmpty(voidedByChange({ context, daemon })) : undefined,
+    voids: limits
+      ? unlessEmpty(voidedByChange({ context, daemon }, next === undefined ? undefined : { text: next }))
+      : undefined,
     ignoredTotals: limits ? unlessEmpty([...context.limits.ignored]) : undefined,
     peers: partiesOf(cluster)
       .filter((name) => name !== self)
@@ -160,7 +161,7 @@ export function giveApproval(
   // not decoded it yet, or has replaced it with a request to another quorum.
   const request = approval.decision === 'rejected' ? undefined : openRequest(daemon, self, id);
   const { policy } = policyApprovals.file;
-  // The approver would sign the hash of an outdated policy, and the approval would count nowhere.
+  // The approver would sign the hash of an outdated policy, so the approval might count nowhere.
   if (request && daemon.exchange.mayHaveSuccessor(request.from))
     throw new MpcError('FORBIDDEN', `${self} has not caught up with the approval policy of ${request.from}`, {
       hint: 'approve at the console of another party, or try again later',
@@ -168,7 +169,7 @@ export function giveApproval(
   // The approval of a suspended approver can never count, so it is verified but not stored. The command still
   // succeeds and returns the state of the request, because applications do not expect an error here.
   if (request && policy && statements.suspended.has(approval.person))
-    checkPasskeyApproval(policy, id, approval);
+    statements.decisions.verify(id, approval);
   else statements.decide(id, approval);
   const decision =
     request === undefined || statements.decisions.rejectionOf(id)

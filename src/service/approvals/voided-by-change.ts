@@ -1,44 +1,112 @@
 /**
- * Says which approvals are void, and what a change of the approval policy would void. An approval counts only
- * under the policy that it was given under, and a proposal can replace only the policy that it names.
+ * Says which approvals are void, and what a change of the approval policy would do to the open requests. An
+ * approval counts only while the policy has the hash that it names, and a proposal can replace only the
+ * policy that it names.
  */
+import { parseAcceptedPolicy } from '../../approvals/parse.js';
+import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { joinedAbridged } from '../../approvals/wording.js';
+import { normalizedAddress } from '../../content/addresses.js';
 import { countOf } from '../../content/message-type.js';
-import { legible } from '../../core/untrusted.js';
+import { memoized } from '../../core/memoized.js';
+import { legible, quoted } from '../../core/untrusted.js';
+import type { PublicContext } from '../../daemon/context.js';
+import { approvalRequest, paymentRequestOf, type ValidRequest } from '../../daemon/validate-request.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
-import { listRequests } from '../open-requests.js';
+import { unlessFileFails } from '../../storage/files/files.js';
+import { rowStatesOf } from '../ledger/request-rows.js';
+import { findRequest, type ListedRequest, listRequests } from '../open-requests.js';
 import type { DaemonView, PublicParts } from '../parts.js';
 
 const MAX_LISTED = 10;
 const MAX_SUMMARY = 120;
 
+/** The console asks with each update of its page, so a proposal is parsed only once. */
+const proposedIn = memoized(
+  (proposal: { readonly text: string }): ApprovalPolicy =>
+    parseAcceptedPolicy(proposal.text, 'the new approval policy'),
+);
+
 /**
- * Returns a sentence for each request that is open at this party and would be affected. `proposal` is the id
- * of the change itself, if it is a request already.
+ * Returns a sentence for each request that is open at this party and would be affected. `change` is the id of
+ * an open proposal, or has the text of the next policy. Without it, the sentences cover any change. Throws
+ * `CONFIG` if the text is no valid policy.
  */
 export function voidedByChange(
-  { context: { self, statements }, daemon }: DaemonView,
-  proposal?: string,
+  { context, daemon }: DaemonView,
+  change?: string | { readonly text: string },
 ): string[] {
-  const affected = listRequests(daemon, self).flatMap(({ request, valid, commitState }) => {
-    const { id, operation, facts } = request;
-    if (id === proposal || commitState !== 'uncommitted') return [];
-    const people = new Set(statements.decisions.approvalsOf(id).map(({ approval }) => approval.person));
-    const isProposal = operation.name === 'approvals';
-    const summary = (valid?.messages.length === 1 ? valid.messages[0]! : facts).summary;
-    return isProposal || people.size > 0 ? { id, isProposal, people, summary } : [];
-  });
-  const sentences = affected.slice(0, MAX_LISTED).map(({ id, isProposal, people, summary }) => {
-    const named = `${id.slice(0, 16)} (${legible(summary, MAX_SUMMARY)})`;
-    return isProposal
-      ? `this change voids the open proposal ${named}`
-      : `this change voids the ${people.size === 1 ? 'approval' : 'approvals'} of ${joinedAbridged([...people])} for the request ${named}`;
-  });
-  const more = affected.length - sentences.length;
-  return more === 0
+  const proposal =
+    typeof change === 'string' ? findRequest(daemon, context.self, change)?.valid?.content : change;
+  const next = proposal !== undefined && 'text' in proposal ? proposedIn(proposal) : undefined;
+  const sentences = listRequests(daemon, context.self)
+    .filter(({ request, commitState }) => request.id !== change && commitState === 'uncommitted')
+    .flatMap((listed) => effectOn(context, listed, next) ?? []);
+  const more = sentences.length - MAX_LISTED;
+  return more <= 0
     ? sentences
-    : [...sentences, `this change also voids approvals or proposals in ${countOf(more, 'more request')}`];
+    : [...sentences.slice(0, MAX_LISTED), `this change also affects ${countOf(more, 'more request')}`];
 }
+
+function effectOn(
+  context: PublicContext,
+  { request, valid }: ListedRequest,
+  next: ApprovalPolicy | undefined,
+): string | undefined {
+  const { id, operation, facts, content } = request;
+  const { decisions } = context.statements;
+  const named = (): string =>
+    `${id.slice(0, 16)} (${legible((valid?.messages.length === 1 ? valid.messages[0]! : facts).summary, MAX_SUMMARY)})`;
+  if (operation.name === 'approvals') return `this change voids the open proposal ${named()}`;
+  const isPaymentRequest = paymentRequestOf(content) !== undefined;
+  if (isPaymentRequest && valid && next) {
+    const { failing, others } = unsignedRowsOf(context, valid, next);
+    if (failing.length > 0) {
+      const ids = joinedAbridged(failing.map((each) => quoted(each, 128)));
+      const rest = others === 0 ? '' : `; approvers are asked again for ${countOf(others, 'other payment')}`;
+      const [payments, addresses] =
+        failing.length === 1 ? ['payment', 'its address'] : ['payments', 'their addresses'];
+      return `this change fails the waiting ${payments} ${ids} of the request ${id.slice(0, 16)}, because it removes ${addresses}${rest}`;
+    }
+    if (wouldBeDenied(context, valid, next))
+      return `after this change, no rule allows the request ${named()}`;
+  }
+  const voided = decisions
+    .approvalsOf(id)
+    .filter(({ approval }) => !(next && decisions.isUnder(next, id, approval)));
+  const people = [...new Set(voided.map(({ approval }) => approval.person))];
+  if (people.length === 0) return undefined;
+  const verb = isPaymentRequest && next === undefined ? 'may void' : 'voids';
+  return `this change ${verb} the ${people.length === 1 ? 'approval' : 'approvals'} of ${joinedAbridged(people)} for the request ${named()}`;
+}
+
+/** Returns the ids of the unsigned rows whose address would leave the lists, and counts the other ones. */
+function unsignedRowsOf(
+  context: PublicContext,
+  { id, messages }: ValidRequest,
+  next: ApprovalPolicy,
+): { readonly failing: readonly string[]; readonly others: number } {
+  const { policy } = context.policyApprovals.file;
+  const isRemoved = ({ facts: { to = [] } }: ValidRequest['messages'][number]): boolean =>
+    to
+      .map((each) => normalizedAddress(each) ?? each)
+      .some((each) => policy?.names.has(each) && !next.names.has(each));
+  // The state of a row may have to be read from the disk, and most changes remove no address.
+  const states = messages.some(isRemoved) ? rowStatesOf(context, id) : [];
+  const unsigned = messages.filter((_, at) => (states[at]?.is ?? 'unsigned') === 'unsigned');
+  const failing = unsigned.filter(isRemoved).map(({ payment }) => payment!.id);
+  return { failing, others: unsigned.length - failing.length };
+}
+
+/** A change that keeps the approvals can still put a payee on hold, or take it off the list of its rule. */
+const wouldBeDenied = (
+  { policyApprovals }: PublicContext,
+  valid: ValidRequest,
+  next: ApprovalPolicy,
+): boolean =>
+  policyApprovals.isInForce &&
+  next.paymentHash === policyApprovals.file.policy?.paymentHash &&
+  unlessFileFails(() => policyApprovals.verdictOn(approvalRequest(valid), next))?.is === 'deny';
 
 /** Returns the last approval of each approver who has approved the request, but does not count any more. */
 export function voidedApprovalsOf(
@@ -57,9 +125,11 @@ export function voidedApprovalsOf(
 /** Says why an approval does not count any more. */
 export function whyVoid(
   { context }: Pick<PublicParts, 'context'>,
-  { person, policy, until }: AuditEventOf<'approval'>,
+  { id, person, policy, until }: AuditEventOf<'approval'>,
 ): string {
-  if (policy !== context.policyApprovals.file.policy?.hash) return 'the approval policy has changed';
+  const inForce = context.policyApprovals.file.policy;
+  if (!inForce || !context.statements.decisions.isUnder(inForce, id, { policy }))
+    return 'the approval policy has changed';
   return until <= context.clock.now().getTime()
     ? `the approval of ${person} has expired`
     : `${person} was suspended`;

@@ -69,7 +69,7 @@ export function challengeFor(
   const signed = {
     decision: 'decision' in input ? input.decision : 'approved',
     until: clock.now().getTime() + lifetimeOf(request ?? {}, settings),
-    policy: policy.hash,
+    policy: 'id' in input ? statements.decisions.hashToSign(input.id) : policy.hash,
     reason: 'id' in input && input.decision === 'rejected' ? reasonOf(input.reason) : undefined,
   } as const;
   const id = 'id' in input ? input.id : enrolmentId(input.person, input.passkey);

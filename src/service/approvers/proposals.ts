@@ -191,7 +191,12 @@ export function preview(call: ConsoleCall): ProposalPreview {
   const next = edited(proposerOf(call).policy, parse(editSchema, call.input), context, remarks);
   context.policyApprovals.checkNext(next);
   const { fields, marks } = context.policyApprovals.describeChange(next);
-  return { hash: hashOfContent(next), fields, marks, remarks: [...remarks, ...voidedByChange(call.service)] };
+  return {
+    hash: hashOfContent(next),
+    fields,
+    marks,
+    remarks: [...remarks, ...voidedByChange(call.service, { text: next })],
+  };
 }
 
 export function proposeChange(call: ConsoleCall): Promise<{ readonly id: string }> {

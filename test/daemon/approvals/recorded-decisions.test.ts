@@ -54,6 +54,19 @@ test('counts only unexpired approvals that were given under the policy in force'
     assert.match(faults, /without the approvals that its rule needs; "one person"/);
 });
 
+test('counts an approval under the payment hash only for a payment request, and only while that hash stays', () => {
+  const approval = recorded(decisionOf('ann', { policy: parseApprovalPolicy(FIRST.text, 'it').paymentHash }));
+  const payments = { ...REQUESTED, paymentRequest: { folders: [], without: [] } };
+  const faultsAfter = (next: AuditEvent) =>
+    faultsOf(FIRST, payments, approval, next, approvedBy('one person'));
+  assert.equal(faultsAfter(NEXT), '');
+  assert.match(
+    faultsAfter(fileWith({ rules: rules.slice(0, 1) })),
+    /without the approvals that its rule needs/,
+  );
+  assert.match(faultsOf(FIRST, REQUESTED, approval), /has decided under another approval policy$/);
+});
+
 test('reports a request that was approved by a rule that the policy does not have', () => {
   assert.match(
     faultsOf(FIRST, REQUESTED, approvedBy('nobody')),

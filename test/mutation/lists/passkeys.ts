@@ -33,7 +33,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'an approval under another approval policy counts',
     file: 'approvals/people/assertion',
-    edits: [['approval.policy !== policy.hash', 'false']],
+    edits: [['!isGivenUnder(policy, approval, isPaymentRequest)', 'false']],
     test: 'approvals/assertion',
     named: 'an approval is valid for only one request, decision, expiry and approval policy',
   },

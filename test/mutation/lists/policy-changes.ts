@@ -61,7 +61,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'audit verify does not check approvals',
     file: 'approvals/audit/recorded-approvals',
-    edits: [['checkPasskeyApproval(policy, id, approval)', "'alice'"]],
+    edits: [['checkPasskeyApproval(policy, id, approval, isPaymentRequest)', "'alice'"]],
     test: 'daemon/approvals/recorded-decisions',
     named: 'a forged decision',
   },
@@ -96,7 +96,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'audit verify counts an approval under another policy',
     file: 'approvals/audit/recorded-approvals',
-    edits: [['each.policy === policy.hash', 'true']],
+    edits: [['isGivenUnder(policy, each, true)', 'true']],
     test: 'daemon/approvals/recorded-decisions',
     named: 'counts only unexpired approvals that were given under the policy in force',
   },
@@ -148,5 +148,33 @@ export const mutants: readonly Mutant[] = [
     edits: [['checkPasskeyApproval(before, request, approval)', 'approval.person']],
     test: 'daemon/approvals/recorded-decisions',
     named: 'a policy change needs enough valid approvals under a rule for policy changes',
+  },
+  {
+    name: 'any request takes an approval under the payment hash',
+    file: 'approvals/people/assertion',
+    edits: [['isPaymentRequest && named', 'named']],
+    test: 'payments/policy-changes',
+    named: 'only a payment request takes the payment hash',
+  },
+  {
+    name: 'a payment request takes an approval under any policy',
+    file: 'approvals/people/assertion',
+    edits: [['named === policy.paymentHash', 'true']],
+    test: 'payments/policy-changes',
+    named: 'only a payment request takes the payment hash',
+  },
+  {
+    name: 'the payment hash leaves out the rules',
+    file: 'approvals/parse',
+    edits: [["['lists', 'budgets',", "['rules', 'lists', 'budgets',"]],
+    test: 'approvals/payment-hash',
+    named: 'and nothing else',
+  },
+  {
+    name: 'audit verify takes the payment hash for any request',
+    file: 'approvals/audit/recorded-approvals',
+    edits: [['open === undefined || open.request.paymentRequest !== undefined', 'true']],
+    test: 'daemon/approvals/recorded-decisions',
+    named: 'under the payment hash only for a payment request',
   },
 ];

@@ -16,7 +16,7 @@ export const mutants: readonly Mutant[] = [
   ...of('decisions', 'approvals/policy-approvals', [
     [
       'an approval is not checked',
-      'checkPasskeyApproval(policyOf(this.#context), id, approval)',
+      'this.verify(id, approval)',
       "'alice'",
       'refuses invalid approvals, each with a specific reason',
     ],
@@ -28,7 +28,7 @@ export const mutants: readonly Mutant[] = [
     ],
     [
       'an approver fills the log with approvals',
-      '!this.#whyInvalid(earlier.approval)',
+      '!this.#whyInvalid(id, earlier.approval)',
       'false',
       'repeated approvals by the same approver are recorded only once',
     ],
@@ -42,7 +42,7 @@ export const mutants: readonly Mutant[] = [
     ],
     [
       'an approval stays valid after a policy change',
-      'approval.policy !== policyOf(this.#context).hash',
+      '!this.isUnder(policyOf(this.#context), id, approval)',
       'false',
       'an approval becomes invalid when it expires, the policy changes, or its approver is',
     ],
@@ -485,7 +485,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a rejection in transit becomes invalid when its approver is removed',
     file: 'daemon/statements/decisions',
-    edits: [['open?.policy?.hash === approval.policy', 'false']],
+    edits: [['this.isUnder(open.policy, id, approval)', 'false']],
     test: 'daemon/approvals/rejections',
     named: 'a rejection that was in transit when its approver was removed counts, but a later one',
     hangs: true,

@@ -27,7 +27,7 @@ export function decisionAt(
   id: string,
   decided: Partial<PasskeyApproval> = {},
 ): PasskeyApproval {
-  const policy = daemon.context.policyApprovals.file.policy!.hash;
+  const policy = daemon.context.statements.decisions.hashToSign(id);
   const decision = { person, decision: 'approved', until: Date.now() + HOUR, policy, ...decided } as const;
   const { liftings } = daemon.context.statements.prohibitions.describe(person);
   return PEOPLE[person].approve(id, decision, { origin: originOf(daemon) }, liftings);
