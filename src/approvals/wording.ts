@@ -37,3 +37,6 @@ export const withThousandsSeparators = (amount: string): string =>
   amount.replace(/\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ','));
 
 export const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+
+/** Turns a sentence into the text of an error message, which has no full stop. */
+export const withoutFullStop = (sentence: string): string => sentence.replace(/\.$/, '');

@@ -91,7 +91,7 @@ export async function fullRequestId(
 }
 
 /**
- * Runs `ask` with the parameter `name`, which asks for further fields. A daemon of an older version, which may
+ * Runs `ask` with the parameter `name`, which asks for further fields. An older daemon, which may
  * still run during an upgrade, refuses that parameter. It is then asked again without it.
  */
 export const withParam = <N extends string, T>(

@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { COMMANDS, type CommandParams } from '../api/schemas.js';
-import { titled, withThousandsSeparators } from '../approvals/wording.js';
+import { titled, withoutFullStop, withThousandsSeparators } from '../approvals/wording.js';
 import { MpcError } from '../core/errors.js';
 import { ask, type ControlClientOptions } from '../endpoints/control/client.js';
 import type { DryRunAnswer } from '../service/dry-run/dry-run-answer.js';
@@ -25,7 +25,7 @@ export function reportDryRun(answer: DryRunAnswer, { json }: Pick<SharedOptions,
     throw new MpcError(
       'REJECTED',
       // The text above has begun with the cause.
-      json && answer.cause ? `${answer.cause}. The request would be denied` : 'the request would be denied',
+      json ? withoutFullStop(answer.summary) : 'the request would be denied',
       { hint: answer.hint },
     );
 }

@@ -14,7 +14,7 @@ export const oldBatchTitle = (summary: string): string => summary.split('. Keys:
  * - Or the list was truncated.
  */
 const OLD_RULES =
-  /(?<=does not take part: |the request any more: )(?!.*(?:denied by the approval policy: |closest rule )).*?: .*(?:\bthe key (?:\S+ )?is not |\bthe rule is for [a-z]+(?:;|$)|\.\.\.$).*/;
+  /(?<=does not take part: |the request any more: )(?!.*(?:denied by the approval policy|closest rule )).*?: .*(?:\bthe key (?:\S+ )?is not |\bthe rule is for [a-z]+(?:;|$)|\.\.\.$).*/;
 
 /**
  * Prepares the stored error of a request for a client, by removing any mention of approval rules for other

@@ -129,7 +129,7 @@ test('a budget caps what all rules together allow, until its month ends', () => 
 });
 
 test('a budget allows nothing by itself, and denies before approvers are asked', () => {
-  assert.equal(new Party(policyOf([{}], [])).sign(paying('1')), 'No rule allows it');
+  assert.equal(new Party(policyOf([{}], [])).sign(paying('1')), 'no rule covers this operation and key');
   const party = new Party(policyOf([{}, { name: 'tight', perDay: '2' }], [{ name: 'people', approvals: 2 }]));
   const waiting = party.judge(paying('2'));
   assert.equal(waiting.decision, 'waiting');
@@ -196,7 +196,7 @@ test('one matching recipient counts the whole amount, also on hold, and so does 
 test('an unknown amount is denied, unless it takes a payment back', () => {
   const party = new Party(policyOf([{ assets: DOLLARS }]));
   const unknown = { asset: 'USDC', amount: undefined };
-  assert.equal(party.sign(paying('', unknown)), 'The budget "cap" cannot count the amount');
+  assert.equal(party.sign(paying('', unknown)), 'the budget "cap" cannot count the amount');
   const revocation = { ...unknown, type: 'CancelAuthorization', function: 'cancelAuthorization' };
   assert.equal(party.sign(paying('', revocation)), 'anything');
 });
@@ -312,9 +312,9 @@ test("a payee's name stands for all its addresses, and keeps their holds", () =>
   const tests = [{ name: 'sample', request, expect: 'approved' }];
   const party = new Party(policyOf([], [{ name: 'pay', to: [name] }], { lists, tests }));
   const causes = (): string[] => [BOB, ROUTER, STRANGER].map((to) => party.sign(paying('1', { to: [to] })));
-  assert.deepEqual(causes(), ['pay', 'The recipient is on hold', 'The recipient is not allowed']);
+  assert.match(causes().join('; '), /^pay; the recipient \w+ is on hold .*; the recipient \w+ is not /);
   party.now = new Date('2026-03-03T00:00:00Z');
-  assert.deepEqual(causes(), ['pay', 'pay', 'The recipient is not allowed']);
+  assert.match(causes().join('; '), /^pay; pay; the recipient \w+ is not /);
   assert.equal(evaluateTest(party.policy, party.policy.tests[0]!).decision, 'approved');
 });
 
@@ -334,10 +334,10 @@ test('a denial begins with how much the nearest limit allows', () => {
     party.sign(paying(amount!, { fee })),
   );
   assert.deepEqual(causes, [
-    'Over the limit for one request: at most 2 ETH',
+    'the amount 3 ETH exceeds the limit of 2 ETH',
     "Over today's limit: 1.5 ETH left",
     "Over this month's limit: 1 ETH left",
-    'Over the limit for the fee: at most 0.1 ETH',
+    'the fee 0.2 ETH exceeds the limit of 0.1 ETH',
     "Over today's limit for fees: 0.099 ETH left",
   ]);
 });

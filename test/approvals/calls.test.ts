@@ -458,11 +458,11 @@ test("a denial first names the rule for the request's contract, even if other ru
   ]);
   assert.match(
     whyNotBy(policy, [call({ value: '2' })]),
-    /^Too much coin is attached; closest rule "rule 2": the attached coin 2 ETH exceeds the limit of 1 ETH; there is no argument to\. Next rule "rule 1": the contract \w+ is not \w+$/,
+    /^the attached coin 2 ETH exceeds the limit of 1 ETH \(closest rule "rule 2"\)$/,
   );
   assert.equal(
     whyNotBy(policyOf([{ operation: 'refresh' }]), [call()]),
-    'No rule allows it; no rule covers this operation and key',
+    'no rule covers this operation and key',
   );
 });
 
@@ -520,7 +520,7 @@ test("a denial first names the rule for the contract, and says what the contract
   ]);
   assert.match(
     whyNotBy(policy, [call()]),
-    /^No rule covers this asset; closest rule "rule 1": the asset is not known: the entry of deposit in contracts names none; there is no recipient\. Next rule "rule 0"/,
+    /^the asset is not known: the entry of deposit in contracts names none \(closest rule "rule 1"\)$/,
   );
   assert.equal(
     said({ ...CALLS, ...limited }, call({ asset: 'ETH', amount: '5' })),

@@ -14,6 +14,7 @@ import {
   approverRefusal,
   policyRefusal,
   type Refusal,
+  reasonOf,
   refusalError,
   refusalSchema,
 } from '#src/daemon/approvals/refusal.js';
@@ -44,32 +45,45 @@ function judged(
   const file = policyFile();
   const lists = { ...file.lists, held: [{ address: STRANGER, notBefore: '2027-01-01T00:00:00Z' }] };
   const policy = readApprovalPolicy(JSON.stringify({ ...file, lists, rules }), 'approvals.json');
-  return evaluatePolicy(policy, request, given, { now: new Date('2026-06-01T03:00:00Z'), spent: () => '0' });
+  return evaluatePolicy(policy, request, given, { now: new Date('2026-06-01T03:00:00Z'), spent: () => '1' });
 }
 
 const errorOf = (refusal: Refusal, party = 'bob'): MpcError =>
   refusalError(party, refusalSchema.parse(refusal), REQUEST);
 
-test('a denial names the closest rule, what failed, and what to do', () => {
+test('a denial is one sentence with its cause and the closest rule, and one remedy', () => {
   const { message, hint } = errorOf(policyRefusal(judged([{ name: 'texts', kind: 'text' }, ETHER])));
   assert.equal(
     message,
-    `bob refused the request: The recipient is not allowed. It is denied by the approval policy: closest rule "ether": the recipient ${STRANGER} is not on the list payees; the amount 2 ETH exceeds the limit of 1 ETH`,
+    `bob refused the request: the recipient ${STRANGER} is not on the list payees, so the request is denied by the approval policy (closest rule "ether")`,
   );
   assert.equal(
     hint,
-    `check the recipient; ask for a smaller amount; to allow the recipient: ecdsa-mpc approvals add-payee ${STRANGER} NAME --list payees`,
+    `once you have checked the recipient, allow it: ecdsa-mpc approvals add-payee ${STRANGER} NAME --list payees`,
   );
   const many = policyRefusal(judged([...'abcdefgh'].map((name) => ({ ...ETHER, name }))));
-  assert.equal(errorOf(many).message.match(/ rule "/g)?.length, 3);
+  assert.equal(errorOf(many).message.match(/ rule "/g)?.length, 1);
+  assert.deepEqual(
+    many.rules.map(({ failures }) => failures.map(({ field }) => field).join()),
+    Array(3).fill('to,amount'),
+  );
+});
+
+test('a recorded denial is whole for a long rule, and keeps its end whatever the cause', () => {
+  const [name, to] = ['r'.repeat(80), [...'12345'].map((digit) => `0x${digit.repeat(40)}`)];
+  const denial = policyRefusal(judged([{ ...ETHER, name, to }]));
+  const end = `, so the request is denied by the approval policy (closest rule "${name}")`;
+  assert.equal(reasonOf(denial), `the recipient ${STRANGER} is not allowed${end}`);
+  assert.ok(reasonOf({ ...denial, cause: 'long '.repeat(60) }).endsWith(`...${end}`));
 });
 
 test('the closest rule is the one that was written for the request, wherever it is in the file', () => {
   const suppliers = { ...ETHER, name: 'suppliers', amount: '5' };
   const petty = { ...ETHER, name: 'petty', to: undefined };
   for (const [fields, hint] of [
-    [{ perDay: '1' }, /^ask for less, or wait until/],
-    [{ perDay: '1', to: undefined }, /^ask for less, or wait until/],
+    [{ perDay: '2' }, /^ask again when earlier requests have left the 24-hour limit$/],
+    [{ perMonth: '2' }, /^ask again next month$/],
+    [{ perDay: '1', to: undefined }, /^ask for a smaller amount$/],
     [
       { perDay: '1', perMonth: '1', hours: { from: '08:00', to: '18:00', zone: 'UTC' } },
       /^ask again during the hours/,
@@ -89,11 +103,15 @@ test('a denial reveals nothing about other keys and clients', () => {
     { name: 'secret', key: 'reserve' },
     { name: 'secret too', key: 'reserve', operation: 'refresh' },
   ];
-  assert.deepEqual(policyRefusal(judged(others)), { type: 'policy', cause: 'No rule allows it', rules: [] });
+  assert.deepEqual(policyRefusal(judged(others)), {
+    type: 'policy',
+    cause: 'no rule covers this operation and key',
+    rules: [],
+  });
   const shared = policyRefusal(
     judged([{ name: 'both', key: ['shop', 'reserve'], from: 'alice', client: 'payroll' }]),
   );
-  assert.match(errorOf(shared).message, /"both": the rule is for other clients$/);
+  assert.match(errorOf(shared).message, /: the rule is for other clients, so .*"both"\)$/);
 });
 
 test('a peer cannot inject its own text or addresses into the command that a hint suggests', () => {

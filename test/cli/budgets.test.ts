@@ -114,25 +114,25 @@ test('`pay` warns if waiting payments need the same budget', async () => {
 
 test('a denial by a limit or a budget begins with its cause', async () => {
   for (const [amount, to, cause] of [
-    ['2.5', OFFICE, "Over today's limit: 2 ETH left. "],
-    ['3.5', 'Acme Ltd', `Over this month's budget "ether": 3 ETH left. `],
+    ['2.5', OFFICE, "Over today's limit: 2 ETH left"],
+    ['3.5', 'Acme Ltd', `Over this month's budget "ether": 3 ETH left`],
   ] as const) {
     const dry = await run(...pay(amount, `big-${amount}`, to), '--dry-run');
     assert.ok(dry.stdout.startsWith(cause) && !dry.stdout.includes('would be charged'), dry.stdout);
     for (const [{ status, stderr }, subject] of [
-      [dry, ''],
+      [dry, `payment "big-${amount}": `],
       [await run(...pay(amount, `big-${amount}`, to)), `payment "big-${amount}" has failed: `],
       [await run('pay', fileOf(to, amount)), 'rows.csv, row 2: '],
     ] as const) {
       assert.equal(status, 4);
-      assert.ok(stderr.includes(`ecdsa-mpc: ${subject}${cause}`), stderr);
+      assert.ok(stderr.includes(`ecdsa-mpc: ${subject}`) && stderr.includes(`: ${cause}`), stderr);
     }
   }
   const together = await run('pay', fileOf('Bolt', '1', '0.9', '0.85', '0.5'), '--dry-run');
   assert.match(together.stdout, /^Over this month's budget/);
   assert.match(
     together.stderr,
-    /^ecdsa-mpc: Over this month's budget "ether": 0\.25 ETH left\. .* after the other/,
+    /^ecdsa-mpc: payment .*, after the other payments: Over this month's budget "ether": 0\.25 ETH left/,
   );
 });
 
@@ -159,10 +159,10 @@ test('`approvals check` tries a payment, with the totals of a daemon or without 
       '--to=Acme Ltd',
       '--chain=base',
     ],
-    [4, /^The recipient is not allowed\. /m, '250', 'USDC', `--to=0x${'36'.repeat(20)}`, '--chain=base'],
+    [4, /^The recipient 0x3636\w+ is not /m, '250', 'USDC', `--to=0x${'36'.repeat(20)}`, '--chain=base'],
     [0, /"sol" applies/, '1', 'SOL', '--to=Shop'],
     [0, /"btc" applies/, '1', 'BTC', '--to=Cold store'],
-    [4, /^Over today's limit: 1 BTC left\. (?!.*Over today)/ms, '1.1', 'BTC', '--to=Cold store'],
+    [4, /^Over today's limit: 1 BTC left, (?!.*Over today)/ms, '1.1', 'BTC', '--to=Cold store'],
     [2, /"USDC" is on several chains/, '250', 'USDC', '--to=Acme Ltd'],
     [2, /"Shop" has no address on Bitcoin/, '1', 'BTC', '--to=Shop'],
     [2, /more than the 8 decimal places/, '0.000000001', 'BTC', '--to=Cold store'],

@@ -159,7 +159,7 @@ test('pays tokens to a new account and to an existing one, up to the daily limit
   assert.equal(tokensOf(PAYEE), 9_000_000n);
   await assert.rejects(
     key.sign({ kind: 'solana', message: recent(usdc(PAYEE, 2e6)) }),
-    /would make 11 \w+ in 24 hours/,
+    /Over today's limit: 1 \w+ left/,
   );
 });
 

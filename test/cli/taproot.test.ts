@@ -266,7 +266,7 @@ test('rules check the recipient, and the daily spend total excludes the change o
   await assert.rejects(signPsbt(toStranger, key), /the recipient bcrt1p\w+ is not/);
   await assertPays();
   await assertPays();
-  await assert.rejects(signPsbt(await draft(), key), /would make 0\.0021 tBTC in 24 hours/);
+  await assert.rejects(signPsbt(await draft(), key), /Over today's limit: 0\.0001 tBTC left/);
 });
 
 test('the audit logs agree', async () => {

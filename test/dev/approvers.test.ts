@@ -111,7 +111,7 @@ test('sign --dry-run and approvals check give the same answer, and record nothin
     [0, /would be allowed without approvers/, '--key=solana', ...payment],
     [
       4,
-      /^Over the limit for one request: at most 1 SOL\. .*would be denied.*"small" does not apply.*1\.2/s,
+      /^The amount 1\.2 SOL exceeds the limit of 1 SOL, .*would be denied.*"small" does not apply.*1\.2/s,
       '--key=solana',
       ...payment,
       ...payment,

@@ -36,7 +36,7 @@ test('a used-up budget denies new payments at every party, and an approved row w
   ] as const) {
     await cluster.pay(self, `denied at ${self}`, amount);
     const { reason } = await cluster.reaches(self, `denied at ${self}`, 'failed');
-    assert.match(reason!, /^Over this month's budget "ether": 0\.5 ETH left\./);
+    assert.match(reason!, /^Over this month's budget "ether": 0\.5 ETH left/);
   }
   const payments = ['a', 'b'].map((id) => ({ id, amount: '0.3', asset: 'ETH', to: ACME }));
   await assert.rejects(cluster.run('alice', 'pay', { payments }), {

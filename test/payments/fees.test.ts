@@ -152,7 +152,10 @@ test('the present rules apply to a replacement, and the rise of its fee counts a
   const cluster = await sentPayroll({}, [{ ...PAYROLL, feesPerDay: '0.006' }]);
   cluster.ledger.baseFee = 100n * GWEI;
   await cluster.pass(30_000);
-  assert.match((await cluster.get('alice', 'row-1')).reason!, /the rules deny higher ones: .*in 24 hours/);
+  assert.match(
+    (await cluster.get('alice', 'row-1')).reason!,
+    /the rules deny higher ones: Over today's limit/,
+  );
   assert.equal(recordsOf(cluster.daemons, 'bob', 'signing').length, 1);
 });
 

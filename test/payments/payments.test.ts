@@ -296,11 +296,7 @@ test('several payments share requests, none is made if one is wrong, and a secon
       'DISAGREEMENT',
       /^payment "row-0": the id "row-0" belongs to a payment of 1 USDC/,
     ],
-    [
-      { ...three, to: `0x${'36'.repeat(20)}` },
-      'REJECTED',
-      /^payment "row-2": The recipient is not allowed\. /,
-    ],
+    [{ ...three, to: `0x${'36'.repeat(20)}` }, 'REJECTED', /^payment "row-2": the recipient \w+ is not /],
     [{ ...three, amount: '999' }, 'USAGE', /these payments need 1001 USDC/],
   ] as const)
     await assert.rejects(pay([two!, wrong]), { code, message });
@@ -328,8 +324,8 @@ test('a call is divided where the rules would deny one request, and its parts co
   const tooMuch = rows('0', '0', '0', '90', '20').slice(3);
   assert.deepEqual((await plan(tooMuch)).slice(1), ['60+0.4 waiting', '90 waiting', '20 rejected']);
   for (const [more, message] of [
-    [tooMuch, /^payment "row-4": Over today's limit: 10 USDC left\. .*260 USDC.*after the other payments/],
-    [['a', 'b', 'c'].map(coin), /^payment "c": Over today's limit: 0 ETH left\. .*after the other payments/],
+    [tooMuch, /^payment "row-4": Over today's limit: 10 USDC left.*after the other payments/],
+    [['a', 'b', 'c'].map(coin), /^payment "c": Over today's limit: 0 ETH left.*after the other payments/],
   ] as const)
     await assert.rejects(cluster.run('alice', 'pay', { payments: [...payments, ...more] }), { message });
 

@@ -167,7 +167,7 @@ test('approved rows wait for room in a limit, which counts their real fees and n
   await cluster.reaches('alice', 'other', 'paid');
   cluster.approve(first);
   for (const id of ['row-0', 'row-2']) await cluster.reaches('alice', id, 'paid');
-  await waitsWith(cluster, 'row-1', /^waits for a limit: .*would make 11 USDC in 24 hours/);
+  await waitsWith(cluster, 'row-1', /^waits for a limit: Over today's limit: 0 USDC left/);
   await assertAgreement(cluster.daemons, true);
 });
 

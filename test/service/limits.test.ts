@@ -154,7 +154,8 @@ test('a denial names the party whose figure has used the limit up, and ends once
   await isUsed('1000');
   await assert.rejects(pay('1', ['alice', 'bob']), {
     code: 'REJECTED',
-    message: /^Over today's limit: 0 ETH left\. Of the total, charlie reports 1000\. It is denied by/,
+    message:
+      /^Over today's limit: 0 ETH left \(of the total, charlie reports 1000\), so the request is denied by/,
   });
   assert.equal(
     limitLines(await run('alice', 'approval-policy'))[1],

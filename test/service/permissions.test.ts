@@ -323,6 +323,6 @@ test('the reason of a rejection names no other key', async () => {
     (await new ClientSession(context, client).ask('sign', asked)).outcome,
   );
   assert.equal(code, 'REJECTED');
-  assert.match(message, /^bob refused the request: .*"texts": the message type bytes is not text/);
+  assert.match(message, /^bob refused the request: the message type bytes is not text.*"texts"/);
   assert.doesNotMatch(message, /treasury|vault|reserve/);
 });

@@ -116,7 +116,7 @@ export function budgetFailures(policy: ApprovalPolicy, judged: Judged): Conditio
     const name = titled(budget.name);
     if (charges.some(({ units }) => units === undefined)) {
       const reason = `the amount is not known, so the budget ${name} cannot count it`;
-      failures.push({ field: 'budget', reason, cause: `The budget ${name} cannot count the amount` });
+      failures.push({ field: 'budget', reason, cause: `the budget ${name} cannot count the amount` });
       continue;
     }
     const raise = raiseOf(budget, charges, judged);
@@ -131,6 +131,7 @@ export function budgetFailures(policy: ApprovalPolicy, judged: Judged): Conditio
         cause: `Over ${period === 'day' ? "today's" : "this month's"} budget ${name}: ${text(left)} left`,
         total: { rule: budget.name, sum: 'budget', period },
         left,
+        isTooLarge: raise > most,
       });
     }
   }

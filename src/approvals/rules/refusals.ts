@@ -8,7 +8,7 @@ import { ruleOperationOf } from '../../config/operations.js';
 import { larger, unitsOf } from '../../content/amount.js';
 import type { Rule } from '../policy.js';
 import type { TotalKey } from '../spending/spend-entries.js';
-import { allows, asAddress, distinct, mustBeOne, type Refusal } from './comparisons.js';
+import { allows, asAddress, distinct, mustBeOne, type Refusal, shown } from './comparisons.js';
 import type { ConditionContext } from './condition.js';
 import { CONTENT_ROWS, type ConditionName, REQUEST_ROWS } from './conditions.js';
 import { withUnit } from './limit-conditions.js';
@@ -18,11 +18,13 @@ export interface ConditionFailure {
   readonly is?: Exclude<Refusal, string>['is'];
   /** The field of the rule that is not met. `notBefore` is the field of a recipient that is on hold. */
   readonly field: ConditionName | 'operation' | 'approvals' | 'notBefore' | 'budget';
-  /** The sentence with which a denial begins, if it says more than the field does. */
+  /** The words with which a denial begins, if they are shorter or clearer than `reason`. */
   readonly cause?: string | undefined;
   /** The total that has too little room, and how much it has. */
   readonly total?: TotalKey | undefined;
   readonly left?: bigint | undefined;
+  /** Whether the request alone exceeds the whole limit of that total, so that waiting does not help. */
+  readonly isTooLarge?: boolean | undefined;
   /**
    * Set if the rule refuses a recipient, and would accept it if `address` were added to the policy's list
    * `list`.
@@ -51,16 +53,14 @@ export function* contentRefusals(
   for (const { field, refusals } of rows) {
     let isFirst = true;
     for (const refusal of refusals(rule[field], judged)) {
-      const payee = isFirst && field === 'to' ? unlistedPayee(rule, judged) : undefined;
-      yield { ...failureOf(field, refusal), payee, ...excessOf(rule, field, judged) };
+      const recipient = isFirst && field === 'to' ? refusedRecipient(rule, judged) : undefined;
+      yield { ...failureOf(field, refusal), ...recipient, ...excessOf(rule, field, judged) };
       isFirst = false;
     }
   }
 }
 
 const LIMITS = {
-  amount: { sum: 'amount', period: undefined, text: 'the limit for one request' },
-  fee: { sum: 'fee', period: undefined, text: 'the limit for the fee' },
   feesPerFile: { sum: 'fee', period: undefined, text: 'the limit for the fees of one file' },
   perDay: { sum: 'amount', period: 'day', text: "today's limit" },
   perMonth: { sum: 'amount', period: 'month', text: "this month's limit" },
@@ -72,10 +72,11 @@ function excessOf(
   rule: Rule,
   field: ConditionName,
   judged: ConditionContext,
-): Pick<ConditionFailure, 'cause' | 'total' | 'left'> {
+): Pick<ConditionFailure, 'cause' | 'total' | 'left' | 'isTooLarge'> {
   if (!(field in LIMITS)) return {};
   const [{ sum, period, text }, limit] = [LIMITS[field as keyof typeof LIMITS], rule[field] as string];
-  if (judged.totals()[sum] === undefined) return { cause: `The ${sum} is not known` };
+  const { [sum]: units, counted } = judged.totals();
+  if (units === undefined) return {};
   if (period === undefined)
     return { cause: `Over ${text}: at most ${withUnit(unitsOf(limit), sum, judged)}` };
   const left = larger(0n, unitsOf(limit) - unitsOf(judged.spent(rule.name, sum, period)));
@@ -83,18 +84,27 @@ function excessOf(
     cause: `Over ${text}: ${withUnit(left, sum, judged)} left`,
     total: { rule: rule.name, sum, period },
     left,
+    isTooLarge: units - counted[sum] > unitsOf(limit),
   };
 }
 
-function unlistedPayee({ to }: Rule, { parts, lists }: ConditionContext): ConditionFailure['payee'] {
-  const list = to?.find((text) => text.startsWith('@') && lists.has(text.slice(1)))?.slice(1);
-  if (list === undefined) return undefined;
+function refusedRecipient(
+  { to = [] }: Rule,
+  { parts, lists }: ConditionContext,
+): Pick<ConditionFailure, 'payee' | 'cause'> {
+  const list = to.find((text) => text.startsWith('@') && lists.has(text.slice(1)))?.slice(1);
   for (const { facts, own } of parts)
-    for (const address of distinct(facts.to ?? []))
-      if (!isEmpty(mustBeOne('recipient', address, to, lists, asAddress, own)))
-        // A recipient that is on hold is in a list already.
-        return allows(to!, address, lists, asAddress) ? undefined : { address, list };
-  return undefined;
+    for (const address of distinct(facts.to ?? [])) {
+      if (isEmpty(mustBeOne('recipient', address, to, lists, asAddress, own))) continue;
+      // A recipient that is on hold is in a list already.
+      if (allows(to, address, lists, asAddress)) return {};
+      return {
+        payee: list === undefined ? undefined : { address, list },
+        // The reason spells out the allowed addresses, and more than two are too long for one sentence.
+        cause: to.length > 2 ? `the recipient ${shown(address)} is not allowed` : undefined,
+      };
+    }
+  return {};
 }
 
 export const isEmpty = (refusals: Iterable<unknown>): boolean =>

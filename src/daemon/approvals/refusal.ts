@@ -9,7 +9,6 @@ import type { PasskeyApproval } from '../../approvals/people/assertion.js';
 import { approverField } from '../../approvals/people/enrolments.js';
 import type { ConditionFailure } from '../../approvals/rules/refusals.js';
 import type { PolicyEvaluation } from '../../approvals/rules/rules.js';
-import { capital } from '../../approvals/wording.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { legible, quotedText } from '../../core/untrusted.js';
 import type { DecodedItem } from '../../party/operation.js';
@@ -35,13 +34,9 @@ const REMEDIES: Readonly<Record<ConditionFailure['field'], string>> = {
   ...sameRemedyFor('ask again after the hold has ended', 'notBefore'),
   ...sameRemedyFor('ask for a smaller amount', 'amount', 'value'),
   ...sameRemedyFor('lower the fee', 'fee', 'feesPerFile'),
-  ...sameRemedyFor(
-    'ask for less, or wait until earlier requests have left the 24-hour limit',
-    'perDay',
-    'feesPerDay',
-  ),
-  ...sameRemedyFor('ask for less, or wait for the next month', 'perMonth', 'monthZone'),
-  ...sameRemedyFor('ask for less, or see when the budget has room: ecdsa-mpc approvals show', 'budget'),
+  ...sameRemedyFor('ask again when earlier requests have left the 24-hour limit', 'perDay', 'feesPerDay'),
+  ...sameRemedyFor('ask again next month', 'perMonth', 'monthZone'),
+  ...sameRemedyFor('see when the budget has room: ecdsa-mpc approvals show', 'budget'),
   ...sameRemedyFor('ask for a shorter lifetime', 'days', 'minutes'),
   ...sameRemedyFor('create a stronger key, such as P-256 or RSA with 3072 bits', 'weakKey'),
   ...sameRemedyFor('see who can approve: ecdsa-mpc approvals show', 'approvals'),
@@ -54,26 +49,6 @@ const REMEDIES: Readonly<Record<ConditionFailure['field'], string>> = {
   ),
 };
 
-/** The sentence with which a denial begins, unless the failure has one of its own. */
-const CAUSES: { readonly [K in ConditionFailure['field']]?: string } = {
-  from: 'This party may not ask for it',
-  client: 'This client may not ask for it',
-  hours: 'It is outside the allowed hours',
-  to: 'The recipient is not allowed',
-  notBefore: 'The recipient is on hold',
-  value: 'Too much coin is attached',
-  days: 'The lifetime is not allowed',
-  minutes: 'The lifetime is not allowed',
-  approvals: 'It lacks the approvals that it needs',
-  kind: 'No rule covers this message type',
-  chain: 'No rule covers this chain',
-  asset: 'No rule covers this asset',
-  account: 'No rule covers the paying account',
-  contract: 'No rule covers this contract',
-  function: 'No rule covers this function',
-  allow: 'The message has a risk that no rule allows',
-};
-
 const reason = z.string().max(MAX_TEXT);
 /**
  * A recipient that is missing from the address list `list` of the approval policy. The patterns are strict,
@@ -84,6 +59,7 @@ const failure = z.strictObject({
   field: z.enum(Object.keys(REMEDIES) as ConditionFailure['field'][]),
   reason,
   payee: payee.exactOptional(),
+  isTooLarge: z.literal(true).exactOptional(),
 });
 
 export const refusalSchema = z.discriminatedUnion('type', [
@@ -93,7 +69,7 @@ export const refusalSchema = z.discriminatedUnion('type', [
    */
   z.strictObject({
     type: z.literal('policy'),
-    /** The nearest cause, in one or two sentences without the last full stop. */
+    /** The first failure of the closest rule, as the words with which the denial begins. */
     cause: reason,
     /** Set only for a batch operation on many keys: the key for which no rule allows the operation. */
     key: reason.exactOptional(),
@@ -130,25 +106,30 @@ type Denial = Extract<Refusal, { type: 'policy' }>;
 export const dependsOnRules = ({ type }: Refusal): boolean =>
   type === 'policy' || type === 'check' || type === 'not-holder';
 
-function causeOf({ nearest: [rule] }: PolicyEvaluation): string {
-  const [failed] = rule?.failures ?? [];
-  if (failed === undefined) return 'No rule allows it';
-  return failed.cause ?? CAUSES[failed.field] ?? capital(failed.reason);
+/** The other clients that a rule names stay hidden. They may belong to applications that use other keys. */
+const publicReasonOf = (failed: ConditionFailure): string =>
+  failed.field === 'client' ? 'the rule is for other clients' : failed.reason;
+
+function causeOf({ nearest: [rule], key }: PolicyEvaluation): string {
+  if (rule === undefined) return `no rule covers this operation and ${key ? `the key ${key}` : 'key'}`;
+  const [failed] = rule.failures;
+  if (failed === undefined) return 'no rule allows all of it';
+  if (failed.field === 'approvals') return `approvals are missing (${failed.reason})`;
+  return failed.cause ?? publicReasonOf(failed);
 }
 
-/** `remark` is a sentence that follows the cause. */
+/** `remark` follows the cause in brackets. */
 export const policyRefusal = (judgement: PolicyEvaluation, remark?: string): Denial => ({
   type: 'policy',
-  cause: legible(causeOf(judgement), MAX_TEXT / 2) + (remark ? `. ${legible(remark, MAX_TEXT / 2 - 2)}` : ''),
+  cause: legible(causeOf(judgement) + (remark ? ` (${remark})` : ''), MAX_TEXT),
   ...(judgement.key && { key: judgement.key }),
   rules: judgement.nearest.slice(0, MAX_RULES).map(({ rule, failures }) => ({
     rule,
     failures: failures.slice(0, MAX_FAILURES).map((failed) => ({
       field: failed.field,
-      // Do not reveal which other clients the rule names. They may belong to applications that use other
-      // keys.
-      reason: failed.field === 'client' ? 'the rule is for other clients' : legible(failed.reason, MAX_TEXT),
+      reason: legible(publicReasonOf(failed), MAX_TEXT),
       ...(failed.payee && payee.safeParse(failed.payee).success && { payee: failed.payee }),
+      ...(failed.isTooLarge && { isTooLarge: true }),
     })),
   })),
 });
@@ -163,7 +144,8 @@ export const approverRefusal = (rejection: {
 });
 
 /** Returns the refusal as one line of text, for audit records and events. */
-export const reasonOf = (refusal: Refusal): string => legible(textOf(refusal), MAX_TEXT);
+export const reasonOf = (refusal: Refusal): string =>
+  legible(refusal.type === 'policy' ? denialText(refusal, 'is', MAX_TEXT) : textOf(refusal), MAX_TEXT);
 
 /**
  * Explains why the approval policy does not allow a request. The text is meant to follow a colon in an error
@@ -174,22 +156,29 @@ export function whyNot(verdict: {
   readonly refusal?: Refusal;
 }): string {
   const denial = verdict.refusal?.type === 'policy' ? verdict.refusal : policyRefusal(verdict.judgement);
-  return legible(`${denial.cause}; ${rulesText(denial)}`, MAX_TEXT);
+  return denial.cause + ruleText(denial);
 }
 
 function textOf(refusal: Refusal): string {
   if (refusal.type === 'person')
     return `rejected by ${refusal.person}${refusal.reason && `: ${quotedText(refusal.reason, 2 * MAX_TEXT)}`}`;
   if (refusal.type !== 'policy') return refusal.reason;
-  return `${refusal.cause}. It is denied by the approval policy: ${rulesText(refusal)}`;
+  return denialText(refusal, 'is');
 }
 
-function rulesText({ key, rules }: Denial): string {
-  if (rules.length === 0) return `no rule covers this operation and ${key ? `the key ${key}` : 'key'}`;
-  const texts = rules.map(
-    ({ rule, failures }) => `${quotedText(rule)}: ${failures.map((failed) => failed.reason).join('; ')}`,
-  );
-  return `closest rule ${key ? `for the key ${key}, ` : ''}${texts.join('. Next rule ')}`;
+/**
+ * Returns a denial as one sentence, without the full stop. Programs look for the words "denied by the
+ * approval policy", so only the cause is shortened to fit `max`.
+ */
+export function denialText(denial: Denial, verb: 'is' | 'would be', max = 2 * MAX_TEXT): string {
+  const end = `, so the request ${verb} denied by the approval policy${ruleText(denial)}`;
+  return legible(denial.cause, Math.max(max - end.length, MAX_TEXT / 3)) + end;
+}
+
+/** A budget restricts all rules alike, and the cause has its name. */
+function ruleText({ key, rules: [closest] }: Denial): string {
+  if (closest === undefined || closest.failures[0]?.field === 'budget') return '';
+  return ` (closest rule ${quotedText(closest.rule)}${key ? `, for the key ${key}` : ''})`;
 }
 
 /** The parts of a refused request that `refusalError` needs, as the initiator has decoded them. */
@@ -242,22 +231,18 @@ function hintOf(
     !terms.content &&
     failures.some(({ field }) => field === 'to' || field === 'asset')
   )
-    return `cancel it at the party that has sent it, while its signers are running, or let a rule allow the recipient "@own" for the chain's coin; ${proposeHint(from)}`;
+    return 'cancel it at the party that has sent it, while its signers are running';
+  const [failed] = failures;
+  if (failed === undefined) return proposeHint(from);
+  if (failed.isTooLarge) return failed.field === 'feesPerDay' ? REMEDIES.fee : REMEDIES.amount;
   // Suggest the command `add-payee` only for an address that this request really pays. Otherwise a peer could
   // make the hint recommend an address of the peer's own choice.
   const recipients = messages
     .flatMap((read) => [read, ...(read.calls ?? [])])
     .flatMap(({ facts }) => facts.to ?? []);
-  const unlisted = failures.find(
-    (failed) => failed.payee && recipients.includes(failed.payee.address),
-  )?.payee;
-  const change = unlisted
-    ? `to allow the recipient: ecdsa-mpc approvals add-payee ${unlisted.address} NAME --list ${unlisted.list}`
-    : proposeHint(from);
-  const remedies = new Set(failures.map(({ field }) => REMEDIES[field]));
-  // A hold gives time to notice a fraudulent payee, so the hint must not suggest a way around it.
-  if (!remedies.has(REMEDIES.notBefore)) remedies.add(change);
-  return [...remedies].join('; ');
+  return failed.payee && recipients.includes(failed.payee.address)
+    ? `once you have checked the recipient, allow it: ecdsa-mpc approvals add-payee ${failed.payee.address} NAME --list ${failed.payee.list}`
+    : REMEDIES[failed.field];
 }
 
 export const rejectionReason = (rejection: PasskeyApproval): string => reasonOf(approverRefusal(rejection));

@@ -164,14 +164,14 @@ function verdictOfRules(inputs: VerdictInputs): Verdict {
 
 /** The largest figure counts, so one dishonest party can use up a limit. Operators must learn which one. */
 function sourceOf({ isUnknown, quorums }: LimitUse, self: PartyName | undefined): string | undefined {
-  if (isUnknown) return `It counts as used up until ${self} has the totals of its peers`;
+  if (isUnknown) return `it counts as used up until ${self} has the totals of its peers`;
   const reported = quorums
     .filter(({ party }) => party !== self)
     .sort((a, b) => Number(a.units < b.units) - Number(a.units > b.units))
     .slice(0, MAX_REPORTERS)
     .map(({ party, units, sources }) => {
-      const source = sources.length > 0 ? ` (second-hand, from ${sources.join(', ')})` : '';
+      const source = sources.length > 0 ? ` second-hand from ${sources.join(', ')}` : '';
       return `${party} reports ${decimal(units, MAX_DECIMALS)}${source}`;
     });
-  return reported.length === 0 ? undefined : `Of the total, ${joined(reported)}`;
+  return reported.length === 0 ? undefined : `of the total, ${joined(reported)}`;
 }

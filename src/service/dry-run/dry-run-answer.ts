@@ -7,8 +7,9 @@ import type { CommandResult } from '../../api/schemas.js';
 import { textOfRule } from '../../approvals/authoring/sentences.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import type { BudgetUse } from '../../approvals/rules/budgets.js';
+import { capital } from '../../approvals/wording.js';
 import { type ApprovalRequest, riskFlagsIn } from '../../daemon/approvals/approval-request.js';
-import { refusalError } from '../../daemon/approvals/refusal.js';
+import { denialText, reasonOf, refusalError } from '../../daemon/approvals/refusal.js';
 import type { Verdict } from '../../daemon/approvals/verdict.js';
 
 export type DryRunAnswer = CommandResult<'dry-run'>;
@@ -61,17 +62,18 @@ export function outcomeOf(
     return { ...common, decision: 'approved', summary: 'The request would be allowed without approvers.' };
   if (verdict.is === 'wait') return { ...common, decision: 'waiting', summary: WAITS[verdict.until] };
   const { from, key, messages } = request;
-  const cause = verdict.refusal.type === 'policy' && refusing.length > 0 ? verdict.refusal.cause : undefined;
-  const why =
-    nearest[0]?.failures[0]?.field === 'budget'
-      ? 'a budget does not allow it'
-      : `no rule ${refusing.length > 0 ? 'allows it' : 'covers signing with this key'}`;
+  const { refusal } = verdict;
+  const cause = refusal.type === 'policy' && refusing.length > 0 ? capital(refusal.cause) : undefined;
+  const summary =
+    refusal.type === 'policy'
+      ? denialText(refusal, 'would be')
+      : `the request would be denied: ${reasonOf(refusal)}`;
   return {
     ...common,
     decision: 'rejected',
     cause,
-    summary: `${cause === undefined ? '' : `${cause}. `}The request would be denied: ${why}.`,
-    hint: refusalError(from, verdict.refusal, { from, facts: { key }, messages }).hint,
+    summary: `${capital(summary)}.`,
+    hint: refusalError(from, refusal, { from, facts: { key }, messages }).hint,
   };
 }
 

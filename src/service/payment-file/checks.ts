@@ -4,6 +4,7 @@
  */
 
 import type { OrderParams, PaymentResult } from '../../api/payment-schemas.js';
+import { withoutFullStop } from '../../approvals/wording.js';
 import { Semaphore } from '../../core/condition.js';
 import { MpcError } from '../../core/errors.js';
 import type { Payment } from '../../core/payment.js';
@@ -224,19 +225,15 @@ async function deniedRows(
 
 export const isDenied = ({ verdict }: PlannedRequest): boolean => verdict.decision === 'rejected';
 
-function denialOf({ payments: [first], verdict }: PlannedRequest, when = ''): string {
-  const reasons = verdict.rules.flatMap(({ rule, reasons }) => reasons.map((why) => `"${rule}": ${why}`));
-  const denied = `payment ${quotedId(first!.id)} would be denied${when}`;
-  if (verdict.cause === undefined) return `${denied}: ${reasons.join('; ') || verdict.summary}`;
-  return `${verdict.cause}. The ${denied}: ${reasons.join('; ')}`;
-}
+const denialOf = ({ payments: [first], verdict }: PlannedRequest, when = ''): string =>
+  `payment ${quotedId(first!.id)}${when}: ${withoutFullStop(verdict.summary)}`;
 
 /** Throws `REJECTED` if the rules would deny a request of the dry run. */
 export function checkVerdicts({ requests }: DryRun): void {
   const denied = requests.find(isDenied);
   if (denied === undefined) return;
   // `checkFile` has refused the rows that are denied by themselves.
-  const denial = denialOf(denied, requests.length > 1 ? ' after the other payments' : '');
+  const denial = denialOf(denied, requests.length > 1 ? ', after the other payments' : '');
   throw new MpcError('REJECTED', `${denial}; nothing was sent`, { hint: denied.verdict.hint });
 }
 

@@ -83,7 +83,7 @@ test('decodes payments of the multisig wallets in the approval policy, and requi
   // A second transaction with the same input does not count again.
   await sign(pair, payment);
   const message = psbtOf([shared('m/0/4', shape)], outputs).toBuffer();
-  await assert.rejects(sign(pair, { ...payment, message }), /would make 0.6 BTC in 24 hours/);
+  await assert.rejects(sign(pair, { ...payment, message }), /Over today's limit: 0.2 BTC left/);
   await assertAgreement(pair.daemons);
 });
 
@@ -102,7 +102,7 @@ test('a party evaluates its own request by the lists that are in force when deco
   const payment = transaction({ to: USDC, data: callOf('transfer', PAYEE, 5_000_000n) });
   await assert.rejects(
     sign(pair, payment),
-    /MpcError: Over the limit .* denied by the approval policy: .*50000 USDC exceeds the limit of 8 USDC/,
+    /MpcError: the amount 50000 USDC exceeds the limit of 8 USDC, .* denied by the approval policy/,
   );
 });
 
@@ -130,12 +130,9 @@ test('each daemon keeps the spend totals for fees and for several rules across a
         sign(pair, message),
         new RegExp(`MpcError: ${self === 'bob' ? 'bob refused the request' : 'Over'}.*${why}`),
       );
-    await refused(
-      transaction({ to: PAYEE, value: 1n, nonce: 99 }),
-      'the fee 0.001 ETH would make 0.002 ETH in 24 hours',
-    );
-    await refused(batch(3n, 1n), 'would make 4 ETH in 24 hours');
-    await refused(batch(1n, 4n), 'would make 9 USDC in 24 hours');
+    await refused(transaction({ to: PAYEE, value: 1n, nonce: 99 }), 'limit for fees: 0.0005 ETH left');
+    await refused(batch(3n, 1n), 'limit: 2 ETH left');
+    await refused(batch(1n, 4n), 'limit: 3 USDC left');
     // Remove alice's limits, so that the next iteration tests only bob's spend totals.
     const wide = rules.map((rule) => ({ ...rule, perDay: undefined, feesPerDay: undefined }));
     pair.alice.context.policyApprovals.install(

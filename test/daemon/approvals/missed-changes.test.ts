@@ -136,7 +136,7 @@ test('reads the stored changes of earlier releases as applied and without gate r
 test('rejections do not count as approvals of a change', async () => {
   const { bring } = await missed({}, { decision: 'rejected' });
   assert.throws(() => bring('alice'), {
-    message: /is not approved: .*; closest rule "changes": waits for 2 more/,
+    message: /is not approved: .*waits for 2 more.*closest rule "changes"/,
   });
 });
 

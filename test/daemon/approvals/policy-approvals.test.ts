@@ -59,7 +59,7 @@ test("the initiator's own daemon refuses a request that no rule allows", async (
   const { message } = await failure(askFor(daemons, sharing).signed);
   assert.match(
     message,
-    /^No rule covers this message type\. It is denied by the approval policy: closest rule "two people": the message type bytes is not text$/,
+    /^the message type bytes is not text, so the request is denied by the approval policy \(closest rule "two people"\)$/,
   );
   assert.match(reasonAt(daemons, 'alice'), /the message type bytes is not text/);
 });

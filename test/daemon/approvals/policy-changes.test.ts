@@ -123,7 +123,7 @@ test('refuses a policy that does not follow the one in force, and a change that 
   const { message } = await failure(propose(alice, nextAt(alice)));
   assert.match(
     message,
-    /^No rule allows it\. It is denied by the approval policy: no rule covers this operation and key$/,
+    /^no rule covers this operation and key, so the request is denied by the approval policy$/,
   );
   assert.equal(policyOf(alice).text, policyWith(TWO_PEOPLE));
 });
@@ -389,7 +389,7 @@ test('drops changes without a valid proof, and logs a warning', async () => {
   const ann = decisionAt(bob, 'ann', id);
   assert.match(
     await send(content),
-    /is not approved: .*; closest rule "changes of this file": waits for 2 more/,
+    /is not approved: .*waits for 2 more.*closest rule "changes of this file"/,
   );
   assert.match(await send(content, [ann, ann]), /waits for 1 more/);
   assert.match(

@@ -154,10 +154,7 @@ test("checks the total of a session's requests against the limit before the sess
     );
   }
   policyApprovals.admit(second, newSession()).confirm()!();
-  assert.match(
-    policyApprovals.decisionOn(first[0]!)!.reason!,
-    /would make 1.2 ETH in 24 hours, above the limit of 1 ETH$/,
-  );
+  assert.match(policyApprovals.decisionOn(first[0]!)!.reason!, /^Over today's limit: 0.4 ETH left/);
 });
 
 test('if payments at two parties together exceed the limit, exactly one is signed and counted', async () => {
@@ -239,7 +236,7 @@ test('transactions with the same nonce count once at every signer, even after a 
   for (const self of PARTIES) await daemons.restart(self, { policy: policyWith(SMALL) });
   await pay('0.7', ['alice'], 'alice', 0);
   assert.deepEqual(await spent(), ['1', '1']);
-  assert.match((await failure(pay('0.4', ['alice'], 'alice', 1))).message, /would make 1.1 ETH in 24 hours/);
+  assert.match((await failure(pay('0.4', ['alice'], 'alice', 1))).message, /Over today's limit: 0 ETH left/);
 });
 
 test('Ethereum transactions replace each other only if chain, signer and nonce are the same', async () => {

@@ -392,7 +392,7 @@ test('a new machine without backups gets its suspensions, freezes and spend tota
   await submit('bob', 'reshare', { lost: ['alice'] });
   assert.ok(bob.context.statements.suspended.has('ann'));
   assert.ok(alice.context.keys.freezer.unfreeze(key));
-  await assert.rejects(pay(1, 'charlie'), /in 24 hours/);
+  await assert.rejects(pay(1, 'charlie'), /Over today's limit/);
 });
 
 test('peers without shares do not cause a recovered key to be deleted, but its operator can erase it', async () => {

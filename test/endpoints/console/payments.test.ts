@@ -219,9 +219,9 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   const proposed = await id.inputValue();
   await refusal(/1,250/);
   await page.getByLabel('Amount').fill('6000');
-  await refusal(/^Over the limit for one request: at most 5000 USDC\. The payment would be denied\.$/);
+  await refusal(/^The amount \S+ USDC exceeds the limit of 5000 USDC, so .* \(closest rule "[^"]+"\)\.$/);
   await page.getByLabel('Amount').fill('4500');
-  await refusal(/^Over this month's budget "Geschäft": 4000 USDC left\. The payment would be denied/);
+  await refusal(/^Over this month's budget "Geschäft": 4000 USDC left, so the request would be denied/);
   await look(page, 'denied');
   assert.deepEqual(await seriousViolations(page), []);
   await page.reload();

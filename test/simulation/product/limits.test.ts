@@ -84,7 +84,7 @@ test('a denial names the author of a false report, and ignoring that party frees
   const trace = await traceOf(plan);
   assert.match(
     trace.all('denied')[0]!.reason,
-    /Over today's limit: 0 ETH left. Of the total, carol reports 4/,
+    /Over today's limit: 0 ETH left \(of the total, carol reports 4/,
   );
   assert.deepEqual(paymentsIn(trace), ['0.5 by alice,bob']);
   t.mock.method(ClusterLimits.prototype, 'ignore', () => {});

@@ -173,16 +173,6 @@ export const budgetLines = ({ budgets = [] }: DryRun['requests'][number]['verdic
 export const warningNotices = ({ warnings = [] }: DryRun['requests'][number]['verdict']): DomContent =>
   warnings.map((text) => notice('caution', readable(`${capital(text)}.`)));
 
-/** A denied payment would use up its id, so the form reports the denial instead of submitting the payment. */
-function denial({ summary, cause, rules }: DryRun['requests'][number]['verdict']): Error {
-  if (cause !== undefined) return new Error(`${cause}. The payment would be denied`);
-  const [closest] = rules.toSorted((a, b) => a.reasons.length - b.reasons.length);
-  const text = summary.replace('The request would', 'The payment would').replace(/\.$/, '');
-  return new Error(
-    closest ? `${text}. The closest rule is “${closest.rule}”: ${closest.reasons.join(', and ')}` : text,
-  );
-}
-
 /** The daemon names the payment in its errors, which adds nothing in a form for one payment. */
 function withoutId(error: unknown): never {
   if (error instanceof ResponseError) error.message = error.message.replace(/^payment ".*?": /, '');
@@ -197,7 +187,8 @@ function confirmToSend(
   pageContext: PageContext,
 ): Promise<boolean> {
   const { payments, verdict } = request;
-  if (verdict.decision === 'rejected') throw denial(verdict);
+  // A denied payment would use up its id, so the form reports the denial instead of submitting the payment.
+  if (verdict.decision === 'rejected') throw new Error(verdict.summary.replace(/\.$/, ''));
   const payment = payments[0]!;
   const { id, chain, asset, to, fee, maxFee, feeAsset, duplicateOf } = payment;
   return confirmWithPasskey(

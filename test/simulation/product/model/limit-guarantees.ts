@@ -171,7 +171,7 @@ export const LIMIT_CHECKS = {
     for (const [fact, request] of unfairVerdicts(trace)) {
       const liars = liarsAt(trace, fact, request);
       if (fact.type !== 'denied' || liars.length === 0) continue;
-      const [, reporters = ''] = fact.reason.split('Of the total, ');
+      const [, reporters = ''] = fact.reason.split('of the total, ');
       if (!liars.some((liar) => reporters.includes(liar)))
         yield [fact, `${fact.party} does not name the false report of ${liars}: ${fact.reason}`];
     }

@@ -606,7 +606,7 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       overstates,
       wrong && make('ignores', { peer: 'mallory' })(),
       requested(),
-      denied({ reason: 'Of the total, mallory reports 4' }),
+      denied({ reason: 'of the total, mallory reports 4' }),
     ],
     'a denial of a cancellation under a limit that was lowered': (wrong) => [
       ...paidBy('a', AB),
@@ -625,7 +625,7 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     'a denial that names only honest parties': (wrong) => [
       overstates,
       requested(),
-      denied({ reason: `Of the total, ${wrong ? 'bob' : 'mallory'} reports 4` }),
+      denied({ reason: `of the total, ${wrong ? 'bob' : 'mallory'} reports 4` }),
     ],
   },
   'G8 old copy': {
