@@ -267,7 +267,7 @@ test('a file is one entry with its total and progress, and its end is one messag
   assert.deepEqual([end!.event, more], ['payment-failed', []]);
   assert.match(
     end!.text,
-    /^File not paid in full at `alice`\nFile: `payroll\[\.\]csv`\nPayments: `3 paid, 1 failed`\nTotal paid: `1\.57 ETH on Ethereum`\nFailed: `row-2: .*cancelled.*`ann`/s,
+    /^File not paid in full at `alice`\nFile: `payroll\[\.\]csv`\nPayments: `3 paid, 1 failed`\nTotal paid: `1\.57 ETH on Ethereum`\nFailed: `row-2`: .*cancelled.*`ann`/s,
   );
   assert.equal(cluster.ends.filter((each) => each.startsWith('alice row-')).length, 4);
 });

@@ -4,7 +4,7 @@
  */
 import type { ChatFormat } from '../../config/chat-formats.js';
 import { fieldOf } from '../webhooks/post.js';
-import type { Notification } from './message.js';
+import { idLiteralsOf, type Notification, requestIdLine } from './message.js';
 
 export type ChatMessage = Notification & { readonly text: string };
 
@@ -29,17 +29,22 @@ const bytesOf = (body: object): number => Buffer.byteLength(JSON.stringify(body)
 
 /**
  * Shortens a text until it `fits`. The longest values are cut first, so that a long note cannot push out the
- * amount or the link. If that is not enough, the lines before the last one are left out.
+ * amount or the link. Ids stay whole. If that is not enough, the lines before the request's id and the link
+ * are left out.
  */
-function fitted(text: string, fits: (text: string) => boolean): string {
+function fitted(message: ChatMessage, fits: (text: string) => boolean): string {
+  const [{ text }, ids] = [message, idLiteralsOf(message)];
   let short = text;
   for (let max = 500; max >= 50 && !fits(short); max -= 25)
     short = text.replace(/`([^`]*)`/g, (whole, value: string) =>
-      value.length <= max ? whole : `\`${value.slice(0, max).replace(/\p{Cs}$/u, '')}…\``,
+      value.length <= max || ids.includes(whole)
+        ? whole
+        : `\`${value.slice(0, max).replace(/\p{Cs}$/u, '')}…\``,
     );
   const lines = short.split('\n');
-  for (let kept = lines.length - 2; kept > 0 && !fits(short); kept -= 1)
-    short = [...lines.slice(0, kept), '…', lines.at(-1)].join('\n');
+  const last = lines.splice(lines.at(-2) === requestIdLine(message) ? -2 : -1);
+  for (let kept = lines.length - 1; kept > 0 && !fits(short); kept -= 1)
+    short = [...lines.slice(0, kept), '…', ...last].join('\n');
   return short;
 }
 
@@ -87,22 +92,24 @@ const SERVICES: Readonly<Record<ChatFormat, ChatService>> = {
   // Slack and Mattermost ignore the other fields, and themselves cut or split a text that is too long.
   slack: { bodyOf: (message) => message, confirms: (answer) => answer.trim() === 'ok' },
   teams: {
-    bodyOf: ({ text, link }) =>
+    bodyOf: (message) =>
       cardOf(
-        fitted(text, (short) => bytesOf(cardOf(short, link)) <= TEAMS_BYTES),
-        link,
+        fitted(message, (short) => bytesOf(cardOf(short, message.link)) <= TEAMS_BYTES),
+        message.link,
       ),
     // A workflow answers before it runs.
     confirms: () => false,
   },
   'google-chat': {
     // Google Chat refuses fields that it does not know.
-    bodyOf: ({ text }) => ({ text: fitted(text, (short) => bytesOf({ text: short }) <= GOOGLE_CHAT_BYTES) }),
+    bodyOf: (message) => ({
+      text: fitted(message, (short) => bytesOf({ text: short }) <= GOOGLE_CHAT_BYTES),
+    }),
     confirms: (answer) => typeof fieldOf(answer, 'name') === 'string',
   },
   discord: {
-    bodyOf: ({ text }) => ({
-      content: fitted(text, (short) => short.length <= DISCORD_CHARACTERS),
+    bodyOf: (message) => ({
+      content: fitted(message, (short) => short.length <= DISCORD_CHARACTERS),
       allowed_mentions: { parse: [] },
       flags: SUPPRESS_EMBEDS,
     }),

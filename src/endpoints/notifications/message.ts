@@ -2,9 +2,11 @@
 
 import type { NotificationEvent } from '../../config/notification-settings.js';
 import { chainName } from '../../content/ethereum/assets.js';
+import { chatId, withoutMarkup } from '../../core/chat-id.js';
 import type { PartyName } from '../../core/errors.js';
 import { type FileProgress, PAYMENT_STATES, type Payment } from '../../core/payment.js';
-import { isolated, legible } from '../../core/untrusted.js';
+import { quotedId } from '../../core/payment-error.js';
+import { isolated, isPrintable, legible } from '../../core/untrusted.js';
 import { quotesRequester, summaryWords } from '../../crypto/access/policy-words.js';
 import type { RowState } from '../../daemon/history/row-states.js';
 import type { EndState } from '../../daemon/requests/states.js';
@@ -42,6 +44,9 @@ export interface Notification {
   readonly state?: EndState | undefined;
   /** Set if the request has ended only at this party, so that other parties may still complete it. */
   readonly onlyHere?: true | undefined;
+  /** Set if a waiting request is posted again: for its age, or because it `expires` within a day. */
+  readonly reminder?: 'age' | 'expiry' | undefined;
+  readonly expires?: string | undefined;
   /** The approvers whose approvals of a waiting request do not count any more. */
   readonly voided?: readonly string[] | undefined;
   /** A suspension that blocks the request. For a proposed policy also its dangers, and what it would void. */
@@ -79,14 +84,14 @@ export interface Notification {
   readonly link?: string | undefined;
 }
 
-/**
- * Matches the characters that chat services treat as markup: for mentions, channel references, HTML entities,
- * links, URL schemes and code. A colon is not matched before a space, or between digits as in `12:30`.
- */
-const MARKUP = /[<>&@#~[\]`]|(?<!\d):(?! )|:(?![ \d])/g;
 /** Matches a dot inside a word. This includes the Unicode variants that count as a dot in a domain name. */
 const INNER_DOT = /[.\u3002\uff0e\uff61](?=[^\s.,;)("'])/gu;
 const DECIMAL = /^[("']?[\d,]+\.\d+%?[.,:;)"']*$/;
+/** Matches what may be a payment id inside a sentence, such as a reason. */
+const QUOTED = /"([ !#-~]{1,128})"/;
+
+const withoutLinks = (text: string): string =>
+  text.replace(/\S+/g, (word) => (DECIMAL.test(word) ? word : word.replace(INNER_DOT, '[.]')));
 
 /**
  * Formats untrusted text so that Slack and Mattermost show it literally. The text is put between backticks,
@@ -96,10 +101,21 @@ const DECIMAL = /^[("']?[\d,]+\.\d+%?[.,:;)"']*$/;
  */
 export function literal(text: string): string {
   const safe = legible(text, 500)
-    .replace(MARKUP, (character) => String.fromCharCode(character.charCodeAt(0) + 0xfee0))
-    .replace(/\S+/g, (word) => (DECIMAL.test(word) ? word : word.replace(INNER_DOT, '[.]')));
-  return `\`${isolated(safe).replace(/\\$/, '\uff3c') || ' '}\``;
+    .split(QUOTED)
+    .map((part, at) => (at % 2 === 1 ? `"${chatId(part)}"` : withoutLinks(withoutMarkup(part))));
+  return `\`${isolated(safe.join('')) || ' '}\``;
 }
+
+const idLiteral = (id: string): string => (isPrintable(id) ? `\`${chatId(id)}\`` : literal(id));
+
+/** Returns the ids as the text has them. People paste them, so they must not be shortened. */
+export const idLiteralsOf = ({ id, payment, payments = [], paymentFile }: Notification): string[] =>
+  [{ id }, payment, ...payments, ...(paymentFile?.unpaid ?? [])].flatMap((each) =>
+    each?.id === undefined ? [] : idLiteral(each.id),
+  );
+
+/** `approve` takes only the whole id. */
+export const requestIdLine = ({ id }: Notification): string | undefined => id && `ID: ${idLiteral(id)}`;
 
 const HEADINGS: Readonly<Record<Notification['event'], string>> = {
   waiting: 'Approval needed',
@@ -131,9 +147,10 @@ function signedHeading({ paymentCount = 1, progress }: Notification): string {
 }
 
 function headingOf(notification: Notification): string {
-  const { event, operation, voided, reason } = notification;
+  const { event, operation, voided, reason, reminder } = notification;
   if (notification.paymentFile)
     return `${notification.paymentFile.earlier ? 'New rows of a file' : 'File'} ${event === 'paid' ? 'paid' : 'not paid in full'}`;
+  if (reminder) return reminder === 'age' ? 'Approval still needed' : 'Approval needed within a day';
   if (voided) return 'Approval needed again';
   if (event === 'held' && reason !== undefined) return 'Approved payments wait';
   if (event === 'done' && operation === 'sign') return signedHeading(notification);
@@ -170,7 +187,7 @@ const line = (label: string, value: string | undefined): string | undefined =>
 
 const endLines = ({ id, amount, asset, to, payee, chain, hash, fee, feeAsset }: Payment) => [
   line('Payment', `${amount} ${asset} to ${to}${payee ? ` (${payee})` : ''} on ${chainName(chain)}`),
-  line('Payment id', id),
+  `Payment id: ${idLiteral(id)}`,
   line('Transaction', hash),
   line('Fee', fee && `${fee} ${feeAsset ?? ''}`.trim()),
 ];
@@ -184,15 +201,20 @@ function fileLines({ name, earlier, states, paid, unpaid }: FileProgress): (stri
     ...paid.map(({ amount, asset, chain }) =>
       line('Total paid', `${amount} ${asset} on ${chainName(chain)}`),
     ),
-    ...unpaid.map(({ id, state, reason }) =>
-      line(state === 'failed' ? 'Failed' : 'Undecided', `${id}: ${reason}`),
+    ...unpaid.map(
+      ({ id, state, reason = '' }) =>
+        `${state === 'failed' ? 'Failed' : 'Undecided'}: ${idLiteral(id)}: ${literal(reason)}`,
     ),
   ];
 }
 
-const requestText = ({ summary, operation }: Notification): string | undefined =>
+/** The id of a listed payment has a line of its own, which is never cut. */
+const withoutId = (summary: string | undefined, id = ''): string | undefined =>
+  summary?.replace(`, with the id ${quotedId(id)}`, '');
+
+const requestText = ({ summary, operation, payments }: Notification): string | undefined =>
   summary === undefined || quotesRequester(operation ?? 'sign')
-    ? (summary?.replace(SEVERAL_MESSAGES, '$1') ?? operation)
+    ? (withoutId(summary, payments?.[0]?.id)?.replace(SEVERAL_MESSAGES, '$1') ?? operation)
     : summaryWords(summary);
 
 function totalLines({ event, total, paymentCount = 1, progress }: Notification): (string | undefined)[] {
@@ -221,15 +243,16 @@ function paymentLabel({ event, progress }: Notification, state: ListedPayment['s
 
 /** The summary of a request with one payment is that of the payment, so it is not repeated. */
 const paymentLines = (notification: Notification) => [
-  ...(notification.payments ?? []).flatMap(({ summary, note, state }, _, all) => [
-    all.length > 1 && line(paymentLabel(notification, state), summary),
+  ...(notification.payments ?? []).flatMap(({ id, summary, note, state }, _, all) => [
+    all.length > 1 && line(paymentLabel(notification, state), withoutId(summary, id)),
+    `Payment id: ${idLiteral(id)}`,
     line("Payment's note (unverified)", note),
   ]),
   notification.morePayments && `And ${notification.morePayments} more.`,
 ];
 
 export function chatText(notification: Notification): string {
-  const { event, party, id, from, client, approvers, approver, operator, omitted, summary } = notification;
+  const { event, party, from, client, approvers, approver, operator, omitted, summary } = notification;
   const { payment, paymentFile, payments = [payment ?? paymentFile] } = notification;
   const people = new Set(payments.flatMap((each) => each?.by ?? []).concat(proposerIn(notification) ?? []));
   const actor = operator ? `the operator of ${operator}` : approver;
@@ -259,7 +282,8 @@ export function chatText(notification: Notification): string {
       ? line('Can approve', actor ?? (approvers.join(', ') || 'nobody at present'))
       : actor && `${line('By', actor)}${mayBeByApprover ? ', or an approver at its console' : ''}`,
     line(WARNS.includes(event) ? 'Warning' : 'Reason', notification.reason),
-    line('ID', id?.slice(0, 16)),
+    line('Expires', notification.expires && `${notification.expires.slice(0, 16).replace('T', ' ')} UTC`),
+    requestIdLine(notification),
     notification.link,
   ];
   return lines.filter(Boolean).join('\n');

@@ -37,6 +37,7 @@ import type { ChatMessage } from './formats.js';
 import { chatText, type Notification } from './message.js';
 import { GIVE_UP_MILLIS, NotificationQueue, type QueuedNotification } from './queue.js';
 import type { ChatWebhook } from './receiver.js';
+import { type CallForApproval, Reminders } from './reminders.js';
 import { ReportedRequests, reportedRequestSchema } from './reported-requests.js';
 
 /**
@@ -63,6 +64,7 @@ export class Notifications implements Disposable {
   readonly #queue: NotificationQueue;
   readonly #scripts = new Map<NotificationEvent, Notifier>();
   readonly #requests: ReportedRequests;
+  readonly #reminders: Reminders;
   /** The approvers who are known to be suspended somewhere. The lifting of no suspension is no news. */
   readonly #suspended = new Set<string>();
   readonly #proxy: CurrentProxy | undefined;
@@ -110,6 +112,11 @@ export class Notifications implements Disposable {
       hasReceiver: () => this.#hasReceiver,
       guard: (act) => this.#runAndLogErrors(act),
     });
+    this.#reminders = new Reminders(source, {
+      marks: this.#stored,
+      post: (reminder) => this.#callForApproval(reminder, true),
+      guard: (act) => this.#runAndLogErrors(act),
+    });
     statements.prohibitions.frozenByPeer = (key, operator, isFrozen) =>
       this.#runAndLogErrors(() =>
         this.#announce((isFrozen ? frozenEvent : unfrozenEvent)(source, key, operator)),
@@ -148,6 +155,7 @@ export class Notifications implements Disposable {
    * Reports that a request has started to wait for approval. `over.signal` is aborted when the wait ends. The
    * webhook is normally notified once per request. It is notified again only in these cases:
    *
+   * - A reminder is due (see `Reminders`).
    * - This party had approved the request, and the request waits again.
    * - An approval does not count any more (see `ReportedRequests`).
    * - The request stops waiting for the approvers and waits for the operator instead, or the other way round.
@@ -155,21 +163,31 @@ export class Notifications implements Disposable {
   onRequestWaiting(request: ApprovalRequest, over: Pick<AbortController, 'signal'>): void {
     this.#runAndLogErrors(() => {
       const { context, settings } = this.#source;
-      const at = this.#now;
-      const notification = (): Notification =>
-        notificationOf(this.#source, waitingEvent(this.#source, request), at);
-      const script = this.#scripts.get('waiting')!;
-      if (script.program) script.notify(request, over.signal, () => scriptFields(notification()));
       const mark = `${context.policyApprovals.waitsForPeople(request) ? 'policy' : 'user'} ${request.id}`;
-      if (this.#hasReceiver) this.#requests.waits(request, !this.#stored.has(mark));
-      if (!this.#isPosted('waiting') || this.#stored.has(mark)) return;
-      const [id, until] = [randomUUID(), at + longestLifetimeOf(settings)];
+      const isNew = !this.#stored.has(mark);
+      // A reload may add a receiver before a reminder is due.
+      this.#reminders.waits(request, over, isNew);
+      if (!this.#hasReceiver) return;
+      const [{ signal }, until] = [over, this.#now + longestLifetimeOf(settings)];
+      const isPosted = isNew && this.#isPosted('waiting');
+      const details = (): NotificationDetails => waitingEvent(this.#source, request);
       const done = (): void =>
-        this.#runAndLogErrors(() => over.signal.aborted || this.#stored.put(mark, null, until));
-      const about = { event: 'waiting', id: request.id } as const;
-      if (this.#queue.add({ id, at, about, message: () => withText(notification()), done }))
-        over.signal.addEventListener('abort', () => this.#queue.delete(id));
+        this.#runAndLogErrors(() => isPosted && !signal.aborted && this.#stored.put(mark, null, until));
+      this.#callForApproval({ request, signal, details, done }, isPosted);
+      this.#requests.waits(request, isNew);
     });
+  }
+
+  /** The message is not stored, because after a restart the request either waits again, or needs nobody. */
+  #callForApproval({ request, signal, details, done }: CallForApproval, isForChat: boolean): void {
+    const [id, at] = [randomUUID(), this.#now];
+    const notification = (): Notification => notificationOf(this.#source, details(), at);
+    const script = this.#scripts.get('waiting')!;
+    if (script.program) script.notify(request, signal, () => scriptFields(notification()));
+    const about = { event: 'waiting', id: request.id } as const;
+    if (!isForChat || !this.#isPosted('waiting')) done();
+    else if (this.#queue.add({ id, at, about, message: () => withText(notification()), done }))
+      signal.addEventListener('abort', () => this.#queue.delete(id));
   }
 
   /**

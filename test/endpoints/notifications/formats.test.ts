@@ -5,8 +5,10 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { test } from 'node:test';
-import type { ChatFormat } from '#src/config/chat-formats.js';
+import { CHAT_FORMATS, type ChatFormat } from '#src/config/chat-formats.js';
 import { looksLikeUrl } from '#src/config/notification-settings.js';
+import { pastedId } from '#src/core/chat-id.js';
+import { hasWords, wordsOf } from '#src/core/search.js';
 import { type ChatMessage, serviceOf } from '#src/endpoints/notifications/formats.js';
 import { chatText, type Notification } from '#src/endpoints/notifications/message.js';
 import { ChatWebhook } from '#src/endpoints/notifications/receiver.js';
@@ -116,4 +118,36 @@ test('a mock of Discord gets its body with wait=true', async (t) => {
 test("the services' URLs are recognised as secrets even without their scheme", () => {
   for (const url of [DISCORD.replace('/1/', '/1234567890/'), GOOGLE, WORKFLOW])
     assert.ok(looksLikeUrl(url.replace('https://', '')), url);
+});
+
+test('ids can be pasted from every format, also from a message that was cut', () => {
+  const request = 'ab'.repeat(32);
+  const usual = ['invoice-2041#2', 'INV_2026.11/7', 'say "x" *y*', 'x'.repeat(128)];
+  const odd = [
+    'ann@example.com',
+    'a[.]b',
+    '<!here> #general',
+    'a   b\\',
+    '`{{DATE}}`',
+    'tel:1&~',
+    '192.0.2.1',
+  ];
+  const valuesIn = (message: ChatMessage, format: ChatFormat): string[] => {
+    const { text, content, attachments } = sent(OTHER, message, format);
+    const blocks: { inlines: { text: string }[] }[] | undefined = attachments?.[0].content.body;
+    return blocks?.flatMap(({ inlines }) => inlines.map((each) => each.text)) ?? (text ?? content).split('`');
+  };
+  const long = 'long '.repeat(100);
+  for (const format of CHAT_FORMATS) {
+    for (const id of [...usual, ...odd]) {
+      const payments = [{ id, summary: '' }] as never;
+      const values = valuesIn(messageOf({ id: request, payments, warnings: Array(20).fill(long) }), format);
+      const shown = values.find((each) => pastedId(each) === id) ?? assert.fail(`${format}: ${id}`);
+      assert.ok(values.includes(request) && hasWords(id, wordsOf(shown)), `${format}: ${id}`);
+      if (usual.includes(id)) assert.equal(shown, id);
+      else assert.doesNotMatch(shown, /[<>&@#~[\]:.]| {2}|\\$/);
+    }
+    assert.ok(valuesIn(messageOf({ id: request, warnings: Array(99).fill(long) }), format).includes(request));
+  }
+  assert.match(pastedId(messageOf({ reason: 'waits behind "acme.nov#2"' }).text), /"acme\.nov#2"/);
 });

@@ -67,7 +67,7 @@ test('untrusted text cannot become a mention, a link or a separate line', () => 
       assert.doesNotMatch(code!, /[<>&@#~]|\]\(|\\$|[a-z]:\S|[.。．｡]\p{L}|\d\.\d+\.\d/iu);
     }
   };
-  ACTIVE.forEach(check);
+  for (const text of ACTIVE) for (const each of [text, `"${text}"`]) check(each);
   const pieces = fc.array(fc.constantFrom(...ACTIVE, ...'.:( a1'), { minLength: 1 });
   fc.assert(
     fc.property(pieces, (each) => check(each.join(''))),

@@ -219,7 +219,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a note becomes a mention in the chat',
-    file: 'endpoints/notifications/message',
+    file: 'core/chat-id',
     edits: [['+ 0xfee0', '']],
     test: 'endpoints/notifications/message',
     named: 'untrusted text cannot become a mention, a link or a separate line',

@@ -7,15 +7,24 @@ import type { Settings } from '#src/config/settings.js';
 import { asMpcError } from '#src/core/errors.js';
 import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
 import type { NotificationDetails } from '#src/endpoints/notifications/events.js';
+import { Reminders, type ReminderTimes } from '#src/endpoints/notifications/reminders.js';
 import { type ReportedRequest, ReportedRequests } from '#src/endpoints/notifications/reported-requests.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
 import type { Life } from '../machine.js';
 import type { Cluster } from './cluster.js';
 
+/** Few requests of a history wait for a day, so reminders come sooner than in the product. */
+const TIMES: ReminderTimes = { distance: 20_000, quiet: 1_000, catchUp: 2_000, gap: 500 };
+
 export class Chat {
   readonly #party: string;
   readonly #cluster: Cluster;
   readonly #stored = new Map<string, ReportedRequest>();
+  readonly #marks = new Set<string>();
+  /** The reminders so far, as `ID KIND`, and the requests whose end was posted. */
+  readonly #reminded = new Set<string>();
+  readonly #ended = new Set<string>();
+  #reminders: Reminders | undefined;
   #life: Life | undefined;
   #requests: ReportedRequests | undefined;
 
@@ -28,24 +37,36 @@ export class Chat {
     const { context, daemon } = life;
     const stored = this.#stored;
     this.#life = life;
-    this.#requests = new ReportedRequests(
-      { context, daemon, settings: context.settings as Settings },
+    const source = { context, daemon, settings: context.settings as Settings };
+    this.#reminders = new Reminders(
+      source,
       {
-        table: {
-          getIfIntact: (id) => stored.get(id),
-          put: (id, entry) => void stored.set(id, entry),
-          delete: (id) => void stored.delete(id),
-          keys: () => [...stored.keys()],
+        marks: { has: (mark) => this.#marks.has(mark), put: (mark) => void this.#marks.add(mark) },
+        post: ({ request, details, done }) => {
+          this.#checkReminder(request.id, details, life);
+          done();
         },
-        announce: (details) => this.#post(details),
-        hasReceiver: () => true,
         guard: (act) => this.#guard(act, life),
       },
+      TIMES,
     );
+    this.#requests = new ReportedRequests(source, {
+      table: {
+        getIfIntact: (id) => stored.get(id),
+        put: (id, entry) => void stored.set(id, entry),
+        delete: (id) => void stored.delete(id),
+        keys: () => [...stored.keys()],
+      },
+      announce: (details) => this.#post(details),
+      hasReceiver: () => true,
+      guard: (act) => this.#guard(act, life),
+    });
   }
 
-  waits(request: ApprovalRequest): void {
+  waits(request: ApprovalRequest, signal: AbortSignal): void {
     this.#guard(() => {
+      this.#ended.delete(request.id);
+      this.#reminders!.waits(request, { signal }, !this.#stored.has(request.id));
       this.#requests!.waits(request, true);
       this.#post({ event: 'waiting', id: request.id });
     });
@@ -56,11 +77,21 @@ export class Chat {
   }
 
   lost(): void {
-    this.#stored.clear();
+    for (const memory of [this.#stored, this.#marks, this.#reminded, this.#ended]) memory.clear();
+  }
+
+  #checkReminder(id: string, details: () => NotificationDetails, { context }: Life): void {
+    this.#cluster.world.log(this.#party, `reminds of ${id.slice(0, 8)}`);
+    if (this.#ended.has(id) || !context.audit.unfinished().has(id))
+      throw new Error(`a reminder of the request ${id.slice(0, 8)}, which has ended`);
+    const { reminder } = details();
+    if (this.#reminded.has(`${id} ${reminder}`)) throw new Error(`a second reminder of ${id.slice(0, 8)}`);
+    this.#reminded.add(`${id} ${reminder}`);
   }
 
   #post({ id, event, state, approver }: NotificationDetails): void {
     const says = state ?? (approver === undefined ? 'open' : 'rejected');
+    if (says !== 'open') this.#ended.add(id!);
     this.#cluster.note({ type: 'posted', party: this.#party, id: id!, event, says });
   }
 

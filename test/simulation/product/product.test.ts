@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { LimitExchange } from '#src/daemon/limits/limit-exchange.js';
 import { StoredReports } from '#src/daemon/limits/stored-reports.js';
 import { RequestEnds } from '#src/daemon/requests/ends.js';
+import { Reminders } from '#src/endpoints/notifications/reminders.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
 import { assertNothingNew, explain, findingsOf } from './findings.js';
 import { simulate } from './history.js';
@@ -58,6 +59,24 @@ test('finds a chat that reports a signed payment as failed', async ({ mock }) =>
     );
   });
   assert.match(await found(), /the last word of \w+ on sign \w+ is "failed", although it took effect/);
+});
+
+test('finds a chat that reminds of a request that has ended', async ({ mock }) => {
+  const plan = { ...TWO_OF_THREE, steps: [burst(5, [30], { approveAfter: 4_000, namesQuorums: false })] };
+  const { waits } = Reminders.prototype;
+  mock.method(
+    Reminders.prototype,
+    'waits',
+    function (this: Reminders, ...[request]: Parameters<typeof waits>) {
+      waits.call(this, request, new AbortController(), true);
+    },
+  );
+  assert.match(
+    findingsOf(await simulate(plan))
+      .map(({ text }) => text)
+      .join(),
+    /a reminder of .* which has ended/,
+  );
 });
 
 test('a change that has reached a restarted party is not posted as waiting when its request comes again', async () => {

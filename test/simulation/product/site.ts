@@ -135,7 +135,7 @@ export class Site {
         syncMillis: plan.latency === undefined ? 20 : 1,
         watcher: {
           started: (_, life) => this.#serve(life),
-          waits: (_machine, _id, _over, request) => this.#chat.waits(request),
+          waits: (_machine, _id, over, request) => this.#chat.waits(request, over),
           recording: (event) => this.#chat.recording(event),
           recorded: (_, event) => {
             this.#observer.recorded(event);
