@@ -32,7 +32,9 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   $ ecdsa-mpc payments invoice-2041 --wait
   $ ecdsa-mpc payments --since 2026-11 --until 2026-11 --csv > november.csv`,
   'payments speed-up': '$ ecdsa-mpc payments speed-up invoice-2041 --wait',
-  'payments cancel': '$ ecdsa-mpc payments cancel invoice-2041 --wait',
+  'payments cancel': `
+  $ ecdsa-mpc payments cancel invoice-2041 --wait
+  $ ecdsa-mpc payments cancel --file payroll.csv`,
   'payments confirm-ids': '$ ecdsa-mpc payments confirm-ids --key treasury',
   balances: '$ ecdsa-mpc balances --key treasury',
   sign: `

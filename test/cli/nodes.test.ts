@@ -11,7 +11,7 @@ import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { API_KEY, TestNode } from '../support/network/chain-node.js';
 import { MockProxy } from '../support/network/http-proxy.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
-import { command } from '../support/processes/command.js';
+import { command, LAUNCHER, start } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { startAnvil } from '../support/programs/anvil.js';
 import { until } from '../support/until.js';
@@ -232,6 +232,14 @@ test('once all holders have lost the payment ids, status names the command that 
   await until(async () => LOST.test((await daemons.run('alice', 'status')).stdout), 'the line in status');
   const confirm = (...flags: string[]) => daemons.run('alice', 'payments', 'confirm-ids', ...flags);
   for (const wrong of ['--path=0/1', '--key=tresury']) assert.equal((await confirm(wrong)).status, 2);
+  const atTerminal = (input: string) => {
+    const terminal = 'data:text/javascript,process.stdin.isTTY=process.stderr.isTTY=true';
+    const args = ['--import', terminal, LAUNCHER, 'payments', 'confirm-ids', '--self=bob'];
+    return start(process.execPath, args, { cwd, input }).ended;
+  };
+  await until(async () => LOST.test((await daemons.run('bob', 'status')).stdout), 'the line at bob');
+  assert.match((await atTerminal('\n')).stderr, /bob has no node.*Type "yes".*nothing is confirmed/s);
+  assert.match((await atTerminal('yes\n')).stdout, /go on at bob/);
   const confirmed = await confirm('--key=treasury');
   assert.match(confirmed.stdout, /go on at alice/);
   assert.match(confirmed.stderr, /no chain was checked/);

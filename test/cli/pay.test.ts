@@ -176,6 +176,29 @@ test('`payments` reaches the id "cancel", and a cancellation succeeds only if th
   assert.deepEqual(calls, [{ do: 'payments', state: 'sent' }]);
 });
 
+test('`payments` takes an id as the chat shows it', async () => {
+  await run('payments ann\uff20example\u2024com', found('sent'));
+  assert.deepEqual(calls, [{ do: 'payment', id: 'ann@example.com' }]);
+});
+
+test('`payments cancel --file` says what is withdrawn, sent and paid, and fails if a row is paid', async () => {
+  const rows =
+    (...states: string[]): Answer =>
+    () => ({
+      event: 'payments',
+      payments: states.map((state, at) => ({ ...paymentOf(`r${at}`, state), cause: 'withdrawn' })),
+    });
+  const late = await run('payments cancel --file gone/payroll.csv', rows('paid', 'sent', 'failed', 'failed'));
+  assert.deepEqual([late.status, calls], [2, [{ do: 'cancel-file', file: 'payroll.csv' }]]);
+  assert.match(
+    late.stdout,
+    /^Already paid: "r0".*Already sent.*"r1".*Withdrawn: "r2", "r3"\n {2}total 501 USDC/s,
+  );
+  const waited = await run('payments cancel --file a.csv --wait --json', rows('sent'), found('failed'));
+  assert.deepEqual([waited.status, JSON.parse(waited.stdout).payments[0].state], [0, 'failed']);
+  assert.deepEqual([(await run('payments cancel r0 --file a.csv')).status, calls], [2, []]);
+});
+
 test('an empty ledger for one recipient comes with a warning', async () => {
   for (const payments of [[], [paymentOf('a', 'paid')]]) {
     const { status, stderr } = await run('payments --csv --to Akme', () => ({ event: 'payments', payments }));

@@ -1,11 +1,16 @@
 /** `ecdsa-mpc payments`, its subcommands, and `ecdsa-mpc balances`. */
+import { basename } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
+import { groupsOf } from '../../core/collections.js';
 import { MpcError } from '../../core/errors.js';
 import { hasEnded, isCalledOff, type Payment, type PaymentState } from '../../core/payment.js';
 import { quotedId } from '../../core/payment-error.js';
 import { legible, printable, quoted } from '../../core/untrusted.js';
 import { ledgerCsv } from '../../service/ledger/csv.js';
+import { totalsOf } from '../../service/ledger/totals.js';
 import { retriedText } from '../../service/payment-attempts.js';
+import { fileNameOf } from '../../service/payment-file/checks.js';
+import { Answers } from '../answers.js';
 import { warn } from '../backup-warnings.js';
 import { askDaemon } from '../daemon.js';
 import { type CommandContext, DEFAULT_HISTORY_LIMIT } from '../options.js';
@@ -16,12 +21,13 @@ import {
   printPayment,
   withPayments,
 } from '../payments/follow.js';
-import { contentOf, paymentLines, stateLines } from '../payments/text.js';
+import { contentOf, countOf, paymentLines, stateLines, totalLines } from '../payments/text.js';
 import { printToStandardError } from '../standard-error.js';
 import { printJson, printLine, printPiece } from '../ui.js';
 
 export interface PaymentsOptions extends AccountOptions {
   readonly id?: string;
+  readonly file?: string;
   readonly wait?: boolean;
   readonly limit?: number;
   readonly csv?: boolean;
@@ -118,6 +124,47 @@ export const cancel = (id: string, options: PaymentsOptions, context: CommandCon
       throw new MpcError('USAGE', `it is too late to cancel payment ${quotedId(id)}: it is ${payment.state}`);
   });
 
+function withdrawalTitleOf({ state, cause }: Payment): string {
+  const titles: Readonly<Record<PaymentState, string>> = {
+    waiting: 'Not withdrawn yet, and may still be paid',
+    sent: 'Already sent, and may still be paid',
+    paid: 'Already paid',
+    failed:
+      cause === 'withdrawn' ? 'Withdrawn' : cause === 'cancelled' ? 'Cancelled' : 'Failed for another reason',
+    undecided: 'Undecided, and may have been paid',
+  };
+  return titles[state];
+}
+
+/** The file is not read, because it may have been corrected or deleted since it was submitted. */
+export const cancelFile = (file: string, options: PaymentsOptions, context: CommandContext): Promise<void> =>
+  withPayments(options, context, async (run) => {
+    let payments: readonly Payment[] = (await run.ask('cancel-file', { file: fileNameOf(basename(file)) }))
+      .payments;
+    const open = payments.filter(({ state }) => !hasEnded(state));
+    if (options.wait && !open.some(({ replacement }) => replacement?.state === 'failed')) {
+      if (open.length > 0) run.say([`Waiting for the end of ${countOf(open.length)}`]);
+      payments = await run.follow(payments, undefined, () => {});
+    }
+    if (options.json) printJson({ event: 'payments', party: run.self, payments });
+    for (const alike of groupsOf(payments, withdrawalTitleOf))
+      run.say([
+        `${withdrawalTitleOf(alike[0]!)}: ${alike.map(({ id }) => quotedId(id)).join(', ')}`,
+        ...totalLines(totalsOf(alike)),
+      ]);
+    const earlier = payments[0]?.file?.earlier;
+    if (earlier)
+      warn(
+        `this leaves out ${countOf(earlier)} that had been submitted before the file: see \`ecdsa-mpc payments\``,
+      );
+    for (const payment of payments) checkReplacement(payment, 'cancellation');
+    const late = payments.filter((each) => hasEnded(each.state) && !isCalledOff(each));
+    if (late.length > 0)
+      throw new MpcError('USAGE', `it is too late to cancel ${late.length} of ${countOf(payments.length)}`, {
+        hint: 'keep their ids in a corrected file, so that they are not paid again',
+      });
+  });
+
 /**
  * Warns if a failed payment has a retry that is open or paid. The command neither acts on the retry nor fails
  * for it, because `ID#2` may be an unrelated payment of a program that was written for version 0.5.
@@ -148,7 +195,22 @@ function checkReplacement({ id, state, replacement }: Payment, what: string): vo
     );
 }
 
+/** A confirmation cannot be taken back. A script expects no question, and gets a warning afterwards. */
+async function askIfNoNode(options: AccountOptions, context: CommandContext): Promise<void> {
+  if (!process.stdin.isTTY || !process.stderr.isTTY) return;
+  const { party, paymentIdProblems = [] } = await askDaemon('status', { limits: true }, options, context);
+  if (paymentIdProblems.every(({ kind }) => kind === 'ignored')) return;
+  if ((await askDaemon('nodes', {}, options, context)).nodes.length > 0) return;
+  warn(`${party} has no node, so it cannot look for unmined payments. Such a payment could be paid again`);
+  using answers = new Answers(context.signal);
+  if ((await answers.ask('Are all your transactions mined? Type "yes" to confirm: ')) !== 'yes')
+    throw new MpcError('USAGE', 'nothing is confirmed', {
+      hint: 'add a node with `ecdsa-mpc nodes add URL`, and repeat the command',
+    });
+}
+
 export async function confirmIds(options: AccountOptions, context: CommandContext): Promise<void> {
+  await askIfNoNode(options, context);
   const confirmed = await askDaemon('confirm-payment-ids', { key: options.key }, options, context);
   const { party, keys, chains } = confirmed;
   const checked = chains.length === 0 ? 'no chain was' : `only chain ${chains.join(', ')} was`;

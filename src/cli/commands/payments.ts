@@ -2,6 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { Command, InvalidArgumentError, Option } from 'commander';
+import { pastedId } from '../../core/chat-id.js';
 import { MpcError } from '../../core/errors.js';
 import { PAYMENT_STATES, type PaymentState } from '../../core/payment.js';
 import { didYouMean } from '../../core/similar.js';
@@ -139,13 +140,20 @@ export function paymentsCommand(program: Command, context: CommandContext): Comm
     )
     .addCommand(
       replacementCommand('cancel', 'cancel', context)
-        .summary('cancel a payment that is not yet mined')
+        .summary('cancel a payment that is not yet mined, or a whole file')
+        .option(
+          '--file <file>',
+          'withdraw all open payments of this file: its path, its name or its id',
+          once,
+        )
         .description(
           'Cancel a payment. If it was already sent, all parties stop sending its transaction, even while ' +
             'the key is frozen. It is then replaced with one that pays nothing, which needs no new approval ' +
             'up to the fee ceiling.\n\n' +
             'The original may still be mined first: a payment is cancelled only once it shows as failed. ' +
-            'With --wait, the exit status is 0 only then.',
+            'With --wait, the exit status is 0 only then.\n\n' +
+            'With --file, the waiting rows fail and the sent ones are cancelled. The exit status is 2 if a ' +
+            'row is already paid, and the others are still withdrawn.',
         ),
     )
     .addCommand(confirmIdsCommand(context))
@@ -175,7 +183,7 @@ export function paymentsCommand(program: Command, context: CommandContext): Comm
 }
 
 function idOf(given: string | undefined, { id }: PaymentsOptions): string {
-  if ((given === undefined) !== (id === undefined)) return (given ?? id)!;
+  if ((given === undefined) !== (id === undefined)) return pastedId((given ?? id)!);
   throw usage('the command needs the id of one payment', 'list the ids: ecdsa-mpc payments');
 }
 
@@ -184,6 +192,12 @@ function replacementCommand(name: string, action: 'speedUp' | 'cancel', context:
     .argument('[id]', 'id of the payment')
     .action(async (given: string | undefined, _options, self: Command) => {
       const options = self.optsWithGlobals<PaymentsOptions>();
+      if (options.file !== undefined) {
+        if ((given ?? options.id) !== undefined)
+          throw usage('--file cancels all payments of a file', 'leave out the id, or --file');
+        if (options.file === '') throw usage('--file is empty', "give the file's name");
+        return await (await actions()).cancelFile(options.file, options, context);
+      }
       const id = idOf(given, options);
       await (await actions())[action](id, options, context);
     });
@@ -196,7 +210,8 @@ function confirmIdsCommand(context: CommandContext): Command {
       'Resume new payments at this party after the record of paid ids may have been lost. An id from ' +
         'before the loss can then be paid again. So first stop your applications from retrying, and ' +
         'cancel each waiting payment that is already on the chain. The command applies to all accounts ' +
-        'of --key, or else to all keys.',
+        'of --key, or else to all keys. Without a node it cannot look for unmined payments, so at a ' +
+        'terminal it asks first.',
     )
     .action(async (_options, self: Command) => {
       const options = self.optsWithGlobals<PaymentsOptions>();
