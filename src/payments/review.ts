@@ -134,6 +134,28 @@ export function headingOf(service: Service, valid: ValidRequest | undefined): Pa
   };
 }
 
+/** Adds up the most that the payments of a request may pay in fees, for each coin. */
+export function feeCeilingsOf(
+  { context }: Service,
+  valid: ValidRequest | undefined,
+): Pick<Transfer, 'maxFee' | 'feeAsset'>[] {
+  const rows = (valid?.messages ?? []).filter(({ payment }) => payment?.terms !== undefined);
+  const sums = new Map<string, bigint>();
+  for (const alike of groupsOf(rows, ({ facts }) => String(facts.chain))) {
+    const chain = Number(alike[0]!.facts.chain);
+    const coin =
+      assetsOf(chain, context.cluster).find(({ token }) => !token)?.asset ?? `coins of chain ${chain}`;
+    for (const { payment } of alike) sums.set(coin, (sums.get(coin) ?? 0n) + BigInt(payment!.terms!.fee));
+  }
+  return Array.from(sums, ([feeAsset, wei]) => ({ maxFee: decimal(wei, COIN_DECIMALS), feeAsset }));
+}
+
+/** Returns the sent payments that a request would speed up. The terms of a cancellation have no content. */
+export const spedUpBy = (valid: ValidRequest | undefined): Pick<Transfer, 'id' | 'path'>[] =>
+  (valid?.messages ?? []).flatMap(({ payment, path }) =>
+    payment?.replaces && payment.terms?.content ? { id: payment.id, path: path.join('/') } : [],
+  );
+
 const ENDS = { signed: 'Already signed', failed: 'Failed or cancelled' } as const;
 
 export async function rowsOfRequest(

@@ -101,13 +101,16 @@ export const awaitsApprovers = (
   policyApprovals.waitsForPeople(request) ||
   (approvalsWantedBy.length > 0 && policyApprovals.decides(request.operation.name));
 
-/** Returns the named signers that are not connected, if a payment request needs no more approvals here. */
+/** Returns the named signers of a payment request that are not connected to this party. */
+export const awaySignersOf = ({ self, isUp }: PublicContext, { request }: ListedRequest): PartyName[] =>
+  paymentRequestOf(request.content)
+    ? request.facts.quorum!.filter((name) => name !== self && !isUp(name))
+    : [];
+
+/** Returns {@link awaySignersOf}, if the request needs no more approvals here. */
 export function absentSignersOf(context: PublicContext, listed: ListedRequest): PartyName[] {
-  const { self, isUp } = context;
-  const { request, waitingFor } = listed;
-  if (!paymentRequestOf(request.content) || waitingFor.includes(self) || awaitsApprovers(context, listed))
-    return [];
-  return request.facts.quorum!.filter((name) => name !== self && !isUp(name));
+  const isUndecided = listed.waitingFor.includes(context.self) || awaitsApprovers(context, listed);
+  return isUndecided ? [] : awaySignersOf(context, listed);
 }
 
 /** Says why a request waits, if approvers can do nothing about it. */

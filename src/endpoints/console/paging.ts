@@ -14,7 +14,7 @@ export const PAGE_SIZE = 20;
 
 export const listQuerySchema = z.strictObject({
   page: z.coerce.number().int().min(1).default(1),
-  find: z.string().max(100).default(''),
+  find: z.string().max(200).default(''),
 });
 
 export interface RequestListView {
@@ -75,7 +75,7 @@ export function pageOf(
 
 const textOf = ({ request: { id, from, facts }, valid }: ListedRequest): string =>
   [id, from, facts.client, facts.note, facts.summary]
-    .concat(valid?.messages.map(({ summary }) => summary))
+    .concat(valid?.messages.flatMap(({ summary, payment }) => [summary, payment?.id]))
     .join('\n');
 
 function interleave(requests: readonly ListedRequest[], level = 0): readonly ListedRequest[] {

@@ -15,16 +15,18 @@ import { asMpcError } from '../../core/errors.js';
 import { legible, legibleLines } from '../../core/untrusted.js';
 import type { PublicContext } from '../../daemon/context.js';
 import { operationOf } from '../../party/operations/table.js';
-import { headingOf, type PaymentHeading } from '../../payments/review.js';
+import { feeCeilingsOf, headingOf, type PaymentHeading, spedUpBy } from '../../payments/review.js';
 import { describeApprovalPolicy, explain } from '../../service/approvals/approvals.js';
 import { spentText } from '../../service/approvals/limits.js';
 import { voidedByChange } from '../../service/approvals/voided-by-change.js';
 import type { AwaitedApprovers } from '../../service/approvers/awaited.js';
 import { currentStatus } from '../../service/commands.js';
 import { describeForApprovers } from '../../service/describe/describe.js';
+import { takenOverAmong } from '../../service/ledger/takeovers.js';
 import {
   absentSignersOf,
   awaitsApprovers,
+  awaySignersOf,
   type ListedRequest,
   listRequests,
 } from '../../service/open-requests.js';
@@ -35,6 +37,9 @@ import { withBatchTitle } from './batch-title.js';
 import { hasOwnEscapes, shownJson } from './escapes.js';
 import { pageOf, type RequestListView } from './paging.js';
 import { progressOf, type RuleProgress } from './progress.js';
+
+/** The page shows this many digits of a request's id. */
+const SHORT_ID = 8;
 
 const WORDS = Object.fromEntries(OPERATION_NAMES.map((name) => [name, operationOf(name).words]));
 
@@ -57,6 +62,10 @@ export interface ShownRequest extends RequestDescription {
   readonly isSpelt: boolean;
   /** Set if the request has only plain payments, which the page shows as rows. */
   readonly payments: PaymentHeading | undefined;
+  readonly fees: ReturnType<typeof feeCeilingsOf>;
+  readonly speedsUp: ReturnType<typeof spedUpBy>;
+  /** The named signers of a payment request that are not connected to this party. */
+  readonly awaySigners: readonly string[];
   /** The risk flags of the messages, as sentences. */
   readonly warnings: readonly string[];
   /**
@@ -78,6 +87,11 @@ export interface ConsoleState extends RequestListView {
   readonly status: Status;
   /** The list of requests is split into pages. These are the requests on the current page, oldest first. */
   readonly requests: readonly ShownRequest[];
+  /**
+   * The open requests of absent parties whose payments have gone on without them. No count includes them, and
+   * `requests` has one only in a search for its id.
+   */
+  readonly takenOver: readonly Pick<ShownRequest, 'id' | 'from'>[];
   readonly pages: number;
   /** How many requests are on the other pages. */
   readonly moreRequests: number;
@@ -125,6 +139,7 @@ export class ConsoleSnapshot {
   readonly #service: Service;
   readonly #awaited: AwaitedApprovers;
   readonly #requests: readonly ListedRequest[];
+  readonly #takenOver: readonly ListedRequest[];
   readonly #common: JsonFragment;
   readonly #shown = new Map<ListedRequest, JsonFragment>();
   #people: ReturnType<AwaitedApprovers['of']> | undefined;
@@ -137,7 +152,10 @@ export class ConsoleSnapshot {
     const { context, daemon } = service;
     this.#service = service;
     this.#awaited = awaited;
-    this.#requests = listRequests(daemon, context.self).flatMap((listed) => forApprovers(context, listed));
+    const open = listRequests(daemon, context.self).flatMap((listed) => forApprovers(context, listed));
+    const takenOver = takenOverAmong(service, open);
+    this.#requests = open.filter(({ request }) => !takenOver.has(request.id));
+    this.#takenOver = open.filter(({ request }) => takenOver.has(request.id));
     const { text: _, ...approvals } = describeApprovalPolicy(service, { viewers: true });
     const { policy } = context.policyApprovals.file;
     const common: Omit<ConsoleState, keyof WindowFields | 'requests'> = {
@@ -145,6 +163,7 @@ export class ConsoleSnapshot {
       // new state and be sent to all windows.
       status: { ...status, links: links.map((link) => ({ ...link, roundTripMillis: undefined })) },
       waiting: this.#requests.filter(({ state }) => state === 'waiting').length,
+      takenOver: this.#takenOver.map(({ request: { id, from } }) => ({ id, from })),
       approvals,
       spent: policy ? totalKeysOf(policy).map((key) => spentText(context, policy, key)) : [],
       records: context.audit.newest.map(shownRecord),
@@ -162,7 +181,10 @@ export class ConsoleSnapshot {
     if (person !== undefined) this.#people ??= this.#awaited.of(this.#requests);
     const people = person === undefined ? undefined : await this.#people;
     const isForMe = ({ request }: ListedRequest): boolean => people?.get(request.id)?.has(person!) === true;
-    const { shown, page, pages } = pageOf(this.#requests, view, isForMe);
+    const wanted = this.#takenOver.filter(
+      ({ request }) => find.length >= SHORT_ID && request.id.startsWith(find),
+    );
+    const { shown, page, pages } = pageOf([...wanted, ...this.#requests], view, isForMe);
     const own: WindowFields = {
       person,
       role:
@@ -172,7 +194,7 @@ export class ConsoleSnapshot {
       page,
       pages,
       find,
-      moreRequests: this.#requests.length - shown.length,
+      moreRequests: wanted.length + this.#requests.length - shown.length,
       forMe: shown.filter(isForMe).map(({ request }) => request.id),
       waitingForMe: this.#requests.filter(isForMe).length,
     };
@@ -225,6 +247,9 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
     })),
     kind: first?.kind,
     payments: headingOf(service, listed.valid),
+    fees: feeCeilingsOf(service, listed.valid),
+    speedsUp: spedUpBy(listed.valid),
+    awaySigners: awaySignersOf(service.context, listed),
     isSpelt: listed.valid?.messages.some((each) => hasOwnEscapes(each)) ?? false,
     warnings: riskFlagWords(described.grave),
     isAnyQuorum: receiver !== undefined,

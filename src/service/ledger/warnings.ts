@@ -2,19 +2,26 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { EarlierRejection } from '../../api/history-schemas.js';
 import { joined } from '../../approvals/wording.js';
+import { groupsOf } from '../../core/collections.js';
 import { duplicateText, quotedId } from '../../core/payment-error.js';
-import type { PaymentRef } from '../../daemon/claims/claim.js';
+import { legible } from '../../core/untrusted.js';
+import { chosenOf, nameOf, type PaymentRef } from '../../daemon/claims/claim.js';
 import type { PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
-import { asksToPay } from '../../daemon/history/earlier-requests.js';
+import { asksToPay, paymentsOf } from '../../daemon/history/earlier-requests.js';
 import { paymentTagsOf } from '../../daemon/validate-request.js';
+import { unlessFileFails } from '../../storage/files/files.js';
 import type { ListedRequest } from '../open-requests.js';
+import { attemptBefore } from '../payment-attempts.js';
 import { unlessEmpty } from '../unless-empty.js';
 import { budgetWarningsOf } from './budget-warnings.js';
 import { indexesOf } from './indexes.js';
 
 /** The maximum number of warnings of one kind that a request shows. */
 const MAX_SHOWN = 5;
+
+/** The requester chooses the number of an attempt, so only this many earlier ones are read. */
+const MAX_ATTEMPTS_READ = 10;
 
 const shown = (lines: readonly string[], what: string): string[] => [
   ...lines.slice(0, MAX_SHOWN),
@@ -53,12 +60,47 @@ function repeatedIdWarning(
   return `${fact}: ${self} cannot rule out that both pay. ${advice}`;
 }
 
+interface RejectedAttempt {
+  readonly id: string;
+  readonly request: string | undefined;
+  /** Says who has rejected it, and why. */
+  readonly reason: string;
+}
+
+/** Looks past attempts that have failed otherwise, or a cancelled retry would hide the rejection before it. */
+function rejectedAttemptOf({ claims }: Daemon, { key, path, id: retry }: PaymentRef): RejectedAttempt | [] {
+  let id = attemptBefore(retry);
+  for (let read = 0; id !== undefined && read < MAX_ATTEMPTS_READ; read += 1) {
+    const name = nameOf({ key, path, id });
+    const binding = chosenOf(unlessFileFails(() => claims.store.get(name)));
+    if (binding === undefined || !('closed' in binding)) break;
+    if (binding.cause === 'rejected') return { id, request: binding.request, reason: binding.closed };
+    id = attemptBefore(id);
+  }
+  return [];
+}
+
+/** Warns of the rejections that {@link earlierRejectionsOf} misses, as it does for a corrected retry. */
+function retryWarningsOf(daemon: Daemon, context: PublicContext, listed: ListedRequest): string[] {
+  const { facts, content } = listed.request;
+  const payments = paymentsOf({ ...facts, payments: paymentTagsOf(content) });
+  const rejected = payments.flatMap((payment) => rejectedAttemptOf(daemon, payment));
+  if (rejected.length === 0) return [];
+  const known = earlierRejectionsOf(context, listed) ?? [];
+  const further = rejected.filter(({ request }) => !known.some(({ id }) => id === request));
+  return groupsOf(further, ({ request = '' }) => request).map(([first, ...more]) => {
+    const ids = `${quotedId(first!.id)}${more.length === 0 ? '' : ` and ${more.length} more`}`;
+    return `this is a retry of ${ids}, after a rejection: ${legible(first!.reason, 1_000)}`;
+  });
+}
+
 /** Returns the warnings for the approvers of a request. Its content is what this party has decoded. */
 export function paymentWarningsOf(
   daemon: Daemon,
   context: PublicContext,
-  { request, valid, since }: ListedRequest,
+  listed: ListedRequest,
 ): string[] | undefined {
+  const { request, valid, since } = listed;
   const { id, content, facts } = request;
   const payments = content.operation === 'sign' ? content.items.map(({ payment }) => payment) : [];
   const rows = (valid?.messages ?? []).flatMap(
@@ -78,6 +120,7 @@ export function paymentWarningsOf(
   const isUnsure = !isComplete || (rows.length > 0 && !scan.isComplete);
   const warnings = [
     ...shown(repeated, 'such requests'),
+    ...shown(retryWarningsOf(daemon, context, listed), 'such rejections'),
     ...shown(budgetWarningsOf({ daemon, context }, [id]), 'such budgets'),
     ...shown(likely, 'likely duplicates'),
     ...(isUnsure

@@ -130,7 +130,10 @@ test('a payroll is uploaded, approved on a phone, listed and exported', { skip: 
   const request = page.locator('.request');
   await request.getByText('Kim Haddad').waitFor();
   const shown = await request.innerText();
-  assert.match(shown, /Sent by ann at alice.*12 payments in “payroll\.csv”.*42,830\.5 USDC/s);
+  assert.match(
+    shown,
+    /Sent by ann at alice.*12 payments in “payroll\.csv”.*42,830\.5 USDC\sFees: at most [\d.]+ ETH/s,
+  );
   assert.deepEqual(shown.toLowerCase().match(/0x[0-9a-f]{40}/g), [UNLISTED]);
   assert.ok(shown.indexOf('Not in any list') < shown.indexOf('Dev Patel'));
   assert.match(
@@ -208,6 +211,19 @@ test('a payroll is uploaded, approved on a phone, listed and exported', { skip: 
   await dialog.getByRole('button', { name: /^Show more/ }).click();
   await dialog.getByText('Bonus 119', { exact: true }).waitFor();
   assert.equal((await daemons.call('bob', 'payment', { id: 'jan-0' })).payment.reason, 'waits for approval');
+  await tap('Cancel');
+  await ann.goTo('Payments');
+  await page.getByRole('button', { name: 'Withdraw bonus.csv' }).waitFor();
+  await check('open-file');
+  await tap('Withdraw bonus.csv');
+  await dialog.getByText(/payments: will fail/).waitFor();
+  await check('withdraw');
+  await tap('Withdraw with passkey');
+  await page.getByText(`0 of ${LARGE_FILE} paid`).waitFor();
+  assert.match(
+    await run('bob', 'payments', 'cancel', '--file', join(folder, 'bonus.csv'), '--wait'),
+    /"jan-0", /,
+  );
   assert.deepEqual(faults, []);
 
   await daemons.stop('alice');

@@ -2,6 +2,7 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { unitsOf } from '#src/content/amount.js';
 import type { Payment } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { shownJson } from '#src/endpoints/console/escapes.js';
@@ -9,7 +10,8 @@ import { preview } from '#src/endpoints/console/sections/uploads.js';
 import type { DecodedItem } from '#src/party/operation.js';
 import { termsOf } from '#src/party/payment-fields.js';
 import { headingOf, rowsOfRequest } from '#src/payments/review.js';
-import { findRequest } from '#src/service/open-requests.js';
+import { takenOverAmong } from '#src/service/ledger/takeovers.js';
+import { findRequest, listRequests } from '#src/service/open-requests.js';
 import { PaymentConsoles } from '../../support/approvals/payment-consoles.js';
 import { assertAgreement, DaemonsWithKey, nobody } from '../../support/daemons/daemons.js';
 import { ACME } from '../../support/daemons/payments.js';
@@ -200,13 +202,20 @@ test('only the signers of an earlier request drop the warning of the rows that i
   assert.match(await warningsAt('charlie'), /cannot rule out that both pay. Ask an operator/);
 });
 
-test('the chat says once that an approved payment waits for its signer, also after a restart', async () => {
+test('every console names an absent signer, and the chat says so once, also after a restart', async () => {
   const { consoles, cluster, approve, assertApproved } = await start();
   const { request: id = '' } = await cluster.pay('alice', 'rent', '5');
   await cluster.pass(10_000);
+  const assertAway = async (...away: string[]): Promise<void> => {
+    for (const self of ['alice', 'charlie'])
+      assert.deepEqual((await consoles.stateAt(self)).requests[0]!.awaySigners, away, self);
+  };
+  await assertAway();
   await cluster.kill('bob');
+  await assertAway('bob');
   approve(id, 'charlie');
   await cluster.pass(90_000);
+  await assertAway('bob');
   for (const self of ['alice', 'charlie']) await assertApproved(self, id, /bob must sign its payments/);
   await consoles.restart('alice');
   await cluster.pass(90_000);
@@ -349,4 +358,71 @@ test("the page gets a payee's name with its look-alike letters escaped", () => {
   assert.deepEqual(JSON.parse(shownJson({ rows: [{ payee: '\u0410cme Ltd' }] })).rows, [
     { payee: '\\u{410}cme Ltd' },
   ]);
+});
+
+test('after a takeover the invoice is listed once, and the earlier request can still be rejected', async () => {
+  const { consoles, cluster } = await start();
+  const { request: first = '' } = await cluster.pay('alice', 'rent', '5');
+  const { request: other = '' } = await cluster.pay('alice', 'power', '4');
+  await cluster.pass(10_000);
+  await cluster.kill('alice');
+  await cluster.pay('bob', 'rent', '5');
+  await cluster.pass(60_000);
+  const { request: second = '' } = await cluster.get('bob', 'rent');
+  const assertListed = async (...ids: string[]): Promise<void> => {
+    for (const self of ['bob', 'charlie']) {
+      const { requests, waiting, forMe, waitingForMe, moreRequests, takenOver } =
+        await consoles.stateAt(self);
+      assert.deepEqual(
+        [requests.map(({ id }) => id), forMe, waiting, waitingForMe, moreRequests, takenOver],
+        [ids, ids, ids.length, ids.length, 0, [{ id: first, from: 'alice' }]],
+      );
+    }
+  };
+  await assertListed(other, second);
+
+  // bob's claim is not enough without bob's request, nor while alice could use her own.
+  const { context, daemon } = cluster.at('charlie').context.service;
+  const open = listRequests(daemon, 'charlie');
+  const withoutSecond = open.filter(({ request }) => request.id !== second);
+  assert.equal(takenOverAmong({ context, daemon }, withoutSecond).size, 0);
+  assert.equal(takenOverAmong({ context: { ...context, isUp: () => true }, daemon }, open).size, 0);
+
+  cluster.clock.pass(DAY);
+  await cluster.pass(150_000);
+  const reminded = consoles.posts.flatMap(({ party, reminder, id }) =>
+    party === 'bob' && reminder ? id : [],
+  );
+  assert.deepEqual(reminded, [other, second]);
+
+  consoles.decide('bob', 'ann', second);
+  consoles.decide('charlie', 'bea', second);
+  await cluster.reaches('charlie', 'rent', 'paid');
+  await cluster.pass(10_000);
+  await assertListed(other);
+  assert.equal((await consoles.stateAt('charlie', 'ann', first)).requests[0]?.id, first);
+  consoles.decide('charlie', 'ann', first, 'rejected');
+  await cluster.pass(5_000);
+  assert.deepEqual((await consoles.stateAt('bob')).takenOver, []);
+});
+
+test('a request stays listed while one of its rows is not taken over, with the sum of its fee ceilings', async () => {
+  const { consoles, cluster } = await start();
+  const payments = ['2', '3'].map((amount) => ({ id: `row-${amount}`, amount, asset: 'ETH', to: ACME }));
+  await cluster.run('alice', 'pay', { payments });
+  await cluster.pass(10_000);
+  await cluster.kill('alice');
+  await cluster.pay('bob', 'row-2', '2');
+  await cluster.pass(60_000);
+  const { requests, takenOver } = await consoles.stateAt('charlie');
+  assert.deepEqual([requests.map(({ from }) => from), takenOver], [['alice', 'bob'], []]);
+  const { service } = cluster.at('charlie').context;
+  const rows = (await rowsOfRequest(
+    service,
+    findRequest(service.daemon, 'charlie', requests[0]!.id)!.valid,
+  ))!;
+  assert.deepEqual(
+    requests[0]!.fees.map(({ maxFee, feeAsset }) => [unitsOf(maxFee), feeAsset]),
+    [[unitsOf(rows[0]!.maxFee) + unitsOf(rows[1]!.maxFee), 'ETH']],
+  );
 });

@@ -17,6 +17,7 @@ import { reuseProcesses } from '../../support/processes/reused-processes.js';
 import { seriousViolations } from '../../support/programs/axe.js';
 import { NO_BROWSER } from '../../support/programs/browser.js';
 import { look, PHONE } from '../../support/programs/pictures.js';
+import { until } from '../../support/until.js';
 
 reuseProcesses();
 
@@ -321,6 +322,33 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   assert.equal(await chain.balance(PAYEE as Address, usdc), 1_250_500_000n);
   await page.evaluate('scrollTo(0, 0)');
   await look(page, 'paid');
+
+  // A speed-up above the ceiling needs approvers. Rejecting it does not stop the payment.
+  await daemons.call('alice', 'cancel-payment', { id: `${second}#2` });
+  await ann.goTo('Requests');
+  await page.getByText('1 request is waiting for you.').waitFor();
+  await ann.decide('Approve', /20 USDC/);
+  const stateOfThird = async () => (await daemons.call('alice', 'payment', { id: third })).payment;
+  await until(async () => (await stateOfThird()).state === 'sent', 'the payment is sent');
+  await run('alice', 'payments', 'speed-up', third, '--tip=300', '--max-fee=0.05');
+  await page
+    .locator('.request')
+    .filter({ hasText: 'speeds up' })
+    .getByRole('button', { name: 'Reject…' })
+    .click();
+  await page.getByText('This rejects only the higher fee. The original payment stands').waitFor();
+  await tap('Reject with passkey');
+  await page.getByRole('dialog', { name: 'Cancel the payment too?' }).waitFor();
+  await look(page, 'original-stands');
+  await tap('Cancel with passkey');
+  await until(async () => (await stateOfThird()).replacement?.kind === 'cancel', 'the cancellation');
+
+  await run('bob', 'pay', '30', 'USDC', `--to=${PAYEE}`, '--id=left', '--detach');
+  await page.getByText('30 USDC to Acme Ltd').first().waitFor();
+  await daemons.stop('bob');
+  await page.getByText('signer bob is away').waitFor();
+  await look(page, 'away');
+  await ann.goTo('Payments');
 
   const { keyId } = await daemons.call('alice', 'public-key', { key: 'treasury' });
   assert.match(

@@ -12,6 +12,7 @@ import { appOf } from '#src/endpoints/console/server.js';
 import { ConsoleSessions } from '#src/endpoints/console/sessions.js';
 import { Payer } from '#src/payments/payer.js';
 import { printId } from '#src/protocol/key-share.js';
+import { freezeByOperator } from '#src/service/approvals/freezes.js';
 import { challengeFor, freezeChallengeFor } from '#src/service/approvers/challenge.js';
 import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
 import { Authenticator, CONSOLES, PAYEE, PEOPLE, policyFile } from '../../support/approvals/approvals.js';
@@ -43,11 +44,14 @@ async function start() {
   Object.assign(alice.context.settings, { consoleSend: ['treasury'] });
   const { service } = assembledAt(alice, () => ({ links: [] }) as never);
   const paid: (string | undefined)[] = [];
+  const withdrawn: (string | undefined)[] = [];
   service.usePayments({
     async run(name, _, { by }) {
       if (name === 'pay') paid.push(by);
-      const payments = ['ann', 'carl'].map((by) => ({ by, to: PAYEE, chain: 1, state: 'sent' }));
-      return { payments, balances: [], requests: [] } as never;
+      if (name === 'cancel-file') withdrawn.push(by);
+      const files = ['ann', 'carl'].map((id) => ({ id, states: { sent: 1 } }));
+      const payments = files.map((file) => ({ by: file.id, file, to: PAYEE, chain: 1, state: 'sent' }));
+      return { payments, files, balances: [], requests: [] } as never;
     },
     cancelFor: async () => false,
   });
@@ -84,7 +88,7 @@ async function start() {
     );
   const link = sessions.open(sessions.link());
   const key = printId(sharing.keyId);
-  return { alice, bob, service, app, key, paid, link, call, proofOf, signIn, confirm, suspend };
+  return { alice, bob, service, app, key, paid, withdrawn, link, call, proofOf, signIn, confirm, suspend };
 }
 
 const ALL = 'link viewer clerk approver';
@@ -204,6 +208,25 @@ test('a clerk sends, and changes only their own payments', async () => {
   payer('ann').checkMayChange({ by: 'carl' });
   for (const payment of [{ by: 'ann' }, { client: 'carl' }, {}])
     assert.throws(() => payer('carl').checkMayChange(payment), { code: 'FORBIDDEN' });
+});
+
+test('a file is withdrawn by the roles that can cancel, also while its key is frozen', async () => {
+  const { alice, key, withdrawn, link, call, signIn, confirm } = await start();
+  const action = { kind: 'cancel-file', key, id: 'ab'.repeat(16) };
+  const sessions = { ann: await signIn('ann'), carl: await signIn('carl'), vic: await signIn('vic'), link };
+  freezeByOperator(alice.context.keys, { on: true }, new Date());
+  const offered = [];
+  for (const each of Object.values(sessions))
+    offered.push((await call('/payments', each)).account.withdrawable);
+  assert.deepEqual(offered, [['ann', 'carl'], ['carl'], [], []]);
+  for (const each of [sessions.vic, link])
+    assert.equal((await call('/payments/challenge', each, action)).code, 'FORBIDDEN');
+  for (const person of ['ann', 'carl'] as const)
+    for (const confirmed of [action, { ...action, kind: 'cancel' }, { ...action, id: 'cd'.repeat(16) }]) {
+      const signed = await confirm(person, '/payments/challenge', sessions[person], confirmed);
+      await call('/payments', sessions[person], { action, signed });
+    }
+  assert.deepEqual(withdrawn, ['ann', 'carl']);
 });
 
 test('a change of role applies to open sessions, and a removal ends them', async () => {

@@ -70,12 +70,12 @@ export class PaymentConsoles {
   }
 
   /** Returns what the page of a signed-in approver polls. */
-  async stateAt(self: PartyName, person = 'ann'): Promise<ConsoleState> {
+  async stateAt(self: PartyName, person = 'ann', find = ''): Promise<ConsoleState> {
     const { service } = this.cluster.at(self).context;
     const { context, daemon } = service;
     const parts = { context, daemon, status: async () => ({ links: [] }) };
     const snapshot = await ConsoleSnapshot.of(parts as never, new AwaitedApprovers(context));
-    return JSON.parse((await snapshot.stateFor({ page: 1, find: '', person })).json());
+    return JSON.parse((await snapshot.stateFor({ page: 1, find, person })).json());
   }
 
   /** Signs the console's challenge, and returns the time until which the decision counts. */

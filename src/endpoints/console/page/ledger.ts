@@ -5,6 +5,7 @@ import { badge, button, buttons, notice, quiet, type Tone } from './components.j
 import { type DomContent, element } from './elements.js';
 import { money, recipient, roundedFee, totalText } from './money.js';
 import { addressOf } from './page.js';
+import { ORIGINAL_STANDS } from './send.js';
 import { readable } from './text.js';
 import { capital, count, fact, list, time } from './words.js';
 
@@ -53,7 +54,12 @@ export function progressBadge(file: FileProgress): HTMLElement {
   return badge(waiting === rowsIn(file) ? 'waiting' : `${paid} of ${rowsIn(file)} paid`, tone);
 }
 
-const fileEntry = (file: FileProgress, first: ShownPayment): HTMLElement =>
+export const withdrawButton = ({ id, name }: FileProgress, { withdrawable }: AccountView): DomContent =>
+  withdrawable.includes(id)
+    ? button('Withdraw…', 'withdraw', id, { class: 'danger', 'aria-label': `Withdraw ${name}` })
+    : undefined;
+
+const fileEntry = (file: FileProgress, first: ShownPayment, account: AccountView): HTMLElement =>
   entry(`file-${file.id}`, first, [
     element(
       'a',
@@ -64,7 +70,7 @@ const fileEntry = (file: FileProgress, first: ShownPayment): HTMLElement =>
       ? `${rowsIn(file)} new of ${rowsIn(file) + file.earlier} rows`
       : count(rowsIn(file), 'payment'),
     totalText(file.totals),
-    progressBadge(file),
+    [progressBadge(file), withdrawButton(file, account)],
   ]);
 
 function paymentEntry(payment: ShownPayment, account: AccountView, isExpanded: boolean): DomContent {
@@ -98,25 +104,12 @@ function paymentEntry(payment: ShownPayment, account: AccountView, isExpanded: b
 const requestLink = (id: string, text: string): HTMLElement =>
   element('a', { href: addressOf(`requests/${id}`) }, text);
 
-/** A denial goes on with the verdict of the closest rule, which few readers need. */
-function reasonNotice({ reason, state }: ShownPayment): DomContent {
-  if (reason === undefined) return undefined;
-  const [first = '', rest] = reason.split(/(?<=\.) (?=[A-Z])(.*)/s);
-  return [
-    notice(state === 'sent' ? 'caution' : TONES[state], readable(capital(first))),
-    rest &&
-      element(
-        'details',
-        { class: 'small' },
-        element('summary', {}, 'More'),
-        element('p', {}, readable(rest)),
-      ),
-  ];
-}
+const reasonNotice = ({ reason, state }: ShownPayment): DomContent =>
+  reason && notice(state === 'sent' ? 'caution' : TONES[state], readable(capital(reason)));
 
 /** The payment's reason says what it waits behind, unless something else holds it back too. */
-const behindNotice = ({ behind, reason }: ShownPayment): DomContent =>
-  behind === undefined || reason?.includes(`the nonce ${behind.nonce}`)
+const behindNotice = ({ behind, cause }: ShownPayment): DomContent =>
+  behind === undefined || cause === 'nonce'
     ? undefined
     : notice(
         'caution',
@@ -134,6 +127,7 @@ function replacementNotice({ replacement }: ShownPayment): DomContent {
     `The ${kind === 'cancel' ? 'cancellation' : 'speed-up'} ${progress}`,
     reason && [': ', readable(reason)],
     '. ',
+    state === 'failed' ? `${ORIGINAL_STANDS} ` : undefined,
     request && requestLink(request, 'Open its request'),
   );
 }
@@ -217,7 +211,7 @@ export function ledger(account: AccountView, expanded: ReadonlySet<string>, byFi
   const entries = account.payments.map((payment) => {
     const file = byFile ? account.files.find(({ id }) => id === payment.file?.id) : undefined;
     return file && rowsIn(file) > 1
-      ? fileEntry(file, payment)
+      ? fileEntry(file, payment, account)
       : paymentEntry(payment, account, expanded.has(payment.id));
   });
   const head = element(

@@ -151,7 +151,7 @@ async function follow(): Promise<void> {
     const query = new URLSearchParams({
       seen: String(seen),
       page,
-      find: (view.get('find') ?? '').slice(0, 100),
+      find: (view.get('find') ?? '').slice(0, 200),
     });
     try {
       const answer = await ask<{ change: number; state: ConsoleState }>(

@@ -16,7 +16,7 @@ export const search = ({ pages, find }: ConsoleState): DomContent =>
         { id: 'search', class: 'inline', 'data-do': 'search', role: 'search' },
         field(
           'Find requests by id, requester, note or title',
-          element('input', { value: find, type: 'search', maxlength: '100', autocomplete: 'off' }),
+          element('input', { value: find, type: 'search', maxlength: '200', autocomplete: 'off' }),
         ),
         element('button', {}, 'Find'),
       );

@@ -4,12 +4,12 @@ import { ask, ResponseError } from './client.js';
 import { button, buttons, empty, field, head, notice, PLAIN, quiet } from './components.js';
 import { confirm, errorText } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
-import { isOpen, ledger, progressBadge, type ShownPayment, TONES } from './ledger.js';
+import { isOpen, ledger, progressBadge, type ShownPayment, TONES, withdrawButton } from './ledger.js';
 import { money, totalText } from './money.js';
 import { addressOf, type ConsolePage, type PageContext } from './page.js';
 import { receivingAddress } from './receive.js';
 import { download, goTo, inLocalDays } from './searching.js';
-import { askToReplace, askToRetry, askToSend } from './send.js';
+import { askToReplace, askToRetry, askToSend, askToWithdraw } from './send.js';
 import { readable } from './text.js';
 import { askForFile } from './upload.js';
 import { capital } from './words.js';
@@ -68,7 +68,11 @@ export const PAYMENTS: ConsolePage<PaymentsView> = {
       file
         ? [
             element('a', { class: 'back', href: addressOf('payments', { key }) }, 'All payments'),
-            head(readable(file.name), [`${totalText(file.totals)} `, progressBadge(file)]),
+            head(
+              readable(file.name),
+              [`${totalText(file.totals)} `, progressBadge(file)],
+              withdrawButton(file, account),
+            ),
           ]
         : [
             head(
@@ -117,6 +121,7 @@ export const PAYMENTS: ConsolePage<PaymentsView> = {
       once(() => askToSend(view!.account!, assetsOf(view!.account!.key), pageContext)),
     upload: (_, pageContext, view) =>
       once(() => askForFile(view!.account!, assetsOf(view!.account!.key), pageContext)),
+    withdraw: (id, pageContext, view) => once(() => askToWithdraw(view!.account!, id, pageContext)),
     retry: (id, pageContext, view) => once(() => askToRetry(view!.account!, withId(view, id), pageContext)),
     'speed-up': (id, pageContext, view) =>
       once(() => askToReplace('speed-up', withId(view, id), pageContext)),

@@ -52,6 +52,7 @@ export const heading = (request: ConsoleRequest): DomContent => [
     request.key === undefined ? undefined : badge(['key ', element('strong', {}, keyOf(request))]),
     element('span', {}, `${askerOf(request)}, `, time(request.since)),
     request.payments ? undefined : shortId(request.id),
+    request.awaySigners.map((name) => badge(`signer ${name} is away`, 'caution')),
   ),
   element('h3', {}, renderSegments(titleSegments(request))),
 ];
@@ -109,18 +110,11 @@ export function content(
           { class: 'small' },
           '“',
           readable(name),
-          `” has ${count(others, 'more payment')}. Any that need no approval are paid once the file is approved.`,
+          `” has ${count(others, 'more payment')}. A rejection fails all that are not signed yet.`,
         );
   if (rows.length === 1) return [onePayment(row), rest, notices, technical];
   const list = isDialog ? dialogRows(rows) : paymentRows(`rows-${request.id}`, rows);
-  return [
-    totalLine(request),
-    rest,
-    notices,
-    list,
-    element('p', { class: 'quiet small' }, `Fees: ${feesOf(rows)}.`),
-    technical,
-  ];
+  return [totalLine(request), rest, notices, list, technical];
 }
 
 const onePayment = (row: PaymentRow): DomContent => [
@@ -131,15 +125,9 @@ const onePayment = (row: PaymentRow): DomContent => [
   element(
     'p',
     { class: 'quiet' },
-    `${row.id} · ${row.chainName}${row.path && ` · from the derived key ${row.path}`} · fee ${feesOf([row])}`,
+    `${row.id} · ${row.chainName}${row.path && ` · from the derived key ${row.path}`} · fee ${feeCeiling(row.maxFee, row.feeAsset)}`,
   ),
 ];
-
-function feesOf(rows: readonly PaymentRow[]): string {
-  const sums = new Map<string, number>();
-  for (const { maxFee, feeAsset } of rows) sums.set(feeAsset, (sums.get(feeAsset) ?? 0) + Number(maxFee));
-  return list(Array.from(sums, ([asset, sum]) => feeCeiling(sum, asset)));
-}
 
 /** The rows of a file have their own remarks, so its further warnings need not push them off the screen. */
 function paymentWarnings({ paymentWarnings: all = [], payments }: ConsoleRequest): DomContent {
@@ -149,9 +137,15 @@ function paymentWarnings({ paymentWarnings: all = [], payments }: ConsoleRequest
   return [notices[0], element('details', {}, more, notices.slice(1))];
 }
 
-const totalLine = ({ total }: ConsoleRequest): DomContent =>
-  total &&
-  notice('plain', 'Total: ', element('strong', {}, readable(total.replace(/(?<=^| and )[\d.]+/g, amount))));
+function totalLine({ total, fees }: ConsoleRequest): DomContent {
+  if (!total && fees.length === 0) return undefined;
+  const ceilings = list(fees.map(({ maxFee, feeAsset }) => feeCeiling(maxFee, feeAsset)));
+  return notice(
+    'plain',
+    total && ['Total: ', element('strong', {}, readable(total.replace(/(?<=^| and )[\d.]+/g, amount)))],
+    fees.length === 0 ? undefined : [total && element('br'), `Fees: ${ceilings}`],
+  );
+}
 
 const earlierRejections = (request: ConsoleRequest): DomContent =>
   request.earlierRejections?.map(({ id, person, time: when, reason }) =>
@@ -183,6 +177,18 @@ function stateText({ state, waitingFor, until, explanation, waitsBecause }: Cons
   return `${explanation?.decision === 'approved' ? 'Approved here. ' : ''}Not approved yet by ${list(waitingFor)}.`;
 }
 
+function awayLine({ awaySigners: away, from }: ConsoleRequest): DomContent {
+  if (away.length === 0) return undefined;
+  const remedy = away.includes(from)
+    ? 'are sent again at another party, with the same ids'
+    : `are sped up at ${from}`;
+  return element(
+    'p',
+    {},
+    `The payments wait until ${list(away)} ${away.length === 1 ? 'is' : 'are'} back. If they ${remedy}, other parties can sign, with new approvals.`,
+  );
+}
+
 /** Shows who has decided, what the request waits for, and the verdict of each rule. */
 export function approvalStatus(request: ConsoleRequest): DomContent {
   const text = stateText(request);
@@ -203,6 +209,7 @@ export function approvalStatus(request: ConsoleRequest): DomContent {
     ),
     request.refusals.map((refusal) => element('p', {}, `${refusal}. Other parties can still complete it.`)),
     text === undefined ? undefined : element('p', {}, text),
+    awayLine(request),
     open.map(({ rule, state, reasons }) => {
       const progress = request.progress.find((each) => each.rule === rule);
       const rest = progress === undefined ? reasons.join('; ') : missingText(progress);

@@ -20,6 +20,7 @@ import {
   type RequestContent,
   title,
 } from './request.js';
+import { ORIGINAL_STANDS, offerToCancel } from './send.js';
 import { story } from './story.js';
 import { count } from './words.js';
 
@@ -79,10 +80,38 @@ const overview = (state: ConsoleState): DomContent => [
   passkeyNotice(state),
   search(state),
   state.requests.length === 0
-    ? empty(state.find === '' ? 'No requests are open.' : 'No open request matches the search.')
+    ? empty(
+        state.find === ''
+          ? `No ${state.takenOver.length > 0 ? 'current ' : ''}requests are open.`
+          : 'No open request matches the search.',
+      )
     : groups(state),
   pager(state),
+  takenOverList(state),
 ];
+
+const isTakenOver = ({ id }: ConsoleRequest, { takenOver }: ConsoleState): boolean =>
+  takenOver.some((each) => each.id === id);
+
+/** These requests are set aside on the word of peers, so each stays within reach. */
+function takenOverList({ takenOver }: ConsoleState): DomContent {
+  if (takenOver.length === 0) return undefined;
+  const links = takenOver.map(({ id, from }) =>
+    element(
+      'p',
+      {},
+      element('a', { href: addressOf(`requests/${id}`) }, `The request ${id.slice(0, 8)} of ${from}`),
+    ),
+  );
+  const title = `${count(takenOver.length, 'earlier request was', 'earlier requests were')} taken over`;
+  return element('details', { id: 'taken-over' }, element('summary', {}, title), links);
+}
+
+const takenOverNotice = ({ from }: ConsoleRequest): DomContent =>
+  notice(
+    'caution',
+    `According to the other parties, these payments have gone on or ended without ${from}. This request stays open until ${from} is back, and needs no decision. Rejecting it also fails its unsigned payments in a newer request.`,
+  );
 
 /**
  * Renders one request alone, for links from a notification or from another console. `ended` is the request's
@@ -161,7 +190,11 @@ const item = (request: ConsoleRequest, state: ConsoleState): HTMLElement =>
         content(request, loadedContent(request)),
       ),
     ),
-    element('div', { class: 'stand' }, approvalStatus(request)),
+    element(
+      'div',
+      { class: 'stand' },
+      (isTakenOver(request, state) ? takenOverNotice : approvalStatus)(request),
+    ),
     element(
       'div',
       { class: 'decide' },
@@ -170,7 +203,8 @@ const item = (request: ConsoleRequest, state: ConsoleState): HTMLElement =>
     ),
   );
 
-function decisions(request: ConsoleRequest, { person, forMe }: ConsoleState): DomContent {
+function decisions(request: ConsoleRequest, consoleState: ConsoleState): DomContent {
+  const { person, forMe } = consoleState;
   const { id, state, explanation, isCommitted, waitsBecause } = request;
   const [nearest] = request.progress;
   if (explanation === undefined) return undefined;
@@ -182,38 +216,44 @@ function decisions(request: ConsoleRequest, { person, forMe }: ConsoleState): Do
   const hasApproved = explanation.given.some(
     (each) => each.person === person && each.decision === 'approved',
   );
+  const isAsked = state === 'waiting' && waitsBecause === undefined && !isTakenOver(request, consoleState);
   return buttons(
     // Offer the Approve button only once the messages are loaded, so that nobody approves a request without
     // seeing its content.
-    state !== 'waiting' || waitsBecause !== undefined || !loadedContent(request) || (hasApproved && !isWanted)
+    !isAsked || !loadedContent(request) || (hasApproved && !isWanted)
       ? undefined
       : button('Approve…', 'approved', id, { class: isWanted && !isLastElsewhere ? 'first' : undefined }),
     isCommitted ? undefined : button('Reject…', 'rejected', id, { class: 'danger' }),
   );
 }
 
-function askToDecide(
+async function askToDecide(
   id: string,
   decision: 'approved' | 'rejected',
-  { state, tell }: PageContext,
-): Promise<void> | undefined {
+  pageContext: PageContext,
+): Promise<void> {
+  const { state, tell } = pageContext;
   const request = state.requests.find((each) => each.id === id);
-  if (request === undefined) return undefined;
+  if (request === undefined) return;
   const isApproval = decision === 'approved';
   const verb = isApproval ? 'Approve' : 'Reject';
   const reason = element('input', { id: 'reason', maxlength: '200', autocomplete: 'off' });
   const decide = prepareDecision(id, decision, state.approvals.people, reason);
-  return confirm({
+  let isRejected = false;
+  await confirm({
     title: `${verb} this request?`,
     content: [
       heading(request),
       element('div', { class: 'content' }, content(request, loadedContent(request), true)),
+      isTakenOver(request, state) ? takenOverNotice(request) : undefined,
       isApproval ? undefined : field('Reason (optional; the requester and all parties see it)', reason),
       notice(
         'plain',
         isApproval
           ? 'Your device does not show the request again when it asks for the passkey.'
-          : 'One rejection ends the request at all parties.',
+          : request.speedsUp.length > 0
+            ? `This rejects only the higher fee. ${ORIGINAL_STANDS} You can cancel it next.`
+            : 'One rejection ends the request at all parties.',
       ),
     ],
     verb: `${verb} with passkey`,
@@ -222,8 +262,10 @@ function askToDecide(
       const { decision: stand } = await decide();
       const more = stand === 'waiting' ? ' The request needs more approvals.' : '';
       tell(`${isApproval ? 'Approved' : 'Rejected'}: ${title(request)}.${more}`);
+      isRejected = !isApproval;
     },
   });
+  if (isRejected) await offerToCancel(request, pageContext);
 }
 
 /** Fetches the messages of new requests, and drops the messages of requests that are no longer listed. */

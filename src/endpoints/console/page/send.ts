@@ -4,17 +4,18 @@ import type { PaymentResult } from '../../../api/payment-schemas.js';
 import type { Payment } from '../../../core/payment.js';
 import type { NonceChallenge } from '../../../service/approvers/nonces.js';
 import type { AccountView, Balances } from '../sections/payments.js';
-import type { PaymentAction } from '../sections/sending.js';
+import type { ActionResult, PaymentAction } from '../sections/sending.js';
+import type { ShownRequest } from '../state.js';
 import { Challenges } from './challenges.js';
 import { ask, ResponseError } from './client.js';
 import { field, notice, PLAIN, quiet } from './components.js';
-import { type ConfirmationOptions, confirm } from './dialogue.js';
+import { type ConfirmationOptions, confirm, whatIsWrong } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
-import { feeCeiling, money, recipient, roundedFee } from './money.js';
+import { feeCeiling, money, recipient, roundedFee, totalText } from './money.js';
 import type { PageContext } from './page.js';
 import { signAsPerson } from './passkeys.js';
 import { readable } from './text.js';
-import { capital, fact } from './words.js';
+import { capital, count, fact } from './words.js';
 
 type DryRun = PaymentResult<'pay-dry-run'>;
 
@@ -33,13 +34,13 @@ export async function confirmWithPasskey(
     ...dialog,
     async act() {
       try {
-        const payment = await challenges.use(action, async (challenge) =>
-          ask<Payment>('/payments', {
+        const result = await challenges.use(action, async (challenge) =>
+          ask<ActionResult>('/payments', {
             action,
             signed: await signAsPerson(challenge, state.approvals.people),
           }),
         );
-        tell(outcomeOf(action, payment));
+        tell('states' in result ? withdrawalOutcomeOf(result.states) : outcomeOf(action, result));
         isDone = true;
       } catch (error) {
         // `fetch` throws a TypeError if the connection fails. The daemon may have received the call.
@@ -53,6 +54,21 @@ export async function confirmWithPasskey(
     },
   });
   return isDone;
+}
+
+function withdrawalOutcomeOf(states: readonly Payment['state'][]): string {
+  const part = (title: string, ...wanted: Payment['state'][]): string | [] => {
+    const { length } = states.filter((state) => wanted.includes(state));
+    return length === 0 ? [] : `${title}: ${count(length, 'payment')}.`;
+  };
+  return [
+    part('Will not be paid', 'failed'),
+    part('May still be paid', 'waiting', 'sent'),
+    part('Already paid', 'paid'),
+    part('Undecided', 'undecided'),
+  ]
+    .flat()
+    .join(' ');
 }
 
 function outcomeOf({ kind }: PaymentAction, { id, state, replacement, file }: Payment): string {
@@ -278,6 +294,40 @@ export function askToSend(account: AccountView, balances: Balances, pageContext:
 }
 
 const REPLACEMENT = 'Above the payment’s fee ceiling, the replacement may need approvals.';
+const CANCELLATION = `The parties stop sending the transaction, and replace it with one that pays only a fee. The payment can still be mined first. ${REPLACEMENT}`;
+
+export const ORIGINAL_STANDS = 'The original payment stands, and may still be paid.';
+
+function cannotCancel(why: unknown): never {
+  throw new Error(
+    `the speed-up is rejected. ${ORIGINAL_STANDS} Ask an operator if you want it cancelled, because ${whatIsWrong(why)}`,
+  );
+}
+
+/** Follows the rejection of a speed-up, by which an approver may have meant to stop the payments. */
+export async function offerToCancel(
+  { key = '', speedsUp }: ShownRequest,
+  pageContext: PageContext,
+): Promise<void> {
+  for (const [at, { id, path }] of speedsUp.entries()) {
+    const others = speedsUp.length - at - 1;
+    const dialog = {
+      title: 'Cancel the payment too?',
+      content: [
+        notice('caution', ORIGINAL_STANDS, others > 0 ? ` The same holds for ${others} more.` : undefined),
+        element('dl', {}, fact('id', id)),
+        element('p', {}, CANCELLATION),
+      ],
+      verb: 'Cancel with passkey',
+      dismissal: 'Let it stand',
+      isDanger: true,
+    };
+    // The console acts only on a key's own account, where another payment may have the same id.
+    if (path !== '') cannotCancel('it is from a derived key');
+    if (!(await confirmWithPasskey({ kind: 'cancel', key, id }, dialog, pageContext).catch(cannotCancel)))
+      return;
+  }
+}
 
 export function askToReplace(
   kind: 'speed-up' | 'cancel',
@@ -291,7 +341,7 @@ export function askToReplace(
         ? `The transaction is replaced with one that offers a higher fee. Only one of the two can be mined. ${REPLACEMENT}`
         : 'The unsigned payments of its request are asked for again, with the present fees and the parties that are connected. Their approvals so far are lost.'
       : state === 'sent'
-        ? `The parties stop sending the transaction, and replace it with one that pays only a fee. The payment can still be mined first. ${REPLACEMENT}`
+        ? CANCELLATION
         : 'The payment ends, unless it is signed first. Its id cannot be used again.';
   return confirmWithPasskey(
     { kind, key, id },
@@ -310,6 +360,36 @@ export function askToReplace(
       verb: kind === 'cancel' ? 'Cancel with passkey' : 'Speed up with passkey',
       dismissal: 'Back',
       isDanger: kind === 'cancel',
+    },
+    pageContext,
+  );
+}
+
+export function askToWithdraw(
+  { key, files }: AccountView,
+  id: string,
+  pageContext: PageContext,
+): Promise<unknown> {
+  const { name, totals, states, earlier } = files.find((each) => each.id === id)!;
+  const rows = (label: string, number: number | undefined, effect: string): DomContent =>
+    number ? fact(label, `${count(number, 'payment')}: ${effect}`) : undefined;
+  return confirmWithPasskey(
+    { kind: 'cancel-file', key, id },
+    {
+      title: 'Withdraw this file?',
+      content: element(
+        'dl',
+        {},
+        fact('file', readable(name)),
+        fact('total', totalText(totals)),
+        rows('waiting', states.waiting, 'will fail, unless signed first'),
+        rows('sent', states.sent, 'will be cancelled for a fee, unless mined first'),
+        rows('paid', states.paid, 'cannot be taken back'),
+        rows('earlier', earlier, 'submitted before this file, and not withdrawn with it'),
+      ),
+      verb: 'Withdraw with passkey',
+      dismissal: 'Back',
+      isDanger: true,
     },
     pageContext,
   );

@@ -87,7 +87,7 @@ function confirmFile(key: string, preview: Checked, pageContext: PageContext): P
           : element(
               'p',
               { class: 'small' },
-              `Submitted before and still waiting: ${continued} of them. Those that need no approval will now be paid, even if other rows were rejected. None is paid twice.`,
+              `Submitted before and still waiting: ${continued} of them. None is paid twice.`,
             ),
         skipped(preview),
         retryLines(preview),

@@ -71,6 +71,8 @@ export interface AccountView {
    * Without a filter, one of these stands in the place of its payment. With the filter `file`, it is that.
    */
   readonly files: readonly FileProgress[];
+  /** The ids of those `files` that have open rows which the session's user may cancel. */
+  readonly withdrawable: readonly string[];
   readonly next: string | undefined;
   readonly problem: Problem | undefined;
 }
@@ -183,12 +185,17 @@ async function describeAccount(call: ConsoleCall, listed: ListedKey, query: Quer
   }
   const isOthers = (payment: Payment): boolean =>
     policy !== undefined && call.person !== undefined && !mayChangePayment(policy, call.person, payment);
+  const mayCancel = whyNoSend(call, key, 'cancel') === undefined;
+  const mayWithdraw = ({ id, states }: FileProgress): boolean =>
+    mayCancel &&
+    Boolean(states.waiting ?? states.sent) &&
+    payments.some((each) => each.file?.id === id && !isOthers(each));
   return {
     key,
     name,
     address,
     noSend: whyNoSend(call, key),
-    mayCancel: whyNoSend(call, key, 'cancel') === undefined,
+    mayCancel,
     payees: policy === undefined ? [] : payeesOf(policy),
     payments: payments.map((payment) => ({
       ...withLabel(payment, policy),
@@ -198,6 +205,7 @@ async function describeAccount(call: ConsoleCall, listed: ListedKey, query: Quer
       explorer: explorerOf(payment, policy),
     })),
     files,
+    withdrawable: files.filter(mayWithdraw).map(({ id }) => id),
     next,
     problem,
   };
@@ -289,6 +297,7 @@ export const PAYMENTS: ConsoleSection = {
 .ledger .open::after { content: ''; position: absolute; inset: 0; }
 .ledger .open:focus-visible { outline: none; }
 .ledger .open:focus-visible::after { outline: 2px solid var(--accent); outline-offset: -2px; }
+.ledger .entry .danger { position: relative; display: flex; margin-top: 0.375rem; padding: 0 0.5rem; font-size: 0.875rem; }
 .ledger .details > td { padding: 0 0 1rem; border-top: 0; font-weight: 400; }
 .ledger .details dl { margin: 0.25rem 0 0; row-gap: 0.125rem; }
 .ledger .details .notice { margin: 0.25rem 0 0.5rem; }

@@ -35,9 +35,22 @@ const actionSchema = z.discriminatedUnion('kind', [
   }),
   /** `id` is the digest of a file that this sender has had checked. */
   z.strictObject({ kind: z.literal('send-file'), key, id: z.string().regex(/^[0-9a-f]{64}$/) }),
+  /** `id` is that of the file, because several files can have one name. */
+  z.strictObject({ kind: z.literal('cancel-file'), key, id: z.string().regex(/^[0-9a-f]{32}$/) }),
   z.strictObject({ kind: z.enum(['speed-up', 'cancel']), key, id: orderSchema.shape.id }),
 ]);
 export type PaymentAction = z.output<typeof actionSchema>;
+
+const PERMISSIONS = {
+  send: 'send',
+  'send-file': 'send',
+  'speed-up': 'speed-up',
+  cancel: 'cancel',
+  'cancel-file': 'cancel',
+} as const satisfies Record<PaymentAction['kind'], string>;
+
+/** The payment, or the first of a file that was sent. For a withdrawn file, the state of each row. */
+export type ActionResult = Payment | { readonly states: readonly Payment['state'][] };
 
 const reviewSchema = orderSchema.extend({ key, retry: z.literal(true).optional() });
 const signedActionSchema = z.strictObject({ action: actionSchema, signed: signedNonceSchema });
@@ -110,22 +123,26 @@ export async function review(call: ConsoleCall): Promise<PaymentResult<'pay-dry-
 export function paymentChallenge(call: ConsoleCall): NonceChallenge {
   const { context } = call.service;
   const action = parse(actionSchema, call.input);
-  const sender = senderOf(call, action.key, action.kind === 'send-file' ? 'send' : action.kind);
+  const sender = senderOf(call, action.key, PERMISSIONS[action.kind]);
   const nonce = newNonce(context, sender.person);
   const challenge = Buffer.from(challengeOf(context.self, sender, nonce, action)).toString('base64url');
   return { challenge, rpId: sender.policy.rpId, nonce };
 }
 
-/** Verifies the passkey's signature, and performs the action. Returns the first payment of a file. */
-export async function perform(call: ConsoleCall): Promise<Payment> {
+/** Verifies the passkey's signature, and performs the action. */
+export async function perform(call: ConsoleCall): Promise<ActionResult> {
   const { service } = call;
   const { action, signed } = parse(signedActionSchema, call.input);
-  const sender = senderOf(call, action.key, action.kind === 'send-file' ? 'send' : action.kind);
+  const sender = senderOf(call, action.key, PERMISSIONS[action.kind]);
   checkConfirmation(service, sender, signed, challengeOf(service.context.self, sender, signed.nonce, action));
   const user = { ...call.user, by: sender.person };
   if (action.kind === 'send-file')
     return (await service.run('pay', checkedFile(service, sender.person, action.key, action.id), user))
       .payments[0]!;
+  if (action.kind === 'cancel-file') {
+    const { payments } = await service.run('cancel-file', { key: action.key, file: action.id }, user);
+    return { states: payments.map(({ state }) => state) };
+  }
   if (action.kind !== 'send')
     return (await service.run(`${action.kind}-payment`, { key: action.key, id: action.id }, user)).payment;
   const { kind: _, key, ...order } = action;
