@@ -99,6 +99,7 @@ export const paymentSchema = z.strictObject({
       state: z.enum(['waiting', 'sent', 'failed']),
       request: text,
       reason: text,
+      cause: causeField.optional(),
     })
     .optional(),
 }) satisfies z.ZodType<Payment>;

@@ -164,6 +164,7 @@ export interface Payment {
         readonly state: 'waiting' | 'sent' | 'failed';
         readonly request?: string | undefined;
         readonly reason?: string | undefined;
+        readonly cause?: PaymentCause | undefined;
       }
     | undefined;
 }

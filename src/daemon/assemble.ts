@@ -16,7 +16,7 @@ import type { Approval } from './approvals/approval-request.js';
 import type { ManualApprovals } from './approvals/manual-approvals.js';
 import { decisionWithoutRules, PaymentRows } from './approvals/payment-rows.js';
 import { PolicyApprovals, type StateFolder } from './approvals/policy-approvals.js';
-import { boundOf, nameOf } from './claims/claim.js';
+import { nameOf } from './claims/claim.js';
 import type { DaemonContext } from './context.js';
 import { type ControlSubject, encodeControl } from './control-messages.js';
 import { Daemon, type DaemonOptions } from './daemon.js';
@@ -121,19 +121,14 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     );
   const synced = (): Promise<void> => recorder.synced();
   const partials = new StoredPartials({ self, journal: parts.journal, audit, synced, clock });
-  const rows = new PaymentRows({
+  const rows: PaymentRows = new PaymentRows({
     ...{ self, store, clock, random, journal: parts.journal },
     approved: (id) => daemon.approved(id),
     wasJudged: (id) => audit.unfinished().get(id)?.by !== 'rule',
-    bindingOf(payment) {
-      const claim = daemon.claims.store.get(nameOf(payment));
-      const binding = claim?.isChosen ? boundOf(claim) : undefined;
-      return {
-        isClosed: claim?.isChosen === true && !binding,
-        nonce: binding?.nonce,
-        isStopped: !!binding?.stops,
-      };
-    },
+    claims: () => daemon.claims.store,
+    rules: () => policyApprovals.file.policy?.rules ?? [],
+    modeOf: (party) =>
+      party === self ? policyApprovals.mode : daemon.exchange.greetingOf(party)?.signer?.mode,
   });
   const record = (asked: AuditEvent): void => {
     const event = rows.corrected(asked);

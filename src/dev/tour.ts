@@ -80,7 +80,14 @@ function paymentRules(chain: number, index: number): object[] {
       feesPerDay: '0.01',
       approvals: 0,
     },
-    { name: `large payments${suffix}`, ...payment, perDay: '2', fee: '0.005', approvals: 1 },
+    {
+      name: `large payments${suffix}`,
+      ...payment,
+      perDay: '2',
+      fee: '0.005',
+      feesPerFile: '0.05',
+      approvals: 1,
+    },
   ];
 }
 

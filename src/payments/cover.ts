@@ -3,14 +3,30 @@
  * that covers it (daemon/approvals/payment-rows.ts), and it loses that row with its state folder.
  */
 
+import { rulesNamed } from '../approvals/rules/payment-rules.js';
+import { expectedRuleOf } from '../approvals/rules/rules.js';
 import type { SpendCount } from '../approvals/spending/spend-entries.js';
 import type { PartyName } from '../core/errors.js';
-import { whyNot } from '../daemon/approvals/refusal.js';
-import type { PaymentRef } from '../daemon/claims/claim.js';
+import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
+import { reasonOf, whyNot } from '../daemon/approvals/refusal.js';
+import { originOf, type PaymentRef } from '../daemon/claims/claim.js';
 import { approvalRequest, type ValidRequest } from '../daemon/validate-request.js';
 import type { PaymentParts } from './parts.js';
+import { type Drafted, feeOfRule, type Sent } from './replacement-drafts.js';
 import { type Draft, isAllowed, requestFor, verdictOn } from './requests.js';
 import { areSigners, hasHook, signerOf, signersFor, signsUnasked } from './signers.js';
+
+export interface Asker {
+  readonly client: string | undefined;
+  /** The signers that still have the rows of the original, if a quorum of them is connected. */
+  readonly covering: readonly PartyName[] | undefined;
+}
+
+/** One request, and the payments that it replaces. */
+export interface Batch {
+  readonly all: readonly Sent[];
+  readonly judged: Judged;
+}
 
 export interface Judged {
   readonly request: ValidRequest;
@@ -20,6 +36,8 @@ export interface Judged {
   /** Whether it needs nobody, and no hook or other policy can decide otherwise. */
   readonly isCertain: boolean;
   readonly denial: string | undefined;
+  /** The `fee` of the rule that is expected to allow it, in wei. */
+  readonly ruleFee: bigint | undefined;
   /** Returns what this request and those ahead of it add to the spend totals. */
   readonly after: () => readonly SpendCount[];
 }
@@ -46,52 +64,105 @@ export async function coveringSigners(
   );
 }
 
-/** Builds the request of replacements, for the `covering` signers if they need nobody for it. */
+/** Returns the `fee` of the rule under which this party has signed a payment, in wei. */
+export function storedRuleFee({ service }: PaymentParts, { order, binding }: Sent): bigint | undefined {
+  const { rows, policyApprovals } = service.context;
+  const { rule } = rows.find(originOf(binding), order.id) ?? {};
+  return feeOfRule(rulesNamed(policyApprovals.file.policy?.rules ?? [], rule)[0]);
+}
+
+/**
+ * Builds the request of replacements. It names the covering signers if they need nobody for it, and signers
+ * at which people decide if only those can allow it. Otherwise any quorum may sign.
+ */
 export async function judge(
   parts: PaymentParts,
   drafts: readonly Draft[],
-  client: string | undefined,
-  covering: readonly PartyName[] | undefined,
+  asker: Asker,
   ahead: readonly SpendCount[] = [],
 ): Promise<Judged> {
+  const covered = asker.covering && (await judgeFor(parts, drafts, asker, ahead, asker.covering));
+  if (covered?.signers) return covered;
+  const open = await judgeFor(parts, drafts, asker, ahead, undefined);
+  const deciding = open.denial && decidingSigners(parts, drafts[0]!.order.key);
+  const named = deciding && (await judgeFor(parts, drafts, asker, ahead, deciding));
+  return named && !named.denial ? named : open;
+}
+
+async function judgeFor(
+  parts: PaymentParts,
+  drafts: readonly Draft[],
+  { client, covering }: Asker,
+  ahead: readonly SpendCount[],
+  quorum: readonly PartyName[] | undefined,
+): Promise<Judged> {
+  const { rows, policyApprovals } = parts.service.context;
   const { key } = drafts[0]!.order;
-  const open = await requestFor(parts, drafts, { client });
-  const asked = approvalRequest(open);
-  const basis = parts.service.context.rows.basisOf(asked);
-  const isCovered = covering !== undefined && basis?.is === 'covered';
-  // Without the link to their rows, the messages are judged here as at a signer that lacks those rows.
-  const messages = asked.messages.map((each) => ({
-    ...each,
-    payment: { ...each.payment!, request: undefined },
-  }));
-  const verdict = verdictOn(parts, isCovered ? asked : { ...asked, messages }, ahead);
+  const request = await requestFor(parts, drafts, { client, signers: quorum });
+  const asked = covering ? approvalRequest(request) : withoutRows(approvalRequest(request));
+  const basis = rows.basisOf(asked);
+  const verdict = verdictOn(parts, asked, ahead);
+  const isCovered = basis?.is === 'covered' && quorum === covering;
   const isApproved = isCovered && basis.isApproved;
-  const needsNobody = isAllowed(verdict) && (isApproved || signsUnasked(parts, key));
+  const isAsked = basis !== undefined && (basis.is !== 'covered' || basis.isAsked);
+  const needsNobody = isAllowed(verdict) && (isApproved || (!isAsked && signsUnasked(parts, key)));
   const signers = needsNobody && isCovered ? covering : undefined;
+  const refusal = basis?.is === 'refused' ? reasonOf(basis.refusal) : undefined;
   return {
-    request: signers ? await requestFor(parts, drafts, { client, signers }) : open,
+    request,
     signers,
     needsNobody,
     isCertain:
       needsNobody &&
       (signers?.every((each) => decidesAlike(parts, each, isApproved)) ?? !hasHook(parts, key)),
-    denial: verdict?.is === 'deny' ? whyNot(verdict) : undefined,
+    denial: refusal ?? (verdict?.is === 'deny' ? whyNot(verdict) : undefined),
+    ruleFee: verdict && feeOfRule(expectedRuleOf(policyApprovals.file.policy!, verdict.judgement)),
     after: () => verdict?.after() ?? ahead,
   };
 }
 
-/** Halves the drafts until they need nobody, or only the first is left. Returns how many those are. */
-export async function largestUnasked(
+/** With a link that finds no rows, the messages are judged here as at a signer that lacks those rows. */
+const withoutRows = (request: ApprovalRequest): ApprovalRequest => ({
+  ...request,
+  messages: request.messages.map((each) => ({ ...each, payment: { ...each.payment!, request: '' } })),
+});
+
+/** Returns a connected quorum that prefers peers whose operator decides, and then peers with rules. */
+function decidingSigners(parts: PaymentParts, key: string): readonly PartyName[] | undefined {
+  const rankOf = (peer: PartyName): number => ['policy', 'manual'].indexOf(signerOf(parts, peer)?.mode ?? '');
+  const holders = parts.claims.copies.holdersOf(key).toSorted((a, b) => rankOf(b) - rankOf(a));
+  return holders
+    .map((_, last) => signersFor(parts, key, (peer) => holders.indexOf(peer) <= last))
+    .find(Boolean);
+}
+
+/** Divides payments into the largest requests that `fits` accepts, up to the first that fits none. */
+export async function judgeInGroups(
   parts: PaymentParts,
-  drafts: readonly Draft[],
-  client: string | undefined,
-  covering: readonly PartyName[] | undefined,
+  payments: readonly Drafted[],
+  asker: Asker,
+  fits: (judged: Judged) => boolean,
   ahead?: readonly SpendCount[],
-): Promise<[count: number, judged: Judged]> {
-  for (let count = drafts.length; ; count >>= 1) {
-    const judged = await judge(parts, drafts.slice(0, count), client, covering, ahead);
-    if (judged.needsNobody || count === 1) return [count, judged];
+): Promise<Batch[]> {
+  const batches: Batch[] = [];
+  for (let rest = payments; rest.length > 0; ) {
+    const counted = batches.at(-1)?.judged.after() ?? ahead;
+    // Each try decodes its transactions, so the search begins at the size of the previous request.
+    const guess = Math.min(batches.at(-1)?.all.length ?? Infinity, rest.length);
+    let best: Batch | undefined;
+    for (let [good, bad, count] = [0, rest.length + 1, guess]; bad - good > 1; ) {
+      const all = rest.slice(0, count);
+      const drafts = all.map(({ draft }) => draft);
+      const judged = await judge(parts, drafts, asker, counted);
+      if (fits(judged)) [good, best] = [count, { all, judged }];
+      else bad = count;
+      count = good === guess ? good + 1 : (good + bad) >> 1;
+    }
+    if (best === undefined) break;
+    batches.push(best);
+    rest = rest.slice(best.all.length);
   }
+  return batches;
 }
 
 /** Whether a signer accepts what is allowed here. Its operator is asked unless the ceiling `isApproved`. */

@@ -1,15 +1,16 @@
 import { z } from 'zod';
+import type { Rule } from '../approvals/policy.js';
 import { larger } from '../content/amount.js';
 import { cancellationOf, capOf, contentOf, isSameContent, tipOf } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { fromHex } from '../core/bytes.js';
 import type { MpcError } from '../core/errors.js';
 import { MAX_ITEMS } from '../crypto/signatures/fields.js';
-import { boundOf, type NonceBinding, nameOf, type Order } from '../daemon/claims/claim.js';
+import { boundOf, type NonceBinding, nameOf, type Order, originOf } from '../daemon/claims/claim.js';
 import type { Progress } from '../daemon/claims/progress.js';
 import type { ProvenTransaction } from '../daemon/claims/proof.js';
 import type { ChainNode } from '../service/ethereum/chain-node.js';
-import { estimateGas, feesAt, feesLike, ifFailing, priceOf, within } from './fees.js';
+import { estimateGas, feesAt, feesLike, ifFailing, priceOf, wishesOf, within } from './fees.js';
 import { type CostedOrder, type Funds, lackOf } from './funds.js';
 import type { PaymentParts } from './parts.js';
 import type { Draft } from './requests.js';
@@ -29,6 +30,10 @@ export interface Sent {
   readonly binding: NonceBinding;
   readonly proven: ProvenTransaction;
   readonly progress: Progress;
+}
+
+export interface Drafted extends Sent {
+  readonly draft: Draft;
 }
 
 export interface Pool {
@@ -88,14 +93,27 @@ export async function poolOf(parts: PaymentParts, account: Order, funds: Funds):
   };
 }
 
-export const originOf = ({ firstRequest, request }: NonceBinding): string => firstRequest ?? request;
-
 export const isUnderpriced = ({ proven }: Sent, usual: Fees): boolean =>
   capOf(proven.fees) < priceOf(usual, undefined);
 
+/** Returns a rule's `fee` in wei. */
+export const feeOfRule = (rule: Rule | undefined): bigint | undefined =>
+  rule?.fee === undefined ? undefined : BigInt(wishesOf({ maxFee: rule.fee }).maxFee!);
+
+/** Returns the highest price of gas that a cancellation can outbid within `ruleFee`. */
+export const cancellableCap = (ruleFee: bigint, gas: bigint): bigint => ((ruleFee / gas - 1n) * 8n) / 9n;
+
+interface DraftOptions {
+  /** The caller's highest fee. */
+  readonly maxFee?: string | undefined;
+  readonly ruleFee?: bigint | undefined;
+  readonly by?: string | undefined;
+}
+
 /**
  * Drafts a replacement with the `wanted` fees, or with the lowest that a node takes if those are higher. It
- * stays below the payment's ceiling if it can be mined so, and below `most` in any case.
+ * stays below the payment's ceiling if it can be mined so, and below `maxFee` in any case. Without a
+ * `maxFee`, its headroom leaves room for a cancellation within `ruleFee`.
  */
 export async function draftOf(
   { order, binding, proven, progress }: Sent,
@@ -103,8 +121,7 @@ export async function draftOf(
   node: ChainNode,
   wanted: Fees,
   usual: Fees,
-  most: string | undefined,
-  by: string | undefined,
+  { maxFee, ruleFee, by }: DraftOptions,
 ): Promise<Draft> {
   const content = kind === 'cancel' ? cancellationOf(order.from) : contentOf(order);
   // The estimate fails if the node counts the original as made, and the account cannot pay twice.
@@ -114,6 +131,8 @@ export async function draftOf(
   const least = larger(raised(capOf(proven.fees)), capOf(feesAt(usual, 100n, String(tip))));
   const fees = feesLike(wanted, larger(least, capOf(wanted) - tipOf(wanted) + tip), tip);
   const ceiling = gas * least <= BigInt(progress.ceiling ?? 0) ? progress.ceiling : undefined;
+  const most =
+    maxFee ?? (ruleFee === undefined ? undefined : gas * larger(least, cancellableCap(ruleFee, gas)));
   const tag = {
     request: originOf(binding),
     replaces: fromHex(binding.transaction.slice(2))!,

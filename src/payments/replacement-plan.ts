@@ -1,31 +1,93 @@
-/** Chooses the fees of a replacement that a caller asks for, and the requests that it is signed in. */
+/**
+ * Decides on a replacement that a caller asks for: its fees, the payments that it takes along, and the
+ * requests that they are signed in. Nothing here stores or submits anything.
+ */
 
 import { capOf } from '../content/ethereum/transfer.js';
-import { MpcError, type PartyName } from '../core/errors.js';
-import { approvalRequest } from '../daemon/validate-request.js';
-import { type Judged, judge, largestUnasked } from './cover.js';
+import { MpcError } from '../core/errors.js';
+import { MAX_ITEMS } from '../crypto/signatures/fields.js';
+import { nameOf, originOf } from '../daemon/claims/claim.js';
+import { type Asker, type Batch, coveringSigners, type Judged, judge, judgeInGroups } from './cover.js';
 import { type FeeWishes, feesAt, LOW_CAP, USUAL_CAP } from './fees.js';
-import { type Funds, feeText } from './funds.js';
-import { nodeOf, type PaymentParts } from './parts.js';
-import { draftOf, type ReplacementKind, raised, type Sent } from './replacement-drafts.js';
-import { type Draft, largestFitting, requestFor, verdictOn } from './requests.js';
+import { coinOfChain, type Funds, feeText, fundsFor } from './funds.js';
+import { lagOf } from './lag.js';
+import { idText, nodeOf, type PaymentParts } from './parts.js';
+import type { Payer } from './payer.js';
+import {
+  type Drafted,
+  draftOf,
+  isUnderpriced,
+  poolOf,
+  type ReplacementKind,
+  raised,
+  type Sent,
+  sentFrom,
+  sentOf,
+} from './replacement-drafts.js';
+import { clientOf, type Draft } from './requests.js';
 
-export interface ReplacementTerms extends FeeWishes {
+/** The cap of a transaction without any headroom, in hundredths of the base fee. */
+const PRESENT_CAP = 100n;
+
+interface Terms extends FeeWishes, Asker {
   readonly kind: ReplacementKind;
   readonly funds: Funds;
   readonly by: string | undefined;
-  readonly client: string | undefined;
-  /** The signers that still have the rows of the original, if a quorum of them is connected. */
-  readonly covering: readonly PartyName[] | undefined;
+  readonly percent: bigint;
+  readonly ruleFee?: bigint | undefined;
 }
 
-export function draftFor(
+interface Choice {
+  readonly terms: Terms;
+  readonly draft: Draft;
+  readonly judged: Judged;
+}
+
+/** The replacement of one payment. `owner` is the client in whose name it is asked for, or ''. */
+export interface ReplacementPlan extends Choice {
+  readonly sent: Sent;
+  readonly owner: string;
+}
+
+/** Throws if the payment cannot be replaced. `waiting` is the kind of its open replacement at this party. */
+export async function planReplacement(
   parts: PaymentParts,
-  sent: Sent,
-  { kind, funds: { fees }, tip, maxFee, by }: ReplacementTerms,
-  percent = USUAL_CAP,
-): Promise<Draft> {
-  return draftOf(sent, kind, nodeOf(parts, sent.order.chain), feesAt(fees, percent, tip), fees, maxFee, by);
+  name: string,
+  { kind, waiting }: { readonly kind: ReplacementKind; readonly waiting: ReplacementKind | undefined },
+  payer: Pick<Payer, 'client' | 'by' | 'owner'>,
+  wishes: FeeWishes,
+): Promise<ReplacementPlan> {
+  const sent = await sentOf(parts, name);
+  if (sent === undefined)
+    throw new MpcError('USAGE', 'there is no payment with that id: a peer has forged its transaction');
+  const { order, proven, binding, progress } = sent;
+  if (kind === 'speed-up' && (proven.isCancellation || waiting === 'cancel'))
+    throw new MpcError('USAGE', `the payment ${idText(order.id)} is being cancelled`, {
+      hint: 'to raise the fees of the cancellation, cancel the payment again',
+    });
+  // A peer must not be able to prevent a cancellation by naming a false final nonce.
+  const lag = kind === 'speed-up' && (await lagOf(parts, order));
+  if (lag) throw lag;
+  const funds = await fundsFor(parts, [
+    kind === 'cancel' ? { ...order, ...coinOfChain(parts, order.chain), token: undefined } : order,
+  ]);
+  // The rules may allow the payment only for its client. Whoever may change it here acts in that name.
+  const isOriginal = payer.client === undefined && order.party === parts.service.context.self;
+  const owner = isOriginal && clientOf(parts, progress.owner ?? '') ? progress.owner! : payer.owner;
+  const client = isOriginal && kind === 'cancel' ? order.client : clientOf(parts, owner);
+  const covering = await coveringSigners(parts, originOf(binding), [order]);
+  const terms = { ...wishes, kind, funds, by: payer.by, client, covering, percent: USUAL_CAP };
+  const choice = await chooseFees(parts, sent, terms);
+  // A node would refuse the speed-up, and the transaction that it replaces is not sent again.
+  const lack = kind === 'speed-up' && (await poolOf(parts, order, funds)).replace(choice.draft);
+  if (lack) throw lack;
+  return { ...choice, sent, owner };
+}
+
+function draftFor(parts: PaymentParts, sent: Sent, terms: Terms): Promise<Draft> {
+  const { kind, funds, percent, tip } = terms;
+  const wanted = feesAt(funds.fees, percent, tip);
+  return draftOf(sent, kind, nodeOf(parts, sent.order.chain), wanted, funds.fees, terms);
 }
 
 /** Whether the node says that it lacks the transaction. A node that fails may well have it. */
@@ -34,21 +96,23 @@ async function isDropped({ nodes }: PaymentParts, { order, proven }: Sent): Prom
   return (await found?.catch(() => undefined)) === null;
 }
 
-/** Takes the usual fees, or lower ones if the rules allow only those. */
-export async function chooseFees(
-  parts: PaymentParts,
-  sent: Sent,
-  terms: ReplacementTerms,
-): Promise<[Draft, Judged]> {
+/** Takes the usual fees, or lower ones if the rules allow only those, or if a cancellation would not fit. */
+async function chooseFees(parts: PaymentParts, sent: Sent, usual: Terms): Promise<Choice> {
   const { order, proven } = sent;
-  const judgeOne = (draft: Draft): Promise<Judged> => judge(parts, [draft], terms.client, terms.covering);
-  let draft = await draftFor(parts, sent, terms);
-  let judged = await judgeOne(draft);
-  const takeIfAllowed = async (cheaper: Draft): Promise<void> => {
-    const other = await judgeOne(cheaper);
-    if (!other.denial) [draft, judged] = [cheaper, other];
+  const choiceOf = async (terms: Terms, given?: Draft): Promise<Choice> => {
+    const draft = given ?? (await draftFor(parts, sent, terms));
+    return { terms, draft, judged: await judge(parts, [draft], terms) };
   };
-  if (judged.denial) await takeIfAllowed(await draftFor(parts, sent, terms, LOW_CAP));
+  let best = await choiceOf(usual);
+  const takeIfAllowed = async (terms: Terms, given?: Draft): Promise<void> => {
+    const other = await choiceOf(terms, given);
+    if (!other.judged.denial) best = other;
+  };
+  for (const percent of [LOW_CAP, PRESENT_CAP])
+    if (best.judged.denial) await takeIfAllowed({ ...usual, percent });
+  const { ruleFee } = best.judged;
+  if (usual.kind === 'speed-up' && ruleFee !== undefined) await takeIfAllowed({ ...best.terms, ruleFee });
+  const { draft } = best;
   const least = raised(capOf(proven.fees));
   if (capOf(draft.fees) < least)
     throw new MpcError(
@@ -58,38 +122,68 @@ export async function chooseFees(
     );
   // The rules may allow no higher fee than the stopped transaction has. If the node lacks that one, nothing
   // needs to be outbid, and its nonce would otherwise hold up the account for ever.
-  const isFirstCancellation = terms.kind === 'cancel' && !proven.isCancellation;
-  if (judged.denial && isFirstCancellation && (await isDropped(parts, sent)))
-    await takeIfAllowed({ ...draft, fees: proven.fees });
-  return [draft, judged];
+  const isFirstCancellation = usual.kind === 'cancel' && !proven.isCancellation;
+  if (best.judged.denial && isFirstCancellation && (await isDropped(parts, sent)))
+    await takeIfAllowed(usual, { ...draft, fees: proven.fees });
+  return best;
 }
 
 /**
- * Puts as many drafts as possible, from the first on, into requests. `alone` is the request of only the first
- * draft. If that needs nobody, neither do the results. Otherwise approvers get a single request.
+ * Returns the requests of a plan. A speed-up takes along the payments of the same request and asset whose
+ * fees are too low. Each request must fit the rule's `fee`, so the payments get less headroom if people are
+ * then asked less often, or if a limit then has room for more of them.
  */
-export async function groupDrafts(
+export async function batchesOf(
   parts: PaymentParts,
-  drafts: readonly Draft[],
-  alone: Judged,
-  { client, covering }: ReplacementTerms,
-): Promise<[count: number, judged: Judged][]> {
-  if (drafts.length === 1) return [[1, alone]];
-  if (!alone.needsNobody) {
-    const whole = approvalRequest(await requestFor(parts, drafts, { client }));
-    const fits = (count: number): boolean =>
-      verdictOn(parts, { ...whole, messages: whole.messages.slice(0, count) }, [])?.is !== 'deny';
-    const count = Math.max(1, largestFitting(drafts.length, fits));
-    return [[count, await judge(parts, drafts.slice(0, count), client, covering)]];
+  plan: ReplacementPlan,
+  isBeingReplaced: (name: string) => boolean,
+): Promise<Batch[]> {
+  const { sent, terms, judged } = plan;
+  const alone = [{ all: [sent], judged }];
+  if (terms.kind === 'cancel' || judged.denial) return alone;
+  const isAlike = (each: Sent): boolean =>
+    each.order.id !== sent.order.id &&
+    !each.binding.stops &&
+    !isBeingReplaced(nameOf(each.order)) &&
+    originOf(each.binding) === originOf(sent.binding) &&
+    each.order.token === sent.order.token &&
+    !each.proven.isCancellation &&
+    isUnderpriced(each, terms.funds.fees);
+  const others = (await sentFrom(parts, sent.order, terms.funds.latest)).filter(isAlike);
+  if (others.length === 0) return alone;
+  const all = [sent, ...others].slice(0, MAX_ITEMS);
+  let best = await batchesAt(parts, plan, all, terms.percent);
+  if (terms.percent > LOW_CAP && (rowsIn(best) < all.length || decisionsIn(best) > 1)) {
+    const low = await batchesAt(parts, plan, all, LOW_CAP);
+    if ((rowsIn(low) - rowsIn(best) || decisionsIn(best) - decisionsIn(low)) > 0) best = low;
   }
-  // The rows may exceed the `fee` of one request. A row that needs approvers waits for its own speed-up.
-  const groups: [number, Judged][] = [];
-  for (let at = 0, size = drafts.length; at < drafts.length; at += size) {
-    const ahead = groups.at(-1)?.[1].after();
-    const [count, judged] = await largestUnasked(parts, drafts.slice(at, at + size), client, covering, ahead);
-    if (!judged.needsNobody && groups.length > 0) break;
-    size = count;
-    groups.push([count, judged]);
+  return best.length > 0 ? best : alone;
+}
+
+const rowsIn = (batches: readonly Batch[]): number => batches.flatMap(({ all }) => all).length;
+const decisionsIn = (batches: readonly Batch[]): number =>
+  batches.filter(({ judged }) => !judged.needsNobody).length;
+
+/** If the plan's own payment needs nobody, a payment that needs people waits for its own speed-up. */
+async function batchesAt(
+  parts: PaymentParts,
+  { sent, terms, judged: { needsNobody } }: ReplacementPlan,
+  payments: readonly Sent[],
+  percent: bigint,
+): Promise<Batch[]> {
+  const pool = await poolOf(parts, sent.order, terms.funds);
+  const [forPeople, free]: [Drafted[], Drafted[]] = [[], []];
+  for (const each of payments) {
+    const own = each === sent ? terms.tip : undefined;
+    const plain = await draftFor(parts, each, { ...terms, percent, tip: own });
+    // A payment that stays within its ceiling must not take up room in a request for people.
+    const isFree = needsNobody || (each !== sent && (await judge(parts, [plain], terms)).needsNobody);
+    // The caller has named a tip for one payment, so others pay it only if people see that.
+    const draft = isFree || own === terms.tip ? plain : await draftFor(parts, each, { ...terms, percent });
+    if (pool.replace(draft)) break;
+    (isFree ? free : forPeople).push({ ...each, draft });
   }
-  return groups;
+  const asked = await judgeInGroups(parts, forPeople, terms, ({ denial }) => !denial);
+  const ahead = asked.at(-1)?.judged.after();
+  return [...asked, ...(await judgeInGroups(parts, free, terms, (each) => each.needsNobody, ahead))];
 }

@@ -12,35 +12,31 @@ import { anyOf } from '../core/abort-signal.js';
 import { fromHex } from '../core/bytes.js';
 import { type Condition, Semaphore } from '../core/condition.js';
 import { MpcError, type PartyName } from '../core/errors.js';
-import { MAX_ITEMS } from '../crypto/signatures/fields.js';
-import { boundOf, MAX_EARLIER, nameOf } from '../daemon/claims/claim.js';
+import type { Explanation } from '../core/payment.js';
+import { boundOf, MAX_EARLIER, nameOf, originOf } from '../daemon/claims/claim.js';
 import type { Question } from '../daemon/claims/claim-messages.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
 import type { JournalTable } from '../storage/journal/journal.js';
-import { coveringSigners, hasRows, isOpenTo, type Judged, largestUnasked } from './cover.js';
+import { type Batch, coveringSigners, hasRows, isOpenTo, judge, judgeInGroups } from './cover.js';
 import type { FeeWishes } from './fees.js';
-import { coinOfChain, type Funds, fundsFor } from './funds.js';
 import { fromSigningOf05, signingOf05Schema } from './jobs.js';
-import { lagOf } from './lag.js';
 import { ANSWER_MILLIS } from './lookup.js';
-import { idText, isFault, type PaymentParts, TICK_MILLIS } from './parts.js';
+import { isFault, type PaymentParts, TICK_MILLIS } from './parts.js';
 import type { Payer } from './payer.js';
 import {
+  type Drafted,
   howToRaise,
-  isUnderpriced,
   kindField,
-  originOf,
   outbids,
-  poolOf,
   type ReplacementKind,
   type Sent,
-  sentFrom,
   sentOf,
 } from './replacement-drafts.js';
-import { chooseFees, draftFor, groupDrafts } from './replacement-plan.js';
-import { clientOf, type Draft, failureOf, signedOf, signingsOf, submit, withdraw } from './requests.js';
+import { BEING_CANCELLED, NONCE_USED, OUTBID, SUPERSEDED, whyUnsigned } from './replacement-failures.js';
+import { batchesOf, planReplacement, type ReplacementPlan } from './replacement-plan.js';
+import { clientOf, failureOf, signedOf, signingsOf, submit, withdraw } from './requests.js';
 import { type Signing, signingSchema } from './state.js';
-import { type Stuck, StuckPayments } from './stuck.js';
+import { StuckPayments } from './stuck.js';
 import type { Tracker } from './tracker.js';
 
 /** A request that needs nobody names its signers, so it must not wait for long if one of them goes away. */
@@ -59,6 +55,8 @@ export const replacementSchema = z.strictObject({
   owner: z.string().optional(),
 });
 type Replacement = Omit<z.output<typeof replacementSchema>, 'signing'> & { readonly signing: Signing };
+
+type Delegation = Exclude<Question, { is: 'signed' }>;
 
 /** Who asks for a replacement. With `peer`, it is a caller of that party. */
 interface Caller extends Pick<Payer, 'client' | 'by' | 'owner'> {
@@ -109,7 +107,7 @@ export class Replacements {
     };
     tracker.nonceUsed = (name) => {
       parts.remarks.delete(name);
-      this.#drop(name, 'a transaction has used its nonce');
+      this.#drop(name, NONCE_USED);
     };
   }
 
@@ -124,87 +122,40 @@ export class Replacements {
     return this.#namesOf(request).length > 0;
   }
 
-  /**
-   * Asks for a replacement, unless one of this kind waits already. A speed-up takes along the payments of
-   * the same request whose fees are too low, so that approvers decide once.
-   */
+  /** Asks for a replacement, unless one of this kind waits already. */
   async ask(name: string, kind: ReplacementKind, payer: Caller, wishes: FeeWishes): Promise<void> {
     const parts = this.#parts;
     using _turn = await this.#lock.enter(parts.service.context.signal);
-    const waiting = this.#open.get(name);
-    if (waiting?.kind === kind && (wishes.maxFee ?? wishes.tip) === undefined) return;
-    const sent = await sentOf(parts, name);
-    if (sent === undefined)
-      throw new MpcError('USAGE', 'there is no payment with that id: a peer has forged its transaction');
-    const { order, proven, binding, progress } = sent;
-    if (kind === 'speed-up' && (proven.isCancellation || waiting?.kind === 'cancel'))
-      throw new MpcError('USAGE', `the payment ${idText(order.id)} is being cancelled`, {
-        hint: 'to raise the fees of the cancellation, cancel the payment again',
-      });
-    // A peer must not be able to prevent a cancellation by naming a false final nonce.
-    const lag = kind === 'speed-up' && (await lagOf(parts, order));
-    if (lag) throw lag;
-    const funds = await fundsFor(parts, [
-      kind === 'cancel' ? { ...order, ...coinOfChain(parts, order.chain), token: undefined } : order,
-    ]);
-    // The rules may allow the payment only for its client. Whoever may change it here acts in that name.
-    const isOriginal = payer.client === undefined && order.party === parts.service.context.self;
-    const owner = isOriginal && clientOf(parts, progress.owner ?? '') ? progress.owner! : payer.owner;
-    const client = isOriginal && kind === 'cancel' ? order.client : clientOf(parts, owner);
-    const covering = await coveringSigners(parts, originOf(binding), [order]);
-    const terms = { ...wishes, kind, funds, by: payer.by, client, covering };
-    const [draft, best] = await chooseFees(parts, sent, terms);
-    // A node would refuse the speed-up, and the transaction that it replaces is not sent again.
-    const pool = kind === 'speed-up' ? await poolOf(parts, order, funds) : undefined;
-    const lack = pool?.replace(draft);
-    if (lack) throw lack;
-    if (payer.peer && !isOpenTo(parts, payer.peer.name, payer.peer.client, best))
+    const waiting = this.#open.get(name)?.kind;
+    if (waiting === kind && (wishes.maxFee ?? wishes.tip) === undefined) return;
+    const plan = await planReplacement(parts, name, { kind, waiting }, payer, wishes);
+    const { sent, judged, owner } = plan;
+    if (payer.peer && !isOpenTo(parts, payer.peer.name, payer.peer.client, judged))
       throw new MpcError('FORBIDDEN', `${payer.peer.name} must ask for this replacement itself`);
-    this.#drop(
-      name,
-      kind === 'cancel' ? 'the payment is being cancelled' : 'the payment is sped up with other fees',
-    );
-    if (!best.needsNobody && progress.ceiling === undefined) {
-      const question = { is: kind, client: payer.client?.name, by: payer.by, ...wishes };
-      const [peer] = await parts.claims.ask([order], question, (peers) => peers.length > 0);
-      if (peer !== undefined && (await this.#isReplacedByPeer(sent, kind))) return;
-      // A peer's promise must not keep the approvers from being asked. But a denial would hide that promise.
-      if (peer !== undefined && best.denial)
-        throw new MpcError('TIMEOUT', `${peer} has asked for the replacement, which is not signed yet`, {
-          hint: `look at the payment at ${peer}`,
-        });
-    }
-    const isAlone = kind === 'cancel' || best.denial || payer.peer;
-    const others = isAlone ? [] : await this.#underpricedWith(sent, funds);
-    // The caller has named a tip for one payment, so others pay it only if approvers see that.
-    const tip = best.needsNobody ? undefined : wishes.tip;
-    const drafts = [draft];
-    for (const other of others) {
-      const next = await draftFor(parts, other, { ...terms, tip });
-      if (pool!.replace(next)) break;
-      drafts.push(next);
-    }
-    const all = [sent, ...others];
-    for (const [count, judged] of await groupDrafts(parts, drafts, best, terms))
-      this.#submit(all.splice(0, count), kind, judged, owner);
+    this.#drop(name, kind === 'cancel' ? BEING_CANCELLED : SUPERSEDED);
+    if (await this.#delegate(plan, { is: kind, client: payer.client?.name, by: payer.by, ...wishes })) return;
+    const batches = payer.peer
+      ? [{ all: [sent], judged }]
+      : await batchesOf(parts, plan, (other) => this.#open.has(other));
+    for (const batch of batches) this.#submit(batch, kind, owner);
   }
 
-  /** Returns the other payments of the same request and asset that a speed-up should take along. */
-  async #underpricedWith({ order, binding }: Sent, { latest, fees }: Funds): Promise<Sent[]> {
-    const isAlike = (each: Sent): boolean =>
-      each.order.id !== order.id &&
-      !each.binding.stops &&
-      !this.#open.has(nameOf(each.order)) &&
-      originOf(each.binding) === originOf(binding) &&
-      each.order.token === order.token &&
-      !each.proven.isCancellation &&
-      isUnderpriced(each, fees);
-    return (await sentFrom(this.#parts, order, latest)).filter(isAlike).slice(0, MAX_ITEMS - 1);
+  /** Returns whether the party that has had the payment signed has replaced it, which needs nobody there. */
+  async #delegate({ sent, judged }: ReplacementPlan, question: Delegation): Promise<boolean> {
+    if (judged.needsNobody || sent.progress.ceiling !== undefined) return false;
+    const [peer] = await this.#parts.claims.ask([sent.order], question, (peers) => peers.length > 0);
+    if (peer === undefined) return false;
+    if (await this.#isReplacedByPeer(sent, question.is)) return true;
+    // A peer's promise must not keep the approvers from being asked. But a denial would hide that promise.
+    if (!judged.denial) return false;
+    throw new MpcError('TIMEOUT', `${peer} has asked for the replacement, which is not signed yet`, {
+      hint: `look at the payment at ${peer}`,
+    });
   }
 
   /** Stops the sending of a payment, and withdraws this party's speed-up of it. See {@link Tracker.stop}. */
   stop(name: string): Promise<readonly PartyName[]> {
-    if (this.#open.get(name)?.kind === 'speed-up') this.#drop(name, 'the payment is being cancelled');
+    if (this.#open.get(name)?.kind === 'speed-up') this.#drop(name, BEING_CANCELLED);
     return this.#tracker.stop(name);
   }
 
@@ -212,7 +163,7 @@ export class Replacements {
   async #serve(
     peer: PartyName,
     name: string,
-    { is: kind, client, by, ...wishes }: Exclude<Question, { is: 'signed' }>,
+    { is: kind, client, by, ...wishes }: Delegation,
   ): Promise<boolean> {
     if (this.#parts.claims.store.progressOf(name)?.ceiling === undefined || this.#served.has(peer))
       return false;
@@ -249,7 +200,7 @@ export class Replacements {
     return true;
   }
 
-  #submit(all: readonly Sent[], kind: ReplacementKind, { request, isCertain }: Judged, owner: string): void {
+  #submit({ all, judged: { request, isCertain } }: Batch, kind: ReplacementKind, owner: string): void {
     const { claims, remarks } = this.#parts;
     const names = all.map(({ order }) => nameOf(order));
     for (const [at, signing] of signingsOf(request).entries()) {
@@ -268,7 +219,7 @@ export class Replacements {
   }
 
   /** Replaces payments of one request in the name of their requester, as far as that needs nobody. */
-  async #replace(all: readonly Stuck[]): Promise<void> {
+  async #replace(all: readonly Drafted[]): Promise<void> {
     const parts = this.#parts;
     using _turn = await this.#lock.enter(parts.service.context.signal);
     const isCurrent = ({ order, binding }: Sent): boolean =>
@@ -280,23 +231,30 @@ export class Replacements {
         proven,
         progress: { owner = '' },
       },
-    ] = all as [Stuck];
+    ] = all as [Drafted];
     if (owner !== '' && clientOf(parts, owner) === undefined) return;
     const covering = await coveringSigners(
       parts,
       originOf(all[0]!.binding),
       all.map((each) => each.order),
     );
-    const drafts = all.map(({ draft }): Draft => ({ ...draft, tag: { ...draft.tag, isAutomatic: true } }));
-    const [count, judged] = await largestUnasked(parts, drafts, clientOf(parts, owner), covering);
-    const some = all.slice(0, count);
-    if (!judged.needsNobody)
-      parts.remarks.set(
-        nameOf(order),
-        `its fees are too low, and ${judged.denial ? `the rules deny higher ones: ${judged.denial}` : `higher ones need an approval: ${howToRaise(proven)}`}`,
-      );
-    else if (some.every(isCurrent))
-      this.#submit(some, proven.isCancellation ? 'cancel' : 'speed-up', judged, owner);
+    const asker = { client: clientOf(parts, owner), covering };
+    const marked = all.map(
+      ({ draft, ...sent }): Drafted => ({
+        ...sent,
+        draft: { ...draft, tag: { ...draft.tag, isAutomatic: true } },
+      }),
+    );
+    const batches = await judgeInGroups(parts, marked, asker, ({ needsNobody }) => needsNobody);
+    for (const batch of batches)
+      if (batch.all.every(isCurrent))
+        this.#submit(batch, proven.isCancellation ? 'cancel' : 'speed-up', owner);
+    if (batches.length > 0) return;
+    const { denial } = await judge(parts, [marked[0]!.draft], asker);
+    parts.remarks.set(
+      nameOf(order),
+      `its fees are too low, and ${denial ? `the rules deny higher ones: ${denial}` : `higher ones need an approval: ${howToRaise(proven)}`}`,
+    );
   }
 
   #namesOf(request: string): string[] {
@@ -304,14 +262,17 @@ export class Replacements {
   }
 
   /** Ends the replacement of one payment. Its request goes on if it has others. */
-  #drop(name: string, reason: string): void {
+  #drop(name: string, why: Explanation): void {
     const request = this.#open.get(name)?.signing.request;
     if (request === undefined) return;
-    this.#end(name, { state: 'failed', reason });
-    if (!this.has(request)) withdraw(this.#parts, request, reason).catch(this.#parts.warn);
+    this.#end(name, { state: 'failed', ...why });
+    if (!this.has(request)) withdraw(this.#parts, request, why.reason).catch(this.#parts.warn);
   }
 
-  #end(name: string, outcome: { readonly state: 'sent' | 'failed'; readonly reason?: string }): void {
+  #end(
+    name: string,
+    outcome: { readonly state: 'sent' } | ({ readonly state: 'failed' } & Explanation),
+  ): void {
     const { kind, signing } = this.#open.get(name)!;
     this.#parts.claims.store.setProgress(name, {
       replacement: { kind, request: signing.request, ...outcome },
@@ -347,10 +308,10 @@ export class Replacements {
       const isCancelled =
         kind === 'speed-up' && ((boundOf(claim)?.stops ?? 0) > stops || before?.proven.isCancellation);
       if (signed === undefined || before === undefined || isCancelled) {
-        const reason = isCancelled
-          ? 'the payment is being cancelled'
-          : (failureOf(parts, request)?.reason ?? 'the daemon stopped before it had asked');
-        this.#end(name, { state: 'failed', reason });
+        const why = isCancelled
+          ? BEING_CANCELLED
+          : whyUnsigned(failureOf(parts, request), kind, boundOf(claim));
+        this.#end(name, { state: 'failed', ...why });
         continue;
       }
       const binding = boundOf(claim)!;
@@ -359,7 +320,7 @@ export class Replacements {
       const isAsPlanned = kind === 'cancel' && replacement.replaces === before.proven.hash;
       // Nodes would keep the present transaction, and a later cancellation would outbid the wrong one.
       if (binding.transaction !== signed && !isAsPlanned && !outbids(plain!.fees, before.proven.fees)) {
-        this.#end(name, { state: 'failed', reason: 'another replacement has raised the fees meanwhile' });
+        this.#end(name, { state: 'failed', ...OUTBID });
         if (kind === 'cancel' && !before.proven.isCancellation)
           await this.#cancelAgain(name, owner).catch((cause: unknown) => isFault(cause) && parts.warn(cause));
         continue;

@@ -3,7 +3,7 @@ import { capOf, tipOf } from '../content/ethereum/transfer.js';
 import { groupsOf } from '../core/collections.js';
 import type { Condition } from '../core/condition.js';
 import { MAX_ITEMS } from '../crypto/signatures/fields.js';
-import { boundOf, nameOf } from '../daemon/claims/claim.js';
+import { boundOf, nameOf, originOf } from '../daemon/claims/claim.js';
 import { askNumber, type SharedNode } from '../service/ethereum/chain-node.js';
 import {
   accountOf,
@@ -11,21 +11,22 @@ import {
   type TrackedTransaction,
   transactionsOf,
 } from '../service/ethereum/transaction-store.js';
+import { storedRuleFee } from './cover.js';
 import { feesAt, priceOf, USUAL_CAP } from './fees.js';
 import { feeText, fundsFor } from './funds.js';
 import { lagOf } from './lag.js';
 import { isFault, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import {
+  cancellableCap,
+  type Drafted,
   draftOf,
   howToRaise,
   isUnderpriced,
-  originOf,
   type Pool,
   poolOf,
   type Sent,
   sentOf,
 } from './replacement-drafts.js';
-import type { Draft } from './requests.js';
 import { nameOfHead } from './tracker.js';
 
 /** How long a transaction with too low a tip may stay unmined, and the pause after a replacement. */
@@ -43,14 +44,10 @@ interface Unmined extends Sent {
   readonly since?: number | undefined;
 }
 
-export interface Stuck extends Sent {
-  readonly draft: Draft;
-}
-
 interface Replacer {
   isBeingReplaced(name: string): boolean;
   /** The payments come from one request, and have the same asset. */
-  replace(all: readonly Stuck[]): Promise<void>;
+  replace(all: readonly Drafted[]): Promise<void>;
 }
 
 export class StuckPayments {
@@ -149,7 +146,7 @@ export class StuckPayments {
     );
     const { fees: usual, latest } = funds;
     const lag = await lagOf(parts, due[0]!.order);
-    const stuck: Stuck[] = [];
+    const stuck: Drafted[] = [];
     let pool: Pool | undefined;
     for (const each of due.filter(({ binding }) => binding.nonce >= latest)) {
       const { order, proven, progress, nodeError = '', since = now } = each;
@@ -160,15 +157,10 @@ export class StuckPayments {
       const lacksFees = lacksTip || isUnderpriced(each, usual);
       const isOutbid = proven.isCancellation && OUTBID.test(nodeError);
       if (!lacksFees && !isOutbid && !TOO_LITTLE_GAS.test(nodeError)) continue;
-      const draft = await draftOf(
-        each,
-        proven.isCancellation ? 'cancel' : 'speed-up',
-        node,
-        wanted,
-        usual,
-        undefined,
-        undefined,
-      );
+      const kind = proven.isCancellation ? 'cancel' : 'speed-up';
+      const ruleFee = kind === 'cancel' ? undefined : storedRuleFee(parts, each);
+      const draft = await draftOf(each, kind, node, wanted, usual, { ruleFee });
+      const isLastRaise = ruleFee !== undefined && capOf(draft.fees) > cancellableCap(ruleFee, draft.gas);
       if (!lacksFees && !isOutbid && draft.gas <= proven.gas) continue;
       const fee = draft.gas * capOf(draft.fees);
       const remark = (text: string): void => void parts.remarks.set(nameOf(order), text);
@@ -183,6 +175,8 @@ export class StuckPayments {
         remark(
           `the fees have risen above its ceiling of ${feeText(parts, order.chain, roundedUp(BigInt(progress.ceiling!)))}: wait, or ${howToRaise(proven)}`,
         );
+      else if (isLastRaise && lacksTip && !isUnderpriced(each, usual))
+        remark('its tip is low, and with higher fees it could not be cancelled: wait, or speed it up');
       else {
         pool ??= await poolOf(parts, order, funds);
         const lack = pool.replace(draft);

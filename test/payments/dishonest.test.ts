@@ -8,7 +8,7 @@ import { fromHex } from '#src/core/bytes.js';
 import { asMpcError } from '#src/core/errors.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { PaymentRows } from '#src/daemon/approvals/payment-rows.js';
-import { boundOf, nameOf, type Order } from '#src/daemon/claims/claim.js';
+import { boundOf, type Claim, nameOf, type Order } from '#src/daemon/claims/claim.js';
 import type { ValidRequest } from '#src/daemon/validate-request.js';
 import type { PaymentParts } from '#src/payments/parts.js';
 import { type Draft, type RequestFields, requestFor, signedOf, signingsOf } from '#src/payments/requests.js';
@@ -263,6 +263,88 @@ test('a stored row waives approvals only for its own content or a cancellation, 
   claims.replace(claim, { ...boundOf(claim)!, stops: 1 });
   await cluster.pass(5_000);
   assert.equal(await replace({ gas: 22_000n }), 'waits');
+});
+
+/** Has alice send an approved payment, before a rule is added that allows it without approvers. */
+async function sentUnderAutomaticRule() {
+  const cluster = await PayingDaemons.start(shared);
+  cluster.ledger.isAutomatic = false;
+  const { request } = await cluster.pay('alice', 'invoice', '5', { maxFee: '0.0021' });
+  cluster.approve(request!);
+  await cluster.reaches('alice', 'invoice', 'sent');
+  await cluster.pay('alice', 'petty');
+  await cluster.reaches('alice', 'petty', 'sent');
+  for (const self of cluster.daemons.homes.parties)
+    cluster.daemons
+      .at(self)
+      .context.policyApprovals.install(paymentsPolicy([{ ...RULES[0], amount: '10' }, RULES[2]!]));
+  await cluster.pass(5_000);
+  const claimOf = (id: string): Claim =>
+    cluster.daemons.at('bob').daemon.claims.store.get(nameOf({ key: cluster.key, path: '', id }))!;
+  const draftOf = (id: string) => {
+    const { nonce, transaction } = boundOf(claimOf(id))!;
+    return { order: claimOf(id).order, nonce, tag: { request, replaces: fromHex(transaction.slice(2))! } };
+  };
+  return { cluster, claim: claimOf('invoice'), invoice: draftOf('invoice'), petty: draftOf('petty') };
+}
+
+test('no automatic rule replaces an approved payment: not in a batch, under another id, or as a plain signing', async () => {
+  const { cluster, invoice, petty } = await sentUnderAutomaticRule();
+  const alice = await Requester.start(cluster);
+  const outcomeOf = (...drafts: Partial<Draft>[]): Promise<string> => alice.outcomeOf(alice.build(drafts));
+  const asPlain = async (draft: Partial<Draft>): Promise<string> => {
+    const valid = await alice.build([draft]);
+    const content = valid.content as Extract<ValidRequest['content'], { operation: 'sign' }>;
+    const items = content.items.map(({ payment, ...item }) => item);
+    return await alice.outcomeOf(Promise.resolve({ ...valid, content: { ...content, items } }));
+  };
+  const [dear, order] = [
+    { ...invoice, gas: 105_001n },
+    { ...invoice.order, id: 'other' },
+  ];
+  assert.deepEqual([await outcomeOf(invoice), await outcomeOf(petty)], ['signed', 'signed']);
+  assert.equal(await outcomeOf(petty, dear), 'waits');
+  assert.equal(await outcomeOf({ ...dear, order }), 'waits');
+  assert.match(await outcomeOf({ order }), /would replace one that people have approved/);
+  assert.equal(await asPlain(dear), 'waits');
+  assert.equal(await asPlain({ order: { ...order, units: String(ETHER) } }), 'signed');
+});
+
+test('a signer knows that people were asked from the claim, from its approvers, or from its own row', async () => {
+  const { cluster, claim, invoice } = await sentUnderAutomaticRule();
+  const alice = await Requester.start(cluster);
+  cluster.drops = ({ frame }) => 'subject' in frame && frame.subject.startsWith('claim');
+  const outcomeAt = (self: string, asked?: true, approvers?: string[]): Promise<string> => {
+    const accepted = { ...claim.accepted!, binding: { ...boundOf(claim)!, approvers } };
+    cluster.daemons
+      .at(self)
+      .daemon.claims.store.put({ ...claim, order: { ...claim.order, asked }, accepted }, 'alice');
+    return alice.sign(undefined, { tag: { replaces: invoice.tag.replaces } }, { signers: ['alice', self] });
+  };
+  assert.equal(await outcomeAt('charlie'), 'signed');
+  assert.equal(await outcomeAt('charlie', true), 'waits');
+  assert.equal(await outcomeAt('charlie', undefined, ['ann']), 'waits');
+  assert.equal(await outcomeAt('bob'), 'waits');
+  cluster.daemons.at('bob').daemon.claims.store.delete(claim);
+  assert.equal(await alice.sign(undefined, { ...invoice, gas: 105_001n }), 'waits');
+});
+
+test('no speed-up outbids the cancellation of an approved payment without approvers', async () => {
+  const { cluster, invoice } = await sentUnderAutomaticRule();
+  await cluster.run('alice', 'cancel-payment', { id: 'invoice' });
+  await cluster.pass(5_000);
+  assert.equal((await cluster.get('alice', 'invoice')).replacement!.state, 'sent');
+  assert.equal(await (await Requester.start(cluster)).sign(undefined, invoice), 'waits');
+});
+
+test('a payment that people were asked about is not signed without a payment request', async () => {
+  const alice = await Requester.start();
+  const order = { ...alice.order, units: '1', asked: true } as const;
+  assert.equal(await alice.sign(undefined, { order }), 'signed');
+  alice.cluster.daemons
+    .at('bob')
+    .daemon.claims.store.put({ order, promised: { number: 1, party: 'alice' } }, 'alice');
+  assert.match(await alice.sign(undefined, { order }), /people were asked about the payment "invoice"/);
 });
 
 test('a ceiling that passed in the mode `auto` does not waive the approval of an operator', async () => {

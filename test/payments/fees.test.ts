@@ -27,22 +27,24 @@ const PAYROLL = {
   feesPerDay: '1',
 };
 
-/** Returns a cluster in which an approved file of three rows is sent, and not mined. */
+/** Returns a cluster in which a file is approved if it must be, sent, and not mined. */
 async function sentPayroll(
   fields: object = {},
   rules: readonly object[] = [PAYROLL],
+  count = 3,
 ): Promise<PayingDaemons> {
   const cluster = await PayingDaemons.start(shared, { policy: paymentsPolicy(rules), facts: true });
   cluster.ledger.isAutomatic = false;
-  const payments = [1, 2, 3].map((n) => ({
+  const payments = Array.from({ length: count }, (_, at) => at + 1).map((n) => ({
     id: `row-${n}`,
     amount: `${n}`,
     asset: 'USDC',
     to: 'Acme Ltd',
     ...fields,
   }));
-  cluster.approve((await cluster.run('alice', 'pay', { payments })).payments[0]!.request!);
-  await cluster.passUntil(() => cluster.ledger.pool.length === 3, 'the transactions');
+  const { request } = (await cluster.run('alice', 'pay', { payments })).payments[0]!;
+  if (rules.some((rule) => 'approvals' in rule && rule.approvals)) cluster.approve(request!);
+  await cluster.passUntil(() => cluster.ledger.pool.length === count, 'the transactions');
   return cluster;
 }
 
@@ -90,10 +92,7 @@ test('above the ceiling a payment says so, and one speed-up at any holder asks a
 });
 
 test('one speed-up also replaces the other rows of a file if each needs nobody', async () => {
-  const cluster = await sentPayroll({ maxFee: '0.004' }, [
-    PAYROLL,
-    { ...RULES[1], amount: '3', fee: '0.09' },
-  ]);
+  const cluster = await sentPayroll({ maxFee: '0.004' }, [{ ...RULES[1], fee: '0.09' }]);
   cluster.ledger.baseFee = 100n * GWEI;
   await cluster.pass(20_000);
   await cluster.run('alice', 'speed-up-payment', { id: 'row-1', tip: '50' });
@@ -102,10 +101,7 @@ test('one speed-up also replaces the other rows of a file if each needs nobody',
 });
 
 test('a speed-up takes along no more rows than a limit of fees has room for', async () => {
-  const cluster = await sentPayroll({ maxFee: '0.004' }, [
-    PAYROLL,
-    { ...RULES[1], amount: '3', fee: '0.02', feesPerDay: '0.032' },
-  ]);
+  const cluster = await sentPayroll({ maxFee: '0.004' }, [{ ...RULES[1], fee: '0.02', feesPerDay: '0.026' }]);
   cluster.ledger.baseFee = 100n * GWEI;
   await cluster.pass(20_000);
   await cluster.run('alice', 'speed-up-payment', { id: 'row-1' });
@@ -115,6 +111,120 @@ test('a speed-up takes along no more rows than a limit of fees has room for', as
     rows.map(({ replacement }) => replacement?.state),
     ['sent', 'sent', undefined],
   );
+});
+
+/** These allow each row of the payroll alone, and its cancellation, without approvers. */
+const PETTY = [{ ...RULES[1], amount: '3', fee: '0.09' }, RULES[0]!];
+
+async function replace(
+  cluster: PayingDaemons,
+  self: string,
+  kind: 'speed-up' | 'cancel',
+  id: string,
+  wishes = {},
+) {
+  await cluster.run(self, `${kind}-payment`, { id, ...wishes });
+  await cluster.pass(5_000);
+  return (await cluster.get(self, id)).replacement!;
+}
+
+test('no automatic rule raises an approved ceiling at any holder, and a rejection says that the original stands', async () => {
+  const cluster = await sentPayroll({ maxFee: '0.002' }, [PAYROLL, ...PETTY]);
+  for (const self of ['alice', 'charlie']) {
+    cluster.reject((await replace(cluster, self, 'speed-up', 'row-1', { tip: '300' })).request!);
+    await cluster.pass(5_000);
+    const { state, replacement } = await cluster.get(self, 'row-1');
+    assert.deepEqual([state, replacement!.cause], ['sent', 'rejected']);
+    assert.match(replacement!.reason!, /^rejected by ann. The original stands.*cancel the payment/);
+  }
+  cluster.ledger.baseFee = 100n * GWEI;
+  assert.equal((await replace(cluster, 'alice', 'cancel', 'row-2')).state, 'waiting');
+  for (const self of cluster.daemons.homes.parties)
+    cluster.daemons.at(self).context.policyApprovals.install(paymentsPolicy([{ ...PAYROLL, approvals: 0 }]));
+  const { cause, reason } = await replace(cluster, 'alice', 'speed-up', 'row-3');
+  assert.equal(cause, 'denied');
+  assert.match(reason!, /no rule with approvers allows its replacement/);
+  assert.equal(new Set(cluster.ledger.offered.map(({ hash }) => hash)).size, 3);
+});
+
+test('without its signers, the approvers of payments can cancel an approved one, and nobody else', async () => {
+  const others = [
+    { name: 'texts', operation: 'sign', kind: 'text', approvals: 1 },
+    { ...RULES[1], name: 'allowances', function: 'approve', approvals: 1 },
+  ];
+  const cluster = await sentPayroll({}, [PAYROLL, ...PETTY, ...others]);
+  await cluster.kill('bob');
+  const { state, request } = await replace(cluster, 'charlie', 'cancel', 'row-1');
+  assert.equal(state, 'waiting');
+  cluster.approve(request!, 'charlie');
+  await cluster.passUntil(() => cluster.ledger.pool.some(({ data }) => data === '0x'), 'the cancellation');
+  assert.match(recordsOf(cluster.daemons, 'charlie', 'signing').join(), /"rule":"payroll"/);
+  await cluster.up('bob');
+  await cluster.pass(10_000);
+  await assertAgreement(cluster.daemons, true);
+});
+
+test('what an operator has approved exceeds its ceiling only with an operator, although another quorum asks nobody', async () => {
+  for (const policy of [undefined as never, paymentsPolicy([RULES[0]!])]) {
+    const cluster = await PayingDaemons.start(shared, { policy: undefined as never });
+    cluster.ledger.isAutomatic = false;
+    for (const self of ['alice', 'bob', 'charlie']) await cluster.kill(self);
+    await cluster.up('alice', { policy });
+    await cluster.up('charlie', { isManual: true });
+    const { waiting } = cluster.daemons.at('charlie');
+    const approve = async (): Promise<void> => {
+      await cluster.passUntil(() => waiting.waiting.length > 0, 'a request');
+      waiting.approve(waiting.waiting[0]!);
+    };
+    await cluster.pay('alice', 'rent', '1', { maxFee: '0.002' });
+    await approve();
+    await cluster.reaches('alice', 'rent', 'sent');
+    await cluster.up('bob');
+    await cluster.pass(10_000);
+    assert.equal((await replace(cluster, 'alice', 'speed-up', 'rent', { tip: '2' })).state, 'sent');
+    assert.equal((await replace(cluster, 'alice', 'speed-up', 'rent', { tip: '200' })).state, 'waiting');
+    await approve();
+    await cluster.passUntil(() => cluster.ledger.pool[0]!.tip === 200n * GWEI, 'the speed-up');
+  }
+});
+
+test('the headroom of a speed-up leaves room for a cancellation, unless its caller names the fee', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const { ledger } = cluster;
+  ledger.isAutomatic = false;
+  const ids = ['automatic', 'manual', 'named'];
+  for (const id of ids) {
+    await cluster.pay('alice', id, '1', id === 'automatic' ? {} : { maxFee: '0.001' });
+    await cluster.reaches('alice', id, 'sent');
+  }
+  const caps = (): bigint[] =>
+    ids.map((_, at) => ledger.pool.find(({ nonce }) => nonce === at)!.maxFee / GWEI);
+  ledger.baseFee = 230n * GWEI;
+  await cluster.pass(20_000);
+  await replace(cluster, 'alice', 'speed-up', 'manual');
+  await replace(cluster, 'alice', 'speed-up', 'named', { maxFee: '0.01' });
+  assert.deepEqual(caps(), [423n, 423n, 461n]);
+  Object.assign(ledger, { tips: inGwei(3, 3, 3, 3, 3), height: ledger.height + 5 });
+  await cluster.pass(60_000);
+  assert.match((await cluster.get('alice', 'automatic')).reason!, /could not be cancelled/);
+  for (const id of ids.slice(0, 2))
+    assert.equal((await replace(cluster, 'alice', 'cancel', id)).state, 'sent');
+});
+
+test('a file is sped up in signings that fit `fee`, and above its ceilings in the fewest requests', async () => {
+  const rule = { ...PAYROLL, perDay: '500', fee: '0.032', feesPerFile: '1' };
+  const cluster = await sentPayroll({ maxFee: '0.007' }, [rule], 6);
+  const { ledger } = cluster;
+  ledger.baseFee = 40n * GWEI;
+  await cluster.pass(20_000);
+  assert.ok(areMinable(ledger));
+  ledger.baseFee = 100n * GWEI;
+  await replace(cluster, 'alice', 'speed-up', 'row-5');
+  const { waiting } = cluster.daemons.at('bob').context.policyApprovals;
+  assert.equal(waiting.length, 2);
+  for (const request of waiting) cluster.approve(request);
+  await cluster.passUntil(() => areMinable(ledger), 'the replacements', 5_000);
+  await assertAgreement(cluster.daemons, true);
 });
 
 test('a node that gets no blocks is left while a payment is unmined', async (t) => {
@@ -202,7 +312,8 @@ test('a holder gets no replacement from a peer that the rule or a hook could den
         mode: 'command',
       });
     const { payment } = await cluster.run('charlie', 'cancel-payment', { id: 'row-1' });
-    assert.match(payment.replacement!.reason!, /cancel it at the party that has sent it/);
+    if (hasHook) assert.equal(payment.replacement!.state, 'waiting');
+    else assert.match(payment.replacement!.reason!, /cancel it at the party that has sent it/);
     assert.equal(recordsOf(cluster.daemons, 'bob', 'signing').length, 1);
   }
 });
@@ -220,7 +331,8 @@ test('after a signer has lost its state folder, a replacement waits for approver
   cluster.approve(payment.replacement!.request!, 'charlie');
   await cluster.passUntil(() => areMinable(cluster.ledger), 'the replacements', 5_000);
   const cancelled = await cluster.run('alice', 'cancel-payment', { id: 'row-1' });
-  assert.match(cancelled.payment.replacement!.reason!, /allow the recipient "@own"/);
+  cluster.approve(cancelled.payment.replacement!.request!, 'charlie');
+  await cluster.passUntil(() => cluster.ledger.pool.some(({ data }) => data === '0x'), 'the cancellation');
 });
 
 test('a cancellation above the ceiling asks the approvers of its payment', async () => {
@@ -284,7 +396,7 @@ test('a payment with the highest fee of its rule can be cancelled once the node 
   const cluster = await PayingDaemons.start(shared);
   const { ledger } = cluster;
   [ledger.isAutomatic, ledger.baseFee] = [false, 230n * GWEI];
-  await cluster.pay('alice', 'dear');
+  await cluster.pay('alice', 'dear', '1', { maxFee: '0.01' });
   await cluster.passUntil(() => ledger.pool.length === 1, 'the transaction');
   const cancel = async (): Promise<string | undefined> => {
     await cluster.run('alice', 'cancel-payment', { id: 'dear' });

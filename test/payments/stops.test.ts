@@ -3,10 +3,11 @@ import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { boundOf, nameOf } from '#src/daemon/claims/claim.js';
 import type { User } from '#src/service/parts.js';
 import { freezeAt } from '../support/approvals/freezes.js';
 import { giveFreeze } from '../support/approvals/statements.js';
-import { DaemonsWithKey } from '../support/daemons/daemons.js';
+import { DaemonsWithKey, recordsOf } from '../support/daemons/daemons.js';
 import { PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
 import { Ledger } from '../support/network/ledger.js';
 
@@ -128,4 +129,42 @@ test('cancelling its request makes a payment fail whose signing has begun', asyn
   cluster.drops = () => false;
   await cluster.pass(40_000);
   assert.deepEqual([(await cluster.get('charlie', 'fraud')).state, cluster.ledger.offered], ['failed', []]);
+});
+
+test('only approvers undo the stop of an approved payment, whatever an automatic rule allows', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  cluster.ledger.isAutomatic = false;
+  const { request } = await cluster.pay('alice', 'fraud', '5');
+  cluster.approve(request!);
+  await cluster.reaches('alice', 'fraud', 'sent');
+  await assert.rejects(cluster.run('alice', 'cancel', { id: request }), /no party sends/);
+  for (const self of cluster.daemons.homes.parties)
+    cluster.daemons
+      .at(self)
+      .context.policyApprovals.install(paymentsPolicy([{ ...RULES[0], amount: '10' }, RULES[2]!]));
+  const { payment } = await cluster.run('alice', 'speed-up-payment', { id: 'fraud' });
+  await cluster.pass(10_000);
+  assert.match((await cluster.get('bob', 'fraud')).reason!, /^is stopped/);
+  cluster.approve(payment.replacement!.request!);
+  await cluster.passUntil(() => cluster.ledger.pool[0]!.hash !== payment.hash, 'the speed-up');
+});
+
+test('a speed-up that has passed without the operator is refused at the gate after a stop', async (t) => {
+  const cluster = await PayingDaemons.start(shared, { policy: undefined as never, isManual: true });
+  cluster.ledger.isAutomatic = false;
+  const { waiting, context, daemon } = cluster.daemons.at('bob');
+  await cluster.pay('alice', 'fraud');
+  await cluster.passUntil(() => waiting.waiting.length > 0, 'a request');
+  waiting.approve(waiting.waiting[0]!);
+  await cluster.reaches('bob', 'fraud', 'sent');
+  const check = context.rows.check.bind(context.rows);
+  t.mock.method(context.rows, 'check', (requests: Parameters<typeof check>[0]) => {
+    const claim = daemon.claims.store.get(nameOf({ key: cluster.key, path: '', id: 'fraud' }))!;
+    daemon.claims.replace(claim, { ...boundOf(claim)!, stops: 1 });
+    return check(requests);
+  });
+  await cluster.run('alice', 'speed-up-payment', { id: 'fraud' });
+  await cluster.pass(10_000);
+  assert.match((await cluster.get('bob', 'fraud')).reason!, /^is stopped/);
+  assert.equal(recordsOf(cluster.daemons, 'bob', 'signing').length, 1);
 });

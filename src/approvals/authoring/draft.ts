@@ -33,7 +33,7 @@ const SIGN_RULES = [
   {
     name: 'ether to known payees',
     ...{ ...PAYMENT, kind: 'ethereum', chain: 1, asset: 'ETH', function: 'transfer' },
-    ...{ amount: '1', perDay: '5', fee: '0.01', feesPerDay: '0.1' },
+    ...{ amount: '1', perDay: '5', fee: '0.01', feesPerFile: '0.1', feesPerDay: '0.1' },
   },
   {
     name: 'bitcoin to known payees',

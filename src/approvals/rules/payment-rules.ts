@@ -32,6 +32,18 @@ export const isLeftOut = (rule: Rule, rules: readonly Rule[], without: readonly 
   aliasesOf(rule, rules).some((name) => without.includes(name)) ||
   (rule.approvals === 0 && without.includes(AUTOMATIC_RULES));
 
+/** Returns the rules that a stored name stands for. A renamed rule has its former name in `totals`. */
+export const rulesNamed = (rules: readonly Rule[], stored: string | undefined): Rule[] =>
+  rules.filter(({ name, totals = name }) => stored === name || stored === totals);
+
+/** Whether a rule is for plain payments of the key's own accounts, so that it can already spend their fees. */
+export const isForPayments = (rule: Rule): boolean =>
+  rule.chain !== undefined &&
+  rule.asset !== undefined &&
+  (rule.kind?.includes('ethereum') ?? true) &&
+  (rule.function?.includes('transfer') ?? true) &&
+  (rule.account ?? rule.type ?? rule.contract) === undefined;
+
 /**
  * Returns the rule for a replacement of a transaction that `rule` has allowed. A cancellation pays nobody,
  * so it meets only the conditions on its requester and its fee. A speed-up adds no amount.

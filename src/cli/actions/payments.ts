@@ -190,7 +190,7 @@ function checkReplacement({ id, state, replacement }: Payment, what: string): vo
       'REJECTED',
       `the ${what} has failed: ${legible(replacement.reason ?? 'it was refused', 1000)}`,
       {
-        hint: `payment ${quotedId(id)} may still be paid`,
+        hint: `payment ${quotedId(id)} may still be paid${replacement.kind === 'cancel' ? '' : '. To cancel it: ecdsa-mpc payments cancel ID'}`,
       },
     );
 }

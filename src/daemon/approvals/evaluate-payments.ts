@@ -5,9 +5,12 @@ import type { KeyNames } from '../../approvals/rules/key-names.js';
 import {
   assetNameOf,
   forReplacement,
+  isForPayments,
   isLeftOut,
+  rulesNamed,
   withoutLimits,
 } from '../../approvals/rules/payment-rules.js';
+import type { ConditionFailure } from '../../approvals/rules/refusals.js';
 import {
   type EvaluationInputs,
   evaluatePolicy,
@@ -17,7 +20,7 @@ import {
 import { groupBy } from '../../core/collections.js';
 import { memoized } from '../../core/memoized.js';
 import type { ApprovalRequest } from './approval-request.js';
-import type { PaymentBasis } from './payment-rows.js';
+import type { PaymentBasis, ReplacementBasis } from './payment-rows.js';
 
 type Request = ApprovalRequest & KeyNames;
 
@@ -58,21 +61,46 @@ export function evaluatePayments(
       const allowing = whole?.verdicts.flatMap(({ rule, state }) => (state === 'allows' ? rule : [])) ?? [];
       return withoutWaiting(judge(policy.rules.filter(({ name }) => allowing.includes(name))));
     }
-    case 'covered': {
-      // A rule that was renamed has its former name in `totals`.
-      const rules = policy.rules.filter(({ name, totals = name }) => [name, totals].includes(basis.rule!));
-      const covered = judge(rules.map((rule) => forReplacement(rule, basis)));
-      if (covered.decision === 'approved') return covered;
-      const other = judge(policy.rules);
-      if (covered.decision === 'rejected' || other.decision === 'approved') return other;
-      return { ...covered, people: [...new Set([...covered.people, ...other.people])] };
-    }
+    case 'covered':
+    case 'uncovered':
+      return evaluateReplacements(basis, policy.rules, judge);
     case 'automatic':
       return withoutWaiting(judge(policy.rules, []));
     case 'refused':
       return judge([]);
   }
 }
+
+function evaluateReplacements(
+  basis: ReplacementBasis,
+  all: readonly Rule[],
+  judge: (rules: readonly Rule[]) => PolicyEvaluation,
+): PolicyEvaluation {
+  const withApprovers = all.filter(({ approvals }) => approvals > 0);
+  const rules = basis.needsApprovers ? withApprovers : all;
+  const asReplacement = (some: readonly Rule[], isApproved: boolean): PolicyEvaluation =>
+    judge(some.map((rule) => forReplacement(rule, { isApproved, isCancellation: basis.isCancellation })));
+  let own = asReplacement(rulesNamed(rules, basis.rule), basis.isApproved);
+  // Rules with approvers seldom list the account itself as a recipient. Their approvers must still be able
+  // to cancel a payment whose signers are away, or whose rule is gone.
+  if (own.decision === 'rejected' && basis.isAsked && basis.isCancellation)
+    own = asReplacement(withApprovers.filter(isForPayments), false);
+  if (own.decision === 'approved') return own;
+  const asNew = judge(rules);
+  if (own.decision === 'waiting' && asNew.decision !== 'approved')
+    return { ...own, people: [...new Set([...own.people, ...asNew.people])] };
+  const automatic = asNew.decision === 'rejected' && basis.needsApprovers ? judge(all).rule : undefined;
+  return automatic === undefined
+    ? asNew
+    : { ...asNew, nearest: [{ rule: automatic, failures: [LACKS_APPROVERS] }, ...asNew.nearest] };
+}
+
+const LACKS_APPROVERS: ConditionFailure = {
+  field: 'approvals',
+  cause:
+    'People have decided on the payment with this nonce, and no rule with approvers allows its replacement',
+  reason: 'the rule has no approvers',
+};
 
 /** A signing has a nonce, so it would hold up the account while approvers decide. */
 const withoutWaiting = (judged: PolicyEvaluation): PolicyEvaluation =>

@@ -8,8 +8,11 @@
  */
 
 import { createHash } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
+import type { Rule } from '../../approvals/policy.js';
+import { rulesNamed } from '../../approvals/rules/payment-rules.js';
+import type { PolicyEvaluation } from '../../approvals/rules/rules.js';
+import type { ApprovalMode } from '../../config/settings.js';
 import { type Random, toHex } from '../../core/bytes.js';
 import { boundsOf, type Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
@@ -21,7 +24,15 @@ import { refused } from '../../party/request-fields.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
+import { boundOf, type Claim, originOf } from '../claims/claim.js';
 import { type ApprovalRequest, type Decision, rejectionDecision } from './approval-request.js';
+import {
+  bindingOf,
+  type KnownBinding,
+  type KnownClaims,
+  replacedClaims,
+  wasAsked,
+} from './known-bindings.js';
 import { type Refusal, reasonOf } from './refusal.js';
 
 /** A row is kept for longer than any request stays open, and than a stuck transaction stays in a node. */
@@ -36,6 +47,8 @@ export const storedRowSchema = z.strictObject({
   signers: z.array(z.string()),
   /** The rule that has allowed it. */
   rule: z.string().optional(),
+  /** Whether approvers or this party's operator have approved it. Missing in rows of version 0.6. */
+  isByPeople: z.boolean().optional(),
 });
 type StoredRow = z.output<typeof storedRowSchema>;
 
@@ -43,25 +56,29 @@ type StoredRow = z.output<typeof storedRowSchema>;
  * - `request`: a payment request.
  * - `rows`: a signing of rows of the payment request `of`, which is approved here.
  * - `automatic`: a signing without a payment request. No person can approve it.
- * - `covered`: replacements that stored rows cover. With `isApproved`, they need no further approvals.
+ * - `covered`: replacements that stored rows cover.
+ * - `uncovered`: other transactions, of which one replaces a payment that people were asked about.
  * - `refused`: a signing that this party must not take part in.
  */
 export type PaymentBasis =
   | { readonly is: 'request' | 'automatic' }
   | { readonly is: 'rows'; readonly of: ApprovalRequest }
-  | {
-      readonly is: 'covered';
-      readonly rule: string | undefined;
-      readonly isApproved: boolean;
-      readonly isCancellation: boolean;
-    }
+  | ReplacementBasis
   | { readonly is: 'refused'; readonly refusal: Refusal };
 
-/** What the holders have stored about a payment's id, as far as this party knows. */
-export interface KnownBinding {
-  readonly isClosed: boolean;
-  readonly nonce: number | undefined;
-  readonly isStopped: boolean;
+interface Cover {
+  readonly rule: string | undefined;
+  /** Whether the fees are within ceilings that were approved, so that they need no further approvals. */
+  readonly isApproved: boolean;
+}
+
+export interface ReplacementBasis extends Cover {
+  readonly is: 'covered' | 'uncovered';
+  readonly isCancellation: boolean;
+  /** Whether people were asked about one of the replaced payments. */
+  readonly isAsked: boolean;
+  /** Whether people must decide again, and no signer's operator does. */
+  readonly needsApprovers: boolean;
 }
 
 export interface RowsContext {
@@ -74,7 +91,10 @@ export interface RowsContext {
   readonly approved: (id: string) => ApprovalRequest | undefined;
   /** Whether the rules or the operator have approved the open request `id`, and so its ceilings. */
   readonly wasJudged: (id: string) => boolean;
-  readonly bindingOf: (payment: { key: string; path: string; id: string }) => KnownBinding;
+  readonly claims: () => KnownClaims;
+  readonly rules: () => readonly Rule[];
+  /** Says who decides on signings at a party. For a peer, that is its own word. */
+  readonly modeOf: (party: PartyName) => ApprovalMode['by'] | undefined;
 }
 
 const rowKeyOf = (request: string, id: string): string =>
@@ -147,37 +167,52 @@ export class PaymentRows {
       this.#used.put(id, true, boundsOf(this.#context.clock).latest + KEPT_MILLIS);
   }
 
-  /** Returns the nonce with which this party has signed a row, and the signers. */
-  find(request: string, id: string): { readonly nonce: number; readonly signers: string[] } | undefined {
+  /** Returns the nonce with which this party has signed a row, its signers and its rule. */
+  find(
+    request: string,
+    id: string,
+  ): ({ readonly nonce: number } & Pick<StoredRow, 'signers' | 'rule'>) | undefined {
     const row = this.#rows.get(rowKeyOf(request, id));
-    return row && { nonce: Number(row.consumes.split(' ')[2]), signers: row.signers };
+    return row && { nonce: Number(row.consumes.split(' ')[2]), signers: row.signers, rule: row.rule };
   }
 
   /** Returns undefined for a request that is decided like any other. */
   basisOf(request: ApprovalRequest): PaymentBasis | undefined {
     const first = request.messages[0]?.payment;
-    if (first === undefined) return undefined;
-    if (request.paymentRequest !== undefined) return { is: 'request' };
-    if (first.replaces !== undefined) return this.#coverOf(request);
+    if (request.paymentRequest !== undefined) return first && { is: 'request' };
+    if (first === undefined || first.replaces !== undefined) return this.#asReplacements(request);
     if (first.terms === undefined) return refusing('a payment request of version 0.5 must be made again');
     for (const message of request.messages) {
       const { id, terms } = message.payment!;
-      const { isClosed, nonce = terms!.nonce } = this.#bindingOf(request, message);
+      const { isClosed, nonce = terms!.nonce, isAsked } = this.#bindingOf(request, message);
       if (isClosed || nonce !== terms!.nonce)
         return refusing(`the payment ${quoted(id, 128)} has ${isClosed ? 'failed' : 'another nonce'}`);
+      if (isAsked && first.request === undefined)
+        return refusing(`people were asked about the payment ${quoted(id, 128)}, so it needs their approval`);
+      const isOther = (claim: Claim): boolean =>
+        claim.isChosen === true && originOf(boundOf(claim)!) !== first.request;
+      if (this.#askedClaims(request, message).some(isOther))
+        return refusing(`the payment ${quoted(id, 128)} would replace one that people have approved`);
     }
     return first.request === undefined ? { is: 'automatic' } : this.#rowsOf(request, first.request);
   }
 
   /**
    * Checks the requests of one session at the gate. Returns the step that stores their rows, which takes the
-   * rule that allows each request.
+   * policy's judgement of each request.
    */
-  check(requests: readonly ApprovalRequest[]): (rules: readonly (string | undefined)[]) => void {
+  check(requests: readonly ApprovalRequest[]): (judgements: readonly PolicyEvaluation[]) => void {
     const rows = new Map<string, StoredRow & { readonly at: number; readonly of: string | undefined }>();
     for (const [at, request] of requests.entries()) {
       const basis = this.basisOf(request);
-      if (basis === undefined || basis.is === 'covered') continue;
+      if (basis === undefined) continue;
+      const needsOperator = this.#operatorsOf(request).includes(this.#context.self);
+      if (basis.is === 'covered' || basis.is === 'uncovered') {
+        // The payment may have been stopped since its ceiling let this request pass without the operator.
+        if (needsOperator && !basis.isApproved && !this.#context.wasJudged(request.id))
+          throw refused('the operator has not approved this replacement');
+        continue;
+      }
       if (basis.is === 'refused') throw refused(reasonOf(basis.refusal));
       if (basis.is === 'request') throw refused('a payment request signs nothing');
       const of = basis.is === 'rows' ? basis.of : undefined;
@@ -193,16 +228,18 @@ export class PaymentRows {
           consumes: consumes![0]!,
           content: terms!.content!,
           ceiling,
+          isByPeople: needsOperator && judged !== undefined,
           signers: [...request.quorum!],
         });
       }
     }
-    return (rules) => {
+    return (judgements) => {
       const until = boundsOf(this.#context.clock).latest + KEPT_MILLIS;
       for (const [key, { at, of, ...row }] of rows) {
         if (of !== undefined && !this.#used.has(of))
           this.#used.put(of, requests[at]!.from === this.#context.self, until);
-        this.#rows.put(key, { ...row, rule: rules[at] }, until);
+        const { rule, approvers = [] } = judgements[at] ?? {};
+        this.#rows.put(key, { ...row, rule, isByPeople: row.isByPeople || approvers.length > 0 }, until);
       }
     };
   }
@@ -230,26 +267,83 @@ export class PaymentRows {
     return { is: 'rows', of };
   }
 
-  /** A stopped payment is not covered, because its speed-up would undo the stop without any approval. */
-  #coverOf(request: ApprovalRequest): PaymentBasis | undefined {
-    const covers = request.messages.map((message): PaymentBasis | undefined => {
-      const { id, request: of, terms } = message.payment!;
-      const row = of === undefined ? undefined : this.#rows.get(rowKeyOf(of, id));
-      if (row === undefined || terms === undefined || row.consumes !== message.consumes![0]) return undefined;
-      const { isClosed, nonce = terms.nonce, isStopped } = this.#bindingOf(request, message);
-      const isCancellation = terms.content === undefined;
-      const isSpeedUp = terms.content === row.content && message.signedFee !== undefined && !isStopped;
-      if (isClosed || nonce !== terms.nonce || !(isCancellation || isSpeedUp)) return undefined;
-      const isApproved = row.ceiling !== undefined && BigInt(terms.fee) <= BigInt(row.ceiling);
-      return { is: 'covered', rule: row.rule, isApproved, isCancellation };
-    });
-    return covers.every((each) => isDeepStrictEqual(each, covers[0])) ? covers[0] : undefined;
+  /** A plain signing comes here too, because it can speed up a payment without naming it. */
+  #asReplacements(request: ApprovalRequest): PaymentBasis | undefined {
+    const { messages, quorum = [] } = request;
+    const isAsked = messages.some(
+      (each) => this.#isByPeople(this.#rowOf(each)) || this.#askedClaims(request, each).length > 0,
+    );
+    const covers = messages.map((each) => this.#coverOf(request, each));
+    const isCancellation = messages.every(cancels);
+    const isCovered =
+      covers.length > 0 &&
+      covers.every((each) => each !== undefined && each.rule === covers[0]!.rule) &&
+      isCancellation === messages.some(cancels);
+    if (!isCovered && !isAsked) return undefined;
+    const isApproved = isCovered && covers.every((each) => each!.isApproved);
+    const needsApprovers = isAsked && !isApproved && this.#operatorsOf(request).length === 0;
+    if (
+      needsApprovers &&
+      ![this.#context.self, ...quorum].some((party) => this.#context.modeOf(party) === 'policy')
+    )
+      return refusing(
+        'people have decided on the payment with this nonce, and none of these signers asks anybody',
+      );
+    const rule = isCovered ? covers[0]!.rule : undefined;
+    return {
+      is: isCovered ? 'covered' : 'uncovered',
+      rule,
+      isApproved,
+      isCancellation,
+      isAsked,
+      needsApprovers,
+    };
   }
 
-  #bindingOf({ key }: ApprovalRequest, { path, payment }: DecodedItem): KnownBinding {
-    return this.#context.bindingOf({ key: key!, path: path.join('/'), id: payment!.id });
+  /** A stopped payment is not covered, because its speed-up would undo the stop without any approval. */
+  #coverOf(request: ApprovalRequest, message: DecodedItem): Cover | undefined {
+    const [row, terms] = [this.#rowOf(message), message.payment?.terms];
+    if (row === undefined || terms === undefined || row.consumes !== message.consumes![0]) return undefined;
+    const { isClosed, nonce = terms.nonce, isStopped } = this.#bindingOf(request, message);
+    const isSpeedUp = terms.content === row.content && message.signedFee !== undefined && !isStopped;
+    if (isClosed || nonce !== terms.nonce || !(cancels(message) || isSpeedUp)) return undefined;
+    const isApproved = row.ceiling !== undefined && BigInt(terms.fee) <= BigInt(row.ceiling);
+    return { rule: row.rule, isApproved };
+  }
+
+  /** Returns the signers whose operator decides on a request. No operator is asked about their own. */
+  #operatorsOf({ from, quorum = [] }: ApprovalRequest): PartyName[] {
+    return quorum.filter((party) => party !== from && this.#context.modeOf(party) === 'manual');
+  }
+
+  /** Returns the claims of the payments that a message replaces, and that people were asked about. */
+  #askedClaims({ key }: ApprovalRequest, message: DecodedItem): Claim[] {
+    return replacedClaims(this.#context.claims(), key!, message).filter(
+      (claim) =>
+        wasAsked(claim) ||
+        this.#isByPeople(this.#rows.get(rowKeyOf(originOf(boundOf(claim)!), claim.order.id))),
+    );
+  }
+
+  #isByPeople(row: StoredRow | undefined): boolean {
+    if (row?.ceiling === undefined) return false;
+    return (
+      row.isByPeople ?? rulesNamed(this.#context.rules(), row.rule).some(({ approvals }) => approvals > 0)
+    );
+  }
+
+  #rowOf({ payment }: DecodedItem): StoredRow | undefined {
+    return payment?.request === undefined ? undefined : this.#rows.get(rowKeyOf(payment.request, payment.id));
+  }
+
+  #bindingOf({ key }: ApprovalRequest, message: DecodedItem): KnownBinding {
+    return bindingOf(this.#context.claims(), key!, message);
   }
 }
+
+/** `audit verify` takes a message for a cancellation only if it names the request of its payment. */
+const cancels = ({ payment }: DecodedItem): boolean =>
+  payment?.request !== undefined && payment.terms !== undefined && payment.terms.content === undefined;
 
 /**
  * Decides on the request of a payment at a party without rules. The operator decides on payment requests. A
@@ -264,7 +358,7 @@ export function decisionWithoutRules(
   if (basis?.is === 'refused') return rejectionDecision('rule', basis.refusal);
   if (!isManual) return basis?.is === 'request' ? approved : undefined;
   if (basis === undefined || basis.is === 'request') return undefined;
-  if (basis.is === 'covered') return basis.isApproved ? approved : undefined;
+  if (basis.is === 'covered' || basis.is === 'uncovered') return basis.isApproved ? approved : undefined;
   if (basis.is === 'rows' && isApprovedByOperator(basis.of.id)) return approved;
   return rejectionDecision('rule', { type: 'check', reason: 'the operator has not approved these payments' });
 }

@@ -172,6 +172,8 @@ export function boundOf(claim: Claim | undefined): NonceBinding | undefined {
   return binding !== undefined && 'nonce' in binding ? binding : undefined;
 }
 
+export const originOf = ({ firstRequest, request }: NonceBinding): string => firstRequest ?? request;
+
 /** Returns the nonces that the claim keeps from other payments. */
 export const noncesOf = (claim: Claim): number[] =>
   [...new Set([boundOf(claim)?.nonce, claim.isChosen ? undefined : claim.reserved])].filter(

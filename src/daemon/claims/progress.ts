@@ -76,6 +76,7 @@ export const progressSchema = z.strictObject({
       state: z.enum(['waiting', 'sent', 'failed']),
       request: text,
       reason: text,
+      cause: causeField.optional(),
     })
     .optional(),
 });

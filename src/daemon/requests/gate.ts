@@ -149,7 +149,7 @@ export class AttemptGate implements Disposable {
     }
     if (!this.#isResend) {
       this.#counted = count?.();
-      storeRows?.(this.#admission?.judgements.map(({ rule }) => rule) ?? []);
+      storeRows?.(this.#admission?.judgements ?? []);
       if (signing !== undefined) this.partials.markReleased();
       for (const event of this.#records(signing)) record(event);
     }

@@ -1,0 +1,42 @@
+/** Says why a speed-up or a cancellation has failed. */
+
+import type { Explanation } from '../core/payment.js';
+import type { NonceBinding } from '../daemon/claims/claim.js';
+import type { ReplacementKind } from './replacement-drafts.js';
+import type { Failure } from './requests.js';
+
+export const BEING_CANCELLED: Explanation = { cause: 'cancelled', reason: 'the payment is being cancelled' };
+export const SUPERSEDED: Explanation = {
+  cause: 'withdrawn',
+  reason: 'the payment is sped up with other fees',
+};
+export const NONCE_USED: Explanation = { cause: 'displaced', reason: 'a transaction has used its nonce' };
+export const OUTBID: Explanation = {
+  cause: 'fees',
+  reason: 'another replacement has raised the fees meanwhile',
+};
+
+export function whyUnsigned(
+  failure: Failure | undefined,
+  kind: ReplacementKind,
+  binding: NonceBinding | undefined,
+): Explanation {
+  if (failure === undefined) return { cause: 'error', reason: 'the daemon stopped before it had asked' };
+  const { refusal, reason, error } = failure;
+  if (refusal === 'person' || refusal === 'operator') {
+    // Whoever rejects a speed-up may believe that this ends the payment.
+    const original = binding?.stops
+      ? 'The original stays stopped, but a node may have it'
+      : 'The original stands, and may still be paid';
+    return {
+      cause: 'rejected',
+      reason:
+        kind === 'cancel'
+          ? reason
+          : `${error.message}. ${original}: cancel the payment if it must not be made`,
+    };
+  }
+  if (refusal !== undefined) return { cause: 'denied', reason };
+  if (error.code === 'TIMEOUT') return { cause: 'expired', reason };
+  return { cause: error.code === 'INTERRUPTED' ? 'withdrawn' : 'error', reason };
+}
