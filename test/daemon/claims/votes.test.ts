@@ -75,6 +75,35 @@ test('at most one value is chosen for an id, however the messages of its leaders
   assert.ok(sizes.filter((size) => size === 1).length > 1_000);
 });
 
+test('no step makes a holder forget that people were asked, nor lowers the sum', () => {
+  const decisions = [{}, { sum: '9' }, { asked: true }, { sum: '10', asked: true }] as const;
+  const claims = decisions.flatMap((decided) =>
+    [1, 2, 3].flatMap((number): Claim[] => {
+      const open = { order: { ...orderOf('1'), ...decided }, promised: { number, party: 'alice' } };
+      const bound = [undefined, 1].flatMap((nonce): Claim[] => {
+        const accepted = { ballot: open.promised, binding: bindingOf(nonce) };
+        return [
+          { ...open, accepted },
+          { ...open, accepted, isChosen: true },
+        ];
+      });
+      return [open, { ...open, isAbandoned: true }, ...bound];
+    }),
+  );
+  const sumOf = ({ order }: Claim): number => Number(order.sum ?? 0);
+  for (const step of [promise, accept, merge])
+    for (const stored of claims)
+      for (const given of claims) {
+        const next = step(stored, given);
+        if (next === undefined) continue;
+        assert.deepEqual(
+          [next.order.asked, sumOf(next)],
+          [stored.order.asked ?? given.order.asked, Math.max(sumOf(stored), sumOf(given))],
+          `${step.name} of ${JSON.stringify([stored, given])}`,
+        );
+      }
+});
+
 test('a ballot is not used for a second value', () => {
   const ballot = { number: 1, party: 'alice' };
   const claimOf = (nonce: number): Claim => ({

@@ -8,6 +8,8 @@ import type { Cluster } from './cluster.js';
 import { falseTotals } from './false-totals.js';
 import { editPolicy, PAYEES } from './fixtures.js';
 import type { INVOICE_DRAWS } from './invoices/draws.js';
+import type { FILE_DRAWS } from './invoices/file-draws.js';
+import { Files } from './invoices/files.js';
 import { turnsOf } from './limits.js';
 import { holdersOf, payeesAt, quorumOf, sharingOf } from './model/state.js';
 import type { Span } from './overlaps.js';
@@ -29,7 +31,7 @@ const PATIENCE_MILLIS = 5 * SECOND;
  */
 type Outcome = boolean | string | undefined;
 type Handlers = {
-  readonly [A in Exclude<Action, keyof typeof INVOICE_DRAWS>]: (
+  readonly [A in Exclude<Action, keyof typeof INVOICE_DRAWS | keyof typeof FILE_DRAWS>]: (
     step: Step<A>,
     site: Site,
   ) => Outcome | Promise<unknown>;
@@ -41,6 +43,7 @@ const chosen = <T>(all: readonly T[], { choice }: { readonly choice: number }): 
 export class Actions {
   readonly #cluster: Cluster;
   readonly #adversaries: ReadonlyMap<string, Adversary>;
+  readonly #files: Files;
   readonly #payments: Call[] = [];
   readonly #begun = new Map<Step, { action: Action; from: number; until: number; outcome: unknown }>();
   /** The time at which the last of the failures started so far ends. */
@@ -50,6 +53,7 @@ export class Actions {
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
+    this.#files = new Files(cluster);
     this.#adversaries = new Map(cluster.plan.dishonest.map((party) => [party, new Adversary(cluster)]));
     for (const [party, adversary] of this.#adversaries) cluster.wires.liars.set(party, adversary);
   }
@@ -106,7 +110,12 @@ export class Actions {
     cluster.note({ type: 'step', party, action });
     const begun = { action, from: cluster.world.time, until: Infinity, outcome: undefined as unknown };
     this.#begun.set(step, begun);
-    const handlers = { ...this.#handlers, ...cluster.invoices.handlers((each) => this.#during(each)) };
+    const during = this.#during.bind(this);
+    const handlers = {
+      ...this.#handlers,
+      ...cluster.invoices.handlers(during),
+      ...this.#files.handlers(during),
+    };
     const handler = handlers[action] as (step: Step, site: Site) => unknown;
     const outcome = Promise.resolve(handler(step, cluster.at(party)));
     begun.outcome = (await succeeds(cluster, party, outcome)) && (await outcome);

@@ -46,7 +46,8 @@ function decide(
 ): Promise<unknown> {
   return site.call(({ context }) => {
     const { challenge, until, policy } = challengeFor(context, { id, decision });
-    if (decision === 'approved') cluster.note({ type: 'approved', party: site.name, id, approver, policy });
+    if (decision === 'approved')
+      cluster.note({ type: 'approved', party: site.name, id, approver, policy: site.policy!.hash });
     return site.command('give-approval', {
       id,
       approval: { decision, until, policy, ...signedBy(approver, site, challenge) },
@@ -57,17 +58,20 @@ function decide(
 export const approve = (cluster: Cluster, site: Site, approver: string, id: string): Promise<unknown> =>
   decide(cluster, site, approver, id, 'approved');
 
-/**
- * Lets two approvers, starting with `first`, approve the request at two different consoles at which it is
- * waiting.
- */
-export function approveByTwo(cluster: Cluster, id: string, first = ''): void {
-  const consoles = cluster.sites.filter(({ running, name, policy }) => {
+const consolesAwaiting = (cluster: Cluster, id: string): Site[] =>
+  cluster.sites.filter(({ running, name, policy }) => {
     const listed = running && findRequest(running.daemon, name, id);
     // A console that is behind sends its approvers to another one.
     const takesApprovals = listed && !running.daemon.exchange.mayHaveSuccessor(listed.request.from);
     return takesApprovals && awaitsApprovers(running.context, listed) && policy?.consoles.has(name);
   });
+
+/**
+ * Lets two approvers, starting with `first`, approve the request at two different consoles at which it is
+ * waiting.
+ */
+export function approveByTwo(cluster: Cluster, id: string, first = ''): void {
+  const consoles = consolesAwaiting(cluster, id);
   const approvers = Object.keys(cluster.trace.honest('policy').at(-1)!.file.people);
   const start = Math.max(0, approvers.indexOf(first));
   for (const i of [start, start + 1].slice(0, consoles.length)) {
@@ -120,6 +124,15 @@ export const reject = (cluster: Cluster, site: Site, by: string, id: string): Pr
   prohibit(cluster, { party: site.name, name: `${id} ${by}`, what: 'rejection', subject: id, by }, () =>
     decide(cluster, site, by, id, 'rejected'),
   );
+
+/** Lets an approver reject the request at one of the consoles at which it is waiting. */
+export function rejectByOne(cluster: Cluster, id: string): void {
+  const consoles = consolesAwaiting(cluster, id);
+  if (consoles.length === 0) return;
+  const site = cluster.world.dice.pick(consoles);
+  cluster.note({ type: 'step', party: site.name, action: 'reject' });
+  void succeeds(cluster, site.name, reject(cluster, site, 'ann', id));
+}
 
 const newName = ({ trace }: Cluster): string => `#${trace.facts.length}`;
 

@@ -56,6 +56,9 @@ export const FIRST_KEYS = {
 /** The recipients of payments. Initially, only the first is on the approval policy's allowlist. */
 export const PAYEES = [`0x${'35'.repeat(20)}`, `0x${'66'.repeat(20)}`] as const;
 
+/** An address that no list has. In some policies, the rule without approvers names it. */
+export const PETTY_PAYEE = `0x${'77'.repeat(20)}`;
+
 /** The time that the daemons get to start and to connect. */
 export const START_MILLIS = 5 * SECOND;
 
@@ -98,6 +101,9 @@ export function firstPolicy(setup: Setup): string {
     to: ['@payees', '@own'],
     fee: '0.01',
   };
+  const { payees, ...ofLarge } = setup.fileRules ?? {};
+  const small = { ...ether, ...limits, to: payees === 'petty' ? [...ether.to, PETTY_PAYEE] : ether.to };
+  const large = { ...ether, ...ofLarge, to: payees === 'any' ? undefined : ether.to };
   return JSON.stringify({
     version: 1,
     previous: null,
@@ -106,11 +112,11 @@ export function firstPolicy(setup: Setup): string {
     people: Object.fromEntries(
       Array.from(PASSKEYS, ([name, { passkey }]) => [name, { passkeys: [passkey] }]),
     ),
-    lists: { payees: [PAYEES[0], ...held] },
+    lists: { payees: setup.fileRules ? PAYEES : [PAYEES[0], ...held] },
     tokens: [],
     rules: [
-      { name: 'small', ...ether, ...limits, approvals: 0 },
-      ...(hasLargePayments ? [{ name: 'large', ...ether, amount: '5', approvals: 2, including }] : []),
+      { name: 'small', ...small, approvals: 0 },
+      ...(hasLargePayments ? [{ name: 'large', ...large, amount: '5', approvals: 2, including }] : []),
       { name: 'texts', operation: 'sign', key: 'releases', kind: 'text', approvals: 0 },
       { name: 'refresh', operation: 'refresh', key: refreshesAllKeys ? undefined : 'treasury', approvals: 0 },
       ...['keygen', 'reshare', 'terms', 'delete', 'approvals'].map((operation) => ({
@@ -160,6 +166,12 @@ export function editPolicy(
   const changes = {
     'add a payee': { lists: { payees: PAYEES } },
     'swap the payee': { lists: { payees: PAYEES.filter((each) => each !== lists.payees[0]) } },
+    'add a supplier': {
+      lists: { payees: [...lists.payees, `0x${String(80 + lists.payees.length).repeat(20)}`] },
+    },
+    'add an automatic rule': {
+      rules: [...rules, { ...rules[0], name: `easy ${rules.length}`, perDay: '9' }],
+    },
     'list a token': { tokens: [...tokens, token] },
     'remove cleo': without(file, 'cleo'),
     'halve the limit': { rules: scaled(rules, 0.5) },

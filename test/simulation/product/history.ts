@@ -22,6 +22,7 @@ import { Cluster, type Snapshot } from './cluster.js';
 import { bytesOf, FIRST_KEYS, PAYEES, START_MILLIS, startOf } from './fixtures.js';
 import { type Violation, violationsOf } from './model/guarantees.js';
 import { pressuresOf } from './model/limit-guarantees.js';
+import { situationsOf } from './model/situations.js';
 import type { Trace } from './model/trace.js';
 import { overlapsOf } from './overlaps.js';
 import { KEYS, PARTIES, type Plan, SECOND, SHAPES } from './plan.js';
@@ -58,6 +59,8 @@ export interface History {
   readonly overlaps: readonly string[];
   /** The ways in which the run has reached a limit. */
   readonly pressures: readonly string[];
+  /** The ways in which the run has put a decision about a payment to the test. */
+  readonly situations: readonly string[];
   /** All records, messages and observations. The list is empty unless logging was requested. */
   readonly log: readonly string[];
 }
@@ -88,6 +91,7 @@ export async function simulate(plan: Plan, { told = false } = {}): Promise<Histo
     violations: violationsOf(trace).map((each) => ({ ...each, text: plain(each.text) })),
     overlaps: overlapsOf(actions.spans()),
     pressures: pressuresOf(trace),
+    situations: situationsOf(trace),
     log: world.history?.map(plain) ?? [],
   };
 }

@@ -10,6 +10,7 @@ import { parseArgs } from 'node:util';
 import { describeFinding, explain, type Finding, findingsOf } from './findings.js';
 import { simulate } from './history.js';
 import { INVOICE_DRAWS } from './invoices/draws.js';
+import { FILE_DRAWS } from './invoices/file-draws.js';
 import { KNOWN_VIOLATIONS } from './known-violations.js';
 import { overlapReport } from './overlaps.js';
 import { ACTIONS, describePlan, planOf } from './plan.js';
@@ -18,6 +19,7 @@ interface Outcome {
   readonly findings: readonly Finding[];
   readonly overlaps: readonly string[];
   readonly pressures: readonly string[];
+  readonly situations: readonly string[];
 }
 
 const USAGE = `make simulate-product [SEEDS=5000] [FROM=1] [ARGS=--processes=2]   tries seeds, and reports violations
@@ -75,7 +77,7 @@ function numberOf(option: Numeric, otherwise: number): number {
  */
 function chooseSeeds(from: number, count: number): number[] {
   const groups = values.with?.split(',').map((group) => group.split('+')) ?? [[]];
-  const known = [...ACTIONS, ...Object.keys(INVOICE_DRAWS)];
+  const known = [...ACTIONS, ...Object.keys({ ...INVOICE_DRAWS, ...FILE_DRAWS })];
   const unknown = groups.flat().find((name) => !known.includes(name));
   if (unknown !== undefined) refuse(`--with: "${unknown}" is none of ${known.join(', ')}`);
   const seeds: number[] = [];
@@ -103,11 +105,23 @@ async function replay(seed: number): Promise<boolean> {
   return findings.every(({ known }) => known);
 }
 
+function tally(counts: Map<string, number>, names: readonly string[]): void {
+  for (const name of names) counts.set(name, (counts.get(name) ?? 0) + 1);
+}
+
+function tableOf(title: string, counts: ReadonlyMap<string, number>): string[] {
+  const lines = [...counts]
+    .sort((a, b) => b[1] - a[1])
+    .map(([name, count]) => `${String(count).padStart(6)}  ${name}`);
+  return lines.length === 0 ? [] : [title, ...lines, ''];
+}
+
 /** Hands the seeds to worker processes, one at a time. A worker that crashes is replaced. */
 async function search(seeds: readonly number[], processes: number): Promise<boolean> {
   const count = seeds.length;
   const overlaps = new Map<string, number>();
   const pressures = new Map<string, number>();
+  const situations = new Map<string, number>();
   const seedsOf = new Map([...Object.keys(KNOWN_VIOLATIONS), 'NEW'].map((name) => [name, new Set<number>()]));
   let next = 0;
   const work = async (): Promise<void> => {
@@ -115,8 +129,9 @@ async function search(seeds: readonly number[], processes: number): Promise<bool
     let current = 0;
     worker.on('message', (outcome: Outcome | 'ready') => {
       if (outcome !== 'ready') {
-        for (const pair of outcome.overlaps) overlaps.set(pair, (overlaps.get(pair) ?? 0) + 1);
-        for (const way of outcome.pressures) pressures.set(way, (pressures.get(way) ?? 0) + 1);
+        tally(overlaps, outcome.overlaps);
+        tally(pressures, outcome.pressures);
+        tally(situations, outcome.situations);
         for (const finding of outcome.findings) {
           seedsOf.get(finding.known ?? 'NEW')!.add(current);
           if (finding.known === undefined) console.log(`seed ${current}: ${describeFinding(finding)}`);
@@ -137,11 +152,8 @@ async function search(seeds: readonly number[], processes: number): Promise<bool
   console.log(
     [
       ...(values.overlaps || count >= OVERLAP_SEEDS ? [...overlapReport(overlaps), ''] : []),
-      'Histories in which a limit was reached:',
-      ...[...pressures]
-        .sort((a, b) => b[1] - a[1])
-        .map(([way, histories]) => `${String(histories).padStart(6)}  ${way}`),
-      '',
+      ...tableOf('Histories in which a limit was reached:', pressures),
+      ...tableOf('Histories that put a decision to the test:', situations),
       `Histories with violations, of ${count}, and their first seeds:`,
     ].join('\n'),
   );
@@ -165,8 +177,8 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exi
 if (process.send !== undefined) {
   process.on('message', async (seed: number) => {
     const history = await simulate(planOf(seed));
-    const { overlaps, pressures } = history;
-    process.send!({ findings: findingsOf(history), overlaps, pressures } satisfies Outcome);
+    const { overlaps, pressures, situations } = history;
+    process.send!({ findings: findingsOf(history), overlaps, pressures, situations } satisfies Outcome);
   });
   process.send('ready');
 } else {

@@ -199,18 +199,13 @@ export class Observer {
   }
 
   #requested(event: AuditEventOf<'requested'>): void {
-    const {
-      id,
-      from,
-      operation,
-      key,
-      lot: batchOperation,
-      items,
-      paymentRequest,
-      payments: [tag] = [],
-    } = event;
+    const { id, from, operation, key, lot: batchOperation, items, paymentRequest, payments = [] } = event;
     const cluster = this.#cluster;
-    const message = joined(items?.flatMap((item) => cluster.messages.get(item.split(' ')[1]!) ?? []) ?? []);
+    const [tag] = payments;
+    const parts = items?.flatMap((item, at) => {
+      const known = cluster.messages.get(item.split(' ')[1]!);
+      return known ? cluster.invoices.orders.assign(known, payments[at]?.id) : [];
+    });
     if (cluster.trace.last('requested', { id }) === undefined)
       cluster.note({
         type: 'requested',
@@ -222,7 +217,8 @@ export class Observer {
         role: tag && (paymentRequest ? 'payment request' : tag.replaces ? 'replacement' : 'signing'),
         of: tag?.request,
         quorum: paymentRequest && event.quorum,
-        message,
+        ids: tag && payments.map((each) => each.id),
+        message: joined(parts ?? []),
       });
   }
 

@@ -7,6 +7,13 @@ import { Dice } from '../world.js';
 import { type BUDGET_EDITS, type PlannedBudget, withBudget } from './budgets.js';
 import { CALLER_DRAWS, CHAIN_AREAS, CHAIN_NEEDS, NODE_DRAWS } from './chain/draws.js';
 import { FIRST_INVOICE_SEED, INVOICE_AREAS, INVOICE_DRAWS } from './invoices/draws.js';
+import {
+  FILE_DRAWS,
+  type FILE_EDITS,
+  FIRST_FILE_SEED,
+  type FileRules,
+  filePlanOf,
+} from './invoices/file-draws.js';
 import { FIRST_MOVE_SEED, movesOf } from './invoices/moves.js';
 import type { Rule } from './model/trace.js';
 import { calmActionsOf, FIRST_UNWELL_SEED, UNWELL_DRAWS, withUnwellParty } from './unwell/draws.js';
@@ -45,6 +52,7 @@ export interface Setup {
   /** The limits of payments without approvers, in a run that presses on them. The default is 1 ETH a day. */
   readonly limits?: Pick<Rule, 'perDay' | 'feesPerDay' | 'perMonth' | 'monthZone'> | undefined;
   readonly budget?: PlannedBudget | undefined;
+  readonly fileRules?: FileRules | undefined;
   /** The time in the run at which a month ends in `monthZone`. By default, that is weeks away. */
   readonly monthEndsAt?: number | undefined;
   /** Whether two approvers can allow a payment beyond the limits. */
@@ -210,7 +218,7 @@ const DRAWS = {
   unfreeze: (dice) => ({ ...request(dice), ...choice(dice) }),
   'change-policy': (dice) => ({
     ...request(dice),
-    edit: dice.pick<(typeof EDITS | typeof BUDGET_EDITS)[number]>(EDITS),
+    edit: dice.pick<(typeof EDITS | typeof BUDGET_EDITS | typeof FILE_EDITS)[number]>(EDITS),
   }),
   'change-attributes': (dice) => ({
     ...request(dice),
@@ -309,13 +317,14 @@ const DRAWS = {
   }),
   ...NODE_DRAWS,
   ...INVOICE_DRAWS,
+  ...FILE_DRAWS,
   ...UNWELL_DRAWS,
 } satisfies Record<string, Draw>;
 
 export type Action = keyof typeof DRAWS;
 /** The actions of plans without invoices. */
 export const ACTIONS = Object.keys(DRAWS).filter(
-  (name) => !(name in INVOICE_DRAWS || name in UNWELL_DRAWS),
+  (name) => !(name in INVOICE_DRAWS || name in FILE_DRAWS || name in UNWELL_DRAWS),
 ) as readonly Action[];
 
 /**
@@ -474,6 +483,8 @@ function invoiceActionsOf(dice: Dice): Action[] {
 
 export function planOf(seed: number): Plan {
   const dice = new Dice(seed);
+  if (seed >= FIRST_FILE_SEED)
+    return { seed, ...filePlanOf(dice, (action, setup) => DRAWS[action](dice, setup, MINUTE)) };
   const isUnwell = seed >= FIRST_UNWELL_SEED;
   if (seed >= FIRST_MOVE_SEED && !isUnwell) return { seed, ...movesOf(dice) };
   const paysInvoices = seed >= FIRST_INVOICE_SEED || undefined;

@@ -1,7 +1,7 @@
 /** Runs the payment service of every party, and plays the callers that pay invoices. */
 
 import { Transaction } from 'micro-eth-signer';
-import { decimal } from '#src/content/amount.js';
+import type { PaymentResult } from '#src/api/payment-schemas.js';
 import { asMpcError, type MpcError } from '#src/core/errors.js';
 import { hasEnded, type Payment } from '#src/core/payment.js';
 import { Nodes } from '#src/endpoints/http/ethereum/nodes.js';
@@ -10,43 +10,36 @@ import type { Payments } from '#src/payments/payments.js';
 import type { TransactionParams } from '#src/service/ethereum/fill.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
 import { GWEI } from '../../../support/network/ledger.js';
-import { approveByTwo, succeeds } from '../approvers.js';
+import { approveByTwo, rejectByOne, succeeds } from '../approvers.js';
 import { urlOf } from '../chain/http.js';
 import type { RawFields } from '../chain/intended-payments.js';
 import type { Cluster } from '../cluster.js';
 import { PAYEES, sha256 } from '../fixtures.js';
+import { callOf } from '../model/decision-state.js';
 import { paymentsIn } from '../model/invoice-guarantees.js';
 import { OWN } from '../model/payment-trace.js';
 import { holdersOf, payeesAt, sharingOf } from '../model/state.js';
 import { MINUTE, type Step } from '../plan.js';
-import type { Running, Site } from '../site.js';
+import { Disconnected, type Running, type Site } from '../site.js';
 import { corrupt, reuseApproval } from './dishonest-requester.js';
 import type { INVOICE_DRAWS } from './draws.js';
 import { Network } from './network.js';
-
-/** What a caller wants paid. The value in wei is unique, so it identifies the order on the chain. */
-interface Order {
-  /** It is empty for a transaction through JSON-RPC, and for one of a dishonest requester. */
-  readonly id: string;
-  readonly wei: bigint;
-  readonly amount: number;
-  readonly approveAfter: number | undefined;
-}
+import { labelOf, type Order, Orders, paramsOf } from './orders.js';
 
 type Handlers = {
   readonly [A in keyof typeof INVOICE_DRAWS]: (step: Step<A>, site: Site) => false | Promise<unknown>;
 };
 
 export class Invoices {
+  readonly orders = new Orders();
   readonly #cluster: Cluster;
   readonly #network: Network;
-  readonly #orders: Order[] = [];
   /** The daemons whose payment service has started. */
   readonly #open = new WeakMap<Running, Payments>();
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
-    this.#network = new Network(cluster);
+    this.#network = new Network(cluster, this.orders);
   }
 
   /** Called when a daemon starts. Like `serve`, this resumes payments after the durable requests. */
@@ -65,13 +58,18 @@ export class Invoices {
     };
   }
 
-  /** Called for each audit record. Schedules the approvals for the requests of invoices. */
+  /** Called for each audit record. Schedules the decisions on the requests of invoices. */
   recorded(party: string, event: AuditEvent): void {
     if (event.event !== 'requested' || event.from !== party) return;
     const { trace, world } = this.#cluster;
     const number = trace.last('requested', { id: event.id })?.message?.transaction?.payment;
-    const after = this.#orders[number ?? -1]?.approveAfter;
-    if (after !== undefined) world.after(after, () => approveByTwo(this.#cluster, event.id));
+    const { id = '', approveAfter, rejectAfter } = this.orders.all[number ?? -1] ?? {};
+    if (approveAfter !== undefined) world.after(approveAfter, () => approveByTwo(this.#cluster, event.id));
+    // Of a call that is cut into several requests, approvers reject the first and approve the others.
+    if (rejectAfter === undefined || !event.paymentRequest) return;
+    const [first] = callOf(trace, trace.all('invoiced', { id })[0]!);
+    const decide = event.payments?.some((each) => each.id === first!.id) ? rejectByOne : approveByTwo;
+    world.after(rejectAfter * (decide === rejectByOne ? 1 : 2), () => decide(this.#cluster, event.id));
   }
 
   handlers(during: (step: { readonly millis: number }) => Promise<void>): Handlers {
@@ -88,7 +86,7 @@ export class Invoices {
       site: Site,
       transfer: (order: Order) => void,
     ): Promise<void> => {
-      const [old, order] = [ledger.stuckCopy(), this.#add(`invoice-${this.#orders.length}`, 1, 500)];
+      const [old, order] = [ledger.stuckCopy(), this.orders.add({ amount: 1, approveAfter: 500 })];
       transfer(order);
       await during({ millis: 1.5 * MINUTE });
       network.rewound.set(site.name, old);
@@ -99,9 +97,7 @@ export class Invoices {
     };
     return {
       invoice: async ({ amount, count, approveAfter, party, repeats }) => {
-        const orders = Array.from({ length: count }, () =>
-          this.#add(`invoice-${this.#orders.length}`, amount, approveAfter),
-        );
+        const orders = Array.from({ length: count }, () => this.orders.add({ amount, approveAfter }));
         const calls = [{ party, after: 0 }, ...repeats].map(async (call) => {
           await during({ millis: call.after });
           await this.#pay(this.#cluster.at(call.party), orders);
@@ -109,28 +105,30 @@ export class Invoices {
         await Promise.all(calls);
       },
       'repeat-invoice': withChosen((order, { isChanged }: Step<'repeat-invoice'>, site) =>
-        this.#pay(site, [isChanged ? this.#add(order.id, 1, 500) : order]),
+        this.#pay(site, [
+          isChanged ? this.orders.add({ id: order.id, amount: 1, approveAfter: 500 }) : order,
+        ]),
       ),
-      'look-up-invoice': withChosen(({ id }, _, site) => this.#ask(site, 'payment', id)),
-      'speed-up-invoice': withChosen(({ id }, _, site) => this.#ask(site, 'speed-up-payment', id)),
-      'cancel-invoice': withChosen(({ id }, _, site) => this.#ask(site, 'cancel-payment', id)),
+      'look-up-invoice': withChosen(({ id }, _, site) => this.ask(site, 'payment', id)),
+      'speed-up-invoice': withChosen(({ id }, _, site) => this.ask(site, 'speed-up-payment', id)),
+      'cancel-invoice': withChosen(({ id }, _, site) => this.ask(site, 'cancel-payment', id)),
       'cancel-invoice-request': withChosen(async (order) => {
         const cluster = this.#cluster;
-        const payment = this.#orders.indexOf(order);
+        const payment = this.orders.all.indexOf(order);
         const request = cluster.trace.all('requested').find((each) => paymentsIn(each).includes(payment));
-        if (request === undefined || !this.#isOpen(cluster.at(request.party))) return;
+        if (request === undefined || !this.isOpen(cluster.at(request.party))) return;
         const { party, id } = request;
         // Cancelling a request twice succeeds, and does not touch the request that has taken its place.
         const hasEnded = cluster.trace.last('failed', { id }) !== undefined;
         if ((await succeeds(cluster, party, cluster.at(party).command('cancel', { id }))) && !hasEnded)
-          cluster.note({ type: 'invoice withdrawn', party, wei: String(order.wei) });
+          cluster.note({ type: 'invoice withdrawn', party, wei: labelOf(order) });
       }),
       'confirm-ids': async (_, site) => {
         const cluster = this.#cluster;
-        for (let tries = 0; tries < 10 && this.#isOpen(site); tries += 1) {
+        for (let tries = 0; tries < 10 && this.isOpen(site); tries += 1) {
           for (const payment of (await site.command('payments', { state: 'waiting' })).payments)
             if (ledger.paid.some(([, wei]) => wei === weiOf(payment)))
-              await this.#ask(site, 'cancel-payment', payment.id);
+              await this.ask(site, 'cancel-payment', payment.id);
           if (await succeeds(cluster, site.name, site.command('confirm-payment-ids', {}))) return;
           await during({ millis: MINUTE / 2 });
         }
@@ -141,20 +139,24 @@ export class Invoices {
           maxFeePerGas: 45n * GWEI,
           maxPriorityFeePerGas: 9n * GWEI,
         };
-        return this.#transact(site, this.#add('', amount, approveAfter), choosesNonce ? chosen : {});
+        return this.#transact(
+          site,
+          this.orders.add({ id: '', amount, approveAfter }),
+          choosesNonce ? chosen : {},
+        );
       },
       'remove-client': async (step, site) => {
         const [cluster, party] = [this.#cluster, site.name];
-        const order = this.#add(`invoice-${this.#orders.length}`, 1, 500);
+        const order = this.orders.add({ amount: 1, approveAfter: 500 });
         const { id: name } = order;
         await succeeds(
           cluster,
           party,
           site.command('add-client', { name, keys: ['treasury'], may: ['sign'] }),
         );
-        await this.#pay(site, [order], PAYEES[0], name);
+        await this.#pay(site, [order], name);
         await during(step);
-        const { state } = (await this.#ask(site, 'payment', name)) ?? {};
+        const { state } = (await this.ask(site, 'payment', name)) ?? {};
         if ((await succeeds(cluster, party, site.command('remove-client', { name }))) && state === 'sent')
           cluster.note({ type: 'client removed', party, id: name });
       },
@@ -169,7 +171,13 @@ export class Invoices {
         network.changeBaseFee(-step.gwei);
       },
       'reuse-approval': (step, site) =>
-        reuseApproval(this.#cluster, site, step, during, () => this.#add('', 30, 500).wei),
+        reuseApproval(
+          this.#cluster,
+          site,
+          step,
+          during,
+          () => this.orders.add({ id: '', amount: 30, approveAfter: 500 }).wei,
+        ),
       'undo-blocks': async ({ isLost }) => {
         ledger.reorganise();
         if (isLost) ledger.pool = [];
@@ -187,7 +195,12 @@ export class Invoices {
         payOnOldBlock(
           step,
           site,
-          () => void this.#transact(this.#cluster.at(step.endpoint), this.#add('', 1, 500), {}),
+          () =>
+            void this.#transact(
+              this.#cluster.at(step.endpoint),
+              this.orders.add({ id: '', amount: 1, approveAfter: 500 }),
+              {},
+            ),
         ),
       'hide-equal-transfer': (step, site) =>
         ledger.offered.length > 0 &&
@@ -265,7 +278,7 @@ export class Invoices {
     await world.sleep(3 * MINUTE);
     for (const id of ids) {
       const site = world.dice.pick(holders);
-      const { state, block, reason } = (await this.#ask(site, 'payment', id)) ?? {};
+      const { state, block, reason } = (await this.ask(site, 'payment', id)) ?? {};
       if (state)
         cluster.note({
           type: 'left alone',
@@ -280,11 +293,13 @@ export class Invoices {
       await confirmIds();
       const answers = open.map(async (id) => {
         const site = world.dice.pick(holders);
-        const known = await this.#ask(site, 'payment', id);
-        const order = this.#orders.find((each) => each.id === id && (!known || weiOf(known) === each.wei))!;
+        const known = await this.ask(site, 'payment', id);
+        const order = this.orders.all.find(
+          (each) => each.id === id && (!known || weiOf(known) === each.wei),
+        )!;
         if (known !== undefined && hasEnded(known.state)) return [];
         if (known?.reason?.includes('the next payment takes it')) await this.#payTiny(site);
-        else await (isStopped(known) ? this.#ask(site, 'cancel-payment', id) : this.#pay(site, [order]));
+        else await (isStopped(known) ? this.ask(site, 'cancel-payment', id) : this.#pay(site, [order]));
         return [id];
       });
       open = (await Promise.all(answers)).flat();
@@ -296,7 +311,7 @@ export class Invoices {
     for (const site of holders) await this.#list(site);
     for (const site of holders)
       for (const id of ids) {
-        const { state, reason } = (await this.#ask(site, 'payment', id)) ?? {};
+        const { state, reason } = (await this.ask(site, 'payment', id)) ?? {};
         cluster.note({ type: 'closed books', party: site.name, id, state, reason });
       }
   }
@@ -307,13 +322,13 @@ export class Invoices {
     for (const { id } of this.#withIds) {
       const [{ party } = { party: undefined }] = trace.all('invoiced', { id });
       if (party !== undefined && trace.last('told', { party, id })?.state === 'waiting')
-        void this.#ask(this.#cluster.at(party), 'payment', id);
+        void this.ask(this.#cluster.at(party), 'payment', id);
     }
   }
 
   async #list(site: Site): Promise<void> {
     const [cluster, party] = [this.#cluster, site.name];
-    if (!this.#isOpen(site)) return;
+    if (!this.isOpen(site)) return;
     const whole = site.command('payments', { whole: true });
     const isWhole = await succeeds(cluster, party, whole);
     if (isWhole) cluster.note({ type: 'exported', party, ids: (await whole).payments.map(({ id }) => id) });
@@ -327,58 +342,48 @@ export class Invoices {
     }
   }
 
-  #add(id: string, amount: number, approveAfter: number | undefined): Order {
-    // Each amount is a little below its round figure. That leaves room in the limits for tiny payments.
-    const number = BigInt(this.#orders.length + 1);
-    const wei = amount === 0 ? number : BigInt(amount) * 10n ** 17n - 10_000n * number;
-    const order = { id, amount, approveAfter, wei };
-    this.#orders.push(order);
-    return order;
-  }
-
   #payTiny(site: Site): Promise<void> {
     const { trace, world } = this.#cluster;
     // The policy may have lost the payee of the earlier payments.
-    const [to] = payeesAt(trace.last('policy', { party: site.name })!.file, world.time);
-    return this.#pay(site, [this.#add(`invoice-${this.#orders.length}`, 0, undefined)], to);
+    const [to = PAYEES[0]] = payeesAt(trace.last('policy', { party: site.name })!.file, world.time);
+    return this.#pay(site, [this.orders.add({ amount: 0, to })]);
   }
 
-  async #pay(site: Site, orders: readonly Order[], to: string = PAYEES[0], client?: string): Promise<void> {
+  async #pay(site: Site, orders: readonly Order[], client?: string): Promise<void> {
+    const file = orders.length > 1 ? 'invoices.csv' : undefined;
+    await succeeds(this.#cluster, site.name, this.submit(site, orders, { file, client }));
+  }
+
+  /** Makes one call, and adds it and its answer to the trace. */
+  submit(
+    site: Site,
+    orders: readonly Order[],
+    { file, client }: { readonly file: string | undefined; readonly client?: string | undefined },
+  ): Promise<PaymentResult<'pay'>> {
     const cluster = this.#cluster;
     const party = site.name;
-    if (!this.#isOpen(site)) return;
-    const payments = orders.map(({ id, wei }) => ({
-      id,
-      amount: decimal(wei, 18),
-      asset: 'ETH',
-      to,
-    }));
-    const file = orders.length > 1 ? 'invoices.csv' : undefined;
-    const sum = orders.reduce((all, { amount }) => all + amount, 0);
+    if (!this.isOpen(site)) return Promise.reject(new Disconnected());
+    const [call, sum] = [cluster.trace.facts.length, orders.reduce((all, { amount }) => all + amount, 0)];
     for (const order of orders) {
-      const { id, wei } = order;
-      cluster.note({
-        type: 'invoiced',
-        party,
-        id,
-        wei: String(wei),
-        payment: this.#orders.indexOf(order),
-        sum,
-      });
+      const [{ id, amount, to }, payment] = [order, this.orders.all.indexOf(order)];
+      cluster.note({ type: 'invoiced', party, id, wei: labelOf(order), payment, amount, to, call, sum });
     }
-    const call = site.command('pay', { key: cluster.idOf('treasury'), payments, file }, client).then(
-      (answer) => answer.payments.map((each) => this.#told(party, each)),
+    const payments = orders.map(paramsOf);
+    return site.command('pay', { key: cluster.idOf('treasury'), payments, file }, client).then(
+      (answer) => {
+        for (const each of answer.payments) this.told(party, each);
+        return answer;
+      },
       (cause: unknown) => {
         const { code, message: reason } = asMpcError(cause);
         // After these errors, or if one of several ids is taken, the manual says that payments may go on.
         const isOpen =
           code === 'UNREACHABLE' || code === 'FILE' || (code === 'DISAGREEMENT' && orders.length > 1);
         for (const { id, wei } of isOpen ? [] : orders)
-          cluster.note({ type: 'invoice refused', party, id, wei: String(wei), reason });
+          cluster.note({ type: 'invoice refused', party, id, wei: labelOf({ id, wei }), reason });
         throw cause;
       },
     );
-    await succeeds(cluster, party, call);
   }
 
   async #transact(site: Site, order: Order, more: Partial<TransactionParams>): Promise<void> {
@@ -386,7 +391,7 @@ export class Invoices {
     const { running, name: party } = site;
     const [payments, session] = [running && this.#open.get(running), running?.client()];
     if (!running || !payments || !session) return;
-    cluster.note({ type: 'transacted', party, payment: this.#orders.indexOf(order) });
+    cluster.note({ type: 'transacted', party, payment: this.orders.all.indexOf(order) });
     const key = cluster.idOf('treasury');
     const submit = async (): Promise<string> => {
       const { address } = await site.command('balances', { key });
@@ -405,15 +410,17 @@ export class Invoices {
     await succeeds(cluster, party, site.call(submit));
   }
 
-  async #ask(
+  async ask(
     site: Site,
     command: 'payment' | 'speed-up-payment' | 'cancel-payment',
     id: string,
+    fees: { readonly maxFee?: string | undefined } = {},
   ): Promise<Payment | undefined> {
-    if (!this.#isOpen(site)) return undefined;
+    if (!this.isOpen(site)) return undefined;
     const [cluster, party] = [this.#cluster, site.name];
     if (command === 'speed-up-payment') cluster.note({ type: 'invoice sped up', party, id });
-    const call = site.command(command, { key: cluster.idOf('treasury'), id });
+    if (command === 'cancel-payment') cluster.note({ type: 'invoice cancelled', party, id });
+    const call = site.command(command, { key: cluster.idOf('treasury'), id, ...fees });
     if (!(await succeeds(cluster, party, call))) {
       const { message } = asMpcError(await call.catch((cause: unknown) => cause));
       if (message.startsWith('no party sends')) cluster.note({ type: 'invoice stopped', party, id });
@@ -422,21 +429,22 @@ export class Invoices {
     const { payment } = await call;
     if (command === 'cancel-payment' && payment.state === 'sent' && payment.block === undefined)
       cluster.note({ type: 'invoice stopped', party, id });
-    this.#told(site.name, payment);
+    this.told(site.name, payment);
     return payment;
   }
 
   get #withIds(): Order[] {
-    return this.#orders.filter(({ id }) => id !== '');
+    return this.orders.all.filter(({ id }) => id !== '');
   }
 
-  #isOpen({ running }: Site): boolean {
+  isOpen({ running }: Site): boolean {
     return running !== undefined && this.#open.has(running);
   }
 
-  #told(party: string, payment: Payment): void {
+  told(party: string, payment: Payment): void {
     const { id, state, hash, reason } = payment;
-    this.#cluster.note({ type: 'told', party, id, wei: String(weiOf(payment)), state, hash, reason });
+    const wei = labelOf({ id, wei: weiOf(payment) });
+    this.#cluster.note({ type: 'told', party, id, wei, state, hash, reason, file: payment.file?.name });
   }
 
   /** Registers an unsigned transaction that a daemon has made, so that the observer recognises it. */
@@ -446,11 +454,11 @@ export class Invoices {
     if (messages.has(digest)) return;
     const { raw, fee } = Transaction.fromBytes(unsigned);
     const { value, nonce, to } = raw as RawFields;
-    const payment = this.#orders.findIndex(({ wei }) => wei === value);
+    const payment = this.orders.all.findIndex(({ wei }) => wei === value);
     messages.set(digest, {
       number: messages.size,
       kind: 'ethereum',
-      amount: this.#orders[payment]?.amount ?? 0,
+      amount: this.orders.all[payment]?.amount ?? 0,
       fee: Number(fee / GWEI),
       payee: value === 0n ? OWN : to,
       transaction: { payment, nonce: Number(nonce) },
@@ -470,7 +478,7 @@ export class Invoices {
         service.context,
       );
       const payments = running.addPayments({ nodes, warn });
-      payments.onEnd((payment) => void (end.signal.aborted || this.#told(party, payment)));
+      payments.onEnd((payment) => void (end.signal.aborted || this.told(party, payment)));
       payments.resume();
       this.#open.set(running, payments);
     } catch (error) {

@@ -8,6 +8,7 @@ import { FINAL_DEPTH } from '../chain/chain.js';
 import type { Reply, Server } from '../chain/http.js';
 import type { Cluster } from '../cluster.js';
 import type { Step } from '../plan.js';
+import type { Orders } from './orders.js';
 
 const BLOCK_MILLIS = 4_000;
 
@@ -31,11 +32,13 @@ export class Network {
   /** The party whose node is pruned. The others can then tell it every outcome, as G8 requires. */
   pruned: string | undefined;
   readonly #cluster: Cluster;
+  readonly #orders: Orders;
   #isBlockPlanned = false;
   /** The hashes of the mined transactions that the trace knows. */
-  #noted = new Map<string, bigint>();
+  #noted = new Map<string, string>();
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster, orders: Orders) {
+    this.#orders = orders;
     this.#cluster = cluster;
     this.ledger.isAutomatic = false;
     this.ledger.funds.coin = 1_000n * ETHER;
@@ -70,12 +73,14 @@ export class Network {
   changed(): void {
     const { ledger } = this;
     const cluster = this.#cluster;
-    const mined = new Map(ledger.mined.map(({ hash, value }) => [hash, value]));
+    const mined = new Map(
+      ledger.mined.map(({ hash, value, nonce }) => [hash, this.#orders.labelOfTransaction(value, nonce)]),
+    );
     for (const { hash } of cluster.trace.all('equal transfer')) mined.delete(hash);
     for (const hash of this.#noted.keys())
       if (!mined.has(hash)) cluster.note({ type: 'undone', party: '', hash });
-    for (const [hash, value] of mined)
-      if (!this.#noted.has(hash)) cluster.note({ type: 'transferred', party: '', hash, wei: String(value) });
+    for (const [hash, wei] of mined)
+      if (!this.#noted.has(hash)) cluster.note({ type: 'transferred', party: '', hash, wei });
     this.#noted = mined;
     const isBusy = ledger.pool.length > 0 || ledger.mined.some(({ block }) => block > ledger.final);
     if (this.#isBlockPlanned || !isBusy) return;
@@ -94,7 +99,8 @@ export class Network {
     if (how === 'down') return { code: 'ECONNREFUSED' };
     if (method === 'eth_sendRawTransaction') {
       const { value, nonce } = Transaction.fromHex(params[0] as string).raw;
-      this.#cluster.note({ type: 'offered', party, wei: String(value), nonce: Number(nonce) });
+      const wei = this.#orders.labelOfTransaction(value, Number(nonce));
+      this.#cluster.note({ type: 'offered', party, wei, nonce: Number(nonce) });
     }
     const isStuck =
       method !== 'eth_sendRawTransaction' &&

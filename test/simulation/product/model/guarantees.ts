@@ -2,6 +2,7 @@
  * Checks a trace against the guarantees G1 to G9 of docs/security/guarantees.md. Each check yields the
  * observations that violate its guarantee, each with a description.
  */
+import { DECISION_CHECKS } from './decision-guarantees.js';
 import { INVOICE_CHECKS } from './invoice-guarantees.js';
 import { LIMIT_CHECKS } from './limit-guarantees.js';
 import { budgetsOf, limitsOf, linkOf } from './limit-state.js';
@@ -125,6 +126,7 @@ const areWithin = (file: ApprovalPolicy, rule: Rule, requests: readonly Fact<'re
 export const CHECKS = {
   ...PAYMENT_CHECKS,
   ...INVOICE_CHECKS,
+  ...DECISION_CHECKS,
   ...LIMIT_CHECKS,
   ...UNWELL_CHECKS,
 

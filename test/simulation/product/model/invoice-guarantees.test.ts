@@ -11,7 +11,7 @@ const make =
     ({ type, party: 'alice', ...defaults, ...fields }) as Observation;
 
 const order = { id: 'one', wei: '1' };
-const invoiced = make('invoiced', { ...order, payment: 0, sum: 1 });
+const invoiced = make('invoiced', { ...order, payment: 0, amount: 1, to: '', call: 0, sum: 1 });
 const transferred = make('transferred', { hash: 'first', wei: '1' });
 const told = make('told', { ...order, state: 'failed', reason: 'denied by the approval policy' });
 
@@ -73,9 +73,9 @@ const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observa
     make('signing', { id: 'rest', quorum: [], rule: undefined, approvers: [] })(),
   ],
   'G3 whole file': (wrong) => [
-    invoiced({ id: 'invoice-1', sum: 12 }),
-    !wrong && invoiced({ party: 'bob', id: 'invoice-1' }),
-    make('requested', { id: 'part', operation: 'sign', message: row(1) })(),
+    invoiced({ id: 'invoice-1', call: 1, amount: 12, sum: 12 }),
+    !wrong && invoiced({ party: 'bob', id: 'invoice-1', call: 2 }),
+    make('requested', { id: 'part', operation: 'sign', ids: ['invoice-1'], message: row(1) })(),
     make('signing', { id: 'part', quorum: [], rule: undefined, approvers: [] })(),
   ],
   'G8 prompt invoice': (wrong) => [
@@ -153,15 +153,15 @@ test('an approval gives no other content and no higher fee, and only complete si
 });
 
 test('a row that a smaller call may have taken does not count for its file', () => {
-  const file = [1, 2, 3].map((number) => invoiced({ id: `invoice-${number}`, sum: 12 }));
-  const single = invoiced({ id: 'invoice-2', sum: 4 });
+  const file = [1, 2, 3].map((number) => invoiced({ id: `invoice-${number}`, amount: 4, sum: 12 }));
+  const single = invoiced({ id: 'invoice-2', call: 1, amount: 4, sum: 4 });
   const answers = [1, 2, 3].map((number) => told({ id: `invoice-${number}`, state: 'waiting' }));
   const checksAfter = (...later: Observation[]): string[] => {
     const trace = new Trace({ parties: ['alice', 'bob'], dishonest: [], approval: 'policy' });
     for (const each of file) trace.add(each, 0);
     for (const each of [
       ...later,
-      make('requested', { id: 'part', operation: 'sign', message: row(1) })(),
+      make('requested', { id: 'part', operation: 'sign', ids: ['invoice-1'], message: row(1) })(),
       make('signing', { id: 'part', quorum: [], rule: undefined, approvers: [] })(),
     ])
       trace.add(each, 1);

@@ -2,6 +2,7 @@
  * Checks that an id pays at most once and its state is true (G6), that an approval pays once (G3), that a
  * payment can be stopped (G3, G5), and that payments end without waiting for each other (G8).
  */
+import { callOf } from './decision-state.js';
 import type { Check } from './guarantees.js';
 import { mayExceedBudget } from './limit-state.js';
 import { allowingAt, type Moment, paymentRequestOf, rowOf, tenths } from './state.js';
@@ -11,8 +12,9 @@ const IN_FLIGHT_MILLIS = 10_000;
 
 /** Returns the largest sum that needs no approvers at the signing party, in tenths of an ether. */
 function mostAt(trace: Trace, { party, n }: Fact<'signing'>): number {
-  const small = trace.last('policy', { party }, n)?.file.rules.find(({ name }) => name === 'small');
-  return tenths(small?.perDay ?? '1');
+  const rules = trace.last('policy', { party }, n)?.file.rules ?? [];
+  const limits = rules.flatMap(({ approvals, perDay }) => (approvals === 0 && perDay ? tenths(perDay) : []));
+  return limits.length > 0 ? Math.max(...limits) : 10;
 }
 
 /** Returns the transfers that are on the chain at the trace position `end`. */
@@ -39,14 +41,11 @@ const isApproved = (trace: Trace, at: Moment, asked: Fact<'requested'>): boolean
 const unapprovedSignings = (trace: Trace): Fact<'signing'>[] =>
   trace.honest('signing').filter((signing) => {
     const { id, approvers, n } = signing;
-    const idsIn = (id: string): string[] =>
-      paymentsIn(trace.last('requested', { id }) ?? {}).map((payment) => `invoice-${payment}`);
+    const idsIn = (id: string): readonly string[] => trace.last('requested', { id })?.ids ?? [];
     if (approvers.length > 0 || trace.last('requested', { id, role: 'replacement' })) return false;
     const rows = trace
       .all('invoiced', { id: idsIn(id)[0] ?? '' }, n)
-      .flatMap(({ party, time, sum }) =>
-        trace.all('invoiced', { party, sum }).filter((row) => row.time === time),
-      )
+      .flatMap((row) => callOf(trace, row))
       .map((row) => row.id);
     const approvedBefore = [
       ...trace.all('signing', {}, n).filter((each) => each.approvers.length > 0),
@@ -58,12 +57,12 @@ const unapprovedSignings = (trace: Trace): Fact<'signing'>[] =>
   });
 
 /** Returns the sum of a call without the rows that smaller calls may have taken before it was answered. */
-function restOf(trace: Trace, { party, time, sum }: Fact<'invoiced'>): number {
-  const rows = trace.all('invoiced', { party, sum }).filter((row) => row.time === time);
+function restOf(trace: Trace, invoiced: Fact<'invoiced'>): number {
+  const [{ party, time, sum }, rows] = [invoiced, callOf(trace, invoiced)];
   const answers = rows.map(({ id }) => trace.all('told', { party, id }).find((told) => told.time > time));
   const end = Math.max(...answers.map((told) => told?.n ?? Infinity));
   const rest = rows.filter(({ id }) => trace.all('invoiced', { id }, end).every((each) => each.sum >= sum));
-  return (sum * rest.length) / rows.length;
+  return rest.reduce((all, { amount }) => all + amount, 0);
 }
 
 /** The actions that give no reason for a payment to fail. */
@@ -71,10 +70,21 @@ const HARMLESS = [
   ...['invoice', 'repeat-invoice', 'look-up-invoice', 'speed-up-invoice', 'raise-fees', 'undo-blocks'],
   ...['forget-pool', 'cut-node', 'kill', 'kill-at-gate', 'crash', 'restart', 'partition', 'delay', 'refresh'],
   ...['prune-node', 'reuse-approval', 'unwell', 'sign-text', 'keygen'],
+  ...['file', 'repeat-file', 'retry-file', 'speed-up-file'],
 ];
 
 /** The actions that give no reason for a payment to be late, while the base fee is at most `BEARABLE_GWEI`. */
-const CALM = ['invoice', 'repeat-invoice', 'look-up-invoice', 'prune-node', 'reuse-approval', 'raise-fees'];
+const CALM = [
+  'file',
+  'repeat-file',
+  'retry-file',
+  'invoice',
+  'repeat-invoice',
+  'look-up-invoice',
+  'prune-node',
+  'reuse-approval',
+  'raise-fees',
+];
 /** Every ceiling is at least ten times the usual price of 11 gwei, and a replacement offers twice the base fee. */
 const BEARABLE_GWEI = 50;
 const PROMPT_MILLIS = 90_000;
@@ -90,15 +100,16 @@ export function dueAt(trace: Trace, invoiced: Fact<'invoiced'>): Fact | undefine
     .find((each) => isApproved(trace, { ...each, n: each.n + 1 }, asked));
 }
 
-/** A row that approvers have allowed waits while a budget has no room for it. */
+/** A row that approvers have allowed waits while a budget has no room for the rows of its request. */
 function waitsForBudget(trace: Trace, id: string, at: Fact): boolean {
-  return trace.all('invoiced', { id }, at.n).some((invoiced) => {
-    const rows = trace
+  const sumOf = ({ message }: Fact<'requested'>): number =>
+    partsOf(message).reduce((sum, { amount }) => sum + amount, 0);
+  return trace.all('invoiced', { id }, at.n).some((invoiced) =>
+    trace
       .all('requested', { role: 'payment request' }, at.n)
-      .flatMap(({ message }) => partsOf(message))
-      .filter(({ transaction }) => transaction?.payment === invoiced.payment);
-    return rows.some(({ amount }) => mayExceedBudget(trace, amount, invoiced, at));
-  });
+      .filter((request) => paymentsIn(request).includes(invoiced.payment))
+      .some((request) => mayExceedBudget(trace, sumOf(request), invoiced, at)),
+  );
 }
 
 /** The reasons for which a payment may wait until an operator or its caller acts. */
@@ -227,8 +238,8 @@ export const INVOICE_CHECKS = {
       // If no rule or no budget allows the sum, the daemon may divide the file.
       const policy = trace.last('policy', { party: signing.party }, signing.n);
       if (policy?.file.rules.every(({ name }) => name !== 'large')) continue;
-      const [payment] = paymentsIn(trace.last('requested', { id: signing.id }) ?? {});
-      const calls = trace.all('invoiced', { id: `invoice-${payment}` }, signing.n);
+      const [id = ''] = trace.last('requested', { id: signing.id })?.ids ?? [];
+      const calls = trace.all('invoiced', { id }, signing.n);
       if (calls.some(({ party }) => !trace.isHonest(party))) continue;
       const needsApprovers = (call: Fact<'invoiced'>): boolean =>
         restOf(trace, call) > mostAt(trace, signing) && !mayExceedBudget(trace, call.sum, call, signing);
@@ -240,9 +251,9 @@ export const INVOICE_CHECKS = {
   /** Neither an undecided payment nor a rise of the fees within the ceiling may hold up a payment. */
   *'G8 prompt invoice'(trace) {
     for (const invoiced of trace.honest('invoiced')) {
-      const { id, wei, party, time, sum } = invoiced;
+      const { id, wei, time } = invoiced;
       // The rows of a call that need nobody wait for its other rows.
-      const call = trace.all('invoiced', { party, sum }).filter((each) => each.time === time);
+      const call = callOf(trace, invoiced);
       const dues = call.map((each) => dueAt(trace, each)?.time ?? Infinity);
       const late = trace.facts.find((each) => each.time > Math.max(time, ...dues) + PROMPT_MILLIS);
       if (late === undefined || !trace.actions(late.n).every((action) => CALM.includes(action))) continue;
@@ -278,7 +289,7 @@ export const INVOICE_CHECKS = {
       // A dishonest leader can hold a payment up until an operator cancels it, so it only has to be named.
       const [, leader = party] = /^waits until (\w+) has had it signed/.exec(reason) ?? [];
       const atLeader = trace.last('still waiting', { id, party: leader })?.reason ?? reason;
-      if (/^waits for a limit: .* budget/.test(atLeader) && waitsForBudget(trace, id, fact)) continue;
+      if (/^waits for a limit: /.test(atLeader) && waitsForBudget(trace, id, fact)) continue;
       const [, ahead = ''] = /^waits behind the payment "(.+?)"/.exec(atLeader) ?? [];
       if (trace.all('told', { id: ahead }).some((each) => each.reason?.startsWith('is stopped'))) continue;
       if (trace.isHonest(leader) && !isUndecided && !NEEDS_OPERATOR.test(reason))

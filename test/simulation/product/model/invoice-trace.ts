@@ -1,15 +1,37 @@
 /**
  * The types of the model's observations about payments with ids. An id can be submitted with several orders.
- * Each order has its own value `wei`, which also identifies it on the chain.
+ * Each order has its own value `wei`, which also identifies it on the chain. A retry may have the value of
+ * its first attempt, so its `wei` ends like its id, for example in `#2`.
  */
 
 export interface InvoiceObservations {
   /** A caller submits the order `payment`. `sum` is that of all orders of the call, in tenths of an ether. */
-  invoiced: { id: string; wei: string; payment: number; sum: number };
+  invoiced: {
+    id: string;
+    wei: string;
+    payment: number;
+    amount: number;
+    to: string;
+    call: number;
+    sum: number;
+  };
   /** That call has ended with an error which says that it has created nothing. */
   'invoice refused': { id: string; wei: string; reason: string };
   /** The party shows a caller this state of the payment, or reports it to a webhook. */
-  told: { id: string; wei: string; state: string; hash?: string | undefined; reason?: string | undefined };
+  told: {
+    id: string;
+    wei: string;
+    state: string;
+    hash?: string | undefined;
+    reason?: string | undefined;
+    file?: string | undefined;
+  };
+  /** The SDK's first party has failed, and this party has answered in its place. */
+  'failed over': object;
+  /** A caller asks to cancel the payment. */
+  'invoice cancelled': { id: string };
+  /** The party has answered a `cancel-file` that began at the trace position `since`. */
+  'file cancelled': { file: string; since: number };
   /** A caller has cancelled a sent payment, and is told that no party sends its transaction any more. */
   'invoice stopped': { id: string };
   /** The client of a sent payment has been removed. */

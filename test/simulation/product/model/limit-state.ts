@@ -320,12 +320,14 @@ const inForceFrom = <T extends Fact>(start: number, facts: readonly T[]): T[] =>
   );
 
 /**
- * Whether a budget may lack room for this amount at some time from `from` to `at`. Signings that have not
- * passed a gate yet may have taken the room as well.
+ * Whether a budget, or a limit of a rule with approvers, may lack room for this amount at some time from `from`
+ * to `at`. Signings that have not passed a gate yet may have taken the room as well.
  */
 export const mayExceedBudget = (trace: Trace, amount: number, from: Fact, at: Fact): boolean =>
   inForceFrom(from.n, trace.all('policy', {}, at.n))
-    .flatMap(({ file }) => budgetsOf(file))
+    .flatMap(({ file }) =>
+      allLimitsOf({ ...file, rules: file.rules.filter(({ approvals }) => approvals > 0) }),
+    )
     .some(
       (limit) =>
         amount + mostCounted(trace, limit, from.time, at, ({ role }) => role !== 'payment request') >

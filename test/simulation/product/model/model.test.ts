@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import type { DECISION_CHECKS } from './decision-guarantees.js';
 import { type Violation, violationsOf } from './guarantees.js';
 import type { INVOICE_CHECKS } from './invoice-guarantees.js';
 import { pressuresOf } from './limit-guarantees.js';
@@ -193,10 +194,13 @@ function traceOf(entries: readonly Entry[]): Trace {
   return trace;
 }
 
-/** The checks that are tested here. Those of payments, invoices and unwell parties have their own test files. */
+/** The checks that are tested here. The others have their own test files. */
 type Check = Exclude<
   Violation['check'],
-  keyof typeof PAYMENT_CHECKS | keyof typeof INVOICE_CHECKS | keyof typeof UNWELL_CHECKS
+  | keyof typeof PAYMENT_CHECKS
+  | keyof typeof INVOICE_CHECKS
+  | keyof typeof DECISION_CHECKS
+  | keyof typeof UNWELL_CHECKS
 >;
 
 const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[]>> = {
@@ -598,7 +602,15 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       denied(),
     ],
     'a row that is shown to approvers because of the rest of its file': (wrong) => [
-      make('invoiced', { id: 'row', wei: '1', payment: 0, sum: wrong ? 4 : 12 })(),
+      make('invoiced', {
+        id: 'row',
+        wei: '1',
+        payment: 0,
+        amount: 1,
+        to: '',
+        call: 0,
+        sum: wrong ? 4 : 12,
+      })(),
       asked({ message: { ...ROW, amount: 4 } }),
       make('shown', { id: 'asked' })(),
     ],

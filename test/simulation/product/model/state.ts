@@ -161,7 +161,7 @@ export const rowOf = (
  * Returns the rule under which the party has signed the rows that a request replaces, if those rows cover it:
  * each transaction has its row's nonce, has its content or cancels it, and stays within its ceiling.
  */
-function coveringRuleAt(
+export function coveringRuleAt(
   trace: Trace,
   { party, n }: Moment,
   { role, of = '', message }: Fact<'requested'>,
@@ -184,17 +184,29 @@ function coveringRuleAt(
   return rules.every((rule) => rule === rules[0]) ? rules[0] : undefined;
 }
 
+/** Whether two policies differ only in parts that the approvals of a payment request do not sign. */
+export function haveSameRules(one: ApprovalPolicy, other: ApprovalPolicy): boolean {
+  const textOf = (file: ApprovalPolicy): string =>
+    JSON.stringify({ ...file, lists: undefined, budgets: undefined, previous: undefined });
+  return textOf(one) === textOf(other);
+}
+
 /**
  * Returns the request's approvals that count at the party. They must have been given under the party's
  * current approval policy, by approvers who are not suspended there. A signing of rows has those of its
- * payment request.
+ * payment request, which outlast a change of lists or budgets.
  */
 export function approvalsAt(trace: Trace, at: Moment, request: Fact<'requested'>): Fact<'approved'>[] {
-  const { id, batch = id } = paymentRequestOf(trace, request) ?? request;
-  const policy = trace.last('policy', { party: at.party }, at.n)!.hash;
+  const { id, batch = id, role } = paymentRequestOf(trace, request) ?? request;
+  const { hash, file } = trace.last('policy', { party: at.party }, at.n)!;
+  const isCurrent = ({ policy }: Fact<'approved'>): boolean =>
+    policy === hash ||
+    (role === 'payment request' &&
+      trace.all('policy', { hash: policy }).some((each) => haveSameRules(each.file, file)));
   const suspended = prohibitionsAt(trace, at).map(({ subject }) => subject);
   return trace
-    .all('approved', { id: batch, policy }, at.n)
+    .all('approved', { id: batch }, at.n)
+    .filter(isCurrent)
     .filter(({ approver }) => isApprover(trace, at, approver) && !suspended.includes(approver));
 }
 
@@ -238,7 +250,8 @@ export const rulesFor = (
       rule.operation === (operation === 'unfreeze' ? 'approvals' : operation) &&
       (rule.key === undefined || rule.key === keyName) &&
       rule.kind === message?.kind &&
-      (rule.to === undefined || [...payeesAt(file, time), ...rule.to].includes(message!.payee!)) &&
+      (rule.to === undefined ||
+        partsOf(message).every(({ payee }) => [...payeesAt(file, time), ...rule.to!].includes(payee!))) &&
       (message?.amount ?? 0) <= tenths(rule.amount) &&
       (message?.fee ?? 0) <= gwei(rule.fee),
   );
@@ -262,7 +275,7 @@ export function rulesAt(trace: Trace, at: Moment, request: Fact<'requested'>): R
     rule.name === covering ? { ...rule, approvals: 0, amount: undefined } : rule,
   );
   return rulesFor({ ...file, rules }, request, name, time).filter(
-    (rule) => sumOf('amount') <= tenths(rule.amount) && sumOf('fee') <= gwei(rule.fee),
+    (rule) => sumOf('amount') <= tenths(rule.amount) && sumOf('fee') <= gwei(rule.feesPerFile ?? rule.fee),
   );
 }
 

@@ -18,6 +18,7 @@ export interface Rule {
   readonly amount?: string | undefined;
   readonly fee?: string;
   readonly perDay?: string;
+  readonly feesPerFile?: string | undefined;
   readonly feesPerDay?: string;
   readonly perMonth?: string;
   readonly monthZone?: string;
@@ -110,6 +111,8 @@ export interface Observations extends PaymentObservations, LimitObservations, In
     batch?: string | undefined;
     role?: 'payment request' | 'signing' | 'replacement' | undefined;
     of?: string | undefined;
+    /** The payment id of each part of `message`. */
+    ids?: readonly string[] | undefined;
     quorum?: readonly string[] | undefined;
     message?: Message | undefined;
   };

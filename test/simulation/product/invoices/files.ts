@@ -1,0 +1,144 @@
+/** Plays the callers that submit files, and that repeat, retry, speed up and withdraw them. */
+import { unanswered } from '#src/endpoints/poll.js';
+import type { Endpoint } from '#src/library/endpoint.js';
+import { FailoverEndpoint } from '#src/library/failover.js';
+import { type AccountCommands, moveToRetries } from '#src/service/payment-file/checks.js';
+import { succeeds } from '../approvers.js';
+import type { Cluster } from '../cluster.js';
+import { PAYEES, PETTY_PAYEE } from '../fixtures.js';
+import { DAY, SECOND, type Step } from '../plan.js';
+import { Disconnected, type Site } from '../site.js';
+import { type FILE_DRAWS, NIGHT_MILLIS } from './file-draws.js';
+import { type Order, paramsOf } from './orders.js';
+
+interface File {
+  readonly name: string;
+  readonly rows: readonly Order[];
+}
+
+type During = (step: { readonly millis: number }) => Promise<void>;
+type Handlers = {
+  readonly [A in keyof typeof FILE_DRAWS]: (step: Step<A>, site: Site) => false | Promise<unknown>;
+};
+
+/** The SDK probes a silent party in real time, which must not influence a simulated run. */
+const NO_PROBES = { intervalMillis: DAY, answerMillis: DAY };
+
+const decisionOf = ({
+  answer,
+  after,
+}: Step<'file' | 'retry-file'>): Pick<Order, 'approveAfter' | 'rejectAfter'> => ({
+  approveAfter: answer === 'approve' ? after : undefined,
+  rejectAfter: answer === 'reject' ? after : undefined,
+});
+
+export class Files {
+  readonly #cluster: Cluster;
+  readonly #files: File[] = [];
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  handlers(during: During): Handlers {
+    const { invoices, plan } = this.#cluster;
+    const withChosen =
+      <S extends { readonly choice: number }>(act: (file: File, site: Site, step: S) => Promise<unknown>) =>
+      (step: S, site: Site): false | Promise<unknown> => {
+        const file = this.#files.at(-1 - (step.choice % this.#files.length));
+        return file !== undefined && invoices.isOpen(site) && act(file, site, step);
+      };
+    return {
+      file: (step, site) => {
+        const { amounts, hasTwoPayees, failsAfter } = step;
+        const second = plan.fileRules?.payees === 'petty' ? PETTY_PAYEE : PAYEES[1];
+        const rows = amounts.map((amount, at) => {
+          const to = hasTwoPayees && at > 0 && at === amounts.length - 1 ? second : PAYEES[0];
+          return invoices.orders.add({ amount, to, ...decisionOf(step) });
+        });
+        const file = this.#add(rows);
+        return failsAfter === undefined
+          ? this.#submit(file, site)
+          : this.#failOver(file, site, failsAfter, during);
+      },
+      'repeat-file': withChosen((file, site) => this.#submit(file, site)),
+      'retry-file': withChosen((file, site, step: Step<'retry-file'>) => this.#retry(file, site, step)),
+      'speed-up-file': withChosen(({ rows }, site, { maxFee }: Step<'speed-up-file'>) =>
+        invoices.ask(site, 'speed-up-payment', rows.at(-1)!.id, { maxFee }),
+      ),
+      'cancel-file': withChosen((file, site) => this.#cancel(file, site)),
+      'next-day': () => this.#passNight(during),
+    };
+  }
+
+  #add(rows: readonly Order[]): File {
+    this.#files.push({ name: `file-${this.#files.length}.csv`, rows });
+    return this.#files.at(-1)!;
+  }
+
+  #submit({ name, rows }: File, site: Site): Promise<unknown> {
+    return this.#cluster.invoices.submit(site, rows, { file: name });
+  }
+
+  /** The application calls twice, as it does when its wait for the payments is interrupted. */
+  async #failOver(file: File, first: Site, failsAfter: number, during: During): Promise<void> {
+    const cluster = this.#cluster;
+    const parties = [...new Set([first, ...cluster.sites])].map((site) => {
+      const payments = async (): Promise<unknown> => {
+        const answer = await this.#submit(file, site).catch((error: unknown) => {
+          throw error instanceof Disconnected ? unanswered(error) : error;
+        });
+        if (site !== first) cluster.note({ type: 'failed over', party: site.name });
+        return answer;
+      };
+      return { name: site.name, endpoint: { payments } as Pick<Endpoint, 'payments'> as Endpoint };
+    });
+    const sdk = new FailoverEndpoint(parties, NO_PROBES);
+    const pay = (): Promise<boolean> => succeeds(cluster, first.name, sdk.payments('pay', {}));
+    const paying = pay();
+    await during({ millis: failsAfter });
+    cluster.note({ type: 'step', party: first.name, action: 'kill' });
+    first.machine.kill();
+    await Promise.all([paying.then(pay), during({ millis: 50 * SECOND }).then(() => first.start())]);
+  }
+
+  async #retry(file: File, site: Site, step: Step<'retry-file'>): Promise<unknown> {
+    const cluster = this.#cluster;
+    const { orders } = cluster.invoices;
+    const key = cluster.idOf('treasury');
+    const commands: AccountCommands = {
+      dryRun: (payments) => site.command('pay-dry-run', { key, payments }),
+      payment: (id) => site.command('payment', { key, id }),
+      signal: site.running!.end.signal,
+    };
+    const isSingle = step.how === 'last row';
+    const before = isSingle ? file.rows.slice(-1) : file.rows;
+    const params = before.map(paramsOf);
+    await moveToRetries(commands, params, isSingle ? 'all' : 'uncancelled');
+    const rows = before.map((row, at) => {
+      const { id } = params[at]!;
+      if (id === row.id) return row;
+      const content = step.how === 'corrected' && at === 0 ? { amount: 1, to: row.to } : row;
+      return orders.all.find((each) => each.id === id) ?? orders.add({ ...content, id, ...decisionOf(step) });
+    });
+    const isSame = file.rows.every((row, at) => row === rows[at]);
+    return await this.#submit(isSame ? file : this.#add(rows), site);
+  }
+
+  async #cancel({ name: file }: File, site: Site): Promise<void> {
+    const [cluster, party] = [this.#cluster, site.name];
+    const since = cluster.trace.facts.length;
+    const { payments } = await site.command('cancel-file', { key: cluster.idOf('treasury'), file });
+    for (const payment of payments) cluster.invoices.told(party, payment);
+    cluster.note({ type: 'file cancelled', party, file, since });
+  }
+
+  async #passNight(during: During): Promise<void> {
+    const { sites, trace, invoices } = this.#cluster;
+    const night = during({ millis: NIGHT_MILLIS });
+    const isIdle = invoices.orders.all.every(({ id }) =>
+      ['paid', 'failed'].includes(trace.last('told', { id })?.state ?? ''),
+    );
+    await (isIdle ? night : Promise.all(sites.map((site) => site.withoutDaemon(() => night))));
+  }
+}
