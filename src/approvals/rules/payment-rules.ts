@@ -36,7 +36,7 @@ export const isLeftOut = (rule: Rule, rules: readonly Rule[], without: readonly 
 export const rulesNamed = (rules: readonly Rule[], stored: string | undefined): Rule[] =>
   rules.filter(({ name, totals = name }) => stored === name || stored === totals);
 
-/** Whether a rule is for plain payments of the key's own accounts, so that it can already spend their fees. */
+/** Whether a rule is for plain payments of the key's own accounts, and so can already spend their fees. */
 export const isForPayments = (rule: Rule): boolean =>
   rule.chain !== undefined &&
   rule.asset !== undefined &&
