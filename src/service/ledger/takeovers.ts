@@ -26,13 +26,13 @@ const rowsIn = memoized(({ content, facts, messages }: ValidRequest): Row[] =>
 
 const askedBy = (party: string, { name, content }: Row): string => `${party} ${name} ${content}`;
 
-/** Returns those of the `open` requests whose rows are all signed, closed, or in their new leader's request. */
+/** Returns the ids of the requests whose rows are all signed, closed, or in their new leader's request. */
 export function takenOverAmong(
   { context: { self, isUp }, daemon }: DaemonView,
   open: readonly ListedRequest[],
 ): ReadonlySet<string> {
   const requests = open.flatMap(({ valid }) => (valid && paymentRequestOf(valid.content) ? valid : []));
-  // An honest requester that is connected ends its outdated request. One that keeps it open may mean to use it.
+  // A connected requester ends its outdated request. If it keeps that open, it may mean to use it.
   const left = requests.filter(({ from }) => from !== self && !isUp(from));
   if (left.length === 0) return new Set();
   const asked = new Set(requests.flatMap((each) => rowsIn(each).map((row) => askedBy(each.from, row))));

@@ -67,7 +67,7 @@ interface RejectedAttempt {
   readonly reason: string;
 }
 
-/** Looks past attempts that have failed otherwise, or a cancelled retry would hide the rejection before it. */
+/** Looks past other failures, because a cancelled retry must not hide the rejection before it. */
 function rejectedAttemptOf({ claims }: Daemon, { key, path, id: retry }: PaymentRef): RejectedAttempt | [] {
   let id = attemptBefore(retry);
   for (let read = 0; id !== undefined && read < MAX_ATTEMPTS_READ; read += 1) {

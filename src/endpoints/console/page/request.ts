@@ -179,13 +179,11 @@ function stateText({ state, waitingFor, until, explanation, waitsBecause }: Cons
 
 function awayLine({ awaySigners: away, from }: ConsoleRequest): DomContent {
   if (away.length === 0) return undefined;
-  const remedy = away.includes(from)
-    ? 'are sent again at another party, with the same ids'
-    : `are sped up at ${from}`;
+  const remedy = away.includes(from) ? 'repeat them at another party' : `speed them up at ${from}`;
   return element(
     'p',
     {},
-    `The payments wait until ${list(away)} ${away.length === 1 ? 'is' : 'are'} back. If they ${remedy}, other parties can sign, with new approvals.`,
+    `The payments wait until ${list(away)} ${away.length === 1 ? 'is' : 'are'} back. If the key has other signers, an operator can ${remedy}, which needs new approvals.`,
   );
 }
 

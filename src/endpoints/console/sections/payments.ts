@@ -297,7 +297,7 @@ export const PAYMENTS: ConsoleSection = {
 .ledger .open::after { content: ''; position: absolute; inset: 0; }
 .ledger .open:focus-visible { outline: none; }
 .ledger .open:focus-visible::after { outline: 2px solid var(--accent); outline-offset: -2px; }
-.ledger .entry .danger { position: relative; display: flex; margin-top: 0.375rem; padding: 0 0.5rem; font-size: 0.875rem; }
+.ledger .entry .danger { position: relative; display: flex; margin-top: 0.375rem; padding: 0 0.5rem; outline-offset: -2px; font-size: 0.875rem; }
 .ledger .details > td { padding: 0 0 1rem; border-top: 0; font-weight: 400; }
 .ledger .details dl { margin: 0.25rem 0 0; row-gap: 0.125rem; }
 .ledger .details .notice { margin: 0.25rem 0 0.5rem; }
@@ -323,6 +323,7 @@ input[type='file'] { padding: 0.5rem 0.75rem; }
   .ledger .entry > td:nth-child(4) { grid-area: amount; max-width: 50vw; }
   .ledger .entry > td:nth-child(5) { display: none; }
   .ledger .entry > td:nth-child(6) { grid-area: state; text-align: right; }
+  .ledger .entry .danger { margin-left: auto; }
   .ledger tbody .details { padding: 0; border: 0; }
 }
 `,
