@@ -141,7 +141,7 @@ test('the guide docs/integrations/acme.md works', {
     writeFileSync(join(cwd, 'ca.json'), config.replaceAll('720h', '2160h'));
     await serve();
     await shell.type('lego $ACME --domains long.apps.example.com run');
-    assert.match(read('ca.log'), /REJECTED.*lifetime/);
+    assert.match(read('ca.log'), /REJECTED.*is valid for \d+ days/);
     assert.ok(!isIssued('long.apps.example.com'));
   });
 });
