@@ -29,9 +29,11 @@ export const PAYMENT_CAUSES = [
   'nonce',
   'frozen',
   'node',
+  'queued',
   'stopped',
   // It has failed, or is about to.
   'rejected',
+  'file-rejected',
   'denied',
   'cancelled',
   'withdrawn',

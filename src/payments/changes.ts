@@ -105,7 +105,7 @@ export class Changes {
     if (state.is === 'new') this.#jobs.change(job, given);
     else if (state.is === 'unsigned' && request === undefined)
       this.#jobs.move(job, { is: 'void' }, '', given);
-    else if (state.is === 'unsigned') this.#queues.asking.askAgain(request!, 'it is being sped up', given);
+    else if (state.is === 'unsigned') this.#queues.requests.askAgain(request!, 'it is being sped up', given);
     for (const each of this.#jobs.ofCall(job).filter((other) => other.state.is === 'new')) {
       this.#jobs.change(each, { refusedBy: undefined });
       [each.pausedUntil, each.isPlaced] = [0, false];
@@ -154,7 +154,11 @@ export class Changes {
     for (const name of names) {
       const order = this.#jobs.get(name)?.order ?? claims.store.get(name)!.order;
       const job = this.#queues.submit({ order }, payer, name);
-      this.#jobs.move(job, { is: 'cancelled', reason: `${who} has cancelled ${what}` });
+      this.#jobs.move(job, {
+        is: 'cancelled',
+        cause: what === 'it' ? 'cancelled' : 'withdrawn',
+        reason: `${who} has cancelled ${what}`,
+      });
     }
     await this.#lookup.news(
       () => names.every((name) => claims.store.get(name)?.isChosen),
@@ -179,7 +183,9 @@ export class Changes {
     const job =
       this.#jobs.get(name) ??
       this.#jobs.add({ order, owner: '', since: clock.now().getTime(), call: name, isForPeer: true });
-    this.#jobs.move(job, { is: 'cancelled', reason: closing });
+    this.#jobs.move(job, { is: 'cancelled', cause: 'rejected', reason: closing }, closing, {
+      order: { ...job.order, asked: true },
+    });
     job.pausedUntil = promised.party === from && isUp(from) ? clock.millis() + TAKEOVER_MILLIS : 0;
     job.followedAt = undefined;
     this.#queues.add(job);

@@ -7,7 +7,7 @@ import type { Listing } from '../content/message-type.js';
 import { loadEthSigner } from '../content/packages.js';
 import { getOrInsert } from '../core/collections.js';
 import { memoized } from '../core/memoized.js';
-import { hasEnded, type Payment } from '../core/payment.js';
+import { type Explanation, hasEnded, type Payment } from '../core/payment.js';
 import {
   type Binding,
   type Claim,
@@ -29,14 +29,21 @@ import {
 import type { FinalPayment, Outcome } from '../service/ledger/archive.js';
 import { coinOfChain } from './funds.js';
 import type { Job } from './jobs.js';
-import { closedOutcomeOf, hashesOf, UNLISTED_TEXT } from './outcome.js';
+import { causeOf } from './old-causes.js';
+import { closedOutcomeOf, hashesOf, UNLISTED } from './outcome.js';
 import { idText, type PaymentParts } from './parts.js';
-import { awayText, frozenText, hasHook } from './signers.js';
+import { absenceOf, freezeAmong, hasHook } from './signers.js';
 import { grantOf, requestOf } from './state.js';
 
 type Progress = Omit<Payment, keyof ReturnType<typeof fieldsOf>>;
 
-export function behindText(
+export const waitBehind = (
+  parts: PaymentParts,
+  order: Order,
+  behind: Payment['behind'],
+): Explanation | undefined => behind && { cause: 'nonce', reason: behindText(parts, order, behind) };
+
+function behindText(
   { claims, service: { context } }: PaymentParts,
   order: Order,
   { nonce, payment }: NonNullable<Payment['behind']>,
@@ -52,13 +59,12 @@ export function behindText(
 
 export const ORPHAN_TEXT = 'waits, and no connected party works on it: repeat the payment, or cancel it';
 
-export const WITHDRAWN_TEXT =
-  'waits, because it needs no approvers, and another payment of its file has failed: repeat it to pay it, or cancel it';
-
 export const STOPPED_TEXT =
   'is stopped: no party sends its transaction, but a node may have it. Cancel it on the chain, or speed it up to pay after all';
 
-export const REST_OF_FILE_TEXT = 'waits until the rest of its file is approved';
+const APPROVAL: Explanation = { cause: 'approval', reason: 'waits for approval' };
+
+const inProgress = (reason: string): Explanation => ({ cause: 'in-progress', reason });
 
 /** Returns the outbox's newest transaction of a payment. */
 export const trackedOf = (
@@ -176,8 +182,18 @@ export function briefOf(parts: PaymentParts, name: string, job: Job | undefined)
   const fields = fieldsOf(namesOf(parts), order, order.from, order.to);
   if (binding === undefined) return { ...fields, state: 'waiting' };
   if ('closed' in binding) return { ...fields, ...closedOutcomeOf(binding) };
-  const { state = 'sent', reason, hash, time, final } = store.progressOf(name)?.mined ?? {};
-  return { ...fields, state, reason, hash, minedAt: timeText(time), final, approvers: binding.approvers };
+  const { mined } = store.progressOf(name) ?? {};
+  const { state = 'sent', reason, hash, time, final } = mined ?? {};
+  return {
+    ...fields,
+    state,
+    reason,
+    cause: mined && causeOf(mined),
+    hash,
+    minedAt: timeText(time),
+    final,
+    approvers: binding.approvers,
+  };
 }
 
 const timeText = (time: number | undefined): string | undefined =>
@@ -187,7 +203,7 @@ export interface Known {
   readonly claim: Claim | undefined;
   readonly job: Job | undefined;
   /** What a peer or the node has just said or failed to say, if that explains the state. */
-  readonly remark?: string | undefined;
+  readonly remark?: Explanation | undefined;
   /** Returns the id of a peer's open request for the payment. */
   readonly peerRequestOf: (order: Order) => string | undefined;
 }
@@ -213,16 +229,15 @@ export async function describePayment(parts: PaymentParts, known: Known): Promis
 }
 
 /** Returns what holds a job of this party up, unless that is an approval or a signing. */
-export function obstacleOf(parts: PaymentParts, job: Job): string | undefined {
+export function obstacleOf(parts: PaymentParts, job: Job): Explanation | undefined {
   const { state } = job;
   const asked = grantOf(state)?.asked;
   const trouble = state.is === 'signing' && parts.service.daemon.initiator.troubleOf(state.signing.request);
-  if (job.isHeld) return WITHDRAWN_TEXT;
   return (
-    job.reason ??
-    (job.behind && behindText(parts, job.order, job.behind)) ??
-    (asked && awayText(parts, asked)) ??
-    (trouble ? `waits, because ${trouble}` : undefined)
+    job.obstacle ??
+    waitBehind(parts, job.order, job.behind) ??
+    (asked && absenceOf(parts, asked)) ??
+    (trouble ? { cause: 'signer', reason: `waits, because ${trouble}` } : undefined)
   );
 }
 
@@ -232,31 +247,45 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
   const own = job?.state.is === 'watching' ? undefined : job;
   const request = (own && requestOf(own.state)) ?? peerRequestOf(order);
   const leader = own ? self : (claim?.promised.party ?? self);
-  const atLeader = (): string => {
-    if (parts.claims.copies.holdersOf(order.key).length === 0)
-      return `may have gone on at the key's holders, of which ${self} is not one any more: repeat the payment there`;
-    if (leader !== self && !isUp(leader))
-      return `waits for ${leader}, which is not connected: repeat the payment here to continue it, or cancel it`;
-    const isUndecided = request !== undefined && !daemon.participant.find(request)?.isApproved;
-    return isUndecided ? 'waits for approval' : `waits until ${leader} has had it signed`;
-  };
-  const here = ({ state }: Job): string => {
-    if (state.is === 'closing') return `is about to end: ${state.reason}`;
-    if (state.is === 'new') return 'is being prepared';
-    const asked = grantOf(state)?.asked?.request;
-    if (asked !== undefined && !daemon.durable.isOpen(asked)) return 'its request has just ended';
-    if (asked !== undefined) return daemon.initiator.holdOf(asked) ? 'is being signed' : 'waits for approval';
-    return state.is === 'signing' && hasHook(parts, order.key) ? 'waits for approval' : 'is being signed';
-  };
   const { content, facts } = daemon.participant.find(request ?? '')?.request ?? {};
   const signers = own
     ? grantOf(own.state)?.asked?.signers
     : content && paymentRequestOf(content) && facts?.quorum;
+  const atLeader = (): Explanation => {
+    const cause = 'leader';
+    if (parts.claims.copies.holdersOf(order.key).length === 0)
+      return {
+        cause,
+        reason: `may have gone on at the key's holders, of which ${self} is not one any more: repeat the payment there`,
+      };
+    if (leader !== self && !isUp(leader))
+      return {
+        cause,
+        reason: `waits for ${leader}, which is not connected: repeat the payment here to continue it, or cancel it`,
+      };
+    const absence = signers && absenceOf(parts, { request: request!, signers: [...signers] }, leader);
+    const isUndecided = request !== undefined && !daemon.participant.find(request)?.isApproved;
+    return absence ?? (isUndecided ? APPROVAL : inProgress(`waits until ${leader} has had it signed`));
+  };
+  const here = ({ state }: Job): Explanation => {
+    if (state.is === 'closing') return { cause: causeOf(state)!, reason: `is about to end: ${state.reason}` };
+    const asked = grantOf(state)?.asked?.request;
+    if (state.is === 'new' || (asked !== undefined && !daemon.durable.isOpen(asked)))
+      return inProgress('is being prepared');
+    const isUndecided =
+      asked === undefined
+        ? state.is === 'signing' && hasHook(parts, order.key)
+        : !daemon.initiator.holdOf(asked);
+    return isUndecided ? APPROVAL : inProgress('is being signed');
+  };
   const frozen =
-    own?.state.is === 'closing' ? undefined : frozenText(parts, order.key, [leader, ...(signers ?? [])]);
+    own?.state.is === 'closing' ? undefined : freezeAmong(parts, order.key, [leader, ...(signers ?? [])]);
+  const { reason, cause } =
+    frozen ?? (own ? (obstacleOf(parts, own) ?? here(own)) : (job?.obstacle ?? remark ?? atLeader()));
   return {
     state: 'waiting',
-    reason: frozen ?? (own ? (obstacleOf(parts, own) ?? here(own)) : (job?.reason ?? remark ?? atLeader())),
+    reason,
+    cause,
     request,
     nonce: own?.state.is === 'signing' ? own.state.nonce : claim?.reserved,
     behind: own?.behind,
@@ -270,11 +299,12 @@ async function endOf(binding: Binding, { mined, replacement }: StoredProgress = 
   const { state, hash, block, time, fee: wei, final } = mined!;
   // Version 0.5 has stored `paid` for any equal transaction.
   const isListed = (await hashesOf(binding)).includes(hash);
-  const reason = state !== 'paid' ? mined!.reason : isListed ? undefined : UNLISTED_TEXT;
+  const { reason, cause } = (state !== 'paid' ? mined : isListed ? undefined : UNLISTED) ?? {};
   const fee = wei === undefined ? undefined : decimal(BigInt(wei), COIN_DECIMALS);
   return {
     state,
     reason,
+    cause,
     approvers,
     request,
     nonce,
@@ -292,14 +322,18 @@ function inWords(parts: PaymentParts, order: Order, outcome: Outcome, names = na
   const { state, reason, nonce, fee } = outcome;
   const isCounted = state === 'failed' && nonce !== undefined && isLimited(parts, order);
   const feeAsset = fee && names.coin(order.chain);
-  return Object.assign({}, outcome, { reason: isCounted ? `${reason}; ${COUNTED_TEXT}` : reason, feeAsset });
+  return Object.assign({}, outcome, {
+    reason: isCounted ? `${reason}; ${COUNTED_TEXT}` : reason,
+    cause: causeOf(outcome),
+    feeAsset,
+  });
 }
 
 async function unmined(
   parts: PaymentParts,
   order: Order,
   binding: NonceBinding,
-  remark: string | undefined,
+  remark: Explanation | undefined,
 ): Promise<Progress> {
   const { claims } = parts;
   const { nonce, approvers, firstRequest: request = binding.request } = binding;
@@ -309,12 +343,18 @@ async function unmined(
   const lower = tracked ? tracked.behind?.nonce : typeof next === 'number' && next < nonce ? next : undefined;
   const behind =
     lower === undefined ? undefined : { nonce: lower, payment: claims.holderOf(order, lower)?.order.id };
-  const held = behind && behindText(parts, order, behind);
+  const held = waitBehind(parts, order, behind);
   const trouble = tracked ? troubleOf(tracked, held) : held;
-  const reason = binding.stops ? STOPPED_TEXT : (parts.remarks.get(nameOf(order)) ?? trouble ?? remark);
+  const lowFees = parts.remarks.get(nameOf(order));
+  const stop: Explanation | undefined = binding.stops
+    ? { cause: 'stopped', reason: STOPPED_TEXT }
+    : undefined;
+  const fees: Explanation | undefined = lowFees ? { cause: 'fees', reason: lowFees } : undefined;
+  const { reason, cause } = stop ?? fees ?? trouble ?? remark ?? {};
   return {
     state: 'sent',
     reason,
+    cause,
     approvers,
     request,
     nonce,
@@ -325,13 +365,18 @@ async function unmined(
 
 function troubleOf(
   { head, nodeError, delay }: TrackedTransaction,
-  held: string | undefined,
-): string | undefined {
+  held: Explanation | undefined,
+): Explanation | undefined {
   if (head.stopped && head.block === undefined)
-    return "this party has stopped sending its transaction, which may still be mined: ask one of the key's holders";
+    return {
+      cause: 'stopped',
+      reason:
+        "this party has stopped sending its transaction, which may still be mined: ask one of the key's holders",
+    };
   if (held !== undefined) return held;
-  if (nodeError !== undefined) return `the node refuses its transaction for now: ${nodeError}`;
-  return head.state === 'queued' ? delay : undefined;
+  if (nodeError !== undefined)
+    return { cause: 'node', reason: `the node refuses its transaction for now: ${nodeError}` };
+  return head.state === 'queued' && delay !== undefined ? { cause: 'queued', reason: delay } : undefined;
 }
 
 /** Returns a function that finds the open requests of peers. It lists them at most once. */

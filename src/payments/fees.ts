@@ -84,7 +84,7 @@ export const priceOf = (usual: Fees, tip: string | undefined): bigint => capOf(f
 export const within = (fees: Fees, gas: bigint, most: string | bigint | undefined): Fees =>
   most === undefined ? fees : feesLike(fees, smaller(capOf(fees), BigInt(most) / gas), tipOf(fees));
 
-const weiOf = (amount: string | undefined, decimals: number): string | undefined =>
+export const weiOf = (amount: string | undefined, decimals = COIN_DECIMALS): string | undefined =>
   amount === undefined ? undefined : String(unitsOf(amount) / 10n ** BigInt(MAX_DECIMALS - decimals));
 
 export interface FeeWishes {
@@ -94,6 +94,6 @@ export interface FeeWishes {
 
 /** Converts a caller's highest fee from the chain's coin, and its tip from gwei. */
 export const wishesOf = ({ maxFee, tip }: FeeWishes): FeeWishes => ({
-  maxFee: weiOf(maxFee, COIN_DECIMALS),
+  maxFee: weiOf(maxFee),
   tip: weiOf(tip, 9),
 });

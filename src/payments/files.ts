@@ -54,7 +54,7 @@ export class Files {
     const unpaid = rows
       .filter(({ state }) => hasEnded(state) && state !== 'paid')
       .slice(0, MAX_UNPAID)
-      .map(({ id, state, reason }) => ({ id, state, reason }));
+      .map(({ id, state, reason, cause }) => ({ id, state, reason, cause }));
     const paid = totalsOf(rows.filter(({ state }) => state === 'paid'));
     const progress = { ...file, totals: totalsOf(rows), paid, states, unpaid };
     if (rows.every(isFinal)) this.#final.set(entries, [entries.length, progress]);

@@ -9,6 +9,7 @@
 import { z } from 'zod';
 import { readTransfer } from '../content/ethereum/transfer.js';
 import { asMpcError } from '../core/errors.js';
+import type { Explanation } from '../core/payment.js';
 import { boundOf, type Claim, type NonceBinding, type Order } from '../daemon/claims/claim.js';
 import { MAX_BATCH } from '../daemon/claims/claim-messages.js';
 import { isCertain, type Mined } from '../daemon/claims/progress.js';
@@ -192,9 +193,11 @@ export class Follower {
   }
 
   /** Says why a payment without an outcome may have one on the chain. */
-  remarkOn(name: string): string | undefined {
+  remarkOn(name: string): Explanation | undefined {
     const { account, remark } = this.#payments.get(name) ?? {};
-    return account?.trouble === undefined ? remark : `it may be mined already, but ${account.trouble}`;
+    const reason =
+      account?.trouble === undefined ? remark : `it may be mined already, but ${account.trouble}`;
+    return reason === undefined ? undefined : { cause: 'node', reason };
   }
 
   #add(name: string): Followed | undefined {

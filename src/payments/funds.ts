@@ -179,6 +179,10 @@ function needsOf(orders: readonly CostedOrder[], dataFee: bigint): Balances {
   return needs;
 }
 
+/** Returns how much of the chain's coin the orders leave, which is negative if they need more. */
+export const spareCoinOf = ({ balances, dataFee }: Funds, orders: readonly CostedOrder[]): bigint =>
+  balances.get('')! - (needsOf(orders, dataFee).get('') ?? 0n);
+
 /** Returns the error for balances that do not cover the `fresh` orders on top of the `open` ones. */
 export function lackOf(
   parts: PaymentParts,

@@ -6,12 +6,13 @@
 import { z } from 'zod';
 import { Condition } from '../core/condition.js';
 import { asMpcError, type ErrorCode, type MpcError } from '../core/errors.js';
-import type { Payment } from '../core/payment.js';
-import { type Ballot, nameOf, type Order, orderSchema } from '../daemon/claims/claim.js';
+import type { Explanation, Payment, PaymentCause } from '../core/payment.js';
+import { type Ballot, nameOf, type Order, orderSchema, withDecisionsOf } from '../daemon/claims/claim.js';
 import type { Service } from '../service/service.js';
 import { MAX_PREDECESSORS } from '../storage/audit/fields.js';
 import type { JournalTable } from '../storage/journal/journal.js';
 import type { Funds } from './funds.js';
+import { causeOfOld } from './old-causes.js';
 import { type PaymentParts, TICK_MILLIS } from './parts.js';
 import { type Draft, withdraw } from './requests.js';
 import {
@@ -33,20 +34,14 @@ const submittedSchema = z.strictObject({
   since: z.int(),
   /** Identifies the call. The payments of one call are judged together. */
   call: z.string(),
+  /** The later calls that have repeated it together with other rows. */
+  repeatedIn: z.array(z.string()).optional(),
   /** The latest estimate of the gas, and the caller's highest fee and tip, in wei. */
   gas: z.string().optional(),
   maxFee: z.string().optional(),
   tip: z.string().optional(),
   /** When the payment expires if it has no payment request. The default is `requestTimeout` after `since`. */
   until: z.int().optional(),
-  /** Set if it has had a payment request, at whichever party. */
-  needsApprovers: z.literal(true).optional(),
-  /** Set if it has waited for approvers in version 0.5, whose orders have no `sum`. */
-  isNeverAutomatic: z.literal(true).optional(),
-  /**
-   * Set if another payment of the same call needed approvers and has failed. Repeating the call clears it.
-   */
-  isWithdrawn: z.literal(true).optional(),
   /** The ids of its earlier requests, and the peers that have refused one. */
   predecessors: z.array(z.string()).optional(),
   refusedBy: z.array(z.string()).optional(),
@@ -72,7 +67,14 @@ export function fromSigningOf05(
   return { request: daemon.durable.idOf(owner || undefined, { order: ticket }) ?? '', index, message };
 }
 
-const jobOf05Schema = submittedSchema.extend({
+/** Before version 0.7, these marks of one party stood in for the order's `asked`. */
+const oldSubmittedSchema = submittedSchema.extend({
+  needsApprovers: z.literal(true).optional(),
+  isNeverAutomatic: z.literal(true).optional(),
+  isWithdrawn: z.literal(true).optional(),
+});
+
+const jobOf05Schema = oldSubmittedSchema.extend({
   nonce: z.int().optional(),
   signing: signingOf05Schema.optional(),
   isShared: z.boolean().optional(),
@@ -81,11 +83,22 @@ const jobOf05Schema = submittedSchema.extend({
   isCancelled: z.literal(true).optional(),
 });
 
-export const jobSchema = z.union([submittedSchema.extend({ state: stateSchema }), jobOf05Schema]);
+export const jobSchema = z.union([oldSubmittedSchema.extend({ state: stateSchema }), jobOf05Schema]);
 type StoredJob = Submitted & { readonly state: State };
 
 function upgraded(service: Service, stored: z.output<typeof jobSchema>): StoredJob {
-  if ('state' in stored) return stored;
+  const { needsApprovers, isNeverAutomatic, isWithdrawn, ...job } =
+    'state' in stored ? stored : fromJobOf05(service, stored);
+  if (isNeverAutomatic) return { ...job, order: { ...job.order, asked: true } };
+  if (!isWithdrawn || needsApprovers || job.state.is === 'signing') return job;
+  const reason = 'it waited for the approval of another payment of its file, which has failed';
+  return { ...job, state: next(job.state, { is: 'cancelled', cause: 'withdrawn', reason }) };
+}
+
+function fromJobOf05(
+  service: Service,
+  stored: z.output<typeof jobOf05Schema>,
+): z.output<typeof oldSubmittedSchema> & StoredJob {
   const { nonce, signing, isShared: _, isParked: __, closing, isCancelled, ...submitted } = stored;
   const state: State =
     signing === undefined || nonce === undefined
@@ -97,7 +110,11 @@ function upgraded(service: Service, stored: z.output<typeof jobSchema>): StoredJ
     state:
       closing === undefined
         ? state
-        : next(state, { is: isCancelled ? 'cancelled' : 'failed', reason: closing }),
+        : next(state, {
+            is: isCancelled ? 'cancelled' : 'failed',
+            cause: causeOfOld(closing),
+            reason: closing,
+          }),
   };
 }
 
@@ -107,7 +124,7 @@ export class Job {
   /** The signed transaction. It leaves this party only in a claim. */
   signed: string | undefined;
   /** What the payment waits for, unless that is an approval. */
-  reason: string | undefined;
+  obstacle: Explanation | undefined;
   behind: Payment['behind'];
   /** What the node has said about the account when the payment was submitted. */
   quote: (Funds & { readonly at: number }) | undefined;
@@ -147,9 +164,8 @@ export class Job {
     return this.state.is === 'unsigned' && this.state.grant.asked ? this.state.tried : undefined;
   }
 
-  /** Whoever rejects or cancels a part of a file does not expect its small rows to be paid. */
-  get isHeld(): boolean {
-    return this.stored.isWithdrawn === true && this.state.is === 'unsigned' && !this.state.grant.asked;
+  get calls(): string[] {
+    return [this.stored.call, ...(this.stored.repeatedIn ?? [])];
   }
 }
 
@@ -195,9 +211,28 @@ export class Jobs {
     return this.#jobs.get(job.name) === job;
   }
 
-  /** Returns the jobs of the same call, on all chains. */
+  /** Returns the jobs of the same call, on all chains, with the earlier ones that it has repeated. */
   ofCall({ stored }: Job): Job[] {
     return [...(this.#byCall.get(stored.call) ?? [])];
+  }
+
+  /** Like {@link ofCall}, but also for the calls that have repeated the job. */
+  ofAllCalls({ calls }: Job): Job[] {
+    return [...new Set(calls.flatMap((call) => [...(this.#byCall.get(call) ?? [])]))];
+  }
+
+  /** Makes the jobs of earlier calls rows of `call` too, if that has brought jobs of its own. */
+  join(jobs: readonly Job[], call: string): void {
+    if (!this.#byCall.has(call)) return;
+    const isOpen = (other: string): boolean =>
+      [...(this.#byCall.get(other) ?? [])].some(({ stored }) => stored.call === other);
+    const open = new Set([...new Set(jobs.flatMap(({ calls }) => calls))].filter(isOpen));
+    for (const job of jobs.filter(({ calls }) => !calls.includes(call))) {
+      const { repeatedIn = [] } = job.stored;
+      for (const other of repeatedIn) if (!open.has(other)) this.#byCall.remove(other, job);
+      this.change(job, { repeatedIn: [...repeatedIn.filter((other) => open.has(other)), call] });
+      this.#byCall.add(call, job);
+    }
   }
 
   ofRequest(id: string): Job[] {
@@ -215,6 +250,26 @@ export class Jobs {
     const stored = Object.assign({}, job.stored, fields);
     this.#table.put(job.name, stored);
     job.stored = stored;
+  }
+
+  /**
+   * Takes `asked` and `sum` from the job's claim, and returns whether that has changed anything. A job that
+   * was planned without people must then be planned again.
+   */
+  learn(job: Job): boolean {
+    const claim = this.#parts.claims.store.get(job.name);
+    const [before, order] = [job.order, withDecisionsOf(job.order, claim?.order)];
+    if (order === before || claim!.isChosen) return false;
+    if (!before.asked) this.move(job, { is: 'void' }, 'another party has asked people about it');
+    this.change(job, { order });
+    this.wake(job);
+    return true;
+  }
+
+  /** Ends the pause of a job, because what it has waited for may have changed. */
+  tryAgain(job: Job): void {
+    job.pausedUntil = 0;
+    this.wake(job);
   }
 
   /** Moves a job on. `why` is for the requests that are withdrawn because of that. */
@@ -235,7 +290,8 @@ export class Jobs {
     const { predecessors = [] } = job.stored;
     const more = isOpen ? { predecessors: [...predecessors, request].slice(-MAX_PREDECESSORS) } : {};
     this.change(job, { ...fields, ...more, state });
-    [job.signed, job.behind, job.reason] = [undefined, undefined, undefined];
+    [job.signed, job.behind, job.obstacle] = [undefined, undefined, undefined];
+    if (state.is === 'closing') job.pausedUntil = 0;
     for (const id of requestsOf(state)) this.#byRequest.add(id, job);
     this.#leave(job, before, requestsOf(state), why);
     this.wake(job);
@@ -246,7 +302,7 @@ export class Jobs {
     this.#table.delete(job.name);
     this.#jobs.delete(job.name);
     this.#parts.claims.led.delete(job.name);
-    this.#byCall.remove(job.stored.call, job);
+    for (const call of job.calls) this.#byCall.remove(call, job);
     job.isPlaced = true;
     this.#leave(job, job.state, [], why);
   }
@@ -265,7 +321,7 @@ export class Jobs {
 
   #index(job: Job): Job {
     this.#jobs.set(job.name, job);
-    this.#byCall.add(job.stored.call, job);
+    for (const call of job.calls) this.#byCall.add(call, job);
     for (const id of requestsOf(job.state)) this.#byRequest.add(id, job);
     return job;
   }
@@ -280,22 +336,28 @@ export async function unlessFailing<T>(
   store: Jobs,
   jobs: readonly Job[],
   act: () => Promise<T>,
+  cause: PaymentCause = 'error',
 ): Promise<T | undefined> {
   try {
     return await act();
-  } catch (cause) {
-    const { code, message } = asMpcError(cause);
-    if (code === 'BUG' || code === 'FILE' || context.signal.aborted) throw cause;
+  } catch (error) {
+    const { code, message } = asMpcError(error);
+    if (code === 'BUG' || code === 'FILE' || context.signal.aborted) throw error;
     for (const job of jobs.filter(({ state, signed }) => state.is !== 'signing' || signed !== undefined))
-      if (LASTING_ERRORS.includes(code)) store.move(job, { is: 'failed', reason: message });
-      else pause(job, `cannot go on for now: ${message}`, context.clock.millis() + TICK_MILLIS);
+      if (LASTING_ERRORS.includes(code)) store.move(job, { is: 'failed', cause: 'error', reason: message });
+      else
+        pause(
+          job,
+          { cause, reason: `cannot go on for now: ${message}` },
+          context.clock.millis() + TICK_MILLIS,
+        );
     return undefined;
   }
 }
 
 /** Lets a job wait until the monotonic time `until`. */
-export function pause(job: Job, reason: string | undefined, until: number): void {
-  [job.reason, job.pausedUntil, job.isPlaced] = [reason, until, true];
+export function pause(job: Job, obstacle: Explanation | undefined, until: number): void {
+  [job.obstacle, job.pausedUntil, job.isPlaced] = [obstacle, until, true];
 }
 
 export function tagOf({ stored, order }: Job, request?: string): Draft['tag'] {

@@ -4,17 +4,46 @@
  */
 
 import { bytesToBigint } from '../core/bytes.js';
-import { type Binding, compareBallots, isSameOrder, type Order } from '../daemon/claims/claim.js';
+import type { PartyName } from '../core/errors.js';
+import { type Binding, type Claim, compareBallots, isSameOrder, type Order } from '../daemon/claims/claim.js';
 import { bindsOrder } from '../daemon/claims/votes.js';
-import { paymentRequestOf } from '../daemon/validate-request.js';
-import { peerRequests } from './describe.js';
 import { type Job, type Jobs, pause } from './jobs.js';
 import { otherOrderError } from './orders.js';
-import { type PaymentParts, TAKEOVER_MILLIS, TICK_MILLIS, waitsForText } from './parts.js';
+import { type PaymentParts, TAKEOVER_MILLIS, TICK_MILLIS, waitForHolders } from './parts.js';
 import { requestOf } from './state.js';
 
 /** The longest random pause after a peer has won a nonce or a ballot. */
 const BACKOFF_MILLIS = 250;
+
+/** What this party does about a job that the holders know of. */
+type Role =
+  | { readonly is: 'other order'; readonly order: Order }
+  | { readonly is: 'watch' | 'wait'; readonly leader: PartyName }
+  | { readonly is: 'lead'; readonly ousts: boolean };
+
+/** `leader` is a peer that says that it works on the payment. */
+function roleOf(
+  job: Job,
+  claim: Claim | undefined,
+  leader: PartyName | undefined,
+  { self, clock, isUp }: Pick<PaymentParts['service']['context'], 'self' | 'clock' | 'isUp'>,
+): Role {
+  const { state } = job;
+  const last = claim?.promised.party;
+  // A signed transaction wins over a peer's request. If the peer has one too, the names decide.
+  const isOutranked = job.hasOusted && leader !== undefined && leader < self;
+  const isOwn =
+    (job.signed !== undefined && !isOutranked) || (requestOf(state) !== undefined && last === self);
+  if (leader !== undefined && !isOwn && !(state.is === 'closing' && state.isCancelled))
+    return claim !== undefined && bindsOrder(claim) && !isSameOrder(claim.order, job.order)
+      ? { is: 'other order', order: claim.order }
+      : { is: 'watch', leader };
+  const isRecent = clock.millis() < (job.followedAt ?? Number.NEGATIVE_INFINITY) + TAKEOVER_MILLIS;
+  const isAbsent = last !== undefined && last !== self && !isUp(last);
+  return isRecent && isAbsent && state.is === 'watching'
+    ? { is: 'wait', leader: last }
+    : { is: 'lead', ousts: leader !== undefined };
+}
 
 export class Leading {
   readonly #parts: PaymentParts;
@@ -28,15 +57,14 @@ export class Leading {
   /** Finds out which of these jobs of one key this party leads or may try to lead, and sets `isClear`. */
   async clear(jobs: readonly Job[]): Promise<void> {
     const { claims, service } = this.#parts;
-    const { self, clock, isUp } = service.context;
-    const peerRequestOf = peerRequests(this.#parts);
+    const { clock } = service.context;
     const known: Job[] = [];
     // The watched rows of a call are read together, so that a file is taken over as a whole.
     const watched = jobs.filter(({ state }) => state.is === 'watching');
     const due = new Set(watched.flatMap((job) => (job.pausedUntil <= clock.millis() ? job.stored.call : [])));
     for (const job of watched) if (due.has(job.stored.call)) job.pausedUntil = 0;
     for (const job of jobs) {
-      job.isClear = !job.isHeld && job.pausedUntil <= clock.millis();
+      job.isClear = job.pausedUntil <= clock.millis();
       if (job.isClear && !claims.hasBallot(job.name) && claims.store.get(job.name)) known.push(job);
       else if (job.isClear) this.#jobs.move(job, { is: 'taken over' });
     }
@@ -51,40 +79,49 @@ export class Leading {
       ofAll,
     );
     for (const [at, job] of known.entries()) {
-      const [claim, [leader], { state }] = [claims.store.get(job.name), leaders[at]!, job];
-      // A signed transaction wins over a peer's request. If the peer has one too, the names decide.
-      const isOutranked = job.hasOusted && leader !== undefined && leader < self;
-      const isOwn =
-        (job.signed !== undefined && !isOutranked) ||
-        (requestOf(state) !== undefined && claim?.promised.party === self);
-      const yields = leader !== undefined && !isOwn && !(state.is === 'closing' && state.isCancelled);
-      const isRecent = clock.millis() < (job.followedAt ?? Number.NEGATIVE_INFINITY) + TAKEOVER_MILLIS;
-      const isAbsent = claim !== undefined && claim.promised.party !== self && !isUp(claim.promised.party);
+      const claim = claims.store.get(job.name);
       if (claim?.isChosen) continue;
+      this.#jobs.learn(job);
       if (missing.length > 0) this.retry(job, missing);
-      else if (yields && claim !== undefined && bindsOrder(claim) && !isSameOrder(claim.order, job.order))
-        this.disagree(job, claim.order);
-      else if (yields) {
-        const request = service.daemon.participant.find(peerRequestOf(job.order) ?? '')?.request;
-        if (request && paymentRequestOf(request.content) && !job.stored.needsApprovers)
-          this.#jobs.change(job, { needsApprovers: true });
-        this.#jobs.move(job, { is: 'followed', leader }, `${leader} has taken the payment over`);
-        job.followedAt = clock.millis();
+      else this.#take(job, claim, roleOf(job, claim, leaders[at]![0], service.context));
+    }
+  }
+
+  #take(job: Job, claim: Claim | undefined, role: Role): void {
+    const { claims, service } = this.#parts;
+    const now = service.context.clock.millis();
+    switch (role.is) {
+      case 'other order':
+        this.disagree(job, role.order);
+        break;
+      case 'watch':
+        this.#jobs.move(
+          job,
+          { is: 'followed', leader: role.leader },
+          `${role.leader} has taken the payment over`,
+        );
+        job.followedAt = now;
         claims.led.delete(job.name);
-        pause(job, undefined, clock.millis() + TICK_MILLIS);
-      } else if (isRecent && isAbsent && state.is === 'watching')
-        pause(job, `waits for ${claim.promised.party}, which is not connected`, clock.millis() + TICK_MILLIS);
-      else {
+        pause(job, undefined, now + TICK_MILLIS);
+        break;
+      case 'wait':
+        pause(
+          job,
+          { cause: 'leader', reason: `waits for ${role.leader}, which is not connected` },
+          now + TICK_MILLIS,
+        );
+        break;
+      case 'lead':
         this.#jobs.move(job, { is: 'taken over' });
         [job.followedAt, job.seen, job.isClear] = [undefined, claim?.promised, true];
-        job.hasOusted ||= leader !== undefined;
-      }
+        job.hasOusted ||= role.ousts;
     }
   }
 
   /**
    * Asks the holders for their promises, with the nonces that `nonceOf` gives. This party's own reservations
-   * take effect before the first `await`. Resolves to whether it leads all the jobs.
+   * take effect before the first `await`. Resolves to whether it leads all the jobs, and their plan still
+   * holds.
    */
   async lead(
     wanted: readonly Job[],
@@ -103,6 +140,7 @@ export class Leading {
     const { missing, each } = await claims.lead(
       jobs.map((job) => ({ order: job.order, reserved: nonceOf(job) })),
     );
+    const outdated = jobs.filter((job) => this.#jobs.learn(job));
     for (const [at, job] of jobs.entries()) {
       const leadership = each[at]!;
       if (leadership === 'leading' || leadership === 'bound') continue;
@@ -117,7 +155,9 @@ export class Leading {
     // An earlier leader may have had a binding chosen. `decide` then proposes that one, and ignores `closed`.
     const bound = jobs.filter((job, at) => each[at] === 'bound' && claims.hasBallot(job.name));
     await this.decide(new Map(bound.map((job) => [job, { closed: 'it has not been signed' }])));
-    return each.filter((leadership) => leadership === 'leading').length === wanted.length;
+    return (
+      outdated.length === 0 && each.filter((leadership) => leadership === 'leading').length === wanted.length
+    );
   }
 
   /** Tries to have these bindings chosen. */
@@ -131,7 +171,7 @@ export class Leading {
   retry(job: Job, missing: readonly string[]): void {
     const { clock, random } = this.#parts.service.context;
     job.isClear = false;
-    if (missing.length > 0) pause(job, waitsForText(missing), clock.millis() + TICK_MILLIS);
+    if (missing.length > 0) pause(job, waitForHolders(missing), clock.millis() + TICK_MILLIS);
     else job.pausedUntil = clock.millis() + 1 + (Number(bytesToBigint(random(2))) % BACKOFF_MILLIS);
     this.#jobs.wake(job);
   }

@@ -4,7 +4,7 @@ import { MAX_LISTED_PAYMENTS, type PaymentParams, type PaymentResult } from '../
 import { anyOf } from '../core/abort-signal.js';
 import { pause } from '../core/clock.js';
 import { asMpcError, MpcError } from '../core/errors.js';
-import { hasEnded, type Payment } from '../core/payment.js';
+import { type Explanation, hasEnded, type Payment } from '../core/payment.js';
 import { quotedText } from '../core/untrusted.js';
 import { boundOf, idSuffixOf, nameOf, type Order } from '../daemon/claims/claim.js';
 import { MAX_BATCH } from '../daemon/claims/claim-messages.js';
@@ -23,7 +23,7 @@ import {
   trackedOf,
 } from './describe.js';
 import type { Jobs } from './jobs.js';
-import { idText, type PaymentParts, waitsForText } from './parts.js';
+import { idText, type PaymentParts, waitForHolders, waitsForText } from './parts.js';
 import type { Payer } from './payer.js';
 import type { Tracker } from './tracker.js';
 
@@ -298,9 +298,9 @@ export class Lookup {
   }
 
   /** Asks the holders about the payments whose binding this party does not know. Returns remarks on them. */
-  async #askHolders(names: readonly string[]): Promise<Map<string, string>> {
+  async #askHolders(names: readonly string[]): Promise<Map<string, Explanation>> {
     const { claims } = this.#parts;
-    const remarks = new Map<string, string>();
+    const remarks = new Map<string, Explanation>();
     const open = names
       .filter((name) => this.#jobs.get(name) === undefined)
       .flatMap((name) => claims.store.get(name) ?? [])
@@ -316,14 +316,16 @@ export class Lookup {
         return binding === undefined ? [] : { order, binding };
       });
       await claims.decide(accepted);
-      for (const order of missing.length > 0 ? orders : []) remarks.set(nameOf(order), waitsForText(missing));
+      for (const order of missing.length > 0 ? orders : [])
+        remarks.set(nameOf(order), waitForHolders(missing));
       for (const order of orphans)
-        if (!claims.store.get(nameOf(order))?.isChosen) remarks.set(nameOf(order), ORPHAN_TEXT);
+        if (!claims.store.get(nameOf(order))?.isChosen)
+          remarks.set(nameOf(order), { cause: 'leader', reason: ORPHAN_TEXT });
     }
     return remarks;
   }
 
-  #describeEach(names: readonly string[], remarks: ReadonlyMap<string, string>): Promise<Payment[]> {
+  #describeEach(names: readonly string[], remarks: ReadonlyMap<string, Explanation>): Promise<Payment[]> {
     const peerRequestOf = peerRequests(this.#parts);
     return Promise.all(names.map((name) => this.#describe(name, remarks.get(name), peerRequestOf)));
   }

@@ -1,28 +1,30 @@
 /** Keeps the payments of a key waiting while an id that looks new may have been paid before. */
 import { fromHex } from '../core/bytes.js';
 import { asMpcError, MpcError } from '../core/errors.js';
-import type { Payment } from '../core/payment.js';
+import type { Explanation, Payment } from '../core/payment.js';
 import { boundOf, type KeyAccount } from '../daemon/claims/claim.js';
 import { addressOf } from '../daemon/claims/proof.js';
 import { lostIdsText } from '../service/describe/payment-id-problems.js';
 import { transactionCountOf } from '../service/ethereum/chain-queries.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
 import type { Jobs } from './jobs.js';
-import { type PaymentParts, waitsForText } from './parts.js';
+import { type PaymentParts, waitForHolders } from './parts.js';
 
 /** Returns why no payment of the key may be signed, be claimed or expire now. Cancellations can go on. */
 export function whyPaymentsWait(
   { claims: { copies }, service }: PaymentParts,
   key: string,
-): string | undefined {
+): Explanation | undefined {
   // A party knows whether ids are lost only once it has finished copying.
   const awaited = copies.awaited(key);
   if (awaited.length > 0) {
     copies.fillGaps();
-    return waitsForText(awaited);
+    return waitForHolders(awaited);
   }
   const lostBefore = copies.unconfirmedLoss(key);
-  return lostBefore > 0 ? `waits, because ${lostIdsText(service.context, key, lostBefore)}` : undefined;
+  return lostBefore > 0
+    ? { cause: 'lost-ids', reason: `waits, because ${lostIdsText(service.context, key, lostBefore)}` }
+    : undefined;
 }
 
 /** Returns the warning for a call with several payments, whose summary does not show their reasons. */

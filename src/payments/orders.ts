@@ -4,16 +4,13 @@ import type { OrderParams } from '../api/payment-schemas.js';
 import { decimal } from '../content/amount.js';
 import type { Catalog } from '../content/catalog.js';
 import { COIN_DECIMALS, chainText, payableCoinOf, unlistedChainHint } from '../content/ethereum/assets.js';
-import { contentOf } from '../content/ethereum/transfer.js';
 import { addTokenHint } from '../content/names.js';
 import { loadEthSigner } from '../content/packages.js';
 import { MpcError } from '../core/errors.js';
 import { didYouMean } from '../core/similar.js';
 import { legible, quoted } from '../core/untrusted.js';
-import { isPartOfSum, isSameOrder, nameOf, type Order } from '../daemon/claims/claim.js';
-import { termsOf } from '../party/payment-fields.js';
+import type { Order } from '../daemon/claims/claim.js';
 import { unitsOfAmount } from '../service/dry-run/sample-payment.js';
-import { attemptBefore } from '../service/payment-attempts.js';
 import { type Account, ADD_NODE_HINT, idText, nodeOf, type PaymentParts } from './parts.js';
 import type { Payer } from './payer.js';
 
@@ -120,7 +117,7 @@ export async function orderOf(
   params: OrderParams,
   payer: Payer,
 ): Promise<Order> {
-  const { self, clock } = parts.service.context;
+  const { self, clock, policyApprovals } = parts.service.context;
   const asset = assetOf(parts, params);
   const units = String(unitsOfAmount(params.amount, asset));
   const recipient = await recipientOf(parts, params.to, payer);
@@ -131,7 +128,8 @@ export async function orderOf(
     );
   const { id, note } = params;
   const origin = { party: self, client: payer.client?.name, by: payer.by, since: clock.now().getTime() };
-  return Object.assign({ id, units, note: note || undefined }, account, asset, recipient, origin);
+  const listed = policyApprovals.file.policy?.names.has(recipient.to) || undefined;
+  return Object.assign({ id, units, note: note || undefined, listed }, account, asset, recipient, origin);
 }
 
 export const amountOf = ({ units, decimals }: Order): string => decimal(BigInt(units), decimals);
@@ -162,18 +160,3 @@ export const otherOrderError = (order: Order): MpcError =>
       hint: 'repeat that payment unchanged, or use a new id for a new payment; if it has failed, --retry can correct its amount or its recipient',
     },
   );
-
-/**
- * Gives the unchanged retry of a rejected row the sum of its file. The row alone might need no approvers, and
- * the retry of the file would then undo the rejection.
- */
-export function withRejectedSum({ claims, service }: PaymentParts, order: Order): Order {
-  const id = attemptBefore(order.id);
-  const before = id === undefined ? undefined : claims.store.get(nameOf({ ...order, id }))?.order;
-  const isRejected =
-    before !== undefined &&
-    isPartOfSum(before) &&
-    isSameOrder(before, order) &&
-    service.context.earlierRejections.hasPayment(order.key, termsOf(order, contentOf(order), 0n));
-  return isRejected ? { ...order, sum: before.sum } : order;
-}

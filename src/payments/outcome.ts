@@ -10,10 +10,12 @@ import {
 } from '../content/ethereum/transfer.js';
 import { transactionHash } from '../content/ethereum/unsigned.js';
 import { memoized } from '../core/memoized.js';
+import type { Explanation } from '../core/payment.js';
 import type { Binding, NonceBinding, Order } from '../daemon/claims/claim.js';
 import type { Mined, Report } from '../daemon/claims/progress.js';
 import { majorityOf } from '../daemon/claims/votes.js';
 import type { Receipt } from '../service/ethereum/chain-queries.js';
+import { causeOf, causeOfOld } from './old-causes.js';
 import { idText } from './parts.js';
 
 /** Returns the hashes of the transactions that are on record for a payment, the latest first. */
@@ -22,14 +24,15 @@ export const hashesOf = memoized(async ({ transaction, earlier }: NonceBinding) 
   ...earlier.toReversed(),
 ]);
 
-const DISPLACED_TEXT = 'another transaction has used its nonce';
-
-export const UNLISTED_TEXT =
-  'an equal transaction that is not on record for this payment has used its nonce: if that was meant as a second payment, the recipient has got the amount only once';
+export const UNLISTED: Explanation = {
+  cause: 'equal-transaction',
+  reason:
+    'an equal transaction that is not on record for this payment has used its nonce: if that was meant as a second payment, the recipient has got the amount only once',
+};
 
 /** Whether this party has found an equal transaction, and could not tell that it is the payment's own. */
 export const isUnlisted = (mined: Mined | undefined): boolean =>
-  mined?.reason?.startsWith(UNLISTED_TEXT) === true && mined.state !== 'paid' && !mined.isReported;
+  mined !== undefined && causeOf(mined) === UNLISTED.cause && mined.state !== 'paid' && !mined.isReported;
 
 /** Returns the outcome that the receipt gives once its block is final. */
 export async function outcomeOf(
@@ -42,19 +45,29 @@ export async function outcomeOf(
   const fee = gasUsed === undefined || price === undefined ? undefined : String(gasUsed * price + l1Fee);
   const { twin } = binding;
   const isListed = (await hashesOf(binding)).includes(hash);
-  const unlisted: Problem | undefined = isListed ? undefined : { state: 'undecided', reason: UNLISTED_TEXT };
+  const unlisted: Problem | undefined = isListed ? undefined : { state: 'undecided', ...UNLISTED };
   const problem = problemOf(order, receipt, content) ?? doubtAbout(twin) ?? unlisted;
   // The ledger would otherwise charge the payment with what another transaction has cost.
-  const isForeign = problem?.reason === UNLISTED_TEXT || problem?.reason === DISPLACED_TEXT;
-  const { state = 'paid', reason } = problem ?? {};
-  return { state, reason, hash, block, blockHash, fee: isForeign ? undefined : fee };
+  const isForeign = problem?.cause === UNLISTED.cause || problem?.cause === 'displaced';
+  const { state = 'paid', cause, reason } = problem ?? {};
+  return { state, cause, reason, hash, block, blockHash, fee: isForeign ? undefined : fee };
 }
 
+/** Returns why a payment was closed, or undefined if it was not. */
+export const closingOf = (binding: Binding | undefined): Explanation | undefined =>
+  binding && 'closed' in binding
+    ? { cause: binding.cause ?? causeOfOld(binding.closed), reason: binding.closed }
+    : undefined;
+
 /** Returns the outcome of a payment that has no transaction. `failed` makes a caller pay again. */
-export const closedOutcomeOf = ({ closed, mayBePaid }: Exclude<Binding, NonceBinding>): Problem =>
-  mayBePaid
-    ? { state: 'undecided', reason: `${closed}, but it may have been paid before payment ids were lost` }
-    : { state: 'failed', reason: closed };
+export const closedOutcomeOf = (binding: Exclude<Binding, NonceBinding>): Problem =>
+  binding.mayBePaid
+    ? {
+        state: 'undecided',
+        cause: 'lost-ids',
+        reason: `${binding.closed}, but it may have been paid before payment ids were lost`,
+      }
+    : { state: 'failed', ...closingOf(binding)! };
 
 /** Until the block is final, the chain could undo it and make the payment after all. */
 export const provisional = (mined: Mined): Mined =>
@@ -82,6 +95,7 @@ export function outcomeFrom(reports: readonly Report[], holders: readonly unknow
   const reason = `${said}, which this party's node cannot confirm: look at the chain before you pay again`;
   return {
     state: 'undecided',
+    cause: 'unconfirmed',
     reason,
     hash: first.outcome.hash,
     block: first.outcome.block,
@@ -92,12 +106,13 @@ export function outcomeFrom(reports: readonly Report[], holders: readonly unknow
 const agree = ({ outcome: a }: Report, { outcome: b }: Report): boolean =>
   a.state === b.state && a.hash === b.hash && a.block === b.block;
 
-type Problem = Pick<Mined, 'state' | 'reason'>;
+type Problem = Pick<Mined, 'state'> & Explanation;
 
 function doubtAbout(twin: string | undefined): Problem | undefined {
   if (twin === undefined) return undefined;
   return {
     state: 'undecided',
+    cause: 'equal-payment',
     reason: `it has shared its nonce with the equal payment ${idText(twin)}, and the recipient has got the amount only once: repeat one of the two under a new id`,
   };
 }
@@ -105,15 +120,16 @@ function doubtAbout(twin: string | undefined): Problem | undefined {
 function problemOf(order: Order, receipt: Receipt, content: TransactionContent): Problem | undefined {
   if (!isSameContent(content, contentOf(order))) {
     const isCancellation = isSameContent(content, { to: order.from, value: 0n, data: '0x' });
-    return {
-      state: 'failed',
-      reason: isCancellation ? 'it was cancelled' : DISPLACED_TEXT,
-    };
+    return isCancellation
+      ? { state: 'failed', cause: 'cancelled', reason: 'it was cancelled' }
+      : { state: 'failed', cause: 'displaced', reason: 'another transaction has used its nonce' };
   }
-  if (receipt.status !== 1) return { state: 'failed', reason: 'its transaction has reverted' };
+  if (receipt.status !== 1)
+    return { state: 'failed', cause: 'reverted', reason: 'its transaction has reverted' };
   if (order.token === undefined || receipt.logs?.some((log) => isEventOf(order, log))) return undefined;
   return {
     state: 'undecided',
+    cause: 'no-transfer',
     reason:
       "its transaction has succeeded, but the token reports no transfer of this amount: check the recipient's balance",
   };

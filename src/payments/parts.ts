@@ -1,5 +1,6 @@
 /** What the files of this folder share. */
 import { asMpcError, MpcError } from '../core/errors.js';
+import type { Explanation } from '../core/payment.js';
 import { quoted } from '../core/untrusted.js';
 import type { Order } from '../daemon/claims/claim.js';
 import type { Claims } from '../daemon/claims/claims.js';
@@ -59,6 +60,11 @@ export const idText = (id: string): string => quoted(id, 200);
 
 export const waitsForText = (missing: readonly string[]): string =>
   `waits for ${missing.join(', ')}: more than half of the key's holders must record each payment`;
+
+export const waitForHolders = (missing: readonly string[]): Explanation => ({
+  cause: 'holders',
+  reason: waitsForText(missing),
+});
 
 /** Whether an error needs the operator. Others, such as an outage of the node, pass by themselves. */
 export const isFault = (cause: unknown): boolean => ['BUG', 'FILE'].includes(asMpcError(cause).code);

@@ -30,13 +30,14 @@ import { indexesOf } from '../service/ledger/indexes.js';
 import type { User } from '../service/parts.js';
 import { unlessEmpty } from '../service/unless-empty.js';
 import { unlessFileFails } from '../storage/files/files.js';
-import type { Asking } from './asking.js';
+import { endRepeated } from './call-ends.js';
 import { Changes } from './changes.js';
 import { checksummed } from './describe.js';
 import { balancesOf } from './funds.js';
 import { Jobs } from './jobs.js';
 import { ANSWER_MILLIS, Lookup } from './lookup.js';
 import { lossWarningsOf, prepareConfirmation } from './lost-ids.js';
+import type { OpenRequests } from './open-requests.js';
 import { Orphans } from './orphans.js';
 import type { ChainNodes, PaymentParts } from './parts.js';
 import { Payer } from './payer.js';
@@ -121,9 +122,9 @@ export class Payments {
     this.#tracker.listeners.push(listener);
   }
 
-  /** Registers the listener for an approved payment request that waits for a signer that is away. */
-  onHeld(listener: Asking['held']): void {
-    this.#queues.asking.held = listener;
+  /** Registers the listener for an approved payment request that has been held up for a while. */
+  onHeld(listener: OpenRequests['held']): void {
+    this.#queues.requests.held = listener;
   }
 
   /** Continues the stored transactions and payments. Call it after the durable requests are resumed. */
@@ -159,12 +160,14 @@ export class Payments {
   readonly #handlers: Handlers = {
     pay: async (params, payer, user) => {
       const { indexes, service } = this.#parts;
-      const payments = indexes.duplicates.mark(await this.#pay(params, payer, user), payer.filter({}));
+      const submission = await this.#submissionOf(params, payer);
+      const payments = indexes.duplicates.mark(await this.#pay(submission, payer, user), payer.filter({}));
       const requests = payments.flatMap(({ state, request }) => (state === 'waiting' && request) || []);
       return {
         ...this.#head('payments'),
         payments,
         warnings: unlessEmpty([
+          ...submission.warnings,
           ...budgetWarningsOf(service, requests),
           ...lossWarningsOf(this.#parts, payments),
         ]),
@@ -229,12 +232,11 @@ export class Payments {
     return new Submission(this.#parts, this.#jobs, payer, await payer.account(params), params);
   }
 
-  async #pay(params: PaymentParams<'pay'>, payer: Payer, { signal }: User): Promise<Payment[]> {
+  async #pay(submission: Submission, payer: Payer, { signal }: User): Promise<Payment[]> {
     const { claims, service } = this.#parts;
-    const submission = await this.#submissionOf(params, payer);
     const call = toHex(service.context.random(8));
     const jobs = await submission.check(() => {
-      const { fresh, open } = submission;
+      const [fresh, { open, failed }] = [submission.toSubmit(), submission];
       if (
         fresh.length > 0 &&
         this.#jobs.all.filter(({ stored }) => stored.owner === payer.owner).length + fresh.length >
@@ -247,10 +249,13 @@ export class Payments {
             hint: 'repeat the call when some have been sent, or cancel some',
           },
         );
-      return [
+      const rows = [
         ...fresh.map((each) => this.#queues.submit(each, payer, call)),
         ...open.map((order) => this.#queues.submit({ order, ...submission.wishesFor(order) }, payer, call)),
       ];
+      this.#jobs.join(rows, call);
+      endRepeated(this.#jobs, failed, rows);
+      return rows;
     });
     await this.#lookup.news(() => jobs.every(({ isPlaced }) => isPlaced), ANSWER_MILLIS, signal);
     const refused = jobs.find(({ error }) => error !== undefined);

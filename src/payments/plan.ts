@@ -8,9 +8,8 @@
  */
 
 import type { ApprovalPolicy, Rule } from '../approvals/policy.js';
-import { aliasesOf, withoutLimits } from '../approvals/rules/payment-rules.js';
+import { withoutLimits } from '../approvals/rules/payment-rules.js';
 import { expectedRuleOf } from '../approvals/rules/rules.js';
-import { hasLimit } from '../approvals/spending/limits.js';
 import type { SpendCount } from '../approvals/spending/spend-entries.js';
 import { decimal, larger, unitsOf } from '../content/amount.js';
 import { COIN_DECIMALS } from '../content/ethereum/assets.js';
@@ -31,11 +30,11 @@ import {
   priceOf,
   smaller,
   USUAL_CAP,
-  wishesOf,
+  weiOf,
   within,
 } from './fees.js';
 import type { PaymentParts } from './parts.js';
-import { type Draft, largestFitting, requestFor, verdictOn } from './requests.js';
+import { type Draft, isAllowed, largestFitting, requestFor, verdictOn } from './requests.js';
 import { hasRulesOnlyAtPeers, signerOf, signersFor, tooFewSigners } from './signers.js';
 
 /** Without a `fee` in its rule, a payment may pay this many times the present estimate. */
@@ -54,13 +53,14 @@ export interface Row extends FeeWishes {
   readonly usual: Fees;
   /** Set if the payment is planned again. */
   readonly earlierCeiling?: string | undefined;
-  readonly isNeverAutomatic?: true | undefined;
 }
 
 export interface Piece<R extends Row> {
   readonly rows: readonly R[];
   /** Undefined unless this party applies rules. A piece that they deny has one row. */
   readonly verdict: Verdict | undefined;
+  /** The rule that is expected to allow it. */
+  readonly rule: Rule | undefined;
   /** What the earlier pieces add to the spend totals. The verdict includes it. */
   readonly ahead: readonly SpendCount[];
   /** The fees with which each row reaches its ceiling. */
@@ -71,11 +71,29 @@ export interface Piece<R extends Row> {
   readonly isPart: boolean;
   /** Whether a limit, a budget or the present fee would deny it in a new call. */
   readonly mustWait: boolean;
+  /** Whether it would have more rows if the fees were lower. */
+  readonly isCutForFees: boolean;
+  /** Whether it is denied only because people were asked about it, so that automatic rules do not count. */
+  readonly lacksPeople?: boolean;
+}
+
+export interface PlanTerms {
+  readonly client: string | undefined;
+  /**
+   * Whether the rows have had a payment request. If only a limit, a budget or the present fee denies such
+   * rows, they are planned all the same, because they would have waited in that request.
+   */
+  readonly hadRequest: boolean;
+  /** Whether only the rules with approvers count. */
+  readonly isForApprovers?: boolean;
 }
 
 export const assetKeyOf = ({ order }: { readonly order: Order }): string => `${order.chain} ${order.token}`;
 
 export const isDenied = ({ verdict }: Piece<Row>): boolean => verdict?.is === 'deny';
+
+export const needsApprovers = ({ verdict }: Piece<Row>): boolean =>
+  verdict?.is === 'wait' && !isAllowed(verdict);
 
 type Judge<R> = (
   rows: readonly R[],
@@ -96,7 +114,12 @@ const earlierFees: Pricing = (row) => within(lowFees(row), row.gas, row.earlierC
 const withoutFees = memoized(
   (policy: ApprovalPolicy): ApprovalPolicy => ({
     ...policy,
-    rules: policy.rules.map((rule) => ({ ...rule, fee: undefined, feesPerDay: undefined })),
+    rules: policy.rules.map((rule) => ({
+      ...rule,
+      fee: undefined,
+      feesPerFile: undefined,
+      feesPerDay: undefined,
+    })),
   }),
 );
 
@@ -128,41 +151,41 @@ const earlierGroupsOf = <R extends Row>(rows: R[]): R[][] =>
 const haveSums = (rows: readonly Row[]): boolean => rows.every(({ order }) => order.sum !== undefined);
 
 /** Removes the rules that would not allow what these rows of one asset were submitted with. */
-function eligibleFor(rows: readonly Row[], policy: ApprovalPolicy): ApprovalPolicy {
+function eligibleFor(rows: readonly Row[], policy: ApprovalPolicy, isForApprovers: boolean): ApprovalPolicy {
   const sum = unitsOf(decimal(earlierSumOf(rows), rows[0]!.order.decimals));
-  const needsPeople = rows.some((row) => row.isNeverAutomatic);
+
   return withOnly(policy, (rule) => {
     const { amount, value, approvals } = withoutLimits(rule);
     const caps = rows[0]!.order.token === undefined ? [amount, value] : [amount];
-    return caps.every((cap) => cap === undefined || unitsOf(cap) >= sum) && (approvals > 0 || !needsPeople);
+    return (
+      caps.every((cap) => cap === undefined || unitsOf(cap) >= sum) && (approvals > 0 || !isForApprovers)
+    );
   });
 }
 
-/**
- * Throws the errors that a signing call would get before any rule is applied. `wereAsked` says that the rows
- * have had a payment request before. If only a limit, a budget or the present fee denies such rows, they are
- * planned all the same, because they would have waited in that request.
- */
+/** Throws the errors that a signing call would get before any rule is applied. */
 export async function planPieces<R extends Row>(
   parts: PaymentParts,
   rows: readonly R[],
-  client: string | undefined,
-  wereAsked = false,
+  terms: PlanTerms,
 ): Promise<Piece<R>[]> {
+  const { hadRequest } = terms;
   const { policy } = parts.service.context.policyApprovals.file;
   const isBlind = hasRulesOnlyAtPeers(parts, rows[0]!.order.key);
   const judges = new Map<Pricing, Promise<Judge<R>>>();
   const judgeAt = (pricing: Pricing): Promise<Judge<R>> =>
-    getOrInsert(judges, pricing, () => judgeFor(parts, rows, client, pricing));
+    getOrInsert(judges, pricing, () => judgeFor(parts, rows, terms, pricing));
   const judge = await judgeAt(usualFees);
   const pieces: Piece<R>[] = [];
   let counted: readonly SpendCount[] = [];
 
-  /** Adds the pieces of the first attempt in which the fewest rows are denied. */
+  /** Adds the pieces of the first attempt with the fewest denied rows, and then the fewest requests. */
   const addBest = async (group: readonly R[], attempts: readonly Attempt[]): Promise<void> => {
     const sum = larger(totalOf(group), earlierSumOf(group));
-    let best: { made: Piece<R>[]; denied: number; ahead: readonly SpendCount[] } | undefined;
+    let best: { made: Piece<R>[]; denied: number; asked: number; ahead: readonly SpendCount[] } | undefined;
     for (const { pricing, under, mustWait } of attempts) {
+      // Ceilings below the present fees are better than a denial, but worse than a further request.
+      if (best?.denied === 0 && (best.asked <= 1 || pricing !== lowFees)) break;
       const priced = await judgeAt(pricing);
       const made: Piece<R>[] = [];
       let ahead = counted;
@@ -172,15 +195,25 @@ export async function planPieces<R extends Row>(
         const ceilings = some.map((row) => {
           // Rules that only the peers know may allow no more than the usual fee.
           const isTight = verdict ? verdict.is === 'deny' : isBlind && row.maxFee === undefined;
-          return [row, isTight ? pricing(row) : ceilingOf(row, pricing(row), rule?.fee, gas)] as const;
+          return [row, isTight ? pricing(row) : ceilingOf(row, pricing(row), rule, gas)] as const;
         });
-        const isPart = totalOf(some) < sum || some.some((row) => row.isNeverAutomatic);
-        made.push({ rows: some, verdict, ahead, ceilings: new Map(ceilings), sum, isPart, mustWait });
+        const [isPart, isCutForFees] = [totalOf(some) < sum, some.length < group.length];
+        made.push({
+          rows: some,
+          verdict,
+          rule,
+          ahead,
+          ceilings: new Map(ceilings),
+          sum,
+          isPart,
+          mustWait,
+          isCutForFees,
+        });
         ahead = verdict?.after() ?? ahead;
       }
-      const denied = made.filter(isDenied).length;
-      if (denied < (best?.denied ?? Infinity)) best = { made, denied, ahead };
-      if (denied === 0) break;
+      const [denied, asked] = [made.filter(isDenied).length, made.filter(needsApprovers).length];
+      if (best === undefined || (denied - best.denied || asked - best.asked) < 0)
+        best = { made, denied, asked, ahead };
     }
     pieces.push(...best!.made);
     counted = best!.ahead;
@@ -200,12 +233,12 @@ export async function planPieces<R extends Row>(
     const most = haveSums(alike) ? earlierSumOf(alike) : undefined;
     // No sum bounds rows of which only some were asked for. The limits divide them, as in a new call.
     const isMixed = most === undefined && earlierSumOf(alike) > 0n;
-    const ignoresLimits = wereAsked && !(isMixed && fitAsNew(alike));
+    const ignoresLimits = hadRequest && !(isMixed && fitAsNew(alike));
     const widest = policy && withoutFees(ignoresLimits ? withRoom(policy) : policy);
     for (const [group, verdict] of cut(alike, (some) => judge(some, counted, widest), most)) {
       const byAmounts = (under: ApprovalPolicy): Verdict =>
         withoutFees(under) === widest ? verdict! : judge(group, counted, withoutFees(under))!;
-      await addBest(group, verdict ? attemptsFor(group, policy!, wereAsked, byAmounts) : [AS_NEW]);
+      await addBest(group, verdict ? attemptsFor(group, policy!, hadRequest, byAmounts) : [AS_NEW]);
     }
   }
   return pieces;
@@ -224,10 +257,10 @@ const AS_NEW: Attempt = { pricing: usualFees, mustWait: false };
 function attemptsFor(
   rows: readonly Row[],
   policy: ApprovalPolicy,
-  wereAsked: boolean,
+  hadRequest: boolean,
   byAmounts: (under: ApprovalPolicy) => Verdict,
 ): Attempt[] {
-  for (const mustWait of wereAsked ? [false, true] : [false]) {
+  for (const mustWait of hadRequest ? [false, true] : [false]) {
     const all = mustWait ? withRoom(policy) : policy;
     const verdict = byAmounts(all);
     if (verdict.is === 'deny') continue;
@@ -236,7 +269,7 @@ function attemptsFor(
     const attempts = [usualFees, lowFees].map((pricing) => ({ pricing, under, mustWait }));
     if (rows.some((row) => row.earlierCeiling))
       attempts.push({ pricing: earlierFees, under, mustWait: true });
-    if (wereAsked) attempts.push({ pricing: usualFees, under: withoutFees(under), mustWait: true });
+    if (hadRequest) attempts.push({ pricing: usualFees, under: withoutFees(under), mustWait: true });
     return attempts;
   }
   return [AS_NEW];
@@ -260,7 +293,7 @@ export async function trialFor(
 async function judgeFor<R extends Row>(
   parts: PaymentParts,
   rows: readonly R[],
-  client: string | undefined,
+  { client, isForApprovers = false }: PlanTerms,
   pricing: Pricing,
 ): Promise<Judge<R>> {
   const drafts = rows.map((row, at) => ({ ...row, nonce: UNUSED_NONCE + at, fees: pricing(row), tag: {} }));
@@ -272,7 +305,7 @@ async function judgeFor<R extends Row>(
       parts,
       { ...whole, messages: some.map((row) => messages.get(row)!) },
       ahead,
-      policy && eligibleFor(some, policy),
+      policy && eligibleFor(some, policy, isForApprovers),
     );
 }
 
@@ -297,66 +330,22 @@ function* cut<R extends Row, V extends Verdict | undefined>(
     }
 }
 
-const fittingRules = ({ judgement }: Verdict): string[] =>
+export const fittingRules = ({ judgement }: Verdict): string[] =>
   judgement.verdicts.flatMap(({ rule, state }) => (state === 'refuses' ? [] : rule));
 
 const rulesOf = ({ judgement }: Verdict): string =>
   judgement.verdicts.flatMap(({ rule, state }) => (state === 'refuses' ? [] : `${state} ${rule}`)).join();
 
 /**
- * Returns the fees at a row's ceiling. The rows of a piece share the rule's `fee` in proportion to their gas,
- * of which `gas` is the total. A large share is lowered to where approvers get no warning of a high fee, but
- * not below the default ceiling.
+ * Returns the fees at a row's ceiling. The rows of a piece share the rule's `feesPerFile`, or else its `fee`,
+ * in proportion to their gas, of which `gas` is the total. A large share is lowered to where approvers get no
+ * warning of a high fee, but not below the default ceiling.
  */
-function ceilingOf(row: Row, least: Fees, fee: string | undefined, gas: bigint): Fees {
+function ceilingOf(row: Row, least: Fees, rule: Rule | undefined, gas: bigint): Fees {
   const ample = DEFAULT_CEILING * priceOf(row.usual, row.tip);
   const calm = (lowestHighFee(contentOf(row.order).value, COIN_DECIMALS) - 1n) / row.gas;
-  const share =
-    fee === undefined ? ample : smaller(BigInt(wishesOf({ maxFee: fee }).maxFee!) / gas, larger(ample, calm));
-  return within(feesLike(least, share, 'gasPrice' in least ? share : tipOf(least)), row.gas, row.maxFee);
-}
-
-/**
- * Puts pieces into as few requests as possible. A request has at most one piece of each asset. A piece that
- * `needsNobody` joins a request that has room for it, so that approvers see the whole file.
- */
-export function requestsFor<R extends Row>(
-  pieces: readonly Piece<R>[],
-  needsNobody: (piece: Piece<R>) => boolean,
-): { readonly requests: Piece<R>[][]; readonly free: Piece<R>[] } {
-  const [requests, free]: [Piece<R>[][], Piece<R>[]] = [[], []];
-  for (const piece of pieces.toSorted((a, b) => Number(needsNobody(a)) - Number(needsNobody(b)))) {
-    const [row] = piece.rows as [R];
-    // A rule may cover an asset on all chains. If one piece needs it, it cannot be left out for the other.
-    const fits = (other: Piece<R>): boolean =>
-      !isDenied(other) &&
-      assetKeyOf(other.rows[0]!) !== assetKeyOf(row) &&
-      !((piece.isPart || other.isPart) && other.rows[0]!.order.asset === row.order.asset);
-    const request = isDenied(piece) ? undefined : requests.find((others) => others.every(fits));
-    if (request !== undefined) request.push(piece);
-    else if (needsNobody(piece)) free.push(piece);
-    else requests.push([piece]);
-  }
-  return { requests, free };
-}
-
-/**
- * Returns the rules that a payment request must leave out. They have refused all its pieces, but could allow
- * the request, which is judged without limits, budgets and hours. With `isPart`, the request has only some of
- * the rows, so a rule could also allow its smaller sum.
- */
-export function refusingRules(
-  { service }: PaymentParts,
-  pieces: readonly Piece<Row>[],
-  isPart: boolean,
-): string[] {
-  const { isInForce, file } = service.context.policyApprovals;
-  const isLimited = isPart || pieces.some(isDenied) || pieces.some((piece) => piece.isPart);
-  const fitting = new Set(pieces.flatMap(({ verdict }) => (verdict ? fittingRules(verdict) : [])));
-  return ((isInForce && file.policy?.rules) || [])
-    .filter(
-      (rule) =>
-        rule.operation === 'sign' && !fitting.has(rule.name) && (isLimited || hasLimit(rule) || rule.hours),
-    )
-    .flatMap((rule) => aliasesOf(rule, file.policy!.rules));
+  const shared = weiOf(rule?.feesPerFile ?? rule?.fee);
+  const share = shared === undefined ? ample : smaller(BigInt(shared) / gas, larger(ample, calm));
+  const fees = feesLike(least, share, 'gasPrice' in least ? share : tipOf(least));
+  return within(within(fees, row.gas, weiOf(rule?.fee)), row.gas, row.maxFee);
 }

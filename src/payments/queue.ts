@@ -5,16 +5,21 @@
 
 import { boundsOf } from '../core/clock.js';
 import { groupsOf } from '../core/collections.js';
+import type { Explanation } from '../core/payment.js';
 import { legible } from '../core/untrusted.js';
-import { type Binding, boundOf, isSameOrder } from '../daemon/claims/claim.js';
+import { type Binding, boundOf, chosenOf, isSameOrder, withDecisionsOf } from '../daemon/claims/claim.js';
 import { MAX_REASON } from '../daemon/control-messages.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
+import { withAsked } from './asked.js';
 import type { Asking } from './asking.js';
-import { behindText, obstacleOf, peerRequests, REST_OF_FILE_TEXT, WITHDRAWN_TEXT } from './describe.js';
+import { distinct, endWith } from './call-ends.js';
+import { obstacleOf, peerRequests, waitBehind } from './describe.js';
 import { type Job, type Jobs, unlessFailing } from './jobs.js';
 import type { Leading } from './leading.js';
 import { whyPaymentsWait } from './lost-ids.js';
+import type { OpenRequests } from './open-requests.js';
 import { showProblem } from './orphans.js';
+import { closingOf } from './outcome.js';
 import { type ChainAccount, idText, type PaymentParts, TAKEOVER_MILLIS, TICK_MILLIS } from './parts.js';
 import { Signer } from './signing.js';
 import { grantOf, requestOf, type State } from './state.js';
@@ -35,6 +40,7 @@ export interface QueueParts {
   readonly tracker: Tracker;
   readonly leading: Leading;
   readonly asking: Asking;
+  readonly requests: OpenRequests;
 }
 
 export class Queue {
@@ -46,17 +52,17 @@ export class Queue {
   #isRunning = false;
   #isDue = false;
   /** Why no payment of this key could be signed in the latest round. */
-  #held: string | undefined;
+  #held: Explanation | undefined;
   #timer: Disposable | undefined;
   /** The monotonic times of the latest poll of the node, and until which new jobs are gathered. */
   #polledAt: number;
   #gathersUntil: number | undefined;
 
   constructor(shared: QueueParts, account: ChainAccount, emptied: () => void) {
-    const { parts, jobs, leading, asking } = shared;
+    const { parts, jobs, leading, requests } = shared;
     this.#with = shared;
     this.#account = account;
-    this.#signer = new Signer(parts, jobs, leading, asking, account);
+    this.#signer = new Signer(parts, jobs, leading, requests, account);
     this.#emptied = emptied;
     this.#polledAt = this.#now;
   }
@@ -98,8 +104,7 @@ export class Queue {
       });
       // Peers take over from a party whose node stays down.
       const until = (this.#signer.nodeDownSince ?? Infinity) + TAKEOVER_MILLIS;
-      for (const { name, isHeld } of this.#open())
-        if (parts.claims.led.has(name)) parts.claims.led.set(name, isHeld ? -Infinity : until);
+      for (const { name } of this.#open()) if (parts.claims.led.has(name)) parts.claims.led.set(name, until);
       jobs.news.changed();
     }
     this.#isRunning = false;
@@ -117,7 +122,7 @@ export class Queue {
   }
 
   async #round(): Promise<void> {
-    const { parts, jobs, leading, asking } = this.#with;
+    const { parts, jobs, leading, asking, requests } = this.#with;
     const { claims } = parts;
     if (claims.copies.holdersOf(this.#account.key).length === 0) {
       // Only the holders can decide on these payments, so they are not reported as failed here.
@@ -127,21 +132,23 @@ export class Queue {
     const isPollDue = this.#now >= this.#polledAt + TICK_MILLIS;
     if (isPollDue) this.#polledAt = this.#now;
     const held = whyPaymentsWait(parts, this.#account.key);
-    if (held !== this.#held)
-      for (const job of this.#open()) if (job.reason === this.#held) job.reason = undefined;
+    if (this.#held) for (const job of this.#open()) if (job.obstacle === this.#held) job.obstacle = held;
     this.#held = held;
     // While ids may be lost, a payment may already have been made, so it must not expire.
     if (held === undefined) await this.#signer.readResults(this.#open());
     await this.#finishChosen();
     if (held === undefined) this.#review();
     await leading.clear(this.#open());
+    // The holders may just have told of a rejection, so no other row of that call may be signed in this round.
+    this.#endCalls();
     const clear = (...states: State['is'][]): Job[] =>
       this.#open().filter(({ isClear, state }) => isClear && states.includes(state.is));
     if (held !== undefined) {
       await this.#close(clear('closing'));
-      for (const job of clear('new', 'unsigned', 'signing')) [job.reason, job.isPlaced] = [held, true];
+      for (const job of clear('new', 'unsigned', 'signing')) [job.obstacle, job.isPlaced] = [held, true];
       return await this.#finishChosen();
     }
+    requests.applyPolicy(this.#open());
     await Promise.all(
       groupsOf(clear('new'), ({ stored }) => stored.call).map(([first]) => asking.plan(first!)),
     );
@@ -150,8 +157,8 @@ export class Queue {
     const active = this.#open().filter(
       (job) => grantOf(job.state) && (job.isClear || claims.hasBallot(job.name)),
     );
-    const waiting = active.filter(({ state }) => !grantOf(state)?.asked || asking.isApproved(state));
-    await unlessFailing(parts, jobs, waiting, () => this.#signer.advance(active, isPollDue));
+    const waiting = active.filter((job) => !grantOf(job.state)?.asked || requests.isApproved(job));
+    await unlessFailing(parts, jobs, waiting, () => this.#signer.advance(active, isPollDue), 'node');
     await this.#place(
       clear('unsigned').filter(({ name }) => !claims.hasBallot(name) || !jobs.get(name)!.isPlaced),
     );
@@ -176,43 +183,55 @@ export class Queue {
 
   /** Notices the jobs whose payment request has ended, whose client is gone, or whose time is over. */
   #review(): void {
-    const { parts, jobs, asking } = this.#with;
+    const { parts, jobs, requests } = this.#with;
     const { context, clients } = parts.service;
     const { settled } = boundsOf(context.clock);
     const asked: Job[] = [];
     for (const job of this.#open()) {
+      const order = job.order.call === undefined ? withAsked(parts, job.order) : job.order;
+      if (order !== job.order) jobs.change(job, { order });
+      jobs.learn(job);
       const { owner, since, until = since + context.settings.requestTimeoutMillis, state } = job.stored;
-      const reason = job.isHeld
-        ? WITHDRAWN_TEXT
-        : (job.reason ?? (job.behind && behindText(parts, job.order, job.behind)));
+      const { reason } = job.obstacle ?? waitBehind(parts, job.order, job.behind) ?? {};
       if (owner !== '' && clients.withId(owner) === undefined) {
         // Another party's caller may still want the payment.
         if (state.is === 'watching') jobs.remove(job, '');
-        else jobs.move(job, { is: 'failed', reason: 'its client was removed' });
+        else jobs.move(job, { is: 'failed', cause: 'client-removed', reason: 'its client was removed' });
       } else if (state.is === 'unsigned' && state.grant.asked) asked.push(job);
       else if ((state.is === 'new' || state.is === 'unsigned') && settled > until && reason !== undefined)
-        jobs.move(job, { is: 'failed', reason: `it has expired: it ${reason}` });
+        jobs.move(job, { is: 'failed', cause: 'expired', reason: `it has expired: it ${reason}` });
     }
-    for (const alike of groupsOf(asked, ({ state }) => requestOf(state)!)) asking.follow(alike);
+    for (const alike of groupsOf(asked, ({ state }) => requestOf(state)!)) requests.follow(alike);
+  }
+
+  /** Passes the failure of a row on to the other rows of its calls, before its job is removed. */
+  #endCalls(): void {
+    const { parts, jobs } = this.#with;
+    const failed = this.#open().flatMap((job) => {
+      const claim = parts.claims.store.get(job.name);
+      const closing = closingOf(chosenOf(claim));
+      return closing
+        ? { ...closing, job, order: withAsked(parts, withDecisionsOf(job.order, claim!.order)) }
+        : [];
+    });
+    for (const alike of groupsOf(failed, ({ job }) => job.calls.join()))
+      for (const each of distinct(alike)) {
+        const open = jobs.ofAllCalls(each.job).filter(({ name }) => !parts.claims.store.get(name)?.isChosen);
+        endWith(jobs, each, open);
+      }
   }
 
   /** Ends the jobs whose binding is chosen, and hands their transactions to the outbox. */
   async #finishChosen(): Promise<void> {
     const { parts, jobs, tracker, leading } = this.#with;
     const { claims } = parts;
-    const withdrawn = new Set<string>();
-    for (const job of this.#open()) {
+    this.#endCalls();
+    for (const job of this.#open().filter(({ name }) => claims.store.get(name)?.isChosen)) {
       const claim = claims.store.get(job.name);
       if (!claim?.isChosen) continue;
       const binding = boundOf(claim);
       const isOwn = binding !== undefined && binding.transaction === job.signed;
-      const { call, owner, needsApprovers, predecessors, isForPeer } = job.stored;
-      if (needsApprovers && binding === undefined && !withdrawn.has(call)) {
-        withdrawn.add(call);
-        for (const other of jobs.ofCall(job))
-          if (!other.stored.isWithdrawn && other.state.is !== 'closing')
-            jobs.change(other, { isWithdrawn: true });
-      }
+      const { owner, predecessors, isForPeer } = job.stored;
       if (!isSameOrder(claim.order, job.order)) {
         leading.disagree(job, claim.order);
         continue;
@@ -241,7 +260,11 @@ export class Queue {
     const wishes = jobs.flatMap(({ state, order, stored }, at): [Job, Binding][] => {
       if (state.is !== 'closing') return [];
       const request = state.request ?? peerRequestOf(order) ?? stored.predecessors?.at(-1);
-      const binding: Binding = { closed: legible(state.reason, MAX_REASON - 10), request };
+      const binding: Binding = {
+        closed: legible(state.reason, MAX_REASON - 10),
+        cause: state.cause,
+        request,
+      };
       return [[jobs[at]!, stored.mayBePaid ? { ...binding, mayBePaid: true } : binding]];
     });
     await this.#with.leading.decide(new Map(wishes));
@@ -253,9 +276,9 @@ export class Queue {
     const name = `payments ${accountOf(this.#account)}`;
     for (const job of jobs) {
       const isOld = context.clock.now().getTime() >= job.stored.since + PROBLEM_MILLIS;
-      const reason = isOld && job.state.is !== 'watching' ? obstacleOf(parts, job) : undefined;
-      if (reason !== undefined && reason !== REST_OF_FILE_TEXT)
-        return void showProblem(parts, name, job.order, reason);
+      const obstacle = isOld && job.state.is !== 'watching' ? obstacleOf(parts, job) : undefined;
+      if (obstacle !== undefined && obstacle.cause !== 'rest-of-file')
+        return void showProblem(parts, name, job.order, obstacle.reason);
     }
     showProblem(parts, name, undefined, '');
   }

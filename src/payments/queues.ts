@@ -2,9 +2,11 @@
 
 import { type KeyAccount, nameOf } from '../daemon/claims/claim.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
+import { unlessFileFails } from '../storage/files/files.js';
 import { Asking } from './asking.js';
 import type { Job, Jobs } from './jobs.js';
 import { Leading } from './leading.js';
+import { OpenRequests } from './open-requests.js';
 import type { PaymentParts } from './parts.js';
 import type { Payer } from './payer.js';
 import { Queue, type QueueParts } from './queue.js';
@@ -15,14 +17,15 @@ import type { Tracker } from './tracker.js';
 const queueNameOf = (account: KeyAccount): string => `${account.key} ${accountOf(account)}`;
 
 export class Queues {
-  readonly asking: Asking;
+  readonly requests: OpenRequests;
   readonly #with: QueueParts;
   readonly #queues = new Map<string, Queue>();
 
   constructor(parts: PaymentParts, jobs: Jobs, tracker: Tracker) {
     const leading = new Leading(parts, jobs);
-    this.asking = new Asking(parts, jobs, leading);
-    this.#with = { parts, jobs, tracker, leading, asking: this.asking };
+    const asking = new Asking(parts, jobs, leading);
+    this.requests = new OpenRequests(parts, jobs);
+    this.#with = { parts, jobs, tracker, leading, asking, requests: this.requests };
     jobs.wake = ({ order }) => this.#queues.get(queueNameOf(order))?.wake();
   }
 
@@ -35,6 +38,11 @@ export class Queues {
       if (requestOf(job.state) !== undefined) claims.led.set(job.name, Infinity);
       this.add(job);
     }
+    // A later change could undo this one before the next round, and so revive the approvals that it has voided.
+    service.context.policyApprovals.watchers.add(() => {
+      unlessFileFails(() => this.requests.applyPolicy(jobs.all));
+      for (const job of jobs.all) if (job.waitsSince !== undefined) jobs.tryAgain(job);
+    });
     service.daemon.durable.onEnd(({ id }) => {
       for (const job of jobs.ofRequest(id)) jobs.wake(job);
     });
@@ -55,7 +63,7 @@ export class Queues {
       jobs.get(nameOf(order)) ??
       jobs.add({ order, owner, by, since, call, gas: gas?.toString(), maxFee, tip });
     if (job.stored.isForPeer) jobs.change(job, { owner, isForPeer: undefined });
-    if (job.stored.isWithdrawn) jobs.change(job, { isWithdrawn: undefined });
+
     // A caller that repeats a payment does not wait for an absent peer to come back.
     [job.pausedUntil, job.followedAt, job.quote] = [0, undefined, quote];
     this.add(job);

@@ -5,25 +5,28 @@
  */
 
 import type { SpendCount } from '../approvals/spending/spend-entries.js';
-import { roundedUp } from '../content/amount.js';
+import { larger, roundedUp } from '../content/amount.js';
 import { capOf, contentOf, readTransfer, transferOf } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { groupsOf } from '../core/collections.js';
 import { asMpcError } from '../core/errors.js';
+import type { Explanation } from '../core/payment.js';
 import { reasonOf, whyNot } from '../daemon/approvals/refusal.js';
 import type { Verdict } from '../daemon/approvals/verdict.js';
 import type { Order } from '../daemon/claims/claim.js';
 import { approvalRequest, type ValidRequest } from '../daemon/validate-request.js';
 import type { ChainNode } from '../service/ethereum/chain-node.js';
 import { accountOf, holdsNonce, transactionsOf } from '../service/ethereum/transaction-store.js';
+import { planCall } from './call-plan.js';
 import { estimateGas, feesAt, ifFailing, LOW_CAP, priceOf, USUAL_CAP, within } from './fees.js';
-import { type CostedOrder, type Funds, feeText, lackOf } from './funds.js';
+import { type CostedOrder, type Funds, feeText, fundsFor, lackOf } from './funds.js';
 import { type Job, type Jobs, pause, tagOf, unlessFailing } from './jobs.js';
 import { type PaymentParts, TICK_MILLIS } from './parts.js';
-import { assetKeyOf, isDenied, planPieces } from './plan.js';
+import { assetKeyOf, isDenied } from './plan.js';
 import { clientOf, isAllowed, largestFitting, requestFor, verdictOn } from './requests.js';
+import { coverageOf, type OpenRows, openRowsOf } from './shortfall.js';
 import { hasHook, isByPeople } from './signers.js';
-import { grantOf } from './state.js';
+import { grantOf, type State } from './state.js';
 
 /**
  * For this long, a payment without approvers reuses the balances and fees that were read at its submission.
@@ -41,13 +44,18 @@ export const recentQuoteOf = ({ service }: PaymentParts, { quote, state }: Job):
 
 interface ReadyRow {
   readonly job: Job;
+  readonly state: State;
   readonly gas: bigint;
   readonly usual: Fees;
+  /** See `Coverage`. Missing for a payment without a request. */
+  readonly headroom: bigint | undefined;
 }
 
 /** A signing that has not been opened. Its rows have the nonces from `nonce` on. */
 export interface Prepared {
   readonly jobs: readonly Job[];
+  /** Their states when it was prepared. It is void once one of them has changed. */
+  readonly states: readonly State[];
   readonly nonce: number;
   readonly request: ValidRequest;
 }
@@ -67,14 +75,31 @@ export class Readiness {
   /** The ceiling with which a speed-up would let a row be paid, or 0, until a monotonic time. */
   readonly #prospects = new WeakMap<Job, { readonly ceiling: bigint; readonly until: number }>();
 
+  /** The rows that wait because their file as a whole is not covered. */
+  readonly #short = new WeakSet<Job>();
+
   constructor(parts: PaymentParts, jobs: Jobs) {
     this.#parts = parts;
     this.#jobs = jobs;
   }
 
-  /** Returns the signings for those of the jobs that are ready, with the nonces from `first` on. */
-  async prepare(jobs: readonly Job[], node: ChainNode, first: number, funds: Funds): Promise<Prepared[]> {
-    const payable = await this.#payable(jobs, node, first, funds);
+  /**
+   * Returns the signings for those of the jobs that are ready, with the nonces from `first` on. If one has a
+   * payment request, all have that one. `due` are all jobs of the account that wait for their turn.
+   */
+  async prepare(
+    jobs: readonly Job[],
+    due: readonly Job[],
+    node: ChainNode,
+    first: number,
+    funds: Funds,
+  ): Promise<Prepared[]> {
+    const unmined = await unminedOf(this.#parts, jobs[0]!.order, funds.latest, first);
+    const rest = this.#openRowsWith(jobs[0]!);
+    const headroom = rest && (await this.#admit(rest, due, funds, unmined));
+    if (jobs.some(({ state }) => state.is !== 'unsigned' || (state.grant.asked && headroom === undefined)))
+      return [];
+    const payable = await this.#payable(jobs, node, first, funds, unmined, headroom);
     // If one row of an interrupted signing has dropped out, the later ones must not slip off their nonces.
     const rows = payable.filter(({ job }, at) => jobs[0]!.tried !== first || job.tried === first + at);
     const prepared: Prepared[] = [];
@@ -86,10 +111,60 @@ export class Readiness {
     return prepared;
   }
 
-  /** Returns the rows that meet all conditions except the limits. */
-  async #payable(jobs: readonly Job[], node: ChainNode, first: number, funds: Funds): Promise<ReadyRow[]> {
+  #openRowsWith({ state, order }: Job): OpenRows | undefined {
+    const jobs = this.#jobs
+      .ofRequest(grantOf(state)?.asked?.request ?? '')
+      .filter((job) => job.state.is === 'unsigned' && job.order.chain === order.chain);
+    return jobs.length === 0 ? undefined : openRowsOf(this.#parts, jobs);
+  }
+
+  /** Returns the headroom for the rows of a request, or lets them all wait and returns undefined. */
+  async #admit(
+    rest: OpenRows,
+    due: readonly Job[],
+    known: Funds,
+    unmined: readonly Order[],
+  ): Promise<bigint | undefined> {
     const parts = this.#parts;
-    const { fees: usual, latest } = funds;
+    const { jobs, request, hasBegun } = rest;
+    const orders = jobs.map(({ order }) => order);
+    const isKnown = hasBegun || orders.every(({ token = '' }) => known.balances.has(token));
+    const { balances } = isKnown ? known : await fundsFor(parts, orders).catch(ifFailing(() => known));
+    // A file that is stuck keeps nothing from the others, as it might never be paid.
+    const moving = due.filter(({ waitsSince }) => waitsSince === undefined);
+    const ahead = groupsOf(moving, ({ state }) => grantOf(state)?.asked?.request ?? '')
+      .flatMap((alike) => (grantOf(alike[0]!.state)?.asked && openRowsOf(parts, alike)) ?? [])
+      .filter((other) => other.hasBegun && other.request.id !== request.id);
+    const { shortfall, headroom } = coverageOf(parts, rest, ahead, { ...known, balances }, unmined);
+    // A single payment gets a more exact reason from the checks of its signing.
+    if (hasBegun || (jobs.length === 1 && ahead.length === 0)) return headroom;
+    if (shortfall === undefined) {
+      for (const job of jobs)
+        if (this.#short.delete(job)) [job.obstacle, job.waitsSince] = [undefined, undefined];
+      return headroom;
+    }
+    const [job] = jobs as [Job];
+    const advice =
+      shortfall.cause === 'limit'
+        ? await this.#adviceFor({ job, gas: BigInt(job.stored.gas ?? 1), usual: known.fees })
+        : '';
+    const waiting = jobs.filter(({ state }) => state.is === 'unsigned');
+    this.#wait(waiting, { ...shortfall, reason: shortfall.reason + advice });
+    for (const each of waiting) this.#short.add(each);
+    return undefined;
+  }
+
+  /** Returns the rows that meet all conditions except the limits. */
+  async #payable(
+    jobs: readonly Job[],
+    node: ChainNode,
+    first: number,
+    funds: Funds,
+    unmined: readonly Order[],
+    headroom: bigint | undefined,
+  ): Promise<ReadyRow[]> {
+    const parts = this.#parts;
+    const [{ fees: usual }, states] = [funds, jobs.map(({ state }) => state)];
     const estimates = await Promise.all(
       jobs.map(async (job) => {
         const { order, gas, tip } = job.stored;
@@ -101,22 +176,28 @@ export class Readiness {
           : await estimateGas(node, order.from, contentOf(order)).catch(ifFailing((error) => error));
       }),
     );
-    const unmined = await unminedOf(parts, jobs[0]!.order, latest, first);
+
     const taken: CostedOrder[] = [];
     const check = async (job: Job, at: number): Promise<ReadyRow[]> => {
       const [gas, { order, tip, maxFee }] = [estimates[at]!, job.stored];
+      const state = states[at]!;
+      if (job.state !== state) return [];
       const costOf = (each: Order, units: bigint): CostedOrder => ({
         order: each,
-        maxFee: units * capOf(feesOf({ job, gas: units, usual }, USUAL_CAP)),
+        maxFee: units * capOf(feesOf({ job, state, gas: units, usual, headroom }, USUAL_CAP)),
       });
       // The node's own words for a lack of funds are less clear, so that check comes first.
       const known = typeof gas === 'bigint' ? gas : BigInt(job.stored.gas ?? 1);
       const open = [...unmined.map((each) => costOf(each, known)), ...taken];
       const lack = lackOf(parts, funds, [costOf(order, known)], open);
-      if (lack !== undefined) return this.#wait(job, `waits for funds: ${lack.message}`);
+      if (lack !== undefined)
+        return this.#wait([job], { cause: 'funds', reason: `waits for funds: ${lack.message}` });
       // The node's usual words would read as if a transaction had been mined, and had reverted.
       if (typeof gas !== 'bigint')
-        return this.#wait(job, `waits, because ${gas.message.replace(/: execution reverted/i, '')}`);
+        return this.#wait([job], {
+          cause: 'would-revert',
+          reason: `waits, because ${gas.message.replace(/: execution reverted/i, '')}`,
+        });
       // A transaction at its ceiling cannot be replaced, so a rise of the base fee would stop the account.
       // That risk is taken for a caller's own highest fee at the first try, and to keep a stored nonce.
       const isPressing = job.tried === first + at || (maxFee !== undefined && job.waitsSince === undefined);
@@ -124,13 +205,13 @@ export class Readiness {
       if (fee > ceilingOf(job)) {
         const [now, most] = [fee, ceilingOf(job)].map((each) => feeText(parts, order.chain, roundedUp(each)));
         const advice = await this.#adviceFor({ job, gas, usual });
-        return this.#wait(
-          job,
-          `waits for lower fees: it may pay ${now}, above its ceiling of ${most}${advice}`,
-        );
+        return this.#wait([job], {
+          cause: 'fees',
+          reason: `waits for lower fees: it may pay ${now}, above its ceiling of ${most}${advice}`,
+        });
       }
       taken.push(costOf(order, gas));
-      return [{ job, gas, usual }];
+      return [{ job, state, gas, usual, headroom }];
     };
     const rows: ReadyRow[] = [];
     for (const [at, job] of jobs.entries()) rows.push(...(await check(job, at)));
@@ -138,7 +219,7 @@ export class Readiness {
   }
 
   /** Advises a speed-up if the row could then be paid, with a higher ceiling or under another rule. */
-  async #adviceFor({ job, gas, usual }: ReadyRow): Promise<string> {
+  async #adviceFor({ job, gas, usual }: Pick<ReadyRow, 'job' | 'gas' | 'usual'>): Promise<string> {
     const parts = this.#parts;
     const now = parts.service.context.clock.millis();
     if (now >= (this.#prospects.get(job)?.until ?? 0)) {
@@ -146,16 +227,15 @@ export class Readiness {
       const rows = (asked ? this.#jobs.ofRequest(asked.request) : [job])
         .filter((each) => assetKeyOf(each) === assetKeyOf(job))
         .map((each) => {
-          const { order, tip, isNeverAutomatic, gas: units = gas } = each.stored;
-          return { job: each, order, tip, usual, gas: BigInt(units), isNeverAutomatic };
+          const { order, tip, gas: units = gas } = each.stored;
+          return { job: each, order, tip, usual, gas: BigInt(units) };
         });
       if (rows.length === 0) return '';
-      const pieces = await planPieces(
-        parts,
-        rows,
-        clientOf(parts, job.stored.owner),
-        asked !== undefined,
-      ).catch((cause: unknown) => (asMpcError(cause).code === 'BUG' ? Promise.reject(cause) : []));
+      const pieces = await planCall(parts, rows, {
+        client: clientOf(parts, job.stored.owner),
+        hadRequest: asked !== undefined,
+        hasAskedRows: false,
+      }).catch((cause: unknown) => (asMpcError(cause).code === 'BUG' ? Promise.reject(cause) : []));
       // Planning decodes all rows of the request, so one plan serves a try of each.
       const until = now + rows.length * SLOT_MILLIS;
       for (const row of rows) this.#prospects.set(row.job, { ceiling: 0n, until });
@@ -213,6 +293,7 @@ export class Readiness {
         const fitting = size === some.length ? request : await draftOf(some.slice(0, size), percent);
         prepared.push({
           jobs: some.slice(0, size).map(({ job }) => job),
+          states: some.slice(0, size).map(({ state }) => state),
           nonce: next.nonce,
           request: fitting,
         });
@@ -225,6 +306,7 @@ export class Readiness {
   /** A payment that needed nobody is judged anew. It may then ask approvers, or fail. */
   async #refused(row: ReadyRow, verdict: Verdict): Promise<void> {
     const { job } = row;
+    if (job.state !== row.state) return;
     const asked = grantOf(job.state)?.asked;
     const { clock } = this.#parts.service.context;
     if (
@@ -233,21 +315,27 @@ export class Readiness {
     ) {
       this.#jobs.move(job, { is: 'void' });
       job.pausedUntil = clock.millis() + SLOT_MILLIS;
-    } else if (verdict.is !== 'deny') this.#wait(job, 'waits, because an approver is suspended');
+    } else if (verdict.is !== 'deny')
+      this.#wait([job], { cause: 'approval', reason: 'waits, because an approver is suspended' });
     else if (verdict.refusal.type === 'nonce')
       this.#jobs.move(job, { is: 'void' }, reasonOf(verdict.refusal));
     else if (verdict.refusal.type !== 'policy')
-      this.#wait(job, `waits, because ${reasonOf(verdict.refusal)}`);
-    else this.#wait(job, `waits for a limit: ${whyNot(verdict)}${await this.#adviceFor(row)}`);
+      this.#wait([job], { cause: 'error', reason: `waits, because ${reasonOf(verdict.refusal)}` });
+    else
+      this.#wait([job], {
+        cause: 'limit',
+        reason: `waits for a limit: ${whyNot(verdict)}${await this.#adviceFor(row)}`,
+      });
   }
 
-  #wait(job: Job, reason: string): [] {
+  #wait(jobs: readonly Job[], obstacle: Explanation): [] {
     const now = this.#parts.service.context.clock.millis();
-    job.waitsSince ??= now;
+    for (const job of jobs) job.waitsSince ??= now;
+    const since = jobs[0]?.waitsSince ?? now;
     this.#lastSlot = Math.max(this.#lastSlot + SLOT_MILLIS, now + TICK_MILLIS);
-    const millis = Math.max(this.#lastSlot - now, Math.min((now - job.waitsSince) / 8, SLOW_MILLIS));
+    const millis = Math.max(this.#lastSlot - now, Math.min((now - since) / 8, SLOW_MILLIS));
     // Rows wake at whole ticks, so that many share the calls to the node.
-    pause(job, reason, now + Math.floor(millis / TICK_MILLIS) * TICK_MILLIS);
+    for (const job of jobs) pause(job, obstacle, now + Math.floor(millis / TICK_MILLIS) * TICK_MILLIS);
     return [];
   }
 }
@@ -277,5 +365,19 @@ async function unminedOf(
 
 const ceilingOf = ({ state }: Job): bigint => BigInt(grantOf(state)?.ceiling ?? 0);
 
-const feesOf = ({ job, gas, usual }: ReadyRow, percent: bigint): Fees =>
-  within(feesAt(usual, percent, job.stored.tip), gas, ceilingOf(job));
+/**
+ * Returns fees with a cap of up to `percent` of the base fee. What they offer beyond the present price must
+ * leave room for the other rows of the request, and for a cancellation within the rule's `fee`.
+ */
+function feesOf({ job, gas, usual, headroom }: ReadyRow, percent: bigint): Fees {
+  const { tip } = job.stored;
+  const { ruleFee } = grantOf(job.state) ?? {};
+  const limits = [
+    ceilingOf(job),
+    headroom === undefined ? undefined : gas * (capOf(feesAt(usual, LOW_CAP, tip)) + headroom),
+    ruleFee === undefined
+      ? undefined
+      : gas * larger(priceOf(usual, tip), ((BigInt(ruleFee) / gas - 1n) * 8n) / 9n),
+  ];
+  return limits.reduce((fees, most) => within(fees, gas, most), feesAt(usual, percent, tip));
+}

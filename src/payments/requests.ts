@@ -12,6 +12,7 @@ import { fromHex, toHex } from '../core/bytes.js';
 import { groupsOf } from '../core/collections.js';
 import { INTERNAL_ERROR_MESSAGE, MpcError, type PartyName } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
+import type { Explanation, PaymentCause } from '../core/payment.js';
 import { asciiJson } from '../core/untrusted.js';
 import { withHint } from '../core/with-hint.js';
 import { signatureOf } from '../crypto/signatures/described.js';
@@ -164,10 +165,8 @@ export function largestFitting(most: number, fits: (count: number) => boolean, g
   return good;
 }
 
-/** Why a request has given no signatures. */
-export interface Failure {
-  /** Every client of the key may see this. */
-  readonly reason: string;
+/** Why a request has given no signatures. Every client of the key may see its `reason`. */
+export interface Failure extends Explanation {
   readonly error: MpcError;
   readonly refusal: string | undefined;
 }
@@ -181,12 +180,22 @@ export function failureOf({ service }: PaymentParts, request: string): Failure |
     stored.code === 'BUG'
       ? new MpcError('BUG', INTERNAL_ERROR_MESSAGE)
       : withoutRulesForOtherKeys(stored, end?.isByRules);
+  // If a rejection has arrived while the daemon was starting, only the audit log says that it was one.
+  const { audit, self } = service.context;
+  const refusal = audit.begun(self).rejections.has(request) ? 'person' : end?.refusal;
   // The advice for an unknown outcome does not apply, because only a claimed transaction is sent.
   return {
     error,
-    refusal: end?.refusal,
+    refusal,
+    cause: causeOfEnd(refusal, error),
     reason: error.code === 'UNDECIDED' ? error.message : withHint(error),
   };
+}
+
+function causeOfEnd(refusal: string | undefined, { code }: MpcError): PaymentCause {
+  if (refusal !== undefined) return refusal === 'person' || refusal === 'operator' ? 'rejected' : 'denied';
+  if (code === 'REJECTED') return 'denied';
+  return code === 'TIMEOUT' ? 'expired' : code === 'INTERRUPTED' ? 'withdrawn' : 'error';
 }
 
 /** Returns the signed transactions of a request that has ended, or undefined if it has signed none. */

@@ -2,6 +2,7 @@
 
 import { fromHex } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
+import type { Explanation } from '../core/payment.js';
 import { isSatisfied, reduceQuorum } from '../crypto/access/policy.js';
 import type { Greeting } from '../daemon/approvals/exchange.js';
 import { MAX_APPROVERS } from '../daemon/claims/claim.js';
@@ -46,6 +47,32 @@ export function signersFor(
   return chooseQuorum(sharing, self, { isUp, failuresOf }, {}).quorum;
 }
 
+/** Whether the operator of one of these signers decides on this party's payment requests. */
+export const hasOperator = (parts: PaymentParts, signers: readonly PartyName[]): boolean =>
+  signers.some((name) => name !== parts.service.context.self && signerOf(parts, name)?.mode === 'manual');
+
+export const appliesRules = (parts: PaymentParts, signers: readonly PartyName[]): boolean =>
+  signers.some((name) => signerOf(parts, name)?.mode === 'policy');
+
+/**
+ * Returns the signers of a payment request, without the `excluded` peers. If it `needsPeers` to ask people,
+ * because this party's rules do not, one of them must have an operator, or rules that this party lacks.
+ */
+export function signersOfRequest(
+  parts: PaymentParts,
+  key: string,
+  excluded: readonly PartyName[],
+  needsPeers: boolean,
+): readonly PartyName[] | undefined {
+  const without = (peers: readonly PartyName[]): readonly PartyName[] | undefined =>
+    signersFor(parts, key, (peer) => !peers.includes(peer));
+  const signers = without(excluded);
+  if (signers === undefined || !needsPeers || hasOperator(parts, signers)) return signers;
+  if (!parts.service.context.policyApprovals.isInForce && appliesRules(parts, signers)) return signers;
+  const spare = signers.find((peer) => peer !== parts.service.context.self && without([...excluded, peer]));
+  return spare === undefined ? undefined : signersOfRequest(parts, key, [...excluded, spare], needsPeers);
+}
+
 /** Whether a quorum signs what this party's rules allow without asking anybody. */
 export function signsUnasked(parts: PaymentParts, key: string): boolean {
   const { context, daemon } = parts.service;
@@ -55,7 +82,7 @@ export function signsUnasked(parts: PaymentParts, key: string): boolean {
   return signersFor(parts, key, isFit) !== undefined;
 }
 
-function hasPeerIn(parts: PaymentParts, key: string, mode: Signer['mode']): boolean {
+export function hasPeerIn(parts: PaymentParts, key: string, mode: Signer['mode']): boolean {
   const peers = parts.claims.copies.holdersOf(key).filter((each) => each !== parts.service.context.self);
   return peers.some((peer) => signerOf(parts, peer)?.mode === mode);
 }
@@ -90,29 +117,34 @@ export function slowSignerOf(parts: PaymentParts, { request, signers }: Asked): 
 }
 
 /** Says why the named signers of a payment request cannot all sign now. Returns undefined if they can. */
-export function awayText(parts: PaymentParts, asked: Asked): string | undefined {
+export function absenceOf(parts: PaymentParts, asked: Asked, leader?: PartyName): Explanation | undefined {
   const { context, daemon } = parts.service;
   const away = asked.signers.filter((name) => name !== context.self && !context.isUp(name));
   const slow = slowSignerOf(parts, asked);
   const trouble = daemon.initiator.troubleOf(asked.request) ?? (slow && `${slow} has a slow disk`);
-  const advice = 'speed it up to ask again with other signers';
+  const advice = `speed it up ${leader === undefined ? '' : `at ${leader} `}to ask again with other signers`;
   if (away.length > 0)
-    return `waits for ${away.join(', ')}, which must sign it and is not connected: ${advice}`;
-  return trouble && `waits for its signers, because ${trouble}: ${advice}`;
+    return {
+      cause: 'signer',
+      reason: `waits for ${away.join(', ')}, which must sign it and is not connected: ${advice}`,
+    };
+  return trouble
+    ? { cause: 'signer', reason: `waits for its signers, because ${trouble}: ${advice}` }
+    : undefined;
 }
 
 /** Says at which of these parties the key is frozen, if at any. */
-export function frozenText(
+export function freezeAmong(
   { service }: PaymentParts,
   key: string,
   parties: readonly PartyName[],
-): string | undefined {
+): Explanation | undefined {
   const { self, store } = service.context;
   const freezes = freezesOf(store);
   const party = parties.find((each) =>
     each === self ? freezes.isFrozen(key) : freezes.isFrozenAt(each, key),
   );
-  return party && `waits, because the key is frozen at ${party}`;
+  return party ? { cause: 'frozen', reason: `waits, because the key is frozen at ${party}` } : undefined;
 }
 
 export const tooFewSigners = (): MpcError =>

@@ -6,22 +6,22 @@
 
 import { groupsOf } from '../core/collections.js';
 import type { ErrorCode } from '../core/errors.js';
+import type { Explanation } from '../core/payment.js';
 import { type Binding, boundOf } from '../daemon/claims/claim.js';
 import { RESERVATION_MILLIS } from '../daemon/claims/claims.js';
 import type { ChainNode } from '../service/ethereum/chain-node.js';
 import { isDevelopmentNode, transactionCountOf } from '../service/ethereum/chain-queries.js';
 import type { NonceTable } from '../service/ethereum/nonce-table.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
-import type { Asking } from './asking.js';
-import { REST_OF_FILE_TEXT } from './describe.js';
 import { type Funds, fundsFor } from './funds.js';
 import { type Job, type Jobs, pause, unlessFailing } from './jobs.js';
 import { lagOf, leaveNode, minedCountOf } from './lag.js';
 import type { Leading } from './leading.js';
+import type { OpenRequests } from './open-requests.js';
 import { type ChainAccount, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import { type Prepared, Readiness, recentQuoteOf, signingKeyOf } from './ready.js';
 import { type Failure, failureOf, signedOf, signingsOf, submit } from './requests.js';
-import { approversOf, awayText, hasHook, hasRulesOnlyAtPeers, isByPeople, slowSignerOf } from './signers.js';
+import { absenceOf, approversOf, hasHook, hasRulesOnlyAtPeers, isByPeople, slowSignerOf } from './signers.js';
 import { grantOf, requestOf, type State } from './state.js';
 
 /** The maximum number of an account's payments that are signed, but not mined. */
@@ -38,6 +38,11 @@ const FULL_MILLIS = 1_000;
 /** The errors of a signing that another one would get, too. */
 const LASTING_ERRORS: readonly ErrorCode[] = ['PROTOCOL', 'EQUIVOCATION', 'CONTENT'];
 
+const REST_OF_FILE: Explanation = {
+  cause: 'rest-of-file',
+  reason: 'waits until the rest of its file is approved',
+};
+
 type SigningJob = Job & { readonly state: Extract<State, { is: 'signing' }> };
 const isSigning = (job: Job): job is SigningJob => job.state.is === 'signing';
 
@@ -47,7 +52,7 @@ export class Signer {
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
   readonly #leading: Leading;
-  readonly #asking: Asking;
+  readonly #requests: OpenRequests;
   readonly #readiness: Readiness;
   readonly #nonces: NonceTable;
   readonly #account: ChainAccount;
@@ -64,11 +69,17 @@ export class Signer {
   /** The account's count of mined transactions, when it was last read. */
   #latest = Infinity;
 
-  constructor(parts: PaymentParts, jobs: Jobs, leading: Leading, asking: Asking, account: ChainAccount) {
+  constructor(
+    parts: PaymentParts,
+    jobs: Jobs,
+    leading: Leading,
+    requests: OpenRequests,
+    account: ChainAccount,
+  ) {
     this.#parts = parts;
     this.#jobs = jobs;
     this.#leading = leading;
-    this.#asking = asking;
+    this.#requests = requests;
     this.#readiness = new Readiness(parts, jobs);
     this.#nonces = parts.transactions.nonces;
     this.#account = account;
@@ -108,7 +119,7 @@ export class Signer {
     const { claims, service } = this.#parts;
     const now = service.context.clock.millis();
     const isStale = (signing: Prepared): boolean =>
-      signing.jobs.some((job) => !jobs.includes(job) || job.state.is !== 'unsigned');
+      signing.jobs.some((job, at) => !jobs.includes(job) || job.state !== signing.states[at]);
     if (this.#turn && (now >= this.#turn.since + RENEWAL_MILLIS || this.#turn.signings.some(isStale)))
       this.#turn = undefined;
     await this.#keepReservations(jobs, now);
@@ -159,21 +170,18 @@ export class Signer {
 
   /** Returns the jobs that may be signed, in the order of their turns. */
   #due(jobs: readonly Job[]): Job[] {
-    const unsigned = jobs.filter(
-      ({ state, isClear, isHeld }) => state.is === 'unsigned' && isClear && !isHeld,
-    );
+    const unsigned = jobs.filter(({ state, isClear }) => state.is === 'unsigned' && isClear);
     const due = groupsOf(
       unsigned,
       ({ state, stored }) => grantOf(state)!.asked?.request ?? stored.call,
     ).flatMap((alike) => {
       const [first] = alike as [Job];
       const { asked } = grantOf(first.state)!;
-      const isDue = asked
-        ? this.#asking.isApproved(first.state) && awayText(this.#parts, asked) === undefined
-        : !this.#asking.waitsForCall(first);
+      const isApproved = !asked || (this.#requests.isApproved(first) && !absenceOf(this.#parts, asked));
+      const isDue = isApproved && (first.order.asked || !this.#requests.waitsForCall(first));
       if (!isDue)
         for (const job of alike)
-          [job.reason, job.behind] = [asked ? undefined : REST_OF_FILE_TEXT, undefined];
+          [job.obstacle, job.behind] = [isApproved ? REST_OF_FILE : undefined, undefined];
       return isDue ? alike : [];
     });
     for (const job of due) if (!this.#served.has(job)) this.#served.set(job, this.#turns);
@@ -195,7 +203,7 @@ export class Signer {
       if (lag) throw lag;
       this.#pending = pending;
       answers.delete(accountOf(this.#account));
-      if (this.nodeDownSince !== undefined) for (const job of jobs) job.reason = undefined;
+      if (this.nodeDownSince !== undefined) for (const job of jobs) job.obstacle = undefined;
       this.nodeDownSince = undefined;
       return node;
     } catch (error) {
@@ -303,12 +311,12 @@ export class Signer {
     const funds =
       wanted.every(isQuoted) && first + wanted.length <= quote!.latest + MAX_UNMINED
         ? quote
-        : await unlessFailing(parts, this.#jobs, wanted, read);
+        : await unlessFailing(parts, this.#jobs, wanted, read, 'node');
     if (funds === undefined) return this.#jobs.wake(head);
     this.#latest = funds.latest;
     const jobs = wanted.slice(0, Math.max(0, funds.latest + MAX_UNMINED - first));
     if (jobs.length === 0) return this.#jobs.wake(head);
-    const signings = await this.#readiness.prepare(jobs, node, first, funds);
+    const signings = await this.#readiness.prepare(jobs, open, node, first, funds);
     const nonces = noncesOf(signings);
     this.#turns += 1;
     const calls = new Set(jobs.map(({ stored }) => stored.call));
@@ -328,8 +336,8 @@ export class Signer {
 
   #open(signings: readonly Prepared[]): void {
     this.#turn = undefined;
-    for (const { jobs, nonce, request } of signings) {
-      if (jobs.some((job) => job.state.is !== 'unsigned' || !this.#jobs.has(job))) return;
+    for (const { jobs, states, nonce, request } of signings) {
+      if (jobs.some((job, at) => job.state !== states[at] || !this.#jobs.has(job))) return;
       const [{ state, stored }] = jobs as [Job];
       const { asked } = grantOf(state)!;
       const approvers = asked && approversOf(this.#parts, asked);
@@ -366,7 +374,7 @@ export class Signer {
   #giveUp(jobs: readonly SigningJob[], request: string): void {
     const { asked } = jobs[0]!.state.grant;
     const failing = asked && this.#failingIn(request);
-    const millis = failing ? RESERVATION_MILLIS : asked && awayText(this.#parts, asked) ? 0 : TICK_MILLIS;
+    const millis = failing ? RESERVATION_MILLIS : asked && absenceOf(this.#parts, asked) ? 0 : TICK_MILLIS;
     const why = failing ? `${failing} keeps failing` : 'its signers have not signed it in time';
     for (const job of jobs) this.#interrupt(job, why, millis);
   }
@@ -381,12 +389,12 @@ export class Signer {
   }
 
   #failed(job: SigningJob, failure: Failure | undefined, since: number): void {
-    const { reason = 'the daemon has stopped', refusal, error } = failure ?? {};
+    const { reason = 'the daemon has stopped', cause = 'error', refusal, error } = failure ?? {};
     const { asked, ceiling } = job.state.grant;
     job.triedAt ??= since;
     const isRefused = refusal === 'hook' || refusal === 'operator' || refusal === 'person';
     const isDenied =
-      refusal === 'policy' && asked && this.#asking.isApproved(job.state) && !isByPeople(this.#parts, asked);
+      refusal === 'policy' && asked && this.#requests.isApproved(job) && !isByPeople(this.#parts, asked);
     // Only the peers can tell whether a rule with approvers allows what their automatic rule does not.
     if (isDenied && hasRulesOnlyAtPeers(this.#parts, job.order.key))
       this.#jobs.move(job, { is: 'void', mustAsk: true });
@@ -396,7 +404,7 @@ export class Signer {
       LASTING_ERRORS.includes(error?.code ?? 'USAGE') ||
       (ceiling === undefined && error?.code === 'TIMEOUT')
     )
-      this.#jobs.move(job, { is: 'failed', reason });
+      this.#jobs.move(job, { is: 'failed', cause, reason });
     else if (refusal === 'nonce') this.#jobs.move(job, { is: 'void' }, reason);
     else if (refusal !== undefined && asked === undefined)
       this.#jobs.move(job, { is: 'void', mustAsk: true });
@@ -406,7 +414,11 @@ export class Signer {
   #interrupt(job: Job, why: string, millis = TICK_MILLIS): void {
     this.#jobs.move(job, { is: 'interrupted' }, why);
     if (millis > 0)
-      pause(job, `is signed again shortly: ${why}`, this.#parts.service.context.clock.millis() + millis);
+      pause(
+        job,
+        { cause: 'signer', reason: `is signed again shortly: ${why}` },
+        this.#parts.service.context.clock.millis() + millis,
+      );
   }
 }
 

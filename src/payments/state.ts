@@ -7,19 +7,24 @@
  *      └─taken over── watching ◄──followed── (any)      (any) ──failed──► closing
  */
 import { z } from 'zod';
+import type { Explanation } from '../core/payment.js';
+import { causeField } from '../party/payment-fields.js';
 
 /** The permission to sign a payment: its fee ceiling, and the payment request if people must approve it. */
 const grantSchema = z.strictObject({
   /** The most that a transaction may pay in fees, in wei. Missing if version 0.5 has chosen the fees. */
   ceiling: z.string().optional(),
+  /** The `fee` of the rule that is expected to allow it, in wei. */
+  ruleFee: z.string().optional(),
   /** The payment request. Missing if the payment needs nobody. */
   asked: z
     .strictObject({
       request: z.string(),
       signers: z.array(z.string()),
-      /** The hash of the approval policy under which it was made. */
+      /** The two hashes of the approval policy under which it was made. Version 0.6 has stored only the first. */
       policy: z.string().optional(),
-      /** Set if the request may have only a part of the rows whose sum has decided on its rules. */
+      paymentHash: z.string().optional(),
+      /** Unused, but jobs of version 0.6 have it. */
       isPart: z.boolean().optional(),
     })
     .optional(),
@@ -60,6 +65,7 @@ export const stateSchema = z.discriminatedUnion('is', [
   z.strictObject({
     is: z.literal('closing'),
     reason: z.string(),
+    cause: causeField.optional(),
     request: z.string().optional(),
     isCancelled: z.literal(true).optional(),
   }),
@@ -80,7 +86,7 @@ export type Change =
   | { readonly is: 'void'; readonly mustAsk?: true }
   | { readonly is: 'followed'; readonly leader: string }
   | { readonly is: 'taken over' }
-  | { readonly is: 'failed' | 'cancelled'; readonly reason: string };
+  | ({ readonly is: 'failed' | 'cancelled' } & Explanation);
 
 export const grantOf = (state: State): Grant | undefined => ('grant' in state ? state.grant : undefined);
 
@@ -128,7 +134,13 @@ export function next(state: State, change: Change): State {
       const isCancelled = change.is === 'cancelled' || undefined;
       if (state.is === 'closing')
         return isCancelled && !state.isCancelled ? { ...state, isCancelled } : state;
-      return { is: 'closing', reason: change.reason, request: requestOf(state), isCancelled };
+      return {
+        is: 'closing',
+        cause: change.cause,
+        reason: change.reason,
+        request: requestOf(state),
+        isCancelled,
+      };
     }
   }
 }

@@ -4,6 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { OrderParams, PaymentParams, PaymentResult } from '../api/payment-schemas.js';
+import { capital } from '../approvals/wording.js';
 import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import { COIN_DECIMALS } from '../content/ethereum/assets.js';
 import { capOf, contentOf } from '../content/ethereum/transfer.js';
@@ -12,20 +13,25 @@ import { Semaphore } from '../core/condition.js';
 import { asMpcError, MpcError } from '../core/errors.js';
 import type { Payment } from '../core/payment.js';
 import { type Refusal, reasonOf } from '../daemon/approvals/refusal.js';
-import { isSameOrder, nameOf, type Order } from '../daemon/claims/claim.js';
+import { chosenOf, isSameOrder, nameOf, type Order, type PaymentRef } from '../daemon/claims/claim.js';
 import { bindsOrder } from '../daemon/claims/votes.js';
 import { checkEnabled } from '../party/choose-key.js';
 import { checkUnfrozen } from '../party/freezes/check.js';
+import type { DryRunAnswer } from '../service/dry-run/dry-run-answer.js';
 import type { User } from '../service/parts.js';
+import { unlessEmpty } from '../service/unless-empty.js';
+import { NEW_ID_HINT, NO_PEOPLE_TEXT, previousAttemptOf, withAsked, withInherited } from './asked.js';
+import type { FailedRow } from './call-ends.js';
+import { feeWarningsOf, planCall, requestsFor, rulesLeftOut } from './call-plan.js';
 import { describeOrder } from './describe.js';
 import { estimateGas, type FeeWishes, priceOf, wishesOf } from './fees.js';
 import { type CostedOrder, coinOfChain, type Funds, fundsFor, lackOf } from './funds.js';
 import type { Job, Jobs } from './jobs.js';
-import { orderOf, otherOrderError, repeats, withRejectedSum } from './orders.js';
-import { type Account, nodeOf, type PaymentParts, waitsForText } from './parts.js';
+import { orderOf, otherOrderError, repeats } from './orders.js';
+import { closingOf } from './outcome.js';
+import { type Account, idText, nodeOf, type PaymentParts, waitsForText } from './parts.js';
 import type { Payer } from './payer.js';
-import { isDenied, type Piece, planPieces, type Row, refusingRules, requestsFor, trialFor } from './plan.js';
-import { isAllowed } from './requests.js';
+import { isDenied, needsApprovers, type Piece, type Row, trialFor } from './plan.js';
 import { signsUnasked } from './signers.js';
 
 /** How many estimates of one call the node gets at a time. */
@@ -47,6 +53,7 @@ export class Submission {
   readonly #account: Account;
   readonly #params: readonly OrderParams[];
   readonly #file: Payment['file'];
+  readonly #call: string;
   readonly #byId: ReadonlyMap<string, OrderParams>;
   /** The name of each payment, in the order of the call. */
   readonly names: readonly string[];
@@ -75,6 +82,7 @@ export class Submission {
       .update(JSON.stringify([file, this.names]))
       .digest('hex')
       .slice(0, 32);
+    this.#call = id.slice(0, 16);
     this.#file = file === undefined ? undefined : { id, name: file };
     const twice = new Set<string>();
     for (const { id } of params)
@@ -93,6 +101,35 @@ export class Submission {
     return this.known.filter((order) => !this.#parts.claims.store.get(nameOf(order))?.isChosen);
   }
 
+  /** The known orders that have failed without a transaction. */
+  get failed(): FailedRow[] {
+    return this.known.flatMap((order) => {
+      const closing = closingOf(chosenOf(this.#parts.claims.store.get(nameOf(order))));
+      return closing ? { ...closing, order: withAsked(this.#parts, order) } : [];
+    });
+  }
+
+  get warnings(): string[] {
+    return feeWarningsOf(this.#pieces);
+  }
+
+  get #rejected(): FailedRow | undefined {
+    return this.failed.find(({ cause }) => cause === 'rejected');
+  }
+
+  /** Returns the new orders to submit. In a call with a rejected id, only people can let them go on. */
+  toSubmit(): NewOrder[] {
+    if (this.#rejected === undefined) return this.fresh;
+    const asked = new Set(
+      this.#pieces.filter((piece) => this.#goesToPeople(piece)).flatMap(({ rows }) => rows),
+    );
+    return this.fresh.map((row) => (asked.has(row) ? { ...row, order: { ...row.order, asked: true } } : row));
+  }
+
+  #goesToPeople(piece: Piece<Row>): boolean {
+    return needsApprovers(piece) || !signsUnasked(this.#parts, this.#account.key);
+  }
+
   wishesFor({ id }: Order): FeeWishes {
     return wishesOf(this.#byId.get(id)!);
   }
@@ -103,7 +140,7 @@ export class Submission {
    * So before this method throws one, it asks the holders about the ids.
    */
   async check<T>(accept: () => T, isDryRun = false): Promise<T> {
-    let hasAsked = this.#params.length > 1 || isDryRun;
+    let hasAsked = this.#params.length > 1 || isDryRun || this.#openAttempts().length > 0;
     if (hasAsked) await this.#askHolders();
     for (;;) {
       const before = this.#knownOrders();
@@ -128,8 +165,8 @@ export class Submission {
   async describeRequests(user: User): Promise<PaymentResult<'pay-dry-run'>['requests']> {
     const parts = this.#parts;
     const { key } = this.#account;
-    const isUnasked = signsUnasked(parts, key);
-    const { requests, free } = requestsFor(this.#pieces, ({ verdict }) => isUnasked && isAllowed(verdict));
+    const { requests, free } = requestsFor(this.#pieces, signsUnasked(parts, key));
+    const rejected = this.#rejected;
     const nonces = new Map(this.#chains.map(({ orders, latest }) => [orders[0]!.order.chain, latest]));
     const described: PaymentResult<'pay-dry-run'>['requests'] = [];
     const charged = new Map<string, bigint>();
@@ -141,7 +178,7 @@ export class Submission {
           return { ...row, fees, nonce, tag: {} };
         }),
       );
-      const request = await trialFor(parts, drafts, user.client, refusingRules(parts, pieces, false));
+      const request = await trialFor(parts, drafts, user.client, rulesLeftOut(parts, pieces, false));
       const payments = drafts.map(async ({ order, gas, nonce, fees, usual, tip }, at) => {
         const { id, from, chain, asset, amount, to, payee } = await describeOrder(parts, order);
         const [fee = '', maxFee = ''] = [priceOf(usual, tip), capOf(fees)].map((each) =>
@@ -166,6 +203,16 @@ export class Submission {
         };
       });
       const verdict = await parts.service.dryRunAfter(pieces[0]!.ahead, request, user);
+      verdict.warnings = unlessEmpty([...(verdict.warnings ?? []), ...feeWarningsOf(pieces)]);
+      if (pieces[0]!.lacksPeople) Object.assign(verdict, denial(NO_PEOPLE_TEXT, NEW_ID_HINT));
+      else if (rejected && free.includes(pieces[0]!))
+        Object.assign(
+          verdict,
+          denial(
+            `it is submitted with ${idText(rejected.order.id)}, which was rejected`,
+            'retry that payment, or leave it out',
+          ),
+        );
       // What is left of a budget also depends on the earlier requests of the call.
       for (const use of verdict.budgets ?? []) {
         const name = `${use.period} ${use.budget}`;
@@ -192,10 +239,22 @@ export class Submission {
     });
   }
 
+  /** The previous attempts of new ids, of which the holders may know more than this party. */
+  #openAttempts(): PaymentRef[] {
+    const { store } = this.#parts.claims;
+    return this.#params
+      .filter((_, at) => !store.get(this.names[at]!)?.isChosen && !this.#jobs.get(this.names[at]!))
+      .flatMap(({ id }) => previousAttemptOf({ ...this.#account, id }) ?? [])
+      .filter((attempt) => !store.get(nameOf(attempt))?.isChosen);
+  }
+
   async #askHolders(refusal?: MpcError): Promise<void> {
     const { claims } = this.#parts;
     const open = this.#params.filter((_, at) => !claims.store.get(this.names[at]!)?.isChosen);
-    const { missing } = await claims.read(open.map(({ id }) => ({ ...this.#account, id })));
+    const { missing } = await claims.read([
+      ...open.map(({ id }) => ({ ...this.#account, id })),
+      ...this.#openAttempts(),
+    ]);
     if (missing.length === 0) return;
     const also = refusal === undefined ? '' : `. If the id is new, this will stop it: ${refusal.message}`;
     throw new MpcError('UNREACHABLE', `the call ${waitsForText(missing)}${also}`, {
@@ -206,7 +265,7 @@ export class Submission {
 
   async #checkAgainst(known: readonly (Order | undefined)[], isDryRun: boolean): Promise<void> {
     const { store, self, clock } = this.#parts.service.context;
-    const [fresh, since] = [[] as Order[], clock.now().getTime()];
+    const [given, since] = [[] as Order[], clock.now().getTime()];
     const file = this.#file && {
       ...this.#file,
       rows: known.length,
@@ -232,13 +291,14 @@ export class Submission {
           throw earlier === undefined ? error : otherOrderError(earlier);
         });
         if (earlier === undefined)
-          fresh.push(
-            withRejectedSum(this.#parts, file ? { ...order, since, file: { ...file, row: at } } : order),
+          given.push(
+            Object.assign(order, { call: this.#call }, file && { since, file: { ...file, row: at } }),
           );
         else if (!isSameOrder(earlier, order)) throw otherOrderError(earlier);
       });
     this.known = known.filter((order) => order !== undefined);
     [this.#chains, this.#pieces] = [[], []];
+    const fresh = withInherited(this.#parts, this.#jobs, given);
     if (fresh.length === 0) return;
     const stored = store.key(fromHex(this.#account.key)!)!;
     if (!stored.terms.kinds.includes('ethereum'))
@@ -253,12 +313,15 @@ export class Submission {
     );
     // A single payment that the rules deny becomes a request all the same, so that the denial is on record.
     if (this.#params.length === 1 && !isDryRun) return;
-    this.#pieces = await planPieces(this.#parts, this.fresh, this.#payer.client?.name);
-    const { verdict, rows, ahead } = (!isDryRun && this.#pieces.find(isDenied)) || {};
-    if (verdict?.is === 'deny')
-      await this.#about(rows![0]!.order, () =>
-        Promise.reject(deniedError(verdict.refusal, ahead!.length > 0)),
-      );
+    this.#pieces = await planCall(this.#parts, this.fresh, {
+      client: this.#payer.client?.name,
+      hadRequest: false,
+      hasAskedRows: this.#rejected !== undefined || this.open.some(({ asked }) => asked),
+    });
+    const denied = isDryRun ? undefined : this.#pieces.find(isDenied);
+    if (denied?.verdict?.is !== 'deny') return;
+    const error = deniedError(denied, denied.verdict.refusal);
+    await this.#about(denied.rows[0]!.order, () => Promise.reject(error));
   }
 
   async #readChain(orders: readonly Order[]): Promise<OnChain> {
@@ -330,7 +393,22 @@ export class Submission {
   }
 }
 
-const deniedError = (refusal: Refusal, isLater: boolean): MpcError =>
-  new MpcError('REJECTED', `${reasonOf(refusal)}${isLater ? ', after the other payments' : ''}`, {
-    hint: 'nothing was submitted; correct the payment, or leave it out',
-  });
+const deniedError = ({ lacksPeople, ahead }: Piece<Row>, refusal: Refusal): MpcError =>
+  lacksPeople
+    ? new MpcError('REJECTED', NO_PEOPLE_TEXT, { hint: `nothing was submitted; ${NEW_ID_HINT}` })
+    : new MpcError(
+        'REJECTED',
+        `${reasonOf(refusal)}${ahead.length > 0 ? ', after the other payments' : ''}`,
+        {
+          hint: 'nothing was submitted; correct the payment, or leave it out',
+        },
+      );
+
+/** The part of a dry run's verdict for a payment that the rules alone would allow. */
+const denial = (why: string, hint: string): Partial<DryRunAnswer> => ({
+  decision: 'rejected',
+  cause: capital(why),
+  summary: `The request would be denied: ${why}.`,
+  rules: [],
+  hint,
+});

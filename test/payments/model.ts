@@ -202,7 +202,7 @@ export class Model {
       if (may(`cancel ${id} at ${party}`) && state?.is !== 'closing' && !isProposed)
         yield [
           `${id} is cancelled at ${party}`,
-          (w) => move(w, w.jobs[at]!, { is: 'cancelled', reason: '' }),
+          (w) => move(w, w.jobs[at]!, { is: 'cancelled', cause: 'cancelled', reason: '' }),
         ];
       if (may('repeat') && state === null)
         yield [`${id} is repeated at ${party}`, (w) => move(w, w.jobs[at]!, { is: 'taken over' })];

@@ -8,8 +8,9 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { nameOf } from '#src/daemon/claims/claim.js';
 import { reshare } from '#src/party/operations/reshare.js';
+import { requestsFor } from '#src/payments/call-plan.js';
 import { jobSchema } from '#src/payments/jobs.js';
-import { type Piece, type Row, requestsFor } from '#src/payments/plan.js';
+import type { Piece, Row } from '#src/payments/plan.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import { freezeAt } from '../support/approvals/freezes.js';
@@ -166,8 +167,9 @@ test('approved rows wait for room in a limit, which counts their real fees and n
   cluster.approve(second.request!);
   await cluster.reaches('alice', 'other', 'paid');
   cluster.approve(first);
+  await waitsWith(cluster, 'row-1', /^waits for a limit: .* has 3 USDC left/);
+  await cluster.run('alice', 'cancel-payment', { id: 'row-1' });
   for (const id of ['row-0', 'row-2']) await cluster.reaches('alice', id, 'paid');
-  await waitsWith(cluster, 'row-1', /^waits for a limit: Over today's limit: 0 USDC left/);
   await assertAgreement(cluster.daemons, true);
 });
 
@@ -227,15 +229,15 @@ test('a request that is rejected, cancelled or expires after a row was signed is
     [/rejected by ann/, (cluster, request) => cluster.reject(request, 'charlie')],
     [/cancelled/, (cluster, id) => cluster.run('alice', 'cancel', { id }).catch(() => {})],
     [
-      /expired before all its payments could be paid: it waited for funds/,
+      /expired before all its payments could be paid: it waited for lower fees/,
       ({ clock }) => clock.pass(86_400_000),
     ],
   ];
   for (const [reason, end] of endings) {
     const cluster = await start([PAYROLL]);
-    const request = await submit(cluster, rows('1', '900'));
+    const [first, second] = rows('1', '900');
+    const request = await submit(cluster, [first!, { ...second, maxFee: '0.00001' }]);
     await cluster.pass(10_000);
-    cluster.ledger.funds.token = 1_000_000n;
     cluster.approve(request);
     await cluster.reaches('alice', 'row-0', 'paid');
     await cluster.pass(5_000);
@@ -589,35 +591,12 @@ test('cancelling rows one by one does not pay the rest without approvers, even i
   }
 });
 
-test('two parties do not pass a row of a withdrawn file back and forth', async () => {
-  const cluster = await start(PETTY);
-  for (const self of ['alice', 'bob']) await cluster.run(self, 'pay', { payments: rows('1', '4') });
-  await cluster.run('alice', 'cancel-payment', { id: 'row-1' });
-  await cluster.pass(60_000);
-  const claim = cluster.daemons
-    .at('charlie')
-    .daemon.claims.store.get(nameOf({ key: cluster.key, path: '', id: 'row-0' }));
-  assert.ok(claim!.promised.number <= 3);
-  for (const self of ['alice', 'bob'])
-    assert.match((await cluster.get(self, 'row-0')).reason!, /repeat it to pay it/);
-});
-
-test('a repeated row of a withdrawn file does not wait for the rows that nobody has repeated', async () => {
-  const cluster = await start(PETTY);
-  const payments = rows('4', '0.5', '0.5');
-  for (const self of ['alice', 'bob']) await cluster.run(self, 'pay', { payments });
-  await cluster.run('bob', 'cancel-payment', { id: 'row-0' });
-  await cluster.kill('alice');
-  await cluster.pass(45_000);
-  await cluster.run('bob', 'pay', { payments: [payments[1]] });
-  await cluster.pass(60_000);
-  await cluster.reaches('bob', 'row-1', 'paid');
-  assert.match((await cluster.get('bob', 'row-2')).reason!, /repeat it to pay it/);
-});
+/** Only an automatic rule allows the first row, and the second needs approvers. */
+const MIXED = [...rows('1'), { id: 'row-1', amount: '4', asset: 'ETH', to: ACME }];
 
 test("a row that waits for a peer's request is not shown as a problem", async () => {
-  const cluster = await start(PETTY);
-  const payments = rows('1', '4');
+  const cluster = await start();
+  const payments = MIXED;
   await cluster.run('alice', 'pay', { payments: [payments[1]] });
   await cluster.run('bob', 'pay', { payments });
   await cluster.pass(130_000);
@@ -627,8 +606,8 @@ test("a row that waits for a peer's request is not shown as a problem", async ()
 
 test('the rows of a call that need no approvers share the fate of the others, at any party', async () => {
   for (const decision of ['approved', 'rejected'] as const) {
-    const cluster = await start(PETTY);
-    const payments = rows('1', '4');
+    const cluster = await start();
+    const payments = MIXED;
     await cluster.run('alice', 'pay', { payments });
     await cluster.kill('alice');
     const [small] = (await cluster.run('charlie', 'pay', { payments })).payments;
@@ -666,13 +645,14 @@ test('a new or renamed rule pays no part of a file that exceeds its limit', asyn
     { ...petty, name: 'new', perDay: '1' },
     PAYROLL,
   ]);
-  assert.deepEqual([await stateOf(cluster, request), cluster.ledger.paid.length], ['waiting', 1]);
+  assert.deepEqual([await stateOf(cluster, request), cluster.ledger.paid.length], ['cancelled', 1]);
+  assert.equal(await waitingRequests(cluster, 'alice', 2), 1);
 });
 
 test('a file that is cut for its fees keeps the approvers of its sum', async () => {
   const [petty, payroll] = [PETTY[0]!, { ...PETTY[1], of: ['ann', 'bea'] }];
   const cluster = await start([petty, payroll]);
-  cluster.ledger.baseFee = 40n * GWEI;
+  cluster.ledger.baseFee = 60n * GWEI;
   await cluster.run('alice', 'pay', { payments: rows('1', '1') });
   for (const change of [
     () => {},
@@ -688,7 +668,7 @@ test('a file that is cut for its fees keeps the approvers of its sum', async () 
 
 test('the rest of a file keeps the tier of each asset in a speed-up, and at a party that gets only that rest', async () => {
   const cluster = await start([
-    RULES[0]!,
+    RULES[2]!,
     { ...PAYROLL, name: 'routine', perDay: '3' },
     { ...PAYROLL, including: 'cleo' },
   ]);
@@ -768,23 +748,16 @@ test('a part of a file shares no request with the same asset on another chain', 
     return { rows, isPart } as Piece<Row>;
   };
   for (const isPart of [false, true])
-    assert.equal(
-      requestsFor([piece(1, isPart), piece(10, false)], () => false).requests.length,
-      isPart ? 2 : 1,
-    );
+    assert.equal(requestsFor([piece(1, isPart), piece(10, false)], false).requests.length, isPart ? 2 : 1);
 });
 
-test('a waiting file fails if no rule allows its sum any more, and is paid if a looser rule does', async () => {
-  for (const [change, state] of [
-    [{ to: [`0x${'36'.repeat(20)}`] }, 'failed'],
-    [{ amount: '1.8' }, 'failed'],
-    [{ name: 'looser', approvals: 0 }, 'paid'],
-  ] as const) {
+test('a waiting file fails if no rule allows its sum any more', async () => {
+  for (const change of [{ to: [`0x${'36'.repeat(20)}`] }, { amount: '1.8' }]) {
     const cluster = await start(PETTY);
     await submit(cluster, rows('1', '1'));
     await install(cluster, [PETTY[0]!, { ...PETTY[1], ...change }]);
-    const { reason } = await cluster.reaches('alice', 'row-1', state);
-    if (state === 'failed') assert.match(reason!, /must allow the 2 USDC/);
+    const { reason } = await cluster.reaches('alice', 'row-1', 'failed');
+    assert.match(reason!, /must allow the 2 USDC/);
   }
 });
 

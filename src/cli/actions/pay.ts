@@ -169,11 +169,7 @@ function wrongRows(
 function planLines({ known, requests }: DryRun): string[] {
   const planned = requests.flatMap(({ payments }) => payments);
   const waiting = requests.filter(({ verdict }) => verdict.decision === 'waiting').length;
-  const open = known.filter(({ state }) => state === 'waiting');
-  const continued = open.filter(({ request }) => request !== undefined);
-  // These include the rows that are held because another row has failed. Repeating the file releases them.
-  const released = open.filter(({ request }) => request === undefined);
-  const when = continued.length === 0 ? 'now' : 'also';
+  const continued = known.filter(({ state }) => state === 'waiting');
   const approvals =
     waiting === 0 ? '' : `, for which approvers get ${waiting} request${waiting === 1 ? '' : 's'}`;
   return [
@@ -181,16 +177,11 @@ function planLines({ known, requests }: DryRun): string[] {
       ? []
       : [`Already submitted, and not paid twice: ${countOf(known.length)} (${tallyOf(known)})`]),
     ...skippedLines(known),
-    ...(planned.length + released.length === 0 ? ['Nothing is new'] : []),
+    ...(planned.length === 0 ? ['Nothing is new'] : []),
     ...(planned.length === 0 ? [] : [`New: ${countOf(planned.length)}${approvals}`]),
     ...totalLines(totalsOf(planned)),
     ...(continued.length === 0 ? [] : [`Continued: ${countOf(continued.length)}, which still waited`]),
     ...totalLines(totalsOf(continued)),
-    ...(released.length === 0
-      ? []
-      : [`Will ${when} be paid, without approval if the rules need none: ${countOf(released.length)}`]),
-    ...released.map((payment) => `  ${quotedId(payment.id)}: ${contentOf(payment)}`),
-    ...totalLines(totalsOf(released)),
   ];
 }
 

@@ -4,7 +4,6 @@
  * other approvers.
  */
 import { type EarlierRejection, earlierRejectionSchema } from '../../api/history-schemas.js';
-import type { PaymentTerms } from '../../storage/audit/fields.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 import { asksToPay, type LoggedPayments } from './earlier-requests.js';
 
@@ -64,10 +63,6 @@ export class EarlierRejections {
   forget(approved: LoggedPayments, isSigned: (row: number) => boolean): void {
     for (const [at, key] of tableKeys(approved).entries())
       if (isSigned(at) && this.#keys.delete(key)) this.#table.delete(key);
-  }
-
-  hasPayment(key: string, { content }: PaymentTerms): boolean {
-    return this.#keys.has(`${key} ${content}`);
   }
 
   /**

@@ -185,11 +185,14 @@ export class Initiator {
     const own = new OwnRequest(this.#chooser.quorumTracker(request), caller, clock.millis(), decisions, self);
     this.#own.set(id, own);
     this.#scheduler.add(own);
+    const expiry = expiryOf(request, this.#context);
+    // Right after a start, no party has answered, so naming those that have not would blame the wrong ones.
+    const hasExpiredWhileDown = paymentRequestOf(content) !== undefined && expiry <= clock.now().getTime();
     own.startTimer('expiry', () =>
-      callAtTime(clock, expiryOf(request, this.#context), lifetimeOf(request, settings), () =>
+      callAtTime(clock, expiry, lifetimeOf(request, settings), () =>
         own.endAfterAttempt({
           error:
-            this.#chooser.holdOf(own) === 'rows'
+            this.#chooser.holdOf(own) === 'rows' || hasExpiredWhileDown
               ? new MpcError('TIMEOUT', `the request ${id} has expired before all its payments could be paid`)
               : expired(own, this.#context, policyApprovals.waitsForPeople(request)),
           state: 'expired',

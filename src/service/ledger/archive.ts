@@ -18,6 +18,7 @@ export type Outcome = Pick<
   Payment,
   | 'state'
   | 'reason'
+  | 'cause'
   | 'approvers'
   | 'request'
   | 'nonce'

@@ -92,7 +92,7 @@ export async function moveToRetries(
     const given = failed ? failed.find((each) => each.id === id) : await findPayment(commands.payment, id);
     if (given?.state !== 'failed') return [];
     const { latest, retryId } = await attemptsOf(given, commands.payment);
-    const isSkipped = renew === 'uncancelled' && wasCancelledSingly(latest);
+    const isSkipped = renew === 'uncancelled' && latest.state === 'failed' && latest.cause === 'cancelled';
     const mayBeNew = renew !== 'none' && !isSkipped;
     if (mayBeNew && latest.state === 'failed' && mayCorrect(order, latest)) {
       order.id = retryId();
@@ -108,13 +108,6 @@ export async function moveToRetries(
   };
   return (await Promise.all(orders.map(move))).flat();
 }
-
-/**
- * Whether somebody has cancelled this payment by its id, before or after it was sent. The holders store only
- * the reason of a failure, and version 0.5 has used the same words.
- */
-const wasCancelledSingly = ({ state, reason = '' }: Payment): boolean =>
-  state === 'failed' && /^(it was cancelled|[^:]+ has cancelled it)(;|$)/.test(reason);
 
 const skippedText = ({ id }: Payment): string =>
   `${quotedId(id)} was cancelled, so the file does not retry it: delete its row, or retry that payment by itself`;

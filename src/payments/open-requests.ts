@@ -1,0 +1,251 @@
+/** Follows this party's payment requests until they end, and replaces those that can no longer pay. */
+
+import { AUTOMATIC_RULES } from '../approvals/rules/payment-rules.js';
+import { boundsOf } from '../core/clock.js';
+import { groupsOf } from '../core/collections.js';
+import type { Explanation, PaymentCause } from '../core/payment.js';
+import type { OwnRequest } from '../daemon/requests/own-request.js';
+import { paymentRequestOf } from '../daemon/validate-request.js';
+import { endWith } from './call-ends.js';
+import type { FeeWishes } from './fees.js';
+import type { Job, Jobs } from './jobs.js';
+import { type PaymentParts, TAKEOVER_MILLIS } from './parts.js';
+import { type Failure, failureOf } from './requests.js';
+import {
+  absenceOf,
+  appliesRules,
+  areSigners,
+  freezeAmong,
+  isByPeople,
+  signerOf,
+  signersOfRequest,
+} from './signers.js';
+import { grantOf, requestOf, type State } from './state.js';
+
+/** What a row has waited for, as its expiry names it. */
+const AWAITED: Readonly<Partial<Record<PaymentCause, string>>> = {
+  approval: 'it did not get enough approvals',
+  funds: 'it waited for funds',
+  fees: 'it waited for lower fees',
+  limit: 'it waited for a limit',
+  signer: 'it waited for a signer',
+  node: 'it waited for the node',
+  frozen: 'the key was frozen',
+  'would-revert': 'its transaction would have failed',
+};
+
+export class OpenRequests {
+  /** Called when an approved payment request has been held up for a while. */
+  held: (request: string, reason: string) => void = () => {};
+  readonly #parts: PaymentParts;
+  readonly #jobs: Jobs;
+  /** The open payment requests, each with the monotonic time since which it has been held up. */
+  readonly #watched = new WeakMap<OwnRequest, { heldSince?: number | undefined }>();
+  /** What last held up a row in that state. Its job forgets that when the approvals expire. */
+  readonly #obstacles = new WeakMap<State, PaymentCause>();
+
+  constructor(parts: PaymentParts, jobs: Jobs) {
+    this.#parts = parts;
+    this.#jobs = jobs;
+  }
+
+  /** Whether a job that needs nobody must wait for the rest of its call. */
+  waitsForCall(job: Job): boolean {
+    return this.#jobs
+      .ofAllCalls(job)
+      .some((other) => other.state.is === 'new' || (other.order.asked && !this.isApproved(other)));
+  }
+
+  /** Whether a payment has a payment request that all its signers approve at the moment. */
+  isApproved(job: Job): boolean {
+    const request = grantOf(job.state)?.asked?.request;
+    const { initiator } = this.#parts.service.daemon;
+    return (
+      request !== undefined &&
+      initiator.holdOf(request) === 'rows' &&
+      !this.#isOutdated(job) &&
+      !this.#lacksPeople(job)
+    );
+  }
+
+  /** Whether a change of the approval policy has voided the approvals of the job's request. */
+  #isOutdated({ state }: Job): boolean {
+    const { policy, paymentHash, signers } = grantOf(state)!.asked!;
+    const present = this.#parts.service.context.policyApprovals.file.policy;
+    const isSame =
+      paymentHash === undefined ? policy === present?.hash : paymentHash === present?.paymentHash;
+    return !isSame && appliesRules(this.#parts, signers);
+  }
+
+  /** Whether the signers have approved an asked payment by themselves, as after a change of their modes. */
+  #lacksPeople({ state, order }: Job): boolean {
+    const [parts, asked] = [this.#parts, grantOf(state)!.asked!];
+    const { initiator } = parts.service.daemon;
+    if (!order.asked || initiator.holdOf(asked.request) !== 'rows') return false;
+    const { without } = paymentRequestOf(initiator.find(asked.request)!.request.content)!;
+    return (
+      !(without.includes(AUTOMATIC_RULES) && appliesRules(parts, asked.signers)) && !isByPeople(parts, asked)
+    );
+  }
+
+  /** Fails the rows whose address is no longer listed, and replaces the requests that the policy has voided. */
+  applyPolicy(jobs: readonly Job[]): void {
+    const { policyApprovals } = this.#parts.service.context;
+    const { policy } = policyApprovals.file;
+    if (policy === undefined) return;
+    const unsigned = jobs.filter(({ state }) => state.is === 'new' || state.is === 'unsigned');
+    const voided = new Set<string>();
+    for (const job of unsigned) {
+      const { order, state } = job;
+      const request = requestOf(state);
+      // A request that has just ended may have been rejected, which must be the cause that its rows get.
+      if (request !== undefined && !this.#parts.service.daemon.durable.isOpen(request)) continue;
+      const wasListed = order.listed ?? order.payee !== undefined;
+      if (policy.names.has(order.to)) {
+        if (!wasListed) this.#jobs.change(job, { order: { ...order, listed: true } });
+      } else if (wasListed && !this.#mayLackPayee(job)) {
+        const reason = `its address ${order.to} was removed from the approval policy`;
+        this.#jobs.move(job, { is: 'failed', cause: 'payee-removed', reason });
+        if (request !== undefined) voided.add(request);
+      }
+    }
+    const asked = unsigned.filter(({ state }) => grantOf(state)?.asked);
+    for (const [job] of groupsOf(asked, ({ state }) => requestOf(state)!))
+      if (this.#isOutdated(job!)) voided.add(requestOf(job!.state)!);
+    for (const request of voided) this.askAgain(request, 'the approval policy has changed');
+  }
+
+  /** A party that takes a payment over may not yet have the policy that has added its payee. */
+  #mayLackPayee({ order }: Job): boolean {
+    const { self, policyApprovals } = this.#parts.service.context;
+    return order.party !== self && policyApprovals.isBehind(self);
+  }
+
+  /** Looks at the payment request of these jobs, which have no open signing. */
+  follow(jobs: readonly Job[]): void {
+    const { daemon, context } = this.#parts.service;
+    const [first] = jobs as [Job];
+    const asked = grantOf(first.state)?.asked;
+    // The end of another request of their call has just ended these rows.
+    if (asked === undefined) return;
+    const { request, signers } = asked;
+    const own = daemon.durable.isOpen(request) ? daemon.initiator.find(request) : undefined;
+    if (!daemon.durable.isOpen(request)) this.#ended(jobs);
+    if (own === undefined) return;
+    const watched = this.#watched.get(own) ?? this.#watch(own);
+    const { folders } = paymentRequestOf(own.request.content)!;
+    const lost = signers.find(
+      (name, at) => (signerOf(this.#parts, name)?.folder ?? folders[at]) !== folders[at],
+    );
+    if (lost !== undefined || jobs.some((job) => this.#lacksPeople(job))) {
+      this.askAgain(
+        request,
+        lost ? `the state folder of ${lost} has been replaced` : 'no person has approved it',
+      );
+      return;
+    }
+    const isApproved =
+      own.quorumTracker.approvals.has(context.self) &&
+      context.statements.decisions.approvalsOf(request).length > 0;
+    const common = freezeAmong(this.#parts, first.order.key, signers) ?? absenceOf(this.#parts, asked);
+    let reason: string | undefined;
+    for (const job of jobs) {
+      const obstacle =
+        (isApproved ? common : undefined) ?? (job.waitsSince === undefined ? undefined : job.obstacle);
+      const cause = obstacle?.cause ?? (daemon.initiator.holdOf(request) ? 'in-progress' : 'approval');
+      if (context.clock.now().getTime() < (job.stored.until ?? 0)) this.#obstacles.set(job.state, cause);
+      reason ??= obstacle?.reason;
+    }
+    watched.heldSince = isApproved && reason ? (watched.heldSince ?? context.clock.millis()) : undefined;
+    if (context.clock.millis() < (watched.heldSince ?? Infinity) + TAKEOVER_MILLIS) return;
+    watched.heldSince = Infinity;
+    this.held(request, reason!);
+  }
+
+  /**
+   * Replaces a payment request with a new one for its unsigned rows. Any holder may be a signer again. A
+   * request that has ended is left alone, because it may have been rejected.
+   */
+  askAgain(request: string, why: string, wishes?: FeeWishes): void {
+    if (!this.#parts.service.daemon.durable.isOpen(request)) return;
+    for (const job of this.#jobs.ofRequest(request))
+      if (job.state.is === 'unsigned') {
+        this.#jobs.move(job, { is: 'void' }, `${why}, so its payments are asked for again`, {
+          ...wishes,
+          refusedBy: undefined,
+        });
+        this.#jobs.tryAgain(job);
+      }
+  }
+
+  #watch(own: OwnRequest): { heldSince?: number | undefined } {
+    const wakeOnChange = async (): Promise<void> => {
+      while (!own.signal.aborted) {
+        await own.condition.next();
+        const [first] = this.#jobs.ofRequest(own.request.id);
+        for (const job of first ? this.#jobs.ofAllCalls(first) : []) this.#jobs.wake(job);
+      }
+    };
+    void wakeOnChange();
+    return this.#watched.set(own, {}).get(own)!;
+  }
+
+  /** The rows fail with their request, unless other rules or other signers may still allow them. */
+  #ended(jobs: readonly Job[]): void {
+    const [first] = jobs as [Job];
+    const failure = failureOf(this.#parts, requestOf(first.state)!);
+    // After a long outage, the end of the request may be forgotten.
+    if (failure?.cause === 'expired' || (this.#isLate(first) && (failure?.cause ?? 'error') === 'error')) {
+      for (const job of jobs) this.#jobs.move(job, { is: 'failed', ...this.#expiryOf(job) });
+      return;
+    }
+    const again = failure === undefined ? {} : this.#nextTry(first, failure);
+    if (again !== undefined) {
+      for (const job of jobs) this.#jobs.move(job, { is: 'void' }, '', again);
+      return;
+    }
+    const { cause, reason } = failure!;
+    for (const job of jobs)
+      if (cause !== 'rejected') this.#jobs.move(job, { is: 'failed', cause, reason });
+      // A rejection also holds against a peer that has taken over, and shows that people were asked.
+      else
+        this.#jobs.move(job, { is: 'cancelled', cause, reason }, reason, {
+          order: { ...job.order, asked: true },
+        });
+    if (cause === 'rejected')
+      endWith(this.#jobs, { order: first.order, cause, reason }, this.#jobs.ofAllCalls(first));
+  }
+
+  /** Returns undefined if another request would not help. Otherwise, it says which peers to pass over. */
+  #nextTry(
+    { state, order, stored }: Job,
+    { cause, error, refusal }: Failure,
+  ): { refusedBy?: string[] } | undefined {
+    const parts = this.#parts;
+    const { self, policyApprovals } = parts.service.context;
+    const { signers, policy } = grantOf(state)!.asked!;
+    if (cause === 'withdrawn' || refusal === 'person') return undefined;
+    if (
+      refusal !== 'operator' &&
+      (policy !== policyApprovals.file.policy?.hash || !areSigners(parts, order.key, signers))
+    )
+      return {};
+    const culprit = refusal && error.culprits.find((name) => name !== self);
+    if (!culprit) return undefined;
+    const refusedBy = [...(stored.refusedBy ?? []), culprit];
+    return signersOfRequest(parts, order.key, refusedBy, refusal === 'operator') && { refusedBy };
+  }
+
+  #isLate({ stored: { until = Infinity } }: Job): boolean {
+    return boundsOf(this.#parts.service.context.clock).settled >= until;
+  }
+
+  #expiryOf({ state }: Job): Explanation {
+    const obstacle = this.#obstacles.get(state);
+    const awaited = obstacle && AWAITED[obstacle];
+    return {
+      cause: 'expired',
+      reason: `its request has expired before all its payments could be paid${awaited ? `: ${awaited}` : ''}`,
+    };
+  }
+}

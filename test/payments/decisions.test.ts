@@ -1,0 +1,430 @@
+// Tests that what people have decided about a call lasts: a no (G5), and a yes.
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import type { OrderParams } from '#src/api/payment-schemas.js';
+import type { Payment, PaymentCause } from '#src/core/payment.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { causeOfOld } from '#src/payments/old-causes.js';
+import { assertAgreement, DaemonsWithKey } from '../support/daemons/daemons.js';
+import { ACME, PayingDaemons, paymentsPolicy, RESHARING_POLICY, RULES } from '../support/daemons/payments.js';
+import { ETHER, GWEI } from '../support/network/ledger.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));
+after(() => shared[Symbol.dispose]());
+
+const DAY = 86_400_000;
+const OTHER = `0x${'36'.repeat(20)}`;
+/** Up to 1 ETH needs nobody, and up to 10 ETH two approvers. Only an automatic rule allows the token. */
+const [SMALL, TOKEN, LARGE] = RULES as [object, object, object];
+
+const start = (rules = RULES, budgets?: readonly object[]): Promise<PayingDaemons> =>
+  PayingDaemons.start(shared, {
+    policy: paymentsPolicy(rules, budgets),
+    facts: true,
+    paymentTimeoutMillis: 7 * DAY,
+  });
+
+const row = (id: string, amount: string, asset = 'ETH', to = ACME): OrderParams => ({
+  id,
+  amount,
+  asset,
+  to,
+});
+
+const rowsOf = (count: number, amount: string, prefix = 'row'): OrderParams[] =>
+  Array.from({ length: count }, (_, at) => row(`${prefix}-${at}`, amount));
+
+const submit = async (
+  cluster: PayingDaemons,
+  self: string,
+  payments: OrderParams[],
+  file?: string,
+): Promise<Payment[]> => (await cluster.run(self, 'pay', { payments, file })).payments;
+
+const causesOf = (payments: readonly Payment[]): string => payments.map(({ cause }) => cause).join();
+
+async function has(
+  cluster: PayingDaemons,
+  self: string,
+  id: string,
+  cause: PaymentCause,
+  state = 'waiting',
+): Promise<Payment> {
+  let payment: Payment | undefined;
+  const isReached = async (): Promise<boolean> => {
+    payment = await cluster.get(self, id);
+    return payment.cause === cause && payment.state === state;
+  };
+  await cluster.passUntil(isReached, () => `${state} ${cause}: ${JSON.stringify(payment)}`, 5_000);
+  return payment!;
+}
+
+async function reject(cluster: PayingDaemons, payments: OrderParams[]): Promise<void> {
+  cluster.reject((await submit(cluster, 'alice', payments))[0]!.request!);
+  for (const { id } of payments) await has(cluster, 'alice', id, 'rejected', 'failed');
+}
+
+function install(cluster: PayingDaemons, rules = RULES, more: object = {}): void {
+  const text = JSON.stringify({ ...JSON.parse(paymentsPolicy(rules)), ...more });
+  for (const self of PARTIES) cluster.daemons.at(self).context.policyApprovals.install(text);
+}
+
+/** Starts charlie, which gets no copies of the claims that it has missed. */
+async function upWithoutCopies(cluster: PayingDaemons): Promise<void> {
+  cluster.dropsFrom('charlie', 'claims-wanted');
+  await cluster.up('charlie');
+}
+
+/** No rule allows the first two together. */
+const FILE = [row('large', '9.5'), row('small', '0.8'), row('token', '5', 'USDC')];
+
+test('all rows of a call go before people, and a rejection of any request fails them all for good', async () => {
+  const cluster = await start();
+  const payments = await submit(cluster, 'alice', FILE);
+  assert.equal(causesOf(payments), 'approval,approval,rest-of-file');
+  cluster.reject(payments[1]!.request!, 'bob');
+  for (const { id } of FILE)
+    await has(cluster, 'charlie', id, id === 'small' ? 'rejected' : 'file-rejected', 'failed');
+  for (const self of PARTIES) await submit(cluster, self, FILE);
+  await cluster.pass(20_000);
+  assert.deepEqual(cluster.ledger.offered, []);
+  const retries = await submit(
+    cluster,
+    'bob',
+    FILE.map((each) => ({ ...each, id: `${each.id}#2` })),
+  );
+  assert.equal(causesOf(retries), 'approval,approval,rest-of-file');
+  for (const { request } of retries.slice(0, 2)) cluster.approve(request!);
+  for (const { id } of retries) await cluster.reaches('bob', id, 'paid');
+  await assertAgreement(cluster.daemons, true);
+});
+
+test('small rows take no room in a limit from those that need approvers', async () => {
+  const cluster = await start([SMALL, { ...LARGE, perDay: '10' }]);
+  assert.equal(causesOf(await submit(cluster, 'alice', [FILE[1]!, FILE[0]!])), 'rest-of-file,approval');
+});
+
+test('a repeat at another party ends the rows that a lost leader has left, and pays no added row', async () => {
+  const cluster = await start();
+  const [large] = await submit(cluster, 'alice', FILE);
+  await cluster.kill('alice');
+  cluster.reject(large!.request!, 'bob');
+  await cluster.reaches('bob', 'large', 'failed');
+  const payments = [...FILE, row('added', '0.1'), row('added token', '1', 'USDC')];
+  const { requests } = await cluster.run('charlie', 'pay-dry-run', { payments });
+  assert.deepEqual(
+    requests.map(({ verdict }) => verdict.decision),
+    ['waiting', 'rejected'],
+  );
+  for (const _ of [1, 2]) {
+    await submit(cluster, 'charlie', payments);
+    for (const id of ['small', 'token', 'added token'])
+      await has(cluster, 'charlie', id, 'file-rejected', 'failed');
+    await cluster.pass(10_000);
+    await has(cluster, 'charlie', 'added', 'approval');
+  }
+  assert.deepEqual(cluster.ledger.offered, []);
+});
+
+test('rows that are added to a waiting file share its fate, also after a restart', async () => {
+  const cluster = await start();
+  const [large] = await submit(cluster, 'alice', [FILE[0]!]);
+  assert.equal(causesOf(await submit(cluster, 'alice', FILE)), 'approval,approval,rest-of-file');
+  await cluster.kill('alice');
+  cluster.reject(large!.request!, 'bob');
+  await cluster.reaches('bob', 'large', 'failed');
+  await cluster.up('alice');
+  for (const { id } of FILE.slice(1)) await has(cluster, 'alice', id, 'file-rejected', 'failed');
+});
+
+test('a row that needs nobody fails when no approval is coming, and not when one of several rows is cancelled', async () => {
+  const cluster = await start();
+  await submit(cluster, 'alice', [row('a', '2'), row('b', '2'), FILE[2]!]);
+  assert.equal((await cluster.run('bob', 'cancel-payment', { id: 'a' })).payment.cause, 'cancelled');
+  await cluster.pass(10_000);
+  await has(cluster, 'alice', 'token', 'rest-of-file');
+  await cluster.run('bob', 'cancel-payment', { id: 'b' });
+  await has(cluster, 'alice', 'token', 'withdrawn', 'failed');
+});
+
+test('a retry needs people at a party that was down, if it is corrected, and after a cancelled retry', async () => {
+  const cluster = await start();
+  await cluster.kill('charlie');
+  await reject(cluster, rowsOf(3, '0.9'));
+  await upWithoutCopies(cluster);
+  assert.equal((await cluster.pay('charlie', 'row-0#2', '0.9')).cause, 'approval');
+  assert.equal((await cluster.pay('alice', 'row-1#2', '0.1')).cause, 'approval');
+  await cluster.run('alice', 'cancel-payment', { id: 'row-1#2' });
+  const third = await cluster.pay('bob', 'row-1#3', '0.1');
+  assert.equal(third.cause, 'approval');
+  cluster.approve(third.request!);
+  await cluster.reaches('bob', 'row-1#3', 'paid');
+  await cluster.pay('bob', 'row-1#4', '0.2');
+  await cluster.reaches('bob', 'row-1#4', 'paid');
+});
+
+test('a retry keeps the approvers of its sum, unless a row of its call has changed', async () => {
+  const cluster = await start([
+    { ...LARGE, name: 'routine', amount: '3' },
+    { ...LARGE, including: 'cleo' },
+  ]);
+  await reject(cluster, [row('a', '1'), row('b', '9')]);
+  const rulesFor = async (...payments: OrderParams[]): Promise<string[]> =>
+    (await cluster.run('bob', 'pay-dry-run', { payments })).requests.flatMap(({ verdict }) =>
+      verdict.rules.flatMap(({ rule, state }) => (state === 'waits' ? rule : [])),
+    );
+  assert.deepEqual(await rulesFor(row('a#2', '1')), ['large']);
+  assert.deepEqual(await rulesFor(row('a#2', '1'), row('b#2', '0.9')), ['routine', 'large']);
+});
+
+test('a party that has missed the request learns from the holders that people were asked', async () => {
+  const cluster = await start();
+  await cluster.kill('charlie');
+  await submit(cluster, 'alice', rowsOf(2, '0.9'));
+  await cluster.kill('alice');
+  await upWithoutCopies(cluster);
+  await cluster.pay('charlie', 'row-0', '0.9');
+  await cluster.pass(45_000);
+  await has(cluster, 'charlie', 'row-0', 'approval');
+});
+
+test('no later automatic rule pays an asked row or its retry, and a new id is advised', async () => {
+  const cluster = await start([{ ...SMALL, to: '@payees' }, LARGE]);
+  const { request } = await cluster.pay('alice', 'a', '0.5', { to: OTHER });
+  install(cluster, [{ ...SMALL, to: '@payees' }, LARGE], { lists: { payees: [ACME, OTHER] } });
+  await cluster.pass(10_000);
+  assert.equal((await has(cluster, 'alice', 'a', 'approval')).request, request);
+  install(cluster, [SMALL], { lists: { payees: [ACME, OTHER] } });
+  assert.match((await has(cluster, 'alice', 'a', 'denied', 'failed')).reason!, /under a new id$/);
+  const payments = [row('a#2', '0.5', 'ETH', OTHER), row('b', '0.1')];
+  await assert.rejects(submit(cluster, 'bob', payments), { code: 'REJECTED', hint: /under a new id$/ });
+  const { verdict } = (await cluster.run('bob', 'pay-dry-run', { payments })).requests[0]!;
+  assert.match(`${verdict.decision} ${verdict.hint}`, /^rejected .*under a new id$/);
+  assert.equal(causesOf(await submit(cluster, 'bob', [payments[0]!])), 'denied');
+  assert.deepEqual(cluster.ledger.offered, []);
+});
+
+test('what an operator has rejected is not paid by a quorum that asks nobody', async () => {
+  const cluster = await PayingDaemons.start(shared, { policy: undefined as never, isManual: true });
+  const { waiting } = cluster.daemons.at('bob');
+  await cluster.kill('charlie');
+  await cluster.pay('alice', 'rent');
+  await cluster.up('charlie', { isManual: false });
+  waiting.reject(waiting.waiting[0]!);
+  await has(cluster, 'alice', 'rent', 'rejected', 'failed');
+  assert.equal((await cluster.pay('alice', 'rent#2')).cause, 'approval');
+  assert.equal(waiting.waiting.length, 1);
+  await cluster.kill('bob');
+  await cluster.up('bob', { isManual: false });
+  await has(cluster, 'alice', 'rent#2', 'denied', 'failed');
+});
+
+test('one command withdraws a file at any party, by its name or its id, and cancels its sent rows', async () => {
+  const cluster = await start();
+  const { ledger } = cluster;
+  ledger.isAutomatic = false;
+  const [large] = await submit(cluster, 'alice', FILE, 'run.csv');
+  cluster.approve(large!.request!);
+  await cluster.reaches('alice', 'large', 'sent');
+  const [later] = await submit(cluster, 'alice', rowsOf(2, '2'), 'run.csv');
+  const withdraw = async (file: string, client?: string): Promise<Payment[]> =>
+    (await cluster.run('bob', 'cancel-file', { file }, { client })).payments;
+  await assert.rejects(withdraw('ran.csv'), { code: 'USAGE', message: /^no payments/ });
+  await assert.rejects(withdraw('run.csv'), { code: 'USAGE', hint: new RegExp(later!.file!.id) });
+  cluster.daemons.at('bob').clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
+  await assert.rejects(withdraw(later!.file!.id, 'shop'), { code: 'FORBIDDEN' });
+  assert.equal(causesOf(await withdraw(later!.file!.id)), 'withdrawn,withdrawn');
+  assert.equal(causesOf((await withdraw('run.csv')).slice(1)), 'withdrawn,withdrawn');
+  await cluster.passUntil(() => ledger.pool.every(({ to }) => to !== ACME), 'the cancellation');
+  ledger.mine();
+  ledger.finalise();
+  await has(cluster, 'charlie', 'large', 'cancelled', 'failed');
+});
+
+test('with feesPerFile, fees cut a call only if 125% of the base fee does not fit, and a cut names the field', async () => {
+  const payments = rowsOf(6, '1');
+  const rule = { ...LARGE, fee: '0.001', feesPerDay: '0.0018' };
+  const cluster = await start([rule]);
+  const tried = async (): Promise<string[]> =>
+    (await cluster.run('alice', 'pay-dry-run', { payments })).requests.map(({ verdict }) =>
+      String(verdict.warnings),
+    );
+  assert.match((await tried())[1]!, /add `feesPerFile` to the rule "large"/);
+  install(cluster, [{ ...rule, feesPerDay: '1', feesPerFile: '0.0016' }]);
+  await cluster.pass(5_000);
+  assert.match((await tried())[1]!, /raise `feesPerFile`/);
+  install(cluster, [{ ...rule, feesPerDay: '1', feesPerFile: '0.0018' }]);
+  await cluster.pass(5_000);
+  assert.deepEqual(await tried(), ['undefined']);
+  // The ceilings are now far above the day's limit, which the first rows must not use up.
+  install(cluster, [{ ...rule, feesPerFile: '1' }]);
+  await cluster.pass(5_000);
+  cluster.approve((await submit(cluster, 'alice', payments))[0]!.request!);
+  for (const { id } of payments) await cluster.reaches('alice', id, 'paid');
+  await assertAgreement(cluster.daemons, true);
+});
+
+test("a payment leaves room for its cancellation within the rule's fee", async () => {
+  const cluster = await start([{ ...LARGE, fee: '0.001' }]);
+  const { ledger } = cluster;
+  [ledger.isAutomatic, ledger.baseFee] = [false, 24n * GWEI];
+  cluster.approve((await cluster.pay('alice', 'mistake', '2')).request!);
+  await cluster.reaches('alice', 'mistake', 'sent');
+  await cluster.run('alice', 'cancel-payment', { id: 'mistake' });
+  await cluster.passUntil(() => ledger.pool.some(({ to }) => to !== ACME), 'the cancellation');
+});
+
+test('an approved file waits as a whole for funds, a budget or a limit, and goes once a row is cancelled', async () => {
+  const budgets = [{ name: 'month', assets: [{ chain: 1, asset: 'ETH' }], perMonth: '9' }];
+  const cases: [() => Promise<PayingDaemons>, PaymentCause, RegExp][] = [
+    [() => start([LARGE]), 'funds', /these payments need 6\.000\d+ ETH/],
+    [
+      () => start([LARGE], budgets),
+      'limit',
+      /budget "month" has 5 ETH left, and the 3 payments .* need 6 ETH$/,
+    ],
+    [() => start([{ ...LARGE, perDay: '9' }]), 'limit', /limit of the rule "large" has 5 ETH left/],
+    [() => start([{ ...LARGE, feesPerDay: '0.0011' }]), 'limit', /limit for fees/],
+  ];
+  for (const [begin, cause, reason] of cases) {
+    const cluster = await begin();
+    const held: string[] = [];
+    cluster.at('alice').payments.onHeld((_, text) => held.push(text));
+    const [first] = await submit(cluster, 'alice', rowsOf(3, '2'));
+    cluster.approve((await cluster.pay('alice', 'invoice', '4')).request!);
+    await cluster.reaches('alice', 'invoice', 'paid');
+    if (cause === 'funds') cluster.ledger.funds.coin = 9n * ETHER;
+    cluster.approve(first!.request!);
+    await cluster.pass(60_000);
+    await has(cluster, 'alice', 'row-0', cause);
+    assert.match(held.join(), reason);
+    assert.equal(cluster.ledger.paid.length, 1);
+    await cluster.run('bob', 'cancel-payment', { id: 'row-1' });
+    for (const id of ['row-0', 'row-2'])
+      assert.equal((await cluster.reaches('alice', id, 'paid')).request, first!.request);
+  }
+});
+
+test('of two files that are approved at once and do not both fit, one is paid whole', async () => {
+  const cluster = await start([{ ...LARGE, fee: '0.0005', feesPerFile: '1', perDay: '7' }]);
+  const files = [
+    await submit(cluster, 'alice', rowsOf(4, '1', 'a')),
+    await submit(cluster, 'alice', rowsOf(4, '1', 'b')),
+  ];
+  for (const [first] of files) cluster.approve(first!.request!);
+  await cluster.pass(60_000);
+  assert.equal(cluster.ledger.paid.length, 4);
+});
+
+test('a file does not wait as a whole for a limit that is smaller than it', async () => {
+  const cluster = await start([{ ...LARGE, feesPerDay: '0.002' }]);
+  const [first] = await submit(cluster, 'alice', rowsOf(3, '2'));
+  cluster.ledger.baseFee = 30n * GWEI;
+  cluster.approve(first!.request!);
+  await cluster.reaches('alice', 'row-0', 'paid');
+  await has(cluster, 'alice', 'row-2', 'limit');
+});
+
+test('a new payee keeps the approvals, and undoing a change of the rules does not revive them', async () => {
+  for (const isUndone of [false, true]) {
+    const cluster = await start();
+    const { request } = await cluster.pay('alice', 'large', '5');
+    cluster.ledger.baseFee *= 1_000n;
+    cluster.approve(request!);
+    await has(cluster, 'alice', 'large', 'fees');
+    cluster.ledger.baseFee /= 1_000n;
+    if (isUndone) install(cluster, [TOKEN, LARGE]);
+    install(cluster, RULES, { lists: { payees: [ACME, OTHER] } });
+    await cluster.pass(20_000);
+    const payment = await cluster.get('alice', 'large');
+    assert.deepEqual(
+      [payment.state, payment.request === request],
+      isUndone ? ['waiting', false] : ['paid', true],
+    );
+  }
+});
+
+test('removing an address fails its rows under any rule, and the rest are asked again', async () => {
+  for (const rule of [LARGE, { ...LARGE, to: '@payees' }]) {
+    const cluster = await start([rule]);
+    install(cluster, [rule], { lists: { payees: [ACME, OTHER] } });
+    await cluster.pass(5_000);
+    const [first] = await submit(cluster, 'alice', [row('kept', '2'), row('gone', '2', 'ETH', OTHER)]);
+    install(cluster, [rule]);
+    await has(cluster, 'bob', 'gone', 'payee-removed', 'failed');
+    const { request } = await has(cluster, 'alice', 'kept', 'approval');
+    assert.notEqual(request, first!.request);
+    cluster.approve(request!);
+    await cluster.reaches('alice', 'kept', 'paid');
+  }
+});
+
+test('a higher threshold asks again, and fails nothing', async () => {
+  const cluster = await PayingDaemons.start(shared, { policy: RESHARING_POLICY });
+  const { request } = await cluster.pay('alice', 'approved', '5');
+  await cluster.pay('bob', 'open', '4');
+  cluster.ledger.baseFee *= 1_000n;
+  cluster.approve(request!);
+  await has(cluster, 'alice', 'approved', 'fees');
+  await cluster.reshare('alice', PARTIES, 3);
+  cluster.ledger.baseFee /= 1_000n;
+  for (const id of ['approved', 'open']) {
+    cluster.approve((await has(cluster, 'alice', id, 'approval')).request!);
+    await cluster.reaches('alice', id, 'paid');
+  }
+});
+
+test('every party names a signer that is away', async () => {
+  const cluster = await start();
+  await cluster.pay('alice', 'large', '5');
+  await cluster.kill('bob');
+  for (const self of ['alice', 'charlie'])
+    assert.match((await has(cluster, self, 'large', 'signer')).reason!, /^waits for bob/);
+});
+
+test('a payment that has expired unsigned says so, also if all daemons were down', async () => {
+  for (const days of [8, 60]) {
+    const cluster = await start();
+    const { request } = await cluster.pay('alice', 'approved', '5');
+    await submit(cluster, 'alice', FILE);
+    cluster.ledger.baseFee *= 1_000n;
+    cluster.approve(request!);
+    await has(cluster, 'alice', 'approved', 'fees');
+    for (const self of PARTIES) await cluster.kill(self);
+    cluster.clock.pass(days * DAY);
+    cluster.ledger.baseFee /= 1_000n;
+    for (const self of PARTIES) await cluster.up(self);
+    for (const id of ['approved', 'large'])
+      assert.match(
+        (await has(cluster, 'bob', id, 'expired', 'failed')).reason!,
+        /has expired before all its payments could be paid$/,
+      );
+    assert.match((await cluster.reaches('bob', 'token', 'failed')).reason!, /has expired/);
+    for (const self of PARTIES) {
+      const { requests } = await cluster.run(self, 'history', {});
+      assert.deepEqual(
+        requests.map(({ state }) => state),
+        ['expired', 'expired', 'expired'],
+      );
+      assert.doesNotMatch(JSON.stringify(requests), /no connection|did not approve/);
+    }
+  }
+});
+
+test("the sentences of earlier versions get their cause, whatever people's own words say", () => {
+  const causes: Record<string, PaymentCause> = {
+    'rejected by ann: "bob has cancelled it"': 'rejected',
+    'bob refused the request: rejected by ann': 'rejected',
+    'bob refused the request: ann has cancelled it': 'denied',
+    'The recipient is not allowed. It is denied by the approval policy: closest rule "a"': 'denied',
+    'the operator of alice has cancelled it': 'cancelled',
+    'it was cancelled; that counts once block 7 is final': 'cancelled',
+    'ann has cancelled its request': 'withdrawn',
+    'the request 0a has waited too long: it did not get enough approvals': 'expired',
+    'its transaction has reverted': 'reverted',
+    'the journal has lost the request': 'error',
+  };
+  for (const [reason, cause] of Object.entries(causes)) assert.equal(causeOfOld(reason), cause, reason);
+});
