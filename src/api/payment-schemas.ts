@@ -1,7 +1,7 @@
 /** The schemas of the commands for payments. They are part of the table in `schemas.ts`. */
 import { z } from 'zod';
-import { type FileProgress, PAYMENT_STATES, type Payment } from '../core/payment.js';
-import { causeField, paymentIdField as id } from '../party/payment-fields.js';
+import { type FileProgress, PAYMENT_STATES, type Payment, type PaymentCause } from '../core/payment.js';
+import { paymentIdField as id } from '../party/payment-fields.js';
 import { fileNameField, noteField } from '../party/request-fields.js';
 import { DRY_RUN_COMMANDS } from './dry-run-schemas.js';
 
@@ -17,6 +17,10 @@ export const MAX_LISTED_PAYMENTS = 100;
 const party = z.string();
 const text = z.string().optional();
 const chain = z.int().min(1);
+/** This is no closed list, because a client must accept the causes that a later daemon adds. */
+const cause = (z.string() as z.ZodType<PaymentCause>)
+  .optional()
+  .describe('a code for `reason`, such as `rejected`');
 
 /** `key` may be left out if the caller has only one key that signs Ethereum transactions. */
 const account = {
@@ -63,7 +67,7 @@ export const paymentSchema = z.strictObject({
   id: z.string(),
   state: z.enum(PAYMENT_STATES),
   reason: text,
-  cause: causeField.optional(),
+  cause,
   key: z.string(),
   keyName: text,
   path: text,
@@ -99,7 +103,7 @@ export const paymentSchema = z.strictObject({
       state: z.enum(['waiting', 'sent', 'failed']),
       request: text,
       reason: text,
-      cause: causeField.optional(),
+      cause,
     })
     .optional(),
 }) satisfies z.ZodType<Payment>;

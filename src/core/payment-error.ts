@@ -51,6 +51,9 @@ const UNPAID = [
   },
 ] as const;
 
+/** The reason of a denial has its remedy, and a mere retry would be denied again. */
+const DENIED_HINT = 'nothing was paid under this id, and it cannot be used again';
+
 /** Returns `UNDECIDED` if one of the payments is undecided, or else `REJECTED` if one has failed. */
 export function unpaidError(payments: readonly Payment[]): PaymentError | undefined {
   for (const { state, code, verb, hint } of UNPAID) {
@@ -59,7 +62,11 @@ export function unpaidError(payments: readonly Payment[]): PaymentError | undefi
     const reason = payment.reason === undefined ? '' : `: ${legible(payment.reason, 1000)}`;
     const more = others.length === 0 ? '' : `, like ${others.length} more`;
     const message = `payment ${quotedId(payment.id)} ${verb}${more}${reason}`;
-    return new PaymentError(code, message, { hint, payment, payments });
+    return new PaymentError(code, message, {
+      hint: payment.cause === 'denied' ? DENIED_HINT : hint,
+      payment,
+      payments,
+    });
   }
   return undefined;
 }

@@ -7,7 +7,6 @@ import type { PaymentCause } from '../core/payment.js';
 /** An approver's or a hook's own words can contain any of these, so each pattern begins at the start. */
 const OLD_REASONS: readonly (readonly [RegExp, PaymentCause])[] = [
   [/^(\S+ refused the request: )?rejected by /, 'rejected'],
-  [/^[^:]+ has cancelled it(s request)?, but it may have been paid/, 'lost-ids'],
   [/^(it was cancelled|[^:]+ has cancelled it)(;|$)/, 'cancelled'],
   [/^[^:]+ has cancelled its request/, 'withdrawn'],
   [/^(it has expired|the request \w+ has (expired|waited too long))/, 'expired'],

@@ -23,6 +23,7 @@ import { type CostedOrder, type Funds, feeText, fundsFor, lackOf } from './funds
 import { type Job, type Jobs, pause, tagOf, unlessFailing } from './jobs.js';
 import { type PaymentParts, TICK_MILLIS } from './parts.js';
 import { assetKeyOf, isDenied } from './plan.js';
+import { cancellableCap } from './replacement-drafts.js';
 import { clientOf, isAllowed, largestFitting, requestFor, verdictOn } from './requests.js';
 import { coverageOf, type OpenRows, openRowsOf } from './shortfall.js';
 import { hasHook, isByPeople } from './signers.js';
@@ -377,7 +378,7 @@ function feesOf({ job, gas, usual, headroom }: ReadyRow, percent: bigint): Fees 
     headroom === undefined ? undefined : gas * (capOf(feesAt(usual, LOW_CAP, tip)) + headroom),
     ruleFee === undefined
       ? undefined
-      : gas * larger(priceOf(usual, tip), ((BigInt(ruleFee) / gas - 1n) * 8n) / 9n),
+      : gas * larger(priceOf(usual, tip), cancellableCap(BigInt(ruleFee), gas)),
   ];
   return limits.reduce((fees, most) => within(fees, gas, most), feesAt(usual, percent, tip));
 }

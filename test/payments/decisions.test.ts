@@ -5,6 +5,7 @@ import { after, test } from 'node:test';
 import type { OrderParams } from '#src/api/payment-schemas.js';
 import type { Payment, PaymentCause } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { nameOf } from '#src/daemon/claims/claim.js';
 import { causeOfOld } from '#src/payments/old-causes.js';
 import { assertAgreement, DaemonsWithKey } from '../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RESHARING_POLICY, RULES } from '../support/daemons/payments.js';
@@ -188,6 +189,36 @@ test('a party that has missed the request learns from the holders that people we
   await cluster.pay('charlie', 'row-0', '0.9');
   await cluster.pass(45_000);
   await has(cluster, 'charlie', 'row-0', 'approval');
+});
+
+test('a payment that comes to need people keeps them at a holder that knows only its first claim', async () => {
+  const cluster = await start([{ ...SMALL, perDay: '1' }, LARGE]);
+  await cluster.pay('alice', 'late', '0.6', { maxFee: '0.00001' });
+  await cluster.pay('alice', 'first', '0.6');
+  await cluster.reaches('alice', 'first', 'paid');
+  await cluster.kill('charlie');
+  assert.equal((await cluster.run('alice', 'speed-up-payment', { id: 'late' })).payment.cause, 'approval');
+  await cluster.kill('alice');
+  await upWithoutCopies(cluster);
+  cluster.clock.pass(2 * DAY);
+  await cluster.pay('charlie', 'late', '0.6');
+  await cluster.pass(45_000);
+  await has(cluster, 'charlie', 'late', 'approval');
+});
+
+test('a promise tells its leader of a sum and of people that the leader does not know of', async () => {
+  const cluster = await start();
+  await cluster.kill('charlie');
+  await submit(cluster, 'alice', rowsOf(2, '0.9'));
+  await upWithoutCopies(cluster);
+  const name = nameOf({ key: cluster.key, path: '', id: 'row-0' });
+  const known = cluster.daemons.at('bob').daemon.claims.store.get(name)!;
+  const { claims } = cluster.daemons.at('charlie').daemon;
+  const order = { ...known.order, sum: undefined, asked: undefined };
+  claims.store.put({ ...known, order }, 'alice');
+  await claims.lead([{ order }]);
+  const { asked, sum } = claims.store.get(name)!.order;
+  assert.deepEqual([asked, sum], [true, known.order.sum]);
 });
 
 test('no later automatic rule pays an asked row or its retry, and a new id is advised', async () => {

@@ -153,7 +153,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a payment over a budget goes to approvers',
-    file: 'payments/plan',
+    file: 'payments/call-plan',
     edits: [['isPart || pieces.some(isDenied)', 'isPart']],
     test: 'payments/budgets',
     named: 'a used-up budget denies',

@@ -48,7 +48,7 @@ export const mutants: readonly Mutant[] = [
     name: 'the retry of a file revives a cancelled row',
     file: 'service/payment-file/checks',
     test: 'payments/ids',
-    edits: [[' && wasCancelledSingly(latest)', ' && false']],
+    edits: [["latest.cause === 'cancelled'", 'false']],
     named: 'skips a cancelled row',
   },
   {

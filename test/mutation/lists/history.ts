@@ -94,13 +94,6 @@ export const mutants: readonly Mutant[] = [
     named: 'a rejection that comes too late',
   },
   {
-    name: 'the retry of a rejected row needs nobody',
-    file: 'payments/orders',
-    edits: [['return isRejected ?', 'return false ?']],
-    test: 'payments/ids',
-    named: 'the unchanged retry of a rejected row',
-  },
-  {
     name: 'a signed row gets no warning when its id is repeated',
     file: 'daemon/history/row-states',
     edits: [['rows.find(id, payment.id) !== undefined', 'false']],

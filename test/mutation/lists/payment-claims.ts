@@ -133,25 +133,11 @@ export const mutants: readonly Mutant[] = [
     named: 'not announced as a foreign',
   },
   {
-    name: 'the rest of a withdrawn file is paid without approvers',
-    file: 'payments/jobs',
-    edits: [['this.stored.isWithdrawn === true &&', 'false &&']],
-    test: 'payments/requests',
-    named: 'a repeated row of a withdrawn file',
-  },
-  {
     name: 'file: a part is planned without the rows that a peer leads',
     file: 'payments/asking',
     edits: [[" || state.is === 'watching'", '']],
     test: 'payments/requests',
     named: 'still need the approvers of the whole file',
-  },
-  {
-    name: 'file: two parties pass a withdrawn row back and forth',
-    file: 'payments/leading',
-    edits: [['!job.isHeld &&', '']],
-    test: 'payments/requests',
-    named: 'back and forth',
   },
   {
     name: 'the cancellation of a request misses its withdrawn successor',
