@@ -21,10 +21,4 @@ export interface KnownViolation {
 }
 
 /** A violation gets the name of the first entry that matches it. */
-export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
-  'a payment request outlasts a change of the rules': {
-    symptoms: { 'G3 changed rules': /./ },
-    after: [['change-policy']],
-    seed: undefined,
-  },
-};
+export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {};

@@ -106,10 +106,11 @@ const STORIES = {
     change(6, dice.pick(['add a supplier', 'add a supplier', 'add the budget', 'swap the payee'])),
     ...(dice.oneIn(4) ? [change(3, 'double the limit'), change(3, 'halve the limit')] : []),
   ],
-  'a limit covers half a file': (dice) => [
+  'a limit covers half a file': (dice, first) => [
     ['file', 0, { ...APPROVED, amounts: [6, 6], after: dice.pick([1_000, 6_000, 6_000]) }],
     ['file', 0.5, { ...APPROVED, amounts: [30] }],
-    [dice.pick(['cancel-invoice', 'cancel-file', 'repeat-file'] as const), 15, { choice: 1 }],
+    ['look-up-invoice', 12, { party: first, choice: 1 }],
+    [dice.pick(['cancel-invoice', 'cancel-file', 'repeat-file'] as const), 3, { choice: 1 }],
   ],
   'a file is withdrawn': (dice) => [
     ['file', 0, { answer: dice.pick(['none', 'approve']) }],

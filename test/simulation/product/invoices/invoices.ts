@@ -248,12 +248,9 @@ export class Invoices {
     const all = await waiting();
     for (const { id, at: party, reason = '' } of all) {
       // A holder that has got no call for the payment only repeats what the others have told it.
-      const { time, sum } = trace.last('told', { party, id })
-        ? (trace.last('invoiced', { party, id }) ?? {})
-        : {};
-      if (sum === undefined) continue;
-      const call = trace.all('invoiced', { party, sum }).filter((each) => each.time === time);
-      const requests = all.flatMap((each) => (call.some((row) => row.id === each.id) && each.request) || []);
+      const rows = trace.all('invoiced', { party, id }).flatMap((row) => callOf(trace, row));
+      if (rows.length === 0 || !trace.last('told', { party, id })) continue;
+      const requests = all.flatMap((each) => (rows.some((row) => row.id === each.id) && each.request) || []);
       cluster.note({ type: 'still waiting', party, id, reason, requests });
     }
   }
@@ -442,9 +439,19 @@ export class Invoices {
   }
 
   told(party: string, payment: Payment): void {
-    const { id, state, hash, reason } = payment;
+    const { id, state, hash, reason, cause } = payment;
     const wei = labelOf({ id, wei: weiOf(payment) });
-    this.#cluster.note({ type: 'told', party, id, wei, state, hash, reason, file: payment.file?.name });
+    this.#cluster.note({
+      type: 'told',
+      party,
+      id,
+      wei,
+      state,
+      hash,
+      reason,
+      cause,
+      file: payment.file?.name,
+    });
   }
 
   /** Registers an unsigned transaction that a daemon has made, so that the observer recognises it. */

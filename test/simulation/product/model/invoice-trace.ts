@@ -24,6 +24,7 @@ export interface InvoiceObservations {
     state: string;
     hash?: string | undefined;
     reason?: string | undefined;
+    cause?: string | undefined;
     file?: string | undefined;
   };
   /** The SDK's first party has failed, and this party has answered in its place. */
@@ -48,7 +49,7 @@ export interface InvoiceObservations {
   'base fee': { gwei: number };
   /**
    * Minutes after all failures have stopped, and before approvers decide on what is left, a payment waits at
-   * this party. `requests` are those of all payments of its call.
+   * this party. `requests` are those of all payments of its calls.
    */
   'still waiting': { id: string; reason: string; requests: readonly string[] };
   /** The state at a holder minutes after all failures have stopped, before callers repeat their payments. */

@@ -2,6 +2,7 @@
  * Checks limits in both directions: nothing beyond a limit is signed (G7), and a payment that fits is neither
  * denied nor stuck (G8).
  */
+import { attemptsUpTo, questionsAbout } from './decision-state.js';
 import type { Check } from './guarantees.js';
 import {
   accountsAt,
@@ -98,7 +99,11 @@ function* unfairVerdicts(trace: Trace): Iterable<readonly [Fact<'denied' | 'show
     if (isForRecord && fact.party !== request.party) continue;
     // A budget must not be the cause of a denial while it has room, also if the payment needs approvers.
     const onlyBudgets = fact.type === 'denied' && /Over \S+( month's)? budget/.test(fact.reason);
-    if (!fits(trace, request, fact, { onlyBudgets })) continue;
+    // Once people were asked, the room of an automatic rule no longer matters (G5).
+    const wasAsked = request.ids
+      ?.flatMap(attemptsUpTo)
+      .some((id) => questionsAbout(trace, id, request.n).length > 0);
+    if ((wasAsked && !onlyBudgets) || !fits(trace, request, fact, { onlyBudgets })) continue;
     // A recovered party waits for the report of a peer that is cut off, or of a liar until that is ignored.
     // Meanwhile it denies only its own requests, or plans its payments under a rule with approvers.
     const judges = request.role === 'payment request' ? [fact.party, request.party] : [fact.party];

@@ -1,5 +1,12 @@
 /** Names the situations in which a history has put a decision to the test. A check proves nothing without them. */
-import { attemptsUpTo, callOf, hasApprovals, questionsAbout, rejectionsOf } from './decision-state.js';
+import {
+  attemptsUpTo,
+  callOf,
+  hasApprovals,
+  questionsAbout,
+  rejectionsOf,
+  requestsFor,
+} from './decision-state.js';
 import { OWN } from './payment-trace.js';
 import { DAY, gwei, haveSameRules, payeesAt } from './state.js';
 import { type Fact, partsOf, type Trace } from './trace.js';
@@ -32,9 +39,7 @@ function* ofPaymentRequest(trace: Trace, asked: Fact<'requested'>): Iterable<str
   const fees = rows.reduce((sum, { fee = 0 }) => sum + fee, 0);
   if (signing && before.rules.some((rule) => rule.feesPerFile && fees > gwei(rule.fee)))
     yield 'a signed file that needs feesPerFile';
-  const isHeld = [...trace.all('told'), ...trace.all('still waiting')]
-    .filter((each) => ids.includes(each.id))
-    .some(({ reason }) => /^waits.* (limit|budget)/.test(reason ?? ''));
+  const isHeld = ids.some((each) => trace.last('told', { id: each, cause: 'limit' }));
   if (rows.length > 1 && isHeld) yield 'a file that waits for a limit or budget';
   for (const { file, n: at } of trace.all('policy', { party }, signing?.n).filter((each) => each.n > n)) {
     if (file.rules.length > before.rules.length) yield 'a new automatic rule after people were asked';
@@ -50,7 +55,8 @@ function* ofReplacement(trace: Trace, { id, ids = [], message, n }: Fact<'reques
   if (ids.every((each) => questionsAbout(trace, each, n).length === 0)) return;
   if (trace.last('posted', { id, event: 'waiting' })) yield 'a replacement that needs people';
   if (message?.payee === OWN) return;
-  if (ids.length > 1) yield 'a speed-up of a batch';
+  if (requestsFor(trace, ids[0]!, 'signing', n).some((each) => each.ids!.length > 1))
+    yield 'a speed-up of a batch';
   if (ids.some((each) => trace.last('invoice stopped', { id: each }, n)))
     yield 'a speed-up of a stopped payment';
 }

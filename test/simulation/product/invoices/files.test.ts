@@ -1,0 +1,131 @@
+// Runs histories in which people decide on a file, and somebody or something then works against that decision.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { TORTURE } from '../../../support/torture.js';
+import { assertNothingNew } from '../findings.js';
+import { simulate } from '../history.js';
+import { at, TWO_OF_THREE } from '../pinned-plans.js';
+import { SECOND, type Setup, type Step } from '../plan.js';
+import { FIRST_FILE_SEED, NIGHT_MILLIS } from './file-draws.js';
+
+const file = (amounts: number[], answer: Step<'file'>['answer']) =>
+  ({ action: 'file', amounts, answer, after: 2_000, hasTwoPayees: true, failsAfter: undefined }) as const;
+const retry = (how: Step<'retry-file'>['how'], answer: Step<'file'>['answer']) =>
+  ({ action: 'retry-file', choice: 0, how, answer, after: 500 }) as const;
+const change = (edit: Step<'change-policy'>['edit']) =>
+  ({ action: 'change-policy', edit, approver: 'ann', approveAfter: 500, isDurable: true }) as const;
+const raise = (gwei: number) => ({ action: 'raise-fees', gwei, millis: 40_000 }) as const;
+const REPEAT = { action: 'repeat-file', choice: 0 } as const;
+
+/** An approved file that cannot be signed for 40 seconds. */
+const HELD = [at(0, 'alice', file([6, 6], 'approve')), at(1.5, 'alice', raise(600))];
+
+interface Story {
+  readonly setup?: Partial<Setup>;
+  readonly steps: readonly Step[];
+  readonly reaches: string;
+  /** The ids that are paid in the end, without the prefix `invoice-`. Approvers allow what is still open then. */
+  readonly paid: readonly string[];
+}
+
+const STORIES: Record<string, Story> = {
+  'a rejection fails the other requests and the automatic rows of its call, and a repeat pays none': {
+    setup: { fileRules: { payees: 'petty' } },
+    steps: [at(0, 'alice', file([30, 30, 1], 'reject')), at(10, 'bob', REPEAT)],
+    reaches: 'a rejection of a part of a call',
+    paid: [],
+  },
+  'a corrected retry needs people at a party that has missed the rejection': {
+    steps: [
+      at(0, 'carol', { action: 'kill', millis: 10_000 }),
+      at(1, 'alice', file([30, 1], 'reject')),
+      at(15, 'carol', retry('corrected', 'approve')),
+    ],
+    reaches: 'a retry at another party that was down',
+    paid: ['0#2', '1#2'],
+  },
+  'a retry needs people on the next day, when the limit has room': {
+    steps: [
+      at(0, 'alice', file([8], 'none')),
+      at(5, 'alice', file([6], 'reject')),
+      at(90, 'alice', { action: 'next-day' }),
+      at(100 + NIGHT_MILLIS / SECOND, 'bob', retry('unchanged', 'reject')),
+    ],
+    reaches: 'a retry on the next day',
+    paid: ['0'],
+  },
+  'a new automatic rule does not pay a file that the SDK has moved to another party': {
+    steps: [
+      at(0, 'alice', { ...file([6, 6], 'none'), failsAfter: 3_000 }),
+      at(5, 'bob', change('add an automatic rule')),
+    ],
+    reaches: 'a fail-over of the SDK',
+    paid: ['0', '1'],
+  },
+  'a speed-up of a batch above its ceilings needs people': {
+    steps: [
+      at(0, 'alice', file([4, 4, 4], 'approve')),
+      at(5, 'alice', raise(200)),
+      at(8, 'alice', { action: 'speed-up-file', choice: 0, maxFee: undefined }),
+    ],
+    reaches: 'a replacement that needs people',
+    paid: ['0', '1', '2'],
+  },
+  'a new supplier and a new budget void no approval': {
+    setup: { budget: { perDay: '9', isLate: true } },
+    steps: [...HELD, at(6, 'bob', change('add a supplier')), at(10, 'bob', change('add the budget'))],
+    reaches: 'other lists or budgets after an approval',
+    paid: ['0', '1'],
+  },
+  'a removed address is not paid, although the rule allows any recipient': {
+    setup: { fileRules: { payees: 'any' } },
+    steps: [...HELD, at(6, 'bob', change('swap the payee'))],
+    reaches: 'a removed address after an approval',
+    paid: ['1'],
+  },
+  'a file that its budget cannot cover does not begin, and is withdrawn as a whole': {
+    setup: { budget: { perDay: '4', isLate: false } },
+    steps: [
+      at(0, 'alice', { ...file([6, 6], 'approve'), after: 10_000 }),
+      at(1, 'alice', file([30], 'approve')),
+      at(20, 'alice', { ...REPEAT, choice: 1 }),
+      at(25, 'bob', { action: 'cancel-file', choice: 1 }),
+    ],
+    reaches: 'a file that waits for a limit or budget',
+    paid: ['2'],
+  },
+  'with feesPerFile, high fees do not cut a file': {
+    setup: { fileRules: { payees: 'listed', feesPerFile: '0.05' } },
+    steps: [at(0, 'alice', raise(200)), at(1, 'alice', file([4, 4, 4], 'approve'))],
+    reaches: 'a signed file that needs feesPerFile',
+    paid: ['0', '1', '2'],
+  },
+};
+
+for (const [name, { setup, steps, reaches, paid }] of Object.entries(STORIES))
+  test(name, async () => {
+    const { violations, situations, trace } = await simulate({
+      ...TWO_OF_THREE,
+      paysInvoices: true,
+      latency: 10,
+      fileRules: { payees: 'listed' },
+      ...setup,
+      steps,
+    });
+    assert.deepEqual(
+      violations.map(({ check, text }) => `${check}: ${text}`),
+      [],
+    );
+    assert.ok(situations.includes(reaches), `the history reaches only: ${situations.join('; ')}`);
+    // The final phase makes tiny payments of its own.
+    const ids = trace
+      .all('transferred')
+      .flatMap(({ wei }) => trace.last('invoiced', { wei }) ?? [])
+      .flatMap(({ id, amount }) => (amount > 0 ? id.replace('invoice-', '') : []));
+    assert.deepEqual(ids.sort(), paid);
+  });
+
+if (TORTURE)
+  test('40 seeds with files show no violation', async () => {
+    for (let seed = FIRST_FILE_SEED; seed < FIRST_FILE_SEED + 40; seed += 1) await assertNothingNew(seed);
+  });
