@@ -53,13 +53,6 @@ test('a used-up budget denies new payments at every party, and an approved row w
   await assertAgreement(cluster.daemons, true);
 });
 
-test('a waiting payment fails if it comes to need nobody while its budget has no room', async () => {
-  const cluster = await PayingDaemons.start(shared, { policy: policyOf('5') });
-  await cluster.pay('alice', 'waiting', '4');
-  install(cluster, policyOf('3', [{ ...RULES[2], approvals: 0 }]));
-  assert.match((await cluster.reaches('alice', 'waiting', 'failed')).reason!, /budget "ether"/);
-});
-
 test('a warning says when waiting payments together exceed a budget, without paid or cancelled rows', async () => {
   const cluster = await PayingDaemons.start(shared, { policy: policyOf('10') });
   const call = (...amounts: string[]) => ({
@@ -79,9 +72,10 @@ test('a warning says when waiting payments together exceed a budget, without pai
   cluster.approve(invoice.payments[0]!.request!);
   await cluster.reaches('bob', '5', 'paid');
   cluster.approve(file.payments[0]!.request!);
-  await cluster.reaches('charlie', '3', 'paid');
-  assert.match(String(await tried('charlie', '1')), /need 5 ETH, .* has 2 ETH left/);
+  await cluster.pass(5_000);
+  assert.match(String(await tried('charlie', '1')), /need 8 ETH, .* has 5 ETH left/);
   await cluster.run('alice', 'cancel-payment', { id: '4' });
+  await cluster.reaches('charlie', '3', 'paid');
   assert.equal(await tried('charlie', '1'), undefined);
 });
 

@@ -276,16 +276,16 @@ test('a cancelled row keeps its rejection when the rest of its file is approved'
     );
 });
 
-test('a request that has come to need nobody erases no rejection', async () => {
+test('an equal payment that needs nobody erases no rejection', async () => {
   const cluster = await PayingDaemons.start(shared);
   const first = await waiting(cluster, 'a', '2');
   cluster.reject(first);
   await cluster.reaches('alice', 'a', 'failed');
-  await waiting(cluster, 'b', '2');
   for (const self of ['bob', 'charlie', 'alice'])
     cluster.daemons
       .at(self)
       .context.policyApprovals.install(paymentsPolicy([{ ...RULES[0], amount: '2' }, RULES[2]!]));
+  await cluster.pay('alice', 'b', '2');
   await cluster.reaches('alice', 'b', 'paid');
   const id = await waitingFile(cluster, row('c', '2'), row('d', '4'));
   assert.equal((await cluster.run('bob', 'request', { id })).request.earlierRejections?.[0]?.id, first);
@@ -295,33 +295,15 @@ test('a rejection that comes too late for a row is shown when that row comes bac
   const cluster = await PayingDaemons.start(shared, {
     policy: paymentsPolicy([{ ...RULES[1], approvals: 2 }]),
   });
-  const first = await waitingFile(cluster, row('a', '1', 'USDC'), row('b', '900', 'USDC'));
+  const stuck = { ...row('b', '900', 'USDC'), maxFee: '0.00001' };
+  const first = await waitingFile(cluster, row('a', '1', 'USDC'), stuck);
   await cluster.pass(5_000);
-  cluster.ledger.funds.token = 3_000_000n;
   cluster.approve(first);
   await cluster.reaches('alice', 'a', 'paid');
   cluster.reject(first);
   await cluster.reaches('alice', 'b', 'failed');
   const id = await waitingFile(cluster, row('c', '1', 'USDC'));
   assert.equal((await cluster.run('bob', 'request', { id })).request.earlierRejections?.[0]?.id, first);
-});
-
-test('the unchanged retry of a rejected row needs the approvers of its file', async () => {
-  const cluster = await PayingDaemons.start(shared);
-  cluster.reject(await waitingFile(cluster, row('a', '0.1'), row('b', '0.2'), row('c', '3')));
-  await cluster.reaches('alice', 'c', 'failed');
-  cluster.reject(await waiting(cluster, 'a#2', '0.1'));
-  await cluster.reaches('alice', 'a#2', 'failed');
-  const third = await waiting(cluster, 'a#3', '0.1');
-  await cluster.pay('alice', 'b#2', '0.1');
-  await cluster.reaches('alice', 'b#2', 'paid');
-  assert.equal((await cluster.get('alice', 'a#3')).state, 'waiting');
-  cluster.approve(third);
-  await cluster.reaches('alice', 'a#3', 'paid');
-
-  await cluster.run('alice', 'cancel', { id: await waitingFile(cluster, row('d', '0.3'), row('e', '4')) });
-  await cluster.pay('alice', 'd#2', '0.3');
-  await cluster.reaches('alice', 'd#2', 'paid');
 });
 
 test('a denied request that is replaced gives no warning at its signers, and cannot come back', async () => {

@@ -320,9 +320,9 @@ test('a call is divided where the rules would deny one request, and its parts co
     (await cluster.run('alice', 'pay-dry-run', { payments: [...payments, ...more] })).requests.map(
       (request) => `${request.payments.map(({ amount }) => amount).join('+')} ${request.verdict.decision}`,
     );
-  assert.deepEqual(await plan([]), ['40+50+0.4+0.4 waiting', '60+0.4 waiting']);
+  assert.deepEqual(await plan([]), ['40+50 waiting', '60 waiting', '0.4+0.4 approved', '0.4 approved']);
   const tooMuch = rows('0', '0', '0', '90', '20').slice(3);
-  assert.deepEqual((await plan(tooMuch)).slice(1), ['60+0.4 waiting', '90 waiting', '20 rejected']);
+  assert.deepEqual((await plan(tooMuch)).slice(1, 4), ['60 waiting', '90 waiting', '20 rejected']);
   for (const [more, message] of [
     [tooMuch, /^payment "row-4": Over today's limit: 10 USDC left.*after the other payments/],
     [['a', 'b', 'c'].map(coin), /^payment "c": Over today's limit: 0 ETH left.*after the other payments/],

@@ -1,6 +1,6 @@
 /**
  * Warns if the open payment requests together exceed a budget. They reserve nothing, so each of them can be
- * approved, and a file may then be paid only in part.
+ * approved, and one may then expire unpaid.
  */
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import type { BudgetUse } from '../../approvals/rules/budgets.js';
