@@ -74,7 +74,8 @@ function rejectedAttemptOf({ claims }: Daemon, { key, path, id: retry }: Payment
     const name = nameOf({ key, path, id });
     const binding = chosenOf(unlessFileFails(() => claims.store.get(name)));
     if (binding === undefined || !('closed' in binding)) break;
-    if (binding.cause === 'rejected') return { id, request: binding.request, reason: binding.closed };
+    if (binding.cause === 'rejected' || binding.cause === 'file-rejected')
+      return { id, request: binding.request, reason: binding.closed };
     id = attemptBefore(id);
   }
   return [];

@@ -222,7 +222,7 @@ test('a payroll is uploaded, approved on a phone, listed and exported', { skip: 
   await page.getByText(`0 of ${LARGE_FILE} paid`).waitFor();
   assert.match(
     await run('bob', 'payments', 'cancel', '--file', join(folder, 'bonus.csv'), '--wait'),
-    /"jan-0", /,
+    /^Withdrawn: "jan-0", /m,
   );
   assert.deepEqual(faults, []);
 

@@ -10,9 +10,11 @@ import { preview } from '#src/endpoints/console/sections/uploads.js';
 import type { DecodedItem } from '#src/party/operation.js';
 import { termsOf } from '#src/party/payment-fields.js';
 import { headingOf, rowsOfRequest } from '#src/payments/review.js';
+import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { takenOverAmong } from '#src/service/ledger/takeovers.js';
 import { findRequest, listRequests } from '#src/service/open-requests.js';
 import { PaymentConsoles } from '../../support/approvals/payment-consoles.js';
+import { decisionAt } from '../../support/approvals/people.js';
 import { assertAgreement, DaemonsWithKey, nobody } from '../../support/daemons/daemons.js';
 import { ACME } from '../../support/daemons/payments.js';
 import { ETHER } from '../../support/network/ledger.js';
@@ -116,9 +118,15 @@ async function partlyPaid() {
   const payments = ['1', '2', '5'].map((amount) => ({ id: `row-${amount}`, amount, asset: 'ETH', to: ACME }));
   const [{ request: id = '' }] = (await cluster.run('alice', 'pay', { payments })).payments as [Payment];
   await cluster.pass(10_000);
-  cluster.ledger.funds.coin = (3n * ETHER) / 2n;
+  // A request begins only with funds for all its rows, so the others first wait because they would revert.
+  cluster.ledger.fails = (method, [call]) =>
+    method === 'eth_estimateGas' && BigInt((call as { value?: string }).value ?? 0) > ETHER
+      ? new NodeRefusal(3, 'execution reverted', undefined)
+      : undefined;
   approve(id);
   await cluster.reaches('charlie', 'row-1', 'paid');
+  cluster.ledger.funds.coin = (3n * ETHER) / 2n;
+  cluster.ledger.fails = () => undefined;
   return { consoles, cluster, id };
 }
 
@@ -343,15 +351,18 @@ test('a file that is sent again shows all that it can pay, and approvers see tha
   const { valid } = findRequest(service.daemon, 'alice', request)!;
   assert.deepEqual(headingOf(service, valid)!.file, { name: 'a.csv', others: 1 });
   cluster.reject(request);
-  await cluster.reaches('alice', 'big', 'failed');
+  await cluster.reaches('alice', 'small', 'failed');
   const csv = ['id,to,amount,asset', ...payments.map((row) => Object.values(row).join())].join('\n');
   const input = { key: cluster.key, name: 'a.csv', content: btoa(csv) };
   const shown = await preview({ service, input, person: 'ann', user: nobody() } as never);
   assert.ok('rows' in shown);
   assert.deepEqual(
     [shown.rows.map(({ id }) => id).sort(), shown.totals[0]!.amount, shown.known.map(({ id }) => id)],
-    [['added', 'small'], '0.91', ['big']],
+    [['added'], '0.01', ['big', 'small']],
   );
+  const { request: id } = await cluster.pay('alice', 'small#2', '2');
+  const retry = (await cluster.run('alice', 'request', { id, limits: true })).request;
+  assert.match(String(retry.paymentWarnings), /retry of "small", after a rejection: .*"big".*ann/);
 });
 
 test("the page gets a payee's name with its look-alike letters escaped", () => {
@@ -425,4 +436,27 @@ test('a request stays listed while one of its rows is not taken over, with the s
     requests[0]!.fees.map(({ maxFee, feeAsset }) => [unitsOf(maxFee), feeAsset]),
     [[unitsOf(rows[0]!.maxFee) + unitsOf(rows[1]!.maxFee), 'ETH']],
   );
+});
+
+test('approvers of a retry see who rejected it and why, also if it was corrected', async () => {
+  const { consoles, cluster } = await start();
+  const { request: id = '' } = await cluster.pay('alice', 'rent', '5');
+  const alice = cluster.daemons.at('alice');
+  alice.context.statements.decide(
+    id,
+    decisionAt(alice, 'ann', id, { decision: 'rejected', reason: 'a typo' }),
+  );
+  await cluster.reaches('charlie', 'rent', 'failed');
+  const shownFor = async (retry: string, amount: string, to = ACME) => {
+    const { request } = await cluster.pay('bob', retry, amount, { to });
+    await cluster.pass(5_000);
+    const [shown] = (await consoles.stateAt('charlie', 'bea', request)).requests;
+    await cluster.run('bob', 'cancel-payment', { id: retry });
+    return shown!;
+  };
+  const WARNING = /^this is a retry of "rent", after a rejection: .*ann.*a typo/;
+  assert.match(String((await shownFor('rent#2', '0.5')).paymentWarnings), WARNING);
+  assert.match(String((await shownFor('rent#3', '5', `0x${'12'.repeat(20)}`)).paymentWarnings), WARNING);
+  const { earlierRejections, paymentWarnings } = await shownFor('rent#4', '5');
+  assert.deepEqual([earlierRejections?.[0]?.reason, paymentWarnings], ['a typo', undefined]);
 });

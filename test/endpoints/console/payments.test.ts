@@ -348,6 +348,26 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   await daemons.stop('bob');
   await page.getByText('signer bob is away').waitFor();
   await look(page, 'away');
+
+  // A takeover needs three parties, so the test edits the state that the page polls.
+  await page.route(/\/state\b/, async (route) => {
+    const json = await route
+      .fetch()
+      .then((response) => response.json())
+      .catch(() => undefined);
+    if (json?.state === undefined) return;
+    const { requests, find } = json.state;
+    Object.assign(json.state, { takenOver: requests, requests: find === '' ? [] : requests, waiting: 0 });
+    await route.fulfill({ json });
+  });
+  await page.reload();
+  await page.getByText('1 earlier request was taken over').click();
+  await look(page, 'taken-over');
+  await page.getByRole('link', { name: /^The request \w+ of bob/ }).click();
+  await page.getByText('Address and details').waitFor();
+  assert.deepEqual(await page.locator('.decide button').allInnerTexts(), ['Reject…']);
+  await look(page, 'taken-over-request');
+  await page.unrouteAll({ behavior: 'ignoreErrors' });
   await ann.goTo('Payments');
 
   const { keyId } = await daemons.call('alice', 'public-key', { key: 'treasury' });

@@ -78,7 +78,7 @@ export class Ledger implements SharedNode {
   /** Returns another node for the calls that it is to answer, as behind a load balancer. */
   divert: (method: string, params: readonly unknown[]) => Ledger | undefined = () => undefined;
   /** Returns an error for the calls that are to fail. */
-  fails: (method: string) => Error | undefined = () => undefined;
+  fails: (method: string, params: readonly unknown[]) => Error | undefined = () => undefined;
 
   static readonly DOWN = new MpcError('UNREACHABLE', 'the node of chain 1 cannot be reached (ECONNREFUSED)');
 
@@ -96,7 +96,7 @@ export class Ledger implements SharedNode {
   async call(method: string, ...params: readonly unknown[]): Promise<unknown> {
     this.calls.push(method);
     await new Promise(setImmediate);
-    const error = this.fails(method);
+    const error = this.fails(method, params);
     if (error !== undefined) throw error;
     return (this.divert(method, params) ?? this).answer(method, params);
   }

@@ -5,7 +5,6 @@ import { badge, button, buttons, notice, quiet, type Tone } from './components.j
 import { type DomContent, element } from './elements.js';
 import { money, recipient, roundedFee, totalText } from './money.js';
 import { addressOf } from './page.js';
-import { ORIGINAL_STANDS } from './send.js';
 import { readable } from './text.js';
 import { capital, count, fact, list, time } from './words.js';
 
@@ -127,7 +126,6 @@ function replacementNotice({ replacement }: ShownPayment): DomContent {
     `The ${kind === 'cancel' ? 'cancellation' : 'speed-up'} ${progress}`,
     reason && [': ', readable(reason)],
     '. ',
-    state === 'failed' ? `${ORIGINAL_STANDS} ` : undefined,
     request && requestLink(request, 'Open its request'),
   );
 }

@@ -198,7 +198,7 @@ const item = (request: ConsoleRequest, state: ConsoleState): HTMLElement =>
     element(
       'div',
       { class: 'decide' },
-      progressLine(request),
+      isTakenOver(request, state) ? undefined : progressLine(request),
       mayDecide(state) ? decisions(request, state) : undefined,
     ),
   );
