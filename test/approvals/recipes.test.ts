@@ -2,7 +2,6 @@
 // allow. The JSON is read from the pages. A section that shows a rule or a budget must have an entry here.
 // The page on rules builds one policy, so each of its sections is added on top of those before it.
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { inspect } from 'node:util';
 import { firstDraft } from '#src/approvals/authoring/draft.js';
@@ -11,30 +10,22 @@ import { evaluateTest } from '#src/approvals/authoring/samples.js';
 import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { Authenticator, CONSOLES, policyFile } from '../support/approvals/approvals.js';
+import {
+  ACME,
+  addressOf,
+  applySection,
+  DEFAULTS,
+  type Draft,
+  type Fields,
+  objectsIn,
+  RULES,
+  SAFE,
+  SECTIONS,
+  STEPS,
+  VARIABLES,
+} from '../support/approvals/manual-rules.js';
 
-const DOCS = new URL('../../../docs/', import.meta.url);
-const RULES = 'approvals/rules.md';
-
-/** The text of each section, by its page and heading. */
-const SECTIONS = new Map<string, string>(
-  readdirSync(DOCS, { recursive: true, encoding: 'utf8' })
-    .filter((page) => page.endsWith('.md'))
-    .flatMap((page) =>
-      readFileSync(new URL(page, DOCS), 'utf8')
-        .split(/^##+ /m)
-        .map((text) => [`${page}: ${text.split('\n')[0]}`, text] as const),
-    ),
-);
-
-const DEFAULTS = `${RULES}: The default rules`;
-/** The steps and further recipes of the page on rules, in their order. */
-const STEPS = Array.from(
-  readFileSync(new URL(RULES, DOCS), 'utf8').matchAll(/^### (.+)/gm),
-  ([, title]) => `${RULES}: ${title}`,
-);
-
-const addressOf = (byte: string): string => `0x${byte.repeat(20)}`;
-const [ACME, STRANGER] = [addressOf('35'), addressOf('66')];
+const STRANGER = addressOf('66');
 const [BITCOIN_PAYEE, BITCOIN_STRANGER] = [
   'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4',
   'bc1qar0srrr7xfkvy5l643lydnw9re59gtzzwf5mdq',
@@ -43,42 +34,6 @@ const [SOLANA_PAYEE, MINT] = [
   '9WzDXwBbmkg8ZTbNMqUxvQRAyrZzDsGYdLVL9zYtAWWM',
   'EPjFWdd5AufqSSqeM2qN1xzybapC8G4wEGGkZwyTDt1v',
 ];
-const SAFE = '0x849D52316331967b6fF1198e5E32A0eB168D039d';
-/** The shell variables of the guides. */
-const VARIABLES = { ACME, SAFE, WETH: addressOf('41'), DAI: addressOf('42'), ROUTER: addressOf('43') };
-
-type Fields = Record<string, unknown>;
-type Draft = Fields & { rules: Fields[]; lists: Record<string, unknown[]> };
-
-/** Returns the objects that a section shows: rules, or other parts of a policy in an object around them. */
-function objectsIn(section: string): Fields[] {
-  const blocks = SECTIONS.get(section)!.matchAll(/^```json\n(.*?)^```|^cat >rules\.json <<END\n(.*?)^END/gms);
-  return [...blocks].flatMap(([, json, file]) => {
-    if (json === undefined) {
-      const text = file!.replace(/\$(\w+)/g, (_, name: keyof typeof VARIABLES) => VARIABLES[name]);
-      const { rules, lists = {}, chains = [], tokens = [], contracts = [] } = JSON.parse(text);
-      return [{ lists, chains, tokens, contracts }, ...rules];
-    }
-    return JSON.parse(json.startsWith('{') ? `[${json.replaceAll('}\n{', '},{')}]` : `[{${json}}]`);
-  });
-}
-
-function add(draft: Draft, section: string): void {
-  for (const [at, fields] of objectsIn(section).entries())
-    if ('operation' in fields || 'kind' in fields) {
-      // Some pages show only the conditions of a rule.
-      const rule = { name: `conditions ${at}`, operation: 'sign', approvals: 2, ...fields };
-      draft.rules = [...draft.rules.filter(({ name }) => name !== rule.name), rule];
-    } else if ('including' in fields || 'approvals' in fields) {
-      const named = draft.rules.filter(({ name }) => SECTIONS.get(section)!.includes(`\`${name}\``));
-      for (const rule of named) Object.assign(rule, fields);
-    } else {
-      const joined = (name: string): unknown[] => [draft[name] ?? [], fields[name] ?? []].flat();
-      const lists = { ...draft.lists, ...(fields.lists as object) };
-      Object.assign(draft, fields, { lists, budgets: joined('budgets'), contracts: joined('contracts') });
-    }
-}
-
 function defaultDraft(): Draft {
   const { people, tokens } = policyFile();
   people.dora = { passkeys: [{ ...new Authenticator().passkey }] };
@@ -460,7 +415,7 @@ for (const [section, { allows, waits = [], denies, warns = [] }] of Object.entri
     const draft = defaultDraft();
     for (const step of STEPS.includes(section) ? STEPS.slice(0, STEPS.indexOf(section) + 1) : [section]) {
       const { needs = [], edit } = RECIPES[step]!;
-      for (const name of [step, ...needs]) add(draft, name);
+      for (const name of [step, ...needs]) applySection(draft, name);
       edit?.(draft, SECTIONS.get(step)!);
     }
     const warnings = [...warningsOf(readApprovalPolicy(JSON.stringify(draft), section))];

@@ -10,6 +10,7 @@ import { DaemonProcesses } from '../daemons/daemon-processes.js';
 import { clusterFolders } from '../processes/cluster-folder.js';
 import { until } from '../until.js';
 import { Authenticator } from './approvals.js';
+import { callConsole, signIn } from './console-calls.js';
 
 const PARTIES = ['alice', 'bob'] as const;
 type Party = (typeof PARTIES)[number];
@@ -102,19 +103,11 @@ export class Team {
 
   /** Sends an HTTP request to a console, as the console's web page does. */
   call(party: Party, path: string, session = '', params?: object): Promise<Response> {
-    return fetch(this.origins[party] + path, {
-      method: params === undefined ? 'GET' : 'POST',
-      headers: { authorization: `Bearer ${session}` },
-      body: params === undefined ? null : JSON.stringify(params),
-    });
+    return callConsole(this.origins[party], path, session, params);
   }
 
   /** Signs an approver in without a browser, and returns the session secret. */
-  async session(party: Party, person: string): Promise<string> {
-    const asked = await this.call(party, '/sign-in-challenge', '', { person });
-    const { ticket, challenge } = (await asked.json()) as { ticket: string; challenge: string };
-    const proof = this.people.get(person)!.sign(challenge, { origin: this.origins[party] });
-    const opened = await this.call(party, '/sign-in', '', { person, ticket, ...proof });
-    return ((await opened.json()) as { session: string }).session;
+  session(party: Party, person: string): Promise<string> {
+    return signIn(this.origins[party], person, this.people.get(person)!);
   }
 }

@@ -12,6 +12,13 @@ const MONTH = 30 * 24 * 60 * MINUTE;
 
 const PRELOAD = `--import=${import.meta.resolve('./shifted-date.js')}`;
 
+/** Sets the date of this process, and of those that it starts later, to `millis` after the real date. */
+export function shiftDate(millis: number): void {
+  process.env[SHIFT] = String(millis);
+  const { NODE_OPTIONS = '' } = process.env;
+  if (!NODE_OPTIONS.includes(PRELOAD)) process.env.NODE_OPTIONS = `${NODE_OPTIONS} ${PRELOAD}`;
+}
+
 /**
  * Sets the date of this process and of its child processes to ten minutes after the last record in the audit
  * log `log`. Also gives the cluster in `cwd` new certificates that are valid both then and today, because TLS
@@ -20,9 +27,7 @@ const PRELOAD = `--import=${import.meta.resolve('./shifted-date.js')}`;
 export async function goBackTo(log: string, cwd: string): Promise<void> {
   const { time } = JSON.parse(readFileSync(log, 'utf8').trimEnd().split('\n').at(-1)!);
   const [then, now] = [Date.parse(time) + 10 * MINUTE, RealDate.now()];
-  process.env[SHIFT] = String(then - now);
-  const { NODE_OPTIONS = '' } = process.env;
-  if (!NODE_OPTIONS.includes(PRELOAD)) process.env.NODE_OPTIONS = `${NODE_OPTIONS} ${PRELOAD}`;
+  shiftDate(then - now);
 
   const validity = {
     notBefore: new Date(Math.min(then, now) - MONTH),
