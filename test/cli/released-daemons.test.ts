@@ -36,7 +36,7 @@ async function prepare(name: string): Promise<DaemonProcesses> {
 const present = `daemons-${RELEASE}`;
 const releases = new Set(readdirSync(FIXTURES).filter((name) => name.startsWith('daemons-')));
 if (IS_RECORDING) releases.add(present);
-const between = [...releases].slice(1, -1);
+const latest = [...releases].at(-1);
 
 /**
  * Releases kept a copy of each peer's spend totals after a loss. Theirs were empty, so each peer is heard.
@@ -93,8 +93,8 @@ for (const release of releases)
         assert.deepEqual(fieldsOf(answer, await daemons.call('alice', name as CommandName, params)), answer);
     });
 
-    // The short form continues the requests of only the oldest and the latest release.
-    if (!TORTURE && between.includes(release)) return;
+    // The short form continues the requests of only the latest release.
+    if (!TORTURE && release !== latest) return;
 
     test('completes interrupted signings with the stored partial signatures, in both schemes', async () => {
       await daemons.startAll();

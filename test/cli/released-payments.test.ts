@@ -23,6 +23,7 @@ import { FIXTURES, IS_RECORDING, RELEASE } from '../support/released/released-fo
 import { fieldsOf } from '../support/released/same-fields.js';
 import { restoreState } from '../support/released/state-folders.js';
 import { goBackTo, returnToToday } from '../support/released/then.js';
+import { TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';
 
 const makeFolder = clusterFolders();
@@ -62,7 +63,8 @@ for (const release of releases)
       }
       await daemons.startAll();
     });
-    after(() => {
+    after(async () => {
+      await daemons.stopAll();
       node[Symbol.dispose]();
       returnToToday();
     });
@@ -78,6 +80,9 @@ for (const release of releases)
       assert.equal((await pay(daemons, 'charlie', 'rejected')).state, 'failed');
     });
 
+    // The short form continues the payments of 0.5 here, and those of 0.6 in upgraded-payments.test.ts.
+    if (!TORTURE && release === 'payments-0.6.0') return;
+
     test('sends a payment again, and keeps all approvals except those of an unsigned payment of 0.5', async () => {
       const { ledger } = node;
       const { sent, waiting } = known.payments;
@@ -90,7 +95,7 @@ for (const release of releases)
       const { request } = await reached(daemons, 'waiting', (each) => each.request);
       assert.equal(request !== waiting.request, asksAgain);
       assert.equal(await decide(daemons, 'bob', request!, bea), asksAgain ? 'waiting' : 'approved');
-      // The fixture lacks ann's passkey. upgraded-payments.test.ts has such payments approved again.
+      // The fixture lacks ann's passkey. upgraded-old-payments.test.ts has such payments approved again.
       if (asksAgain) await daemons.call('alice', 'cancel-payment', { id: 'waiting' });
       await reached(daemons, 'waiting', ({ state }) => state === (asksAgain ? 'failed' : 'paid'));
       assert.deepEqual(

@@ -1,258 +1,224 @@
-// Upgrades real daemons of 0.5.0 one at a time, while they have payments in every state. Each payment must be
-// paid once. The tests build on each other.
+// Upgrades real daemons of 0.6.0 one at a time, while they have payments in every state. Each payment must be
+// paid at most once, and what people have decided must last. The tests build on each other.
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { isDeepStrictEqual } from 'node:util';
-import { parseUnits } from 'viem';
 import type { Payment } from '#src/core/payment.js';
-import { RESERVATION_MILLIS } from '#src/daemon/claims/claims.js';
-import { PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
-import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
-import { TOKEN } from '../support/network/ledger.js';
-import { StandInNode } from '../support/network/stand-in-node.js';
-import { clusterFolders } from '../support/processes/cluster-folder.js';
-import { decide, SETTINGS } from '../support/released/busy-daemons.js';
+import { errorIn } from '../support/daemons/daemon-processes.js';
 import { buildRelease, LACKS_RELEASES } from '../support/released/checkout.js';
+import { isIn, PAYS, PaymentUpgrade, RULES } from '../support/released/payment-upgrade.js';
 import { PARTIES } from '../support/released/release.js';
-import { TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';
 
-/** The state in which 0.5.0 leaves each payment. More than 1 ETH needs two approvers. */
-const ORDERS = {
+/** Only an automatic rule pays this address, so 0.6.0 keeps its rows out of their file's request. */
+const COURIER = `0x${'33'.repeat(20)}`;
+const rules = [...RULES, { ...PAYS, name: 'courier', to: COURIER, amount: '1', approvals: 0 }];
+const GENEROUS = { ...PAYS, name: 'generous', amount: '50', approvals: 0 };
+
+/** The orders that 0.6.0 gets. More than 1 ETH in a call needs two approvers. */
+const OLD_ORDERS = {
   paid: { amount: '0.1' },
-  rejected: { amount: '2' },
+  denied: { amount: '500', asset: 'USDC' },
+  cancelled: { amount: '1.1' },
+  rejected: { amount: '1.2' },
+  // Each pair is a file.
+  'rejected row': { amount: '0.6' },
+  'other rejected row': { amount: '0.7' },
+  vetoed: { amount: '1.3' },
+  withdrawn: { amount: '0.2', to: COURIER },
+  'half approved': { amount: '1.4' },
+  parked: { amount: '0.3', to: COURIER },
+  'rejected later': { amount: '1.5' },
+  'withdrawn later': { amount: '0.4', to: COURIER },
+  // Only an automatic rule fits this row, but 0.6.0 puts it into the request of 'half approved'.
+  'token row': { amount: '9', asset: 'USDC' },
   // These three are sent, and not mined.
-  'half sped up': { amount: '3' },
-  slow: { amount: '4' },
-  regretted: { amount: '5' },
-  'half approved': { amount: '6' },
-  'small behind': { amount: '0.2' },
-  'approved behind': { amount: '7' },
-  'large row': { amount: '8' },
-  'parked row': { amount: '9', asset: 'USDC' },
+  'half sped up': { amount: '2.1', maxFee: '0.001' },
+  slow: { amount: '2.2' },
+  regretted: { amount: '2.3' },
+  // These three still wait for approvers when the rules change.
+  waiting: { amount: '3.1' },
+  'taken over': { amount: '3.2' },
+  stranded: { amount: '3.3' },
   // These two hold up their accounts, so each has its own.
-  unclaimed: { amount: '10', key: 'second' },
-  'half signed': { amount: '11', key: 'third' },
+  unclaimed: { amount: '4.1', key: 'second' },
+  'half signed': { amount: '4.2', key: 'third' },
+} as const;
+const ORDERS = {
+  ...OLD_ORDERS,
+  'rejected row#2': { amount: '0.65' },
+  'rejected#2': OLD_ORDERS.rejected,
+  'vetoed#2': OLD_ORDERS.vetoed,
+  'never asked': { amount: '5' },
 } as const;
 type Id = keyof typeof ORDERS;
-const IDS = Object.keys(ORDERS) as Id[];
-const orderOf = (id: Id) => ({ id, key: 'treasury', asset: 'ETH', to: PAYEE, ...ORDERS[id] });
 
-const tokens = [{ chain: 1, address: TOKEN, symbol: 'USDC', decimals: 6 }];
-const PAYS = { operation: 'sign', chain: 1, asset: 'ETH', function: 'transfer', to: '@payees', fee: '0.1' };
-const rules = [
-  { ...PAYS, name: 'small', amount: '1', approvals: 0 },
-  { ...PAYS, name: 'tokens', asset: 'USDC', amount: '100', approvals: 0 },
-  { ...PAYS, name: 'cancellations', to: '@own', amount: '1', approvals: 0 },
-  { ...PAYS, name: 'large', perDay: '100', feesPerDay: '1', approvals: 2 },
-  { name: 'keygen', operation: 'keygen', approvals: 0 },
-];
-
-/** Starts the release so that it never claims one payment, and dies before it records another as signed. */
-const LAUNCHER = `
-import { existsSync } from 'node:fs';
-import { Claims } from './dist/daemon/claims/claims.js';
-import { AuditLog } from './dist/storage/audit/log.js';
-const [{ decide }, { append }] = [Claims.prototype, AuditLog.prototype];
-Claims.prototype.decide = function (wishes) {
-  return wishes.some(({ order }) => order.id === 'unclaimed') ? new Promise(() => {}) : decide.call(this, wishes);
-};
-AuditLog.prototype.append = function (...args) {
-  if (args[0].event === 'done' && existsSync('kill')) process.kill(process.pid, 'SIGKILL');
-  return append.apply(this, args);
-};
-await import('./dist/cli/main.js');
-`;
-
-const makeFolder = clusterFolders();
-
-describe('payments that 0.5.0 has left', { skip: LACKS_RELEASES }, () => {
-  let node: StandInNode;
-  let daemons: DaemonProcesses;
+describe('payments that 0.6.0 has left', { skip: LACKS_RELEASES }, () => {
+  const cluster = new PaymentUpgrade<Id>(ORDERS);
   const old = {} as Record<Id, Payment>;
+  let release: string;
 
-  const reached = (id: Id, isReached: (payment: Payment) => unknown, self = 'alice'): Promise<Payment> =>
-    until(
-      async () => {
-        const { payment } = await daemons.call(self, 'payment', { id, key: orderOf(id).key });
-        return isReached(payment) ? payment : undefined;
-      },
-      `the payment ${id}`,
-      300,
+  const ended = (id: Id, self?: string): Promise<Payment> =>
+    cluster.reached(id, ({ state }) => state !== 'waiting', self);
+
+  async function assertFails(id: Id, cause: Payment['cause'], self?: string): Promise<void> {
+    const payment = await ended(id, self);
+    assert.deepEqual([payment.state, payment.cause], ['failed', cause], `${id}: ${payment.reason}`);
+  }
+
+  /** Checks that the payment gets a new request, and is paid with the approvals of that. */
+  async function assertNeedsPeople(id: Id, self: string): Promise<void> {
+    const { state, request } = await cluster.reached(
+      id,
+      (each) => each.state !== 'waiting' || (each.cause === 'approval' && each.request !== old[id]?.request),
+      self,
     );
-  const isIn = (wanted: Payment['state']) => (payment: Payment) => payment.state === wanted;
-
-  async function pay(self: string, ...ids: [Id, ...Id[]]): Promise<void> {
-    const payments = ids.map(orderOf).map(({ key: _, ...order }) => order);
-    await daemons.call(self, 'pay', { key: orderOf(ids[0]).key, payments });
+    assert.equal(state, 'waiting', id);
+    assert.equal(await cluster.askAnn(request!), 'waiting', id);
+    await cluster.askBea(request!);
+    assert.deepEqual((await ended(id, self)).approvers, ['ann', 'bea'], id);
   }
-
-  async function ask(...ids: [Id, ...Id[]]): Promise<string> {
-    await pay('alice', ...ids);
-    return (await reached(ids[0], ({ request }) => request)).request!;
-  }
-
-  const askAnn = (request: string) => decide(daemons, 'alice', request, ['ann', PEOPLE.ann]);
-  const askBea = (request: string) => decide(daemons, 'bob', request, ['bea', PEOPLE.bea]);
-  async function approve(request: string): Promise<void> {
-    await askAnn(request);
-    await askBea(request);
-  }
-
-  const change = async (command: 'speed-up-payment' | 'cancel-payment', id: Id): Promise<string> =>
-    (await daemons.call('alice', command, { id, key: 'treasury' })).payment.replacement!.request!;
 
   before(async () => {
-    const release = buildRelease('0.5.0', 'program');
-    writeFileSync(join(release, 'faulty.js'), LAUNCHER);
-    node = await StandInNode.start();
-    const policy = { threshold: 2, of: PARTIES };
-    const { cwd } = await makeFolder('upgrade', PARTIES, { multiplication: 'ot', policy, tokens });
-    daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ ...SETTINGS, nodes: [node.address] }));
-    for (const self of PARTIES)
-      daemons.install(self, join(release, self === 'alice' ? 'faulty.js' : 'scripts/ecdsa-mpc.js'));
-    await daemons.startAll();
-    const text = JSON.stringify({ ...policyFile(), tokens, rules });
-    for (const self of PARTIES) await daemons.call(self, 'install-approvals', { text });
-    for (const name of ['treasury', 'second', 'third'])
-      await daemons.request('alice', 'keygen', { name, curve: 'secp256k1', kinds: ['ethereum'] });
+    release = buildRelease('0.6.0', 'program');
+    // The failures must be in the ledger's archive at the upgrade, however fast the machine is.
+    const archive = join(release, 'dist/service/ledger/archive.js');
+    writeFileSync(archive, readFileSync(archive, 'utf8').replace('after(SAVE_MILLIS,', 'after(0,'));
+    await cluster.start(release, rules);
 
-    await pay('bob', 'paid');
-    await reached('paid', isIn('paid'));
-    await decide(daemons, 'alice', await ask('rejected'), ['ann', PEOPLE.ann], 'paid already');
-    await reached('rejected', isIn('failed'));
-    node.ledger.isAutomatic = false;
+    await cluster.pay('bob', 'paid');
+    await cluster.reached('paid', isIn('paid'));
+    await cluster.pay('alice', 'denied');
+    await cluster.ask('cancelled');
+    await cluster.daemons.call('alice', 'cancel-payment', { id: 'cancelled', key: 'treasury' });
+    await cluster.askAnn(await cluster.ask('rejected'), 'paid already');
+    await cluster.askAnn(await cluster.ask('rejected row', 'other rejected row'), 'a typo');
+    await cluster.askAnn(await cluster.ask('vetoed', 'withdrawn'), 'the wrong month');
+    await cluster.reached('withdrawn', ({ state, reason }) => state === 'waiting' && /repeat/i.test(reason!));
+    cluster.ledger.isAutomatic = false;
     for (const id of ['half sped up', 'slow', 'regretted'] as const) {
-      await approve(await ask(id));
-      await reached(id, isIn('sent'));
+      await cluster.approve(await cluster.ask(id));
+      await cluster.reached(id, isIn('sent'));
     }
-    await askAnn(await change('speed-up-payment', 'half sped up'));
-    await askAnn(await ask('half approved'));
-    await pay('charlie', 'half approved');
-    await pay('bob', 'small behind');
-    await reached('small behind', ({ behind }) => behind, 'bob');
-    await approve(await ask('approved behind'));
-    await reached('approved behind', ({ behind }) => behind);
-    await ask('large row', 'parked row');
-    await reached('parked row', ({ nonce, reason }) => nonce === undefined && /file/.test(reason!));
-    const unclaimed = await ask('unclaimed');
-    await approve(unclaimed);
-    const isOpen = async (): Promise<boolean> =>
-      (await daemons.requests('alice')).some(({ id }) => id === unclaimed);
-    await until(async () => !(await isOpen()), 'the signature');
-    const last = await ask('half signed');
-    for (const id of IDS) old[id] = await reached(id, () => true);
-    const { ended } = daemons.at('alice');
-    await askAnn(last);
-    writeFileSync(join(cwd, 'kill'), '');
-    await askBea(last);
-    await ended;
-
-    for (const self of PARTIES) {
-      if (self !== 'alice') await daemons.stop(self);
-      daemons.install(self, undefined);
-      await daemons.start(self);
-      // Operators take longer to reach the next party than a signing may hold its nonce.
-      if (TORTURE && self === 'alice') await sleep(1.5 * RESERVATION_MILLIS);
-    }
-    await daemons.linked();
+    const speedUp = await cluster.change('speed-up-payment', 'half sped up', { maxFee: '0.005', tip: '60' });
+    assert.equal(await cluster.askAnn(speedUp), 'waiting');
+    await cluster.askAnn(await cluster.ask('half approved', 'parked', 'token row'));
+    await cluster.pay('charlie', 'half approved');
+    await cluster.ask('rejected later', 'withdrawn later');
+    await cluster.ask('waiting');
+    await cluster.pay('charlie', 'taken over');
+    await cluster.reached('taken over', ({ request }) => request, 'charlie');
+    await cluster.pay('bob', 'stranded');
+    await cluster.reached('stranded', ({ request }) => request, 'bob');
+    const signatures = (): number =>
+      cluster.daemons.records('alice').filter(({ event }) => event === 'done').length;
+    const earlier = signatures();
+    await cluster.approve(await cluster.ask('unclaimed'));
+    await until(() => signatures() > earlier, 'the signature');
+    const last = await cluster.ask('half signed');
+    for (const id of Object.keys(OLD_ORDERS) as Id[]) old[id] = await cluster.reached(id, () => true);
+    await cluster.upgradeWhileSigning(last);
   });
-  after(() => node?.[Symbol.dispose]());
+  after(() => cluster[Symbol.dispose]());
 
   test('a signed payment goes on with its nonce, and needs no further approval', async () => {
     for (const id of ['half sped up', 'slow', 'regretted', 'unclaimed', 'half signed'] as const) {
-      const { nonce, request } = await reached(id, isIn('sent'));
-      assert.deepEqual([nonce, request], [old[id].nonce, old[id].request], id);
+      const { nonce, request } = await cluster.reached(id, isIn('sent'));
+      assert.deepEqual([nonce, request], [old[id].nonce ?? 0, old[id].request], id);
     }
   });
 
-  test('a payment that needs nobody passes those that wait, and a parked row joins the request of its file', async () => {
-    assert.equal((await reached('small behind', isIn('sent'), 'bob')).nonce, old['half approved'].nonce);
-    const { request } = await reached(
-      'large row',
-      (each) => each.request && each.request !== old['large row'].request,
-    );
-    const parked = await reached('parked row', (each) => each.request);
-    assert.deepEqual([parked.state, parked.request], ['waiting', request]);
-  });
-
-  test('a waiting speed-up keeps its approval, and sent payments can be sped up and cancelled', async () => {
-    await askBea(old['half sped up'].replacement!.request!);
-    await approve(await change('speed-up-payment', 'slow'));
-    await change('cancel-payment', 'regretted');
+  test('a waiting speed-up keeps its approval, and replacements within the ceiling need nobody', async () => {
+    const { ledger } = cluster;
+    await cluster.askBea(old['half sped up'].replacement!.request!);
+    await cluster.change('speed-up-payment', 'slow');
+    await cluster.change('cancel-payment', 'regretted');
     for (const id of ['half sped up', 'slow', 'regretted'] as const) {
-      const { hash } = await reached(id, ({ replacement }) => replacement?.state === 'sent');
+      const { hash } = await cluster.reached(id, ({ replacement }) => replacement?.state === 'sent');
       assert.notEqual(hash, old[id].hash);
-      await until(() => node.ledger.pool.some((each) => each.hash === hash), `the replacement of ${id}`);
+      await until(() => ledger.pool.some((each) => each.hash === hash), `the replacement of ${id}`);
     }
-    node.ledger.isAutomatic = true;
-    node.ledger.mine();
+    ledger.isAutomatic = true;
+    ledger.mine();
   });
 
-  test('an unsigned payment is asked for once more, with a warning, and its old request has ended', async () => {
-    for (const id of ['large row', 'approved behind', 'half approved'] as const) {
-      const earlier = old[id].request!;
-      const { request, nonce } = await reached(id, (each) => each.request && each.request !== earlier);
-      assert.equal(nonce, undefined);
-      for (const self of ['alice', 'bob']) {
-        const listed = async () =>
-          new Map(
-            (await daemons.call(self, 'requests', { limits: true })).requests.map((each) => [each.id, each]),
-          );
-        const { paymentWarnings } = await until(
-          async () => (await listed()).get(request!),
-          `${id} at ${self}`,
-        );
-        assert.match(
-          String(paymentWarnings),
-          new RegExp(`"${id}" is also in the request ${earlier.slice(0, 16)}`),
-        );
-        await until(async () => !(await listed()).has(earlier), `the end of the old request at ${self}`);
+  test('an open request keeps its approval, and the rest of its file waits for the second', async () => {
+    const { request } = old['half approved'];
+    const rest = ['parked', 'token row'] as const;
+    for (const id of rest) assert.equal((await cluster.reached(id, () => true)).state, 'waiting', id);
+    assert.equal(await cluster.askBea(request!), 'approved');
+    const payment = await ended('half approved');
+    assert.deepEqual([payment.request, payment.approvers], [request, ['ann', 'bea']]);
+    for (const id of rest) assert.ok((await ended(id)).hash, id);
+  });
+
+  test('old failures keep their reasons and get causes, also in the lists of all parties', async () => {
+    for (const self of PARTIES) {
+      const { payments } = await cluster.daemons.call(self, 'payments', { state: 'failed' });
+      for (const id of ['denied', 'cancelled', 'rejected'] as const) {
+        await assertFails(id, id, self);
+        const { cause, reason } = payments.find((each) => each.id === id)!;
+        assert.deepEqual([cause, reason], [id, old[id].reason]);
       }
-      await approve(request!);
-      await reached(id, isIn('paid'));
     }
-    await reached('parked row', isIn('paid'));
   });
 
-  test('each payment is paid once or has failed, and all parties list it alike', async () => {
-    node.ledger.finalise();
-    const stateOf = (id: Id) => (id === 'rejected' || id === 'regretted' ? 'failed' : 'paid');
-    for (const id of IDS) {
-      await pay('charlie', id);
-      await reached(id, isIn(stateOf(id)));
-    }
-    const listAt = async (self: string) =>
-      (await daemons.call(self, 'payments', {})).payments
-        .map(({ id, state, request, nonce, hash, block, fee }) => ({
-          id,
-          state,
-          request,
-          nonce,
-          hash,
-          block,
-          fee,
-        }))
-        .sort((a, b) => a.id.localeCompare(b.id));
-    const list = await listAt('alice');
-    assert.equal(list.length, IDS.length);
-    for (const self of ['bob', 'charlie'])
-      await until(async () => isDeepStrictEqual(await listAt(self), list), `the list of ${self}`);
-    const owed = IDS.filter((id) => stateOf(id) === 'paid').map(orderOf);
-    assert.deepEqual(
-      node.ledger.paid.map(([, units]) => units).sort(),
-      owed.map(({ amount, asset }) => parseUnits(amount, asset === 'ETH' ? 18 : 6)).sort(),
-    );
+  test('the automatic rows of a rejected file fail, whether the rejection came before the upgrade or after it', async () => {
+    await cluster.askAnn(old['rejected later'].request!, 'not ordered');
+    await assertFails('rejected later', 'rejected');
+    await assertFails('withdrawn', 'withdrawn');
+    await assertFails('withdrawn later', 'file-rejected');
   });
 
-  test('the continued audit logs verify', async () => {
-    await daemons.atRest();
-    await daemons.stopAll();
-    const logs = PARTIES.map((self) => `state/${self}/audit.log`);
-    const { status, stdout, stderr } = await daemons.run('alice', 'audit', 'verify', ...logs);
-    assert.equal(status, 0, stdout + stderr);
+  test('the corrected retry of a rejected row needs people, although an automatic rule fits it', async () => {
+    await cluster.pay('charlie', 'rejected row#2');
+    await assertNeedsPeople('rejected row#2', 'charlie');
+  });
+
+  test('a new automatic rule pays neither a waiting payment, also after a takeover, nor a retry', async () => {
+    await cluster.daemons.stop('charlie');
+    await cluster.installRules([GENEROUS, ...rules], ['alice', 'bob']);
+    await cluster.pay('alice', 'never asked');
+    assert.ok((await ended('never asked')).hash);
+    await assertNeedsPeople('waiting', 'alice');
+    for (const id of ['taken over', 'rejected#2'] as const) {
+      await cluster.pay('alice', id);
+      await assertNeedsPeople(id, 'alice');
+    }
+  });
+
+  test('a waiting payment and a retry fail once only automatic rules are left', async () => {
+    await cluster.daemons.startAll();
+    await cluster.installRules([GENEROUS]);
+    await assertFails('stranded', 'denied', 'bob');
+    await cluster.pay('bob', 'vetoed#2');
+    await assertFails('vetoed#2', 'denied', 'bob');
+  });
+
+  test('each payment is paid once or has failed, and all parties list it alike', () =>
+    cluster.assertPaidExcept([
+      'denied',
+      'cancelled',
+      'rejected',
+      'rejected row',
+      'other rejected row',
+      'vetoed',
+      'vetoed#2',
+      'withdrawn',
+      'rejected later',
+      'withdrawn later',
+      'regretted',
+      'stranded',
+    ]));
+
+  test('the continued audit logs verify', () => cluster.stopAndVerifyLogs());
+
+  test('0.6.0 refuses the upgraded state folder, and says why', async () => {
+    await cluster.daemons.stopAll();
+    cluster.daemons.install('bob', join(release, 'scripts/ecdsa-mpc.js'));
+    const { code, message } = errorIn(await cluster.daemons.command('bob', 'serve', '--json').ended);
+    assert.equal(code, 'FILE');
+    assert.match(message, /journal.* newer version/);
   });
 });
