@@ -6,6 +6,7 @@
 import { rulesNamed } from '../approvals/rules/payment-rules.js';
 import { expectedRuleOf } from '../approvals/rules/rules.js';
 import type { SpendCount } from '../approvals/spending/spend-entries.js';
+import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import type { PartyName } from '../core/errors.js';
 import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
 import { reasonOf, whyNot } from '../daemon/approvals/refusal.js';
@@ -14,7 +15,7 @@ import { approvalRequest, type ValidRequest } from '../daemon/validate-request.j
 import type { PaymentParts } from './parts.js';
 import { type Drafted, feeOfRule, type Sent } from './replacement-drafts.js';
 import { type Draft, isAllowed, requestFor, verdictOn } from './requests.js';
-import { areSigners, hasHook, signerOf, signersFor, signsUnasked } from './signers.js';
+import { areSigners, hasHook, signerOf, signersFor, signersOfRequest, signsUnasked } from './signers.js';
 
 export interface Asker {
   readonly client: string | undefined;
@@ -84,7 +85,7 @@ export async function judge(
   const covered = asker.covering && (await judgeFor(parts, drafts, asker, ahead, asker.covering));
   if (covered?.signers) return covered;
   const open = await judgeFor(parts, drafts, asker, ahead, undefined);
-  const deciding = open.denial && decidingSigners(parts, drafts[0]!.order.key);
+  const deciding = open.denial && signersOfRequest(parts, drafts[0]!.order.key, [], true);
   const named = deciding && (await judgeFor(parts, drafts, asker, ahead, deciding));
   return named && !named.denial ? named : open;
 }
@@ -107,6 +108,7 @@ async function judgeFor(
   const isAsked = basis !== undefined && (basis.is !== 'covered' || basis.isAsked);
   const needsNobody = isAllowed(verdict) && (isApproved || (!isAsked && signsUnasked(parts, key)));
   const signers = needsNobody && isCovered ? covering : undefined;
+  const rule = verdict && expectedRuleOf(policyApprovals.file.policy!, verdict.judgement);
   const refusal = basis?.is === 'refused' ? reasonOf(basis.refusal) : undefined;
   return {
     request,
@@ -116,9 +118,20 @@ async function judgeFor(
       needsNobody &&
       (signers?.every((each) => decidesAlike(parts, each, isApproved)) ?? !hasHook(parts, key)),
     denial: refusal ?? (verdict?.is === 'deny' ? whyNot(verdict) : undefined),
-    ruleFee: verdict && feeOfRule(expectedRuleOf(policyApprovals.file.policy!, verdict.judgement)),
-    after: () => verdict?.after() ?? ahead,
+    ruleFee: feeOfRule(rule),
+    after: () =>
+      verdict?.after().map((count) => (count.rule === rule?.name ? raiseOf(count, asked) : count)) ?? ahead,
   };
+}
+
+/** The fees of the originals are counted already, so speed-ups take only their increase from a limit. */
+function raiseOf(count: SpendCount, { messages }: ApprovalRequest): SpendCount {
+  if (count.sum !== 'fee') return count;
+  const left = messages.reduce(
+    (units, { signedFee = '0' }) => units - unitsOf(signedFee),
+    unitsOf(count.amount),
+  );
+  return { ...count, amount: decimal(larger(0n, left), MAX_DECIMALS) };
 }
 
 /** With a link that finds no rows, the messages are judged here as at a signer that lacks those rows. */
@@ -126,15 +139,6 @@ const withoutRows = (request: ApprovalRequest): ApprovalRequest => ({
   ...request,
   messages: request.messages.map((each) => ({ ...each, payment: { ...each.payment!, request: '' } })),
 });
-
-/** Returns a connected quorum that prefers peers whose operator decides, and then peers with rules. */
-function decidingSigners(parts: PaymentParts, key: string): readonly PartyName[] | undefined {
-  const rankOf = (peer: PartyName): number => ['policy', 'manual'].indexOf(signerOf(parts, peer)?.mode ?? '');
-  const holders = parts.claims.copies.holdersOf(key).toSorted((a, b) => rankOf(b) - rankOf(a));
-  return holders
-    .map((_, last) => signersFor(parts, key, (peer) => holders.indexOf(peer) <= last))
-    .find(Boolean);
-}
 
 /** Divides payments into the largest requests that `fits` accepts, up to the first that fits none. */
 export async function judgeInGroups(

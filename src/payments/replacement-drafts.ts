@@ -10,7 +10,7 @@ import { boundOf, type NonceBinding, nameOf, type Order, originOf } from '../dae
 import type { Progress } from '../daemon/claims/progress.js';
 import type { ProvenTransaction } from '../daemon/claims/proof.js';
 import type { ChainNode } from '../service/ethereum/chain-node.js';
-import { estimateGas, feesAt, feesLike, ifFailing, priceOf, wishesOf, within } from './fees.js';
+import { estimateGas, feesAt, feesLike, ifFailing, priceOf, weiOf, within } from './fees.js';
 import { type CostedOrder, type Funds, lackOf } from './funds.js';
 import type { PaymentParts } from './parts.js';
 import type { Draft } from './requests.js';
@@ -98,7 +98,7 @@ export const isUnderpriced = ({ proven }: Sent, usual: Fees): boolean =>
 
 /** Returns a rule's `fee` in wei. */
 export const feeOfRule = (rule: Rule | undefined): bigint | undefined =>
-  rule?.fee === undefined ? undefined : BigInt(wishesOf({ maxFee: rule.fee }).maxFee!);
+  rule?.fee === undefined ? undefined : BigInt(weiOf(rule.fee)!);
 
 /** Returns the highest price of gas that a cancellation can outbid within `ruleFee`. */
 export const cancellableCap = (ruleFee: bigint, gas: bigint): bigint => ((ruleFee / gas - 1n) * 8n) / 9n;
@@ -112,8 +112,8 @@ interface DraftOptions {
 
 /**
  * Drafts a replacement with the `wanted` fees, or with the lowest that a node takes if those are higher. It
- * stays below the payment's ceiling if it can be mined so, and below `maxFee` in any case. Without a
- * `maxFee`, its headroom leaves room for a cancellation within `ruleFee`.
+ * stays below the payment's ceiling if it can be mined so, and below `maxFee` in any case. Its headroom
+ * leaves room for a cancellation within `ruleFee`.
  */
 export async function draftOf(
   { order, binding, proven, progress }: Sent,
@@ -131,8 +131,7 @@ export async function draftOf(
   const least = larger(raised(capOf(proven.fees)), capOf(feesAt(usual, 100n, String(tip))));
   const fees = feesLike(wanted, larger(least, capOf(wanted) - tipOf(wanted) + tip), tip);
   const ceiling = gas * least <= BigInt(progress.ceiling ?? 0) ? progress.ceiling : undefined;
-  const most =
-    maxFee ?? (ruleFee === undefined ? undefined : gas * larger(least, cancellableCap(ruleFee, gas)));
+  const room = ruleFee === undefined ? undefined : gas * larger(least, cancellableCap(ruleFee, gas));
   const tag = {
     request: originOf(binding),
     replaces: fromHex(binding.transaction.slice(2))!,
@@ -143,7 +142,7 @@ export async function draftOf(
     content,
     nonce: binding.nonce,
     gas,
-    fees: within(within(fees, gas, ceiling), gas, most),
+    fees: [ceiling, room, maxFee].reduce((lowered, most) => within(lowered, gas, most), fees),
     tag,
   };
 }

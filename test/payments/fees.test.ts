@@ -188,7 +188,7 @@ test('what an operator has approved exceeds its ceiling only with an operator, a
   }
 });
 
-test('the headroom of a speed-up leaves room for a cancellation, unless its caller names the fee', async () => {
+test("the headroom of a speed-up leaves room for a cancellation, unless its caller's tip needs more", async () => {
   const cluster = await PayingDaemons.start(shared);
   const { ledger } = cluster;
   ledger.isAutomatic = false;
@@ -202,8 +202,8 @@ test('the headroom of a speed-up leaves room for a cancellation, unless its call
   ledger.baseFee = 230n * GWEI;
   await cluster.pass(20_000);
   await replace(cluster, 'alice', 'speed-up', 'manual');
-  await replace(cluster, 'alice', 'speed-up', 'named', { maxFee: '0.01' });
-  assert.deepEqual(caps(), [423n, 423n, 461n]);
+  await replace(cluster, 'alice', 'speed-up', 'named', { tip: '200' });
+  assert.deepEqual(caps(), [423n, 423n, 430n]);
   Object.assign(ledger, { tips: inGwei(3, 3, 3, 3, 3), height: ledger.height + 5 });
   await cluster.pass(60_000);
   assert.match((await cluster.get('alice', 'automatic')).reason!, /could not be cancelled/);
@@ -212,7 +212,7 @@ test('the headroom of a speed-up leaves room for a cancellation, unless its call
 });
 
 test('a file is sped up in signings that fit `fee`, and above its ceilings in the fewest requests', async () => {
-  const rule = { ...PAYROLL, perDay: '500', fee: '0.032', feesPerFile: '1' };
+  const rule = { ...PAYROLL, perDay: '500', fee: '0.032', feesPerFile: '0.064', feesPerDay: '0.064' };
   const cluster = await sentPayroll({ maxFee: '0.007' }, [rule], 6);
   const { ledger } = cluster;
   ledger.baseFee = 40n * GWEI;
@@ -395,8 +395,8 @@ test('a cancellation is asked for again if a speed-up with equal fees is approve
 test('a payment with the highest fee of its rule can be cancelled once the node has dropped it', async () => {
   const cluster = await PayingDaemons.start(shared);
   const { ledger } = cluster;
-  [ledger.isAutomatic, ledger.baseFee] = [false, 230n * GWEI];
-  await cluster.pay('alice', 'dear', '1', { maxFee: '0.01' });
+  [ledger.isAutomatic, ledger.baseFee] = [false, 180n * GWEI];
+  await cluster.pay('alice', 'dear', '1', { tip: '250' });
   await cluster.passUntil(() => ledger.pool.length === 1, 'the transaction');
   const cancel = async (): Promise<string | undefined> => {
     await cluster.run('alice', 'cancel-payment', { id: 'dear' });

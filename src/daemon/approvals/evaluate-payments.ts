@@ -97,9 +97,7 @@ function evaluateReplacements(
 
 const LACKS_APPROVERS: ConditionFailure = {
   field: 'approvals',
-  cause:
-    'People have decided on the payment with this nonce, and no rule with approvers allows its replacement',
-  reason: 'the rule has no approvers',
+  reason: 'people have decided on this payment, and no rule with approvers allows its replacement',
 };
 
 /** A signing has a nonce, so it would hold up the account while approvers decide. */
