@@ -41,7 +41,7 @@ for (const [name, version, schema] of [
   ['bundle', bundleSchema.shape.version.value, bundleSchema],
   ['clients', clientsSchema.shape.version.value, clientsSchema],
   // Approval policy files still say version 1, because the format has only gained optional fields.
-  ['approval-policy', 6, approvalPolicySchema],
+  ['approval-policy', 7, approvalPolicySchema],
   ['approval-policy-change', storedChange.shape.version.value, storedChange],
   ['freezes', freezesSchema.shape.version.value, freezesSchema],
   ['history', HISTORY_VERSION, anyLineSchema],
