@@ -7,12 +7,13 @@ export const earlierRequestLines = (
   {
     earlierRejections = [],
     paymentWarnings = [],
-  }: Pick<RequestDescription, 'earlierRejections' | 'paymentWarnings'>,
+    total,
+  }: Pick<RequestDescription, 'earlierRejections' | 'paymentWarnings' | 'total'>,
   indent = '',
 ): string[] => [
   ...paymentWarnings.flatMap((text) => folded(text, `${indent}warning: `, `${indent}  > `)),
   ...earlierRejections.flatMap(({ id, person, time, reason }) => [
-    `${indent}warning: ${person} rejected the same message at ${time}, in the request ${id.slice(0, 16)}`,
+    `${indent}warning: ${person} rejected ${total ? 'some or all of these payments' : 'the same message'} at ${time}, in the request ${id.slice(0, 16)}`,
     ...(reason === undefined ? [] : folded(quotedText(reason, 2000), `${indent}  reason: `, `${indent}  > `)),
   ]),
 ];

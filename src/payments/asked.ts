@@ -12,10 +12,10 @@ import {
   type PaymentRef,
   withDecisionsOf,
 } from '../daemon/claims/claim.js';
+import { closingOf } from '../daemon/claims/stored-causes.js';
 import { storedName } from '../party/choose-key.js';
 import { attemptBefore } from '../service/payment-attempts.js';
 import type { Jobs } from './jobs.js';
-import { closingOf } from './outcome.js';
 import type { PaymentParts } from './parts.js';
 import { hasPeerIn } from './signers.js';
 

@@ -37,7 +37,8 @@ export async function planCall<R extends Row>(
 
   // Rows that could do without approvers come last, so that they take no room in a limit from the others.
   const optional = new Set(automatic.flatMap((piece) => piece.rows).filter(({ order }) => !order.asked));
-  const required = rows.filter((row) => !optional.has(row));
+  const denied = new Set(deniedRowsOf(pieces));
+  const required = rows.filter((row) => !optional.has(row) && !denied.has(row));
   const forApprovers = async (some: readonly R[]): Promise<Piece<R>[]> =>
     some.length === 0 ? [] : await planPieces(parts, some, { ...terms, isForApprovers: true });
   let planned = await forApprovers([...required, ...optional]);
@@ -49,17 +50,11 @@ export async function planCall<R extends Row>(
   const kept = automatic.flatMap((piece) =>
     withRows(piece, (row) => !placed.has(row) && (optional.has(row) || hasOperator)),
   );
-  const [keptRows, deniedAnyway] = [
-    new Set(kept.flatMap((piece) => piece.rows)),
-    new Set(deniedRowsOf(pieces)),
-  ];
+  const keptRows = new Set(kept.flatMap((piece) => piece.rows));
   const asked = planned
     .filter(({ rows: [first] }) => !keptRows.has(first!))
-    .map((piece) => {
-      const [row] = piece.rows as [R];
-      return { ...piece, lacksPeople: isDenied(piece) && row.order.asked === true && !deniedAnyway.has(row) };
-    });
-  return [...asked, ...kept];
+    .map((piece) => ({ ...piece, lacksPeople: isDenied(piece) && piece.rows[0]!.order.asked === true }));
+  return [...asked, ...pieces.filter(isDenied), ...kept];
 }
 
 const deniedRowsOf = <R extends Row>(pieces: readonly Piece<R>[]): R[] =>
@@ -122,10 +117,19 @@ export function rulesLeftOut(
 
 /** Says which rules have cut a call into several requests for approvers, only because of its fees. */
 export function feeWarningsOf(pieces: readonly Piece<Row>[]): string[] {
-  const warnings = pieces.filter(needsApprovers).flatMap(({ isCutForFees, rule }) => {
-    if (!isCutForFees || rule === undefined) return [];
-    const remedy = rule.feesPerFile === undefined ? 'add `feesPerFile` to' : 'raise `feesPerFile` in';
-    return `the present fees cut these payments into several requests: to get one, ${remedy} the rule ${titled(rule.name)}`;
+  const warnings = pieces.filter(needsApprovers).flatMap(({ cutBy, rule }) => {
+    if (cutBy.length === 0 || rule === undefined) return [];
+    const fields = new Set(cutBy.map((field) => (field === 'feesPerDay' ? '`feesPerDay`' : '`feesPerFile`')));
+    const verb = rule.feesPerFile === undefined ? 'set' : 'raise';
+    return `the present fees cut these payments into several requests: to get one, ${verb} ${[...fields].join(' and ')} in the rule ${titled(rule.name)}`;
   });
   return [...new Set(warnings)];
+}
+
+/** Returns the remedy for a row that is denied only because the rows before it use up the day's fees. */
+export function feeHintOf({ verdict, ahead }: Piece<Row>): string | undefined {
+  const [nearest] = verdict?.is === 'deny' && ahead.length > 0 ? verdict.judgement.nearest : [];
+  return nearest?.failures[0]?.field === 'feesPerDay'
+    ? `the fees of all rows together are too high: wait for lower fees, or raise \`feesPerFile\` and \`feesPerDay\` in the rule ${titled(nearest.rule)}`
+    : undefined;
 }

@@ -17,6 +17,7 @@ import {
   type Order,
 } from '../daemon/claims/claim.js';
 import { isCertain, type Progress as StoredProgress } from '../daemon/claims/progress.js';
+import { causeOf } from '../daemon/claims/stored-causes.js';
 import { bindsOrder } from '../daemon/claims/votes.js';
 import { paymentRequestOf } from '../daemon/validate-request.js';
 import { storedName } from '../party/choose-key.js';
@@ -29,7 +30,6 @@ import {
 import type { FinalPayment, Outcome } from '../service/ledger/archive.js';
 import { coinOfChain } from './funds.js';
 import type { Job } from './jobs.js';
-import { causeOf } from './old-causes.js';
 import { closedOutcomeOf, hashesOf, UNLISTED } from './outcome.js';
 import { idText, type PaymentParts } from './parts.js';
 import { absenceOf, freezeAmong, hasHook } from './signers.js';

@@ -8,11 +8,11 @@ import { Condition } from '../core/condition.js';
 import { asMpcError, type ErrorCode, type MpcError } from '../core/errors.js';
 import type { Explanation, Payment, PaymentCause } from '../core/payment.js';
 import { type Ballot, nameOf, type Order, orderSchema, withDecisionsOf } from '../daemon/claims/claim.js';
+import { causeOfOld } from '../daemon/claims/stored-causes.js';
 import type { Service } from '../service/service.js';
 import { MAX_PREDECESSORS } from '../storage/audit/fields.js';
 import type { JournalTable } from '../storage/journal/journal.js';
 import type { Funds } from './funds.js';
-import { causeOfOld } from './old-causes.js';
 import { type PaymentParts, TICK_MILLIS } from './parts.js';
 import { type Draft, withdraw } from './requests.js';
 import {

@@ -34,13 +34,20 @@ const AWAITED: Readonly<Partial<Record<PaymentCause, string>>> = {
   'would-revert': 'its transaction would have failed',
 };
 
+interface Watch {
+  /** The causes that `held` has been called for. */
+  readonly told: Set<PaymentCause>;
+  /** The monotonic time since which another cause has held the request up. */
+  heldSince?: number | undefined;
+}
+
 export class OpenRequests {
-  /** Called when an approved payment request has been held up for a while. */
-  held: (request: string, reason: string) => void = () => {};
+  /** Called when an approved payment request has been held up for a while, once for each cause. */
+  held: (request: string, reason: string, cause: PaymentCause) => void = () => {};
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
-  /** The open payment requests, each with the monotonic time since which it has been held up. */
-  readonly #watched = new WeakMap<OwnRequest, { heldSince?: number | undefined }>();
+
+  readonly #watched = new WeakMap<OwnRequest, Watch>();
   /** What last held up a row in that state. Its job forgets that when the approvals expire. */
   readonly #obstacles = new WeakMap<State, PaymentCause>();
 
@@ -93,11 +100,11 @@ export class OpenRequests {
     const { policyApprovals } = this.#parts.service.context;
     const { policy } = policyApprovals.file;
     if (policy === undefined) return;
-    const unsigned = jobs.filter(({ state }) => state.is === 'new' || state.is === 'unsigned');
+    const unsigned = jobs.filter((job) => job.state.is === 'new' || this.#isUnclaimed(job));
     const voided = new Set<string>();
     for (const job of unsigned) {
       const { order, state } = job;
-      const request = requestOf(state);
+      const request = grantOf(state)?.asked?.request;
       // A request that has just ended may have been rejected, which must be the cause that its rows get.
       if (request !== undefined && !this.#parts.service.daemon.durable.isOpen(request)) continue;
       const wasListed = order.listed ?? order.payee !== undefined;
@@ -112,7 +119,15 @@ export class OpenRequests {
     const asked = unsigned.filter(({ state }) => grantOf(state)?.asked);
     for (const [job] of groupsOf(asked, ({ state }) => requestOf(state)!))
       if (this.#isOutdated(job!)) voided.add(requestOf(job!.state)!);
-    for (const request of voided) this.askAgain(request, 'the approval policy has changed');
+    for (const request of voided)
+      this.#replace(request, (job) => this.#isUnclaimed(job), 'the approval policy has changed');
+  }
+
+  /** Whether a planned payment can still be held back. A signed transaction leaves only with its claim. */
+  #isUnclaimed({ state, name }: Job): boolean {
+    return (
+      state.is === 'unsigned' || (state.is === 'signing' && !this.#parts.claims.store.get(name)?.accepted)
+    );
   }
 
   /** A party that takes a payment over may not yet have the policy that has added its payee. */
@@ -148,28 +163,31 @@ export class OpenRequests {
       own.quorumTracker.approvals.has(context.self) &&
       context.statements.decisions.approvalsOf(request).length > 0;
     const common = freezeAmong(this.#parts, first.order.key, signers) ?? absenceOf(this.#parts, asked);
-    let reason: string | undefined;
+    let untold: Explanation | undefined;
     for (const job of jobs) {
       const obstacle =
         (isApproved ? common : undefined) ?? (job.waitsSince === undefined ? undefined : job.obstacle);
       const cause = obstacle?.cause ?? (daemon.initiator.holdOf(request) ? 'in-progress' : 'approval');
       if (context.clock.now().getTime() < (job.stored.until ?? 0)) this.#obstacles.set(job.state, cause);
-      reason ??= obstacle?.reason;
+      if (obstacle && !watched.told.has(obstacle.cause)) untold ??= obstacle;
     }
-    watched.heldSince = isApproved && reason ? (watched.heldSince ?? context.clock.millis()) : undefined;
+    watched.heldSince = isApproved && untold ? (watched.heldSince ?? context.clock.millis()) : undefined;
     if (context.clock.millis() < (watched.heldSince ?? Infinity) + TAKEOVER_MILLIS) return;
-    watched.heldSince = Infinity;
-    this.held(request, reason!);
+    watched.heldSince = undefined;
+    watched.told.add(untold!.cause);
+    this.held(request, untold!.reason, untold!.cause);
   }
 
-  /**
-   * Replaces a payment request with a new one for its unsigned rows. Any holder may be a signer again. A
-   * request that has ended is left alone, because it may have been rejected.
-   */
+  /** Replaces a payment request with a new one for its unsigned rows. Any holder may be a signer again. */
   askAgain(request: string, why: string, wishes?: FeeWishes): void {
+    this.#replace(request, ({ state }) => state.is === 'unsigned', why, wishes);
+  }
+
+  /** A request that has ended is left alone, because it may have been rejected. */
+  #replace(request: string, isMoved: (job: Job) => boolean, why: string, wishes?: FeeWishes): void {
     if (!this.#parts.service.daemon.durable.isOpen(request)) return;
     for (const job of this.#jobs.ofRequest(request))
-      if (job.state.is === 'unsigned') {
+      if (isMoved(job)) {
         this.#jobs.move(job, { is: 'void' }, `${why}, so its payments are asked for again`, {
           ...wishes,
           refusedBy: undefined,
@@ -178,7 +196,7 @@ export class OpenRequests {
       }
   }
 
-  #watch(own: OwnRequest): { heldSince?: number | undefined } {
+  #watch(own: OwnRequest): Watch {
     const wakeOnChange = async (): Promise<void> => {
       while (!own.signal.aborted) {
         await own.condition.next();
@@ -187,7 +205,7 @@ export class OpenRequests {
       }
     };
     void wakeOnChange();
-    return this.#watched.set(own, {}).get(own)!;
+    return this.#watched.set(own, { told: new Set() }).get(own)!;
   }
 
   /** The rows fail with their request, unless other rules or other signers may still allow them. */

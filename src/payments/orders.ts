@@ -157,6 +157,6 @@ export const otherOrderError = (order: Order): MpcError =>
     'DISAGREEMENT',
     `the id ${idText(order.id)} belongs to a payment of ${amountOf(order)} ${legible(order.asset, 64)} to ${order.to} on chain ${order.chain}`,
     {
-      hint: 'repeat that payment unchanged, or use a new id for a new payment; if it has failed, --retry can correct its amount or its recipient',
+      hint: 'repeat that payment unchanged, and use a new id only to pay both; if it has failed, --retry can correct its amount or its recipient',
     },
   );

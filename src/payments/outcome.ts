@@ -13,9 +13,9 @@ import { memoized } from '../core/memoized.js';
 import type { Explanation } from '../core/payment.js';
 import type { Binding, NonceBinding, Order } from '../daemon/claims/claim.js';
 import type { Mined, Report } from '../daemon/claims/progress.js';
+import { causeOf, closingOf } from '../daemon/claims/stored-causes.js';
 import { majorityOf } from '../daemon/claims/votes.js';
 import type { Receipt } from '../service/ethereum/chain-queries.js';
-import { causeOf, causeOfOld } from './old-causes.js';
 import { idText } from './parts.js';
 
 /** Returns the hashes of the transactions that are on record for a payment, the latest first. */
@@ -52,12 +52,6 @@ export async function outcomeOf(
   const { state = 'paid', cause, reason } = problem ?? {};
   return { state, cause, reason, hash, block, blockHash, fee: isForeign ? undefined : fee };
 }
-
-/** Returns why a payment was closed, or undefined if it was not. */
-export const closingOf = (binding: Binding | undefined): Explanation | undefined =>
-  binding && 'closed' in binding
-    ? { cause: binding.cause ?? causeOfOld(binding.closed), reason: binding.closed }
-    : undefined;
 
 /** Returns the outcome of a payment that has no transaction. `failed` makes a caller pay again. */
 export const closedOutcomeOf = (binding: Exclude<Binding, NonceBinding>): Problem =>

@@ -46,6 +46,8 @@ const DEFAULT_CEILING = 10n;
  */
 export const UNUSED_NONCE = 2 ** 48;
 
+const FEE_LIMITS: readonly string[] = ['fee', 'feesPerFile', 'feesPerDay'];
+
 /** A payment, with the present estimates of its gas and of the chain's fees. */
 export interface Row extends FeeWishes {
   readonly order: Order;
@@ -71,8 +73,8 @@ export interface Piece<R extends Row> {
   readonly isPart: boolean;
   /** Whether a limit, a budget or the present fee would deny it in a new call. */
   readonly mustWait: boolean;
-  /** Whether it would have more rows if the fees were lower. */
-  readonly isCutForFees: boolean;
+  /** The limits of its rule on fees without which it would have more rows. */
+  readonly cutBy: readonly string[];
   /** Whether it is denied only because people were asked about it, so that automatic rules do not count. */
   readonly lacksPeople?: boolean;
 }
@@ -179,15 +181,17 @@ export async function planPieces<R extends Row>(
   const pieces: Piece<R>[] = [];
   let counted: readonly SpendCount[] = [];
 
-  /** Adds the pieces of the first attempt with the fewest denied rows, and then the fewest requests. */
+  /** Adds the pieces of the first attempt with the fewest denied rows, and then the fewest approvals. */
   const addBest = async (group: readonly R[], attempts: readonly Attempt[]): Promise<void> => {
     const sum = larger(totalOf(group), earlierSumOf(group));
     let best: { made: Piece<R>[]; denied: number; asked: number; ahead: readonly SpendCount[] } | undefined;
     for (const { pricing, under, mustWait } of attempts) {
       // Ceilings below the present fees are better than a denial, but worse than a further request.
-      if (best?.denied === 0 && (best.asked <= 1 || pricing !== lowFees)) break;
+      if (best?.denied === 0 && (pricing !== lowFees || best.asked <= fewestApprovalsFor(group, under!)))
+        break;
       const priced = await judgeAt(pricing);
       const made: Piece<R>[] = [];
+      let uncut: Verdict['judgement']['nearest'] | undefined;
       let ahead = counted;
       for (const [some, verdict] of cut(group, (each) => priced(each, ahead, under))) {
         const rule = verdict && expectedRuleOf(policy!, verdict.judgement);
@@ -197,7 +201,13 @@ export async function planPieces<R extends Row>(
           const isTight = verdict ? verdict.is === 'deny' : isBlind && row.maxFee === undefined;
           return [row, isTight ? pricing(row) : ceilingOf(row, pricing(row), rule, gas)] as const;
         });
-        const [isPart, isCutForFees] = [totalOf(some) < sum, some.length < group.length];
+        if (some.length < group.length) uncut ??= priced(group, counted, under)?.judgement.nearest;
+        const cutBy =
+          uncut
+            ?.find((each) => each.rule === rule?.name)
+            ?.failures.map(({ field }) => field)
+            .filter((field) => FEE_LIMITS.includes(field)) ?? [];
+        const isPart = totalOf(some) < sum;
         made.push({
           rows: some,
           verdict,
@@ -207,11 +217,11 @@ export async function planPieces<R extends Row>(
           sum,
           isPart,
           mustWait,
-          isCutForFees,
+          cutBy,
         });
         ahead = verdict?.after() ?? ahead;
       }
-      const [denied, asked] = [made.filter(isDenied).length, made.filter(needsApprovers).length];
+      const [denied, asked] = [made.filter(isDenied).length, approvalsOf(made)];
       if (best === undefined || (denied - best.denied || asked - best.asked) < 0)
         best = { made, denied, asked, ahead };
     }
@@ -243,6 +253,20 @@ export async function planPieces<R extends Row>(
   }
   return pieces;
 }
+
+const approvalsOf = (pieces: readonly Piece<Row>[]): number =>
+  pieces.filter(needsApprovers).reduce((sum, { rule }) => sum + (rule?.approvals ?? 1), 0);
+
+/** Returns the approvals of the easiest rule with approvers that may be for the asset of these rows. */
+const fewestApprovalsFor = ([row]: readonly Row[], { rules }: ApprovalPolicy): number =>
+  Math.min(
+    ...rules
+      .filter(
+        ({ operation, approvals, asset = row!.order.asset }) =>
+          operation === 'sign' && approvals > 0 && asset === row!.order.asset,
+      )
+      .map(({ approvals }) => approvals),
+  );
 
 /** One way to plan rows. Without `under`, the policy in force judges them. */
 interface Attempt {

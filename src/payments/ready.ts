@@ -11,6 +11,7 @@ import type { Fees } from '../content/ethereum/unsigned.js';
 import { groupsOf } from '../core/collections.js';
 import { asMpcError } from '../core/errors.js';
 import type { Explanation } from '../core/payment.js';
+import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
 import { reasonOf, whyNot } from '../daemon/approvals/refusal.js';
 import type { Verdict } from '../daemon/approvals/verdict.js';
 import type { Order } from '../daemon/claims/claim.js';
@@ -18,14 +19,15 @@ import { approvalRequest, type ValidRequest } from '../daemon/validate-request.j
 import type { ChainNode } from '../service/ethereum/chain-node.js';
 import { accountOf, holdsNonce, transactionsOf } from '../service/ethereum/transaction-store.js';
 import { planCall } from './call-plan.js';
-import { estimateGas, feesAt, ifFailing, LOW_CAP, priceOf, USUAL_CAP, within } from './fees.js';
+import { estimateGas, feesAt, ifFailing, LOW_CAP, priceOf, smaller, USUAL_CAP, within } from './fees.js';
 import { type CostedOrder, type Funds, feeText, fundsFor, lackOf } from './funds.js';
 import { type Job, type Jobs, pause, tagOf, unlessFailing } from './jobs.js';
 import { type PaymentParts, TICK_MILLIS } from './parts.js';
 import { assetKeyOf, isDenied } from './plan.js';
 import { cancellableCap } from './replacement-drafts.js';
 import { clientOf, isAllowed, largestFitting, requestFor, verdictOn } from './requests.js';
-import { coverageOf, type OpenRows, openRowsOf } from './shortfall.js';
+import { openRowOf, runningFiles } from './running-files.js';
+import { budgetShortfallOf, coverageOf, type Reserved, reservedBy } from './shortfall.js';
 import { hasHook, isByPeople } from './signers.js';
 import { grantOf, type State } from './state.js';
 
@@ -52,6 +54,20 @@ interface ReadyRow {
   readonly headroom: bigint | undefined;
 }
 
+/** The unsigned rows of one of this party's payment requests, on one chain. */
+interface OwnFile {
+  readonly request: ApprovalRequest;
+  readonly jobs: readonly Job[];
+  readonly hasBegun: boolean;
+}
+
+/** What an account has, and what it has already promised. */
+interface Means {
+  readonly funds: Funds;
+  readonly unmined: readonly Order[];
+  readonly reserved: Reserved;
+}
+
 /** A signing that has not been opened. Its rows have the nonces from `nonce` on. */
 export interface Prepared {
   readonly jobs: readonly Job[];
@@ -76,9 +92,6 @@ export class Readiness {
   /** The ceiling with which a speed-up would let a row be paid, or 0, until a monotonic time. */
   readonly #prospects = new WeakMap<Job, { readonly ceiling: bigint; readonly until: number }>();
 
-  /** The rows that wait because their file as a whole is not covered. */
-  readonly #short = new WeakSet<Job>();
-
   constructor(parts: PaymentParts, jobs: Jobs) {
     this.#parts = parts;
     this.#jobs = jobs;
@@ -86,73 +99,107 @@ export class Readiness {
 
   /**
    * Returns the signings for those of the jobs that are ready, with the nonces from `first` on. If one has a
-   * payment request, all have that one. `due` are all jobs of the account that wait for their turn.
+   * payment request, all have that one.
    */
-  async prepare(
-    jobs: readonly Job[],
-    due: readonly Job[],
-    node: ChainNode,
-    first: number,
-    funds: Funds,
-  ): Promise<Prepared[]> {
-    const unmined = await unminedOf(this.#parts, jobs[0]!.order, funds.latest, first);
-    const rest = this.#openRowsWith(jobs[0]!);
-    const headroom = rest && (await this.#admit(rest, due, funds, unmined));
+  async prepare(jobs: readonly Job[], node: ChainNode, first: number, funds: Funds): Promise<Prepared[]> {
+    const [parts, head] = [this.#parts, jobs[0]!];
+    const unmined = await unminedOf(parts, head.order, funds.latest, first);
+    const file = this.#fileOf(head);
+    const ahead = file?.hasBegun ? [] : runningFiles(parts, this.#jobs, head);
+    const means = { funds, unmined, reserved: reservedBy(parts, ahead, funds, unmined) };
+    const headroom = file && (await this.#admit(file, means));
     if (jobs.some(({ state }) => state.is !== 'unsigned' || (state.grant.asked && headroom === undefined)))
       return [];
-    const payable = await this.#payable(jobs, node, first, funds, unmined, headroom);
+    const payable = await this.#payable(
+      file ? oneSigningOf(jobs, funds.fees) : jobs,
+      node,
+      first,
+      means,
+      headroom,
+    );
     // If one row of an interrupted signing has dropped out, the later ones must not slip off their nonces.
     const rows = payable.filter(({ job }, at) => jobs[0]!.tried !== first || job.tried === first + at);
     const prepared: Prepared[] = [];
     const next = { nonce: first, ahead: [] as readonly SpendCount[] };
     for (const alike of groupsOf(rows, ({ job }) => signingKeyOf(this.#parts, job))) {
       const own = alike.map(({ job }) => job);
-      await unlessFailing(this.#parts, this.#jobs, own, () => this.#addSignings(alike, next, prepared));
+      await unlessFailing(this.#parts, this.#jobs, own, () =>
+        this.#addSignings(alike, means.reserved, next, prepared),
+      );
     }
     return prepared;
   }
 
-  #openRowsWith({ state, order }: Job): OpenRows | undefined {
+  /** Returns undefined for a job without an open payment request. */
+  #fileOf({ state, order }: Job): OwnFile | undefined {
+    const { daemon, context } = this.#parts.service;
+    const own = daemon.initiator.find(grantOf(state)?.asked?.request ?? '');
+    if (own === undefined) return undefined;
+    const request = approvalRequest(own.request);
     const jobs = this.#jobs
-      .ofRequest(grantOf(state)?.asked?.request ?? '')
+      .ofRequest(request.id)
       .filter((job) => job.state.is === 'unsigned' && job.order.chain === order.chain);
-    return jobs.length === 0 ? undefined : openRowsOf(this.#parts, jobs);
+    const hasBegun = request.messages.some(
+      ({ facts, payment }) => facts.chain === order.chain && context.rows.find(request.id, payment!.id),
+    );
+    return jobs.length === 0 ? undefined : { request, jobs, hasBegun };
   }
 
-  /** Returns the headroom for the rows of a request, or lets them all wait and returns undefined. */
+  /** Returns the headroom for the rows of a file, or lets them all wait and returns undefined. */
   async #admit(
-    rest: OpenRows,
-    due: readonly Job[],
-    known: Funds,
-    unmined: readonly Order[],
+    { request, jobs, hasBegun }: OwnFile,
+    { funds, unmined, reserved }: Means,
   ): Promise<bigint | undefined> {
     const parts = this.#parts;
-    const { jobs, request, hasBegun } = rest;
-    const orders = jobs.map(({ order }) => order);
-    const isKnown = hasBegun || orders.every(({ token = '' }) => known.balances.has(token));
-    const { balances } = isKnown ? known : await fundsFor(parts, orders).catch(ifFailing(() => known));
-    // A file that is stuck keeps nothing from the others, as it might never be paid.
-    const moving = due.filter(({ waitsSince }) => waitsSince === undefined);
-    const ahead = groupsOf(moving, ({ state }) => grantOf(state)?.asked?.request ?? '')
-      .flatMap((alike) => (grantOf(alike[0]!.state)?.asked && openRowsOf(parts, alike)) ?? [])
-      .filter((other) => other.hasBegun && other.request.id !== request.id);
-    const { shortfall, headroom } = coverageOf(parts, rest, ahead, { ...known, balances }, unmined);
+    const [rows, usual] = [jobs.map(openRowOf), funds.fees];
+    const orders = rows.map(({ order }) => order);
+    const isKnown = hasBegun || orders.every(({ token = '' }) => funds.balances.has(token));
+    const { balances } = isKnown ? funds : await fundsFor(parts, orders).catch(ifFailing(() => funds));
+    const { shortfall, headroom } = coverageOf(
+      parts,
+      { request, rows },
+      reserved,
+      { ...funds, balances },
+      unmined,
+    );
     // A single payment gets a more exact reason from the checks of its signing.
-    if (hasBegun || (jobs.length === 1 && ahead.length === 0)) return headroom;
-    if (shortfall === undefined) {
-      for (const job of jobs)
-        if (this.#short.delete(job)) [job.obstacle, job.waitsSince] = [undefined, undefined];
+    if (hasBegun || (jobs.length === 1 && reserved.needs.length === 0)) return headroom;
+    // A row with its own highest fee waits alone, because its sender has asked for that.
+    const dear = jobs.find(
+      (job) =>
+        job.stored.maxFee === undefined &&
+        job.tried === undefined &&
+        lowestFeeOf(job, usual) > ceilingOf(job),
+    );
+    // The limits may already count the rows of an interrupted signing, which count only once.
+    const mayBeCounted = shortfall?.cause === 'limit' && jobs.some(({ tried }) => tried !== undefined);
+    const obstacle = dear
+      ? this.#highFees(dear, lowestFeeOf(dear, usual))
+      : mayBeCounted
+        ? undefined
+        : shortfall;
+    if (obstacle === undefined) {
+      for (const job of jobs) if (job.isClear) job.obstacle = undefined;
       return headroom;
     }
-    const [job] = jobs as [Job];
+    const job = dear ?? jobs[0]!;
     const advice =
-      shortfall.cause === 'limit'
-        ? await this.#adviceFor({ job, gas: BigInt(job.stored.gas ?? 1), usual: known.fees })
-        : '';
-    const waiting = jobs.filter(({ state }) => state.is === 'unsigned');
-    this.#wait(waiting, { ...shortfall, reason: shortfall.reason + advice });
-    for (const each of waiting) this.#short.add(each);
+      obstacle.cause === 'funds' ? '' : await this.#adviceFor({ job, gas: openRowOf(job).gas, usual });
+    this.#wait(
+      jobs.filter(({ state }) => state.is === 'unsigned'),
+      { ...obstacle, reason: obstacle.reason + advice },
+    );
     return undefined;
+  }
+
+  #highFees(job: Job, fee: bigint, advice = ''): Explanation {
+    const [now, most] = [fee, ceilingOf(job)].map((each) =>
+      feeText(this.#parts, job.order.chain, roundedUp(each)),
+    );
+    return {
+      cause: 'fees',
+      reason: `waits for lower fees: it may pay ${now}, above its ceiling of ${most}${advice}`,
+    };
   }
 
   /** Returns the rows that meet all conditions except the limits. */
@@ -160,8 +207,7 @@ export class Readiness {
     jobs: readonly Job[],
     node: ChainNode,
     first: number,
-    funds: Funds,
-    unmined: readonly Order[],
+    { funds, unmined, reserved }: Means,
     headroom: bigint | undefined,
   ): Promise<ReadyRow[]> {
     const parts = this.#parts;
@@ -177,8 +223,7 @@ export class Readiness {
           : await estimateGas(node, order.from, contentOf(order)).catch(ifFailing((error) => error));
       }),
     );
-
-    const taken: CostedOrder[] = [];
+    const taken = [...reserved.costs];
     const check = async (job: Job, at: number): Promise<ReadyRow[]> => {
       const [gas, { order, tip, maxFee }] = [estimates[at]!, job.stored];
       const state = states[at]!;
@@ -203,14 +248,8 @@ export class Readiness {
       // That risk is taken for a caller's own highest fee at the first try, and to keep a stored nonce.
       const isPressing = job.tried === first + at || (maxFee !== undefined && job.waitsSince === undefined);
       const fee = gas * (isPressing ? priceOf(usual, tip) : capOf(feesAt(usual, LOW_CAP, tip)));
-      if (fee > ceilingOf(job)) {
-        const [now, most] = [fee, ceilingOf(job)].map((each) => feeText(parts, order.chain, roundedUp(each)));
-        const advice = await this.#adviceFor({ job, gas, usual });
-        return this.#wait([job], {
-          cause: 'fees',
-          reason: `waits for lower fees: it may pay ${now}, above its ceiling of ${most}${advice}`,
-        });
-      }
+      if (fee > ceilingOf(job))
+        return this.#wait([job], this.#highFees(job, fee, await this.#adviceFor({ job, gas, usual })));
       taken.push(costOf(order, gas));
       return [{ job, state, gas, usual, headroom }];
     };
@@ -253,6 +292,7 @@ export class Readiness {
   /** Adds signings for rows that can share one. Rows that need nobody get several if they must. */
   async #addSignings(
     all: readonly ReadyRow[],
+    reserved: Reserved,
     next: { nonce: number; ahead: readonly SpendCount[] },
     prepared: Prepared[],
   ): Promise<void> {
@@ -285,10 +325,19 @@ export class Readiness {
       const whole = approvalRequest(request);
       const judge = (count: number): ReturnType<typeof verdictOn> =>
         verdictOn(parts, { ...whole, messages: whole.messages.slice(0, count) }, next.ahead);
-      size = largestFitting(some.length, (count) => isAllowed(judge(count)), size);
+      const shortfallOf = (count: number): Explanation | undefined =>
+        budgetShortfallOf(
+          parts,
+          { ...whole, messages: whole.messages.slice(0, count) },
+          reserved,
+          next.ahead,
+        );
+      size = largestFitting(some.length, (count) => isAllowed(judge(count)) && !shortfallOf(count), size);
       if (size === 0 && percent === USUAL_CAP) [percent, size] = [LOW_CAP, 1];
       else if (size === 0) {
-        await this.#refused(rows[0]!, judge(1)!);
+        const shortfall = isAllowed(judge(1)) && shortfallOf(1);
+        if (shortfall) this.#wait([rows[0]!.job], shortfall);
+        else await this.#refused(rows[0]!, judge(1)!);
         [rows, percent, size] = [rows.slice(1), USUAL_CAP, 1];
       } else {
         const fitting = size === some.length ? request : await draftOf(some.slice(0, size), percent);
@@ -365,6 +414,17 @@ async function unminedOf(
 }
 
 const ceilingOf = ({ state }: Job): bigint => BigInt(grantOf(state)?.ceiling ?? 0);
+
+const lowestFeeOf = (job: Job, usual: Fees): bigint =>
+  openRowOf(job).gas * capOf(feesAt(usual, LOW_CAP, job.stored.tip));
+
+/** Leaves out the rows that the rule's `fee` has no room for, because each costs a call to the node. */
+function oneSigningOf(jobs: readonly Job[], usual: Fees): readonly Job[] {
+  const [head] = jobs as [Job];
+  const { ruleFee } = grantOf(head.state)!;
+  const each = smaller(lowestFeeOf(head, usual), ceilingOf(head));
+  return ruleFee === undefined || each === 0n ? jobs : jobs.slice(0, 1 + Number(BigInt(ruleFee) / each));
+}
 
 /**
  * Returns fees with a cap of up to `percent` of the base fee. What they offer beyond the present price must

@@ -4,29 +4,28 @@
  * the gate checks each signing against every limit.
  */
 
+import type { TotalKind } from '../approvals/parts.js';
 import type { Rule } from '../approvals/policy.js';
 import { assetNameOf } from '../approvals/rules/payment-rules.js';
 import { limitsOf, type Period } from '../approvals/spending/limits.js';
+import type { SpendCount } from '../approvals/spending/spend-entries.js';
 import { titled } from '../approvals/wording.js';
-import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
+import { decimal, larger, MAX_DECIMALS, sumOf, unitsOf } from '../content/amount.js';
 import { COIN_DECIMALS } from '../content/ethereum/assets.js';
 import { capOf } from '../content/ethereum/transfer.js';
 import { groupsOf } from '../core/collections.js';
 import type { Explanation } from '../core/payment.js';
 import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
 import type { Order } from '../daemon/claims/claim.js';
-import { approvalRequest } from '../daemon/validate-request.js';
 import { feesAt, LOW_CAP, smaller, within } from './fees.js';
 import { type CostedOrder, coinOfChain, type Funds, lackOf, spareCoinOf } from './funds.js';
-import type { Job } from './jobs.js';
 import type { PaymentParts } from './parts.js';
-import { grantOf } from './state.js';
+import type { OpenRow, OpenRows } from './running-files.js';
 
-/** The unsigned rows of one approved payment request on one chain. */
-export interface OpenRows {
-  readonly request: ApprovalRequest;
-  readonly jobs: readonly Job[];
-  readonly hasBegun: boolean;
+/** What running files still need. */
+export interface Reserved {
+  readonly costs: readonly CostedOrder[];
+  readonly needs: readonly Need[];
 }
 
 export interface Coverage {
@@ -40,9 +39,10 @@ interface Need {
   /** Identifies the limit, and names it to people. */
   readonly title: string;
   readonly unit: string;
-  readonly isFee: boolean;
+  readonly sum: TotalKind;
   readonly needed: bigint;
   readonly left: bigint;
+  readonly limit: bigint;
 }
 
 const WEI = 10n ** BigInt(MAX_DECIMALS - COIN_DECIMALS);
@@ -51,45 +51,36 @@ const PERIODS: Readonly<Record<Period, string>> = { day: "today's", month: "this
 
 const total = (all: readonly bigint[]): bigint => all.reduce((sum, each) => sum + each, 0n);
 
-const gasOf = ({ stored }: Job): bigint => BigInt(stored.gas ?? 1);
-
-/** Returns undefined if the request of these jobs has just ended. */
-export function openRowsOf({ service }: PaymentParts, jobs: readonly Job[]): OpenRows | undefined {
-  const [{ state, order }] = jobs as [Job];
-  const own = service.daemon.initiator.find(grantOf(state)!.asked!.request);
-  if (own === undefined) return undefined;
-  const request = approvalRequest(own.request);
-  const { rows } = service.context;
-  const hasBegun =
-    jobs.some(({ tried }) => tried !== undefined) ||
-    request.messages.some(
-      ({ facts, payment }) => facts.chain === order.chain && rows.find(request.id, payment!.id),
-    );
-  return { request, jobs, hasBegun };
+export function reservedBy(
+  parts: PaymentParts,
+  files: readonly OpenRows[],
+  funds: Funds,
+  unmined: readonly Order[],
+): Reserved {
+  const needs: Need[] = [];
+  for (const file of files) needs.push(...needsOf(parts, file, funds, needs));
+  const hasNonce = new Set(unmined.map(({ id }) => id));
+  const rows = files.flatMap((file) => file.rows).filter(({ order }) => !hasNonce.has(order.id));
+  return { needs, costs: rows.map((row) => costOf(row, funds)) };
 }
 
-/** The files in `ahead` have begun, and keep what their remaining rows need. */
 export function coverageOf(
   parts: PaymentParts,
-  rows: OpenRows,
-  ahead: readonly OpenRows[],
+  file: OpenRows,
+  reserved: Reserved,
   funds: Funds,
   unmined: readonly Order[],
 ): Coverage {
-  const { jobs } = rows;
-  const taken: Need[] = [];
-  for (const each of ahead) addNeeds(parts, each, funds, taken);
-  const needs = addNeeds(parts, rows, funds, taken);
-  const own = jobs.map((job) => costOf(job, funds));
-  const others = [
-    ...unmined.map((order) => ({ order, maxFee: own[0]!.maxFee })),
-    ...ahead.flatMap((each) => each.jobs.map((job) => costOf(job, funds))),
-  ];
+  const { rows } = file;
+  const needs = needsOf(parts, file, funds, reserved.needs);
+  const own = rows.map((row) => costOf(row, funds));
+  const others = [...unmined.map((order) => ({ order, maxFee: own[0]!.maxFee })), ...reserved.costs];
+  // A limit counts what a transaction offers, so its last quarter is kept for replacements and other payments.
   const spare = needs
-    .filter(({ isFee }) => isFee)
-    .map(({ needed, left }) => (left - needed) / WEI)
+    .filter(({ sum }) => sum === 'fee')
+    .map(({ needed, left, limit }) => (left - needed - limit / 4n) / WEI)
     .reduce(smaller, spareCoinOf(funds, [...own, ...others]));
-  const headroom = larger(0n, spare) / total(jobs.map(gasOf));
+  const headroom = larger(0n, spare) / total(rows.map(({ gas }) => gas));
   // A token whose balance cannot be read waits by itself.
   const lack = lackOf(
     parts,
@@ -98,69 +89,109 @@ export function coverageOf(
     others,
   );
   if (lack) return { headroom, shortfall: { cause: 'funds', reason: `waits for funds: ${lack.message}` } };
-  const short = needs.find(isShort);
-  return { headroom, shortfall: short && { cause: 'limit', reason: limitText(short, jobs.length) } };
+  return { headroom, shortfall: shortfallIn(needs, rows.length) };
 }
 
-const isShort = ({ needed, left }: Need): boolean => needed > left;
+/** Says which budget a signing would take from a running file. `ahead` is signed in the same turn. */
+export function budgetShortfallOf(
+  parts: PaymentParts,
+  signing: ApprovalRequest,
+  { needs }: Reserved,
+  ahead: readonly SpendCount[],
+): Explanation | undefined {
+  return needs.length === 0 ? undefined : shortfallIn(budgetNeedsOf(parts, signing, needs, ahead), 1);
+}
 
-function limitText({ title, unit, needed, left }: Need, count: number): string {
+/** A rule's limit that is smaller than the file would never have room. Such a file takes several days. */
+const isShort = ({ sum, needed, left, limit }: Need): boolean =>
+  needed > left && (sum === 'budget' || needed <= limit);
+
+function shortfallIn(needs: readonly Need[], count: number): Explanation | undefined {
+  const short = needs.find(isShort);
+  if (short === undefined) return undefined;
+  const { title, unit, needed, left, limit } = short;
   const text = (units: bigint): string => `${decimal(units, MAX_DECIMALS)} ${unit}`;
   const who = count === 1 ? 'this payment needs' : `the ${count} payments that were approved together need`;
-  return `waits for a limit: ${title} has ${text(left)} left, and ${who} ${text(needed)}`;
-}
-
-function costOf(job: Job, { fees }: Funds): CostedOrder {
-  const lowest = within(feesAt(fees, LOW_CAP, job.stored.tip), gasOf(job), grantOf(job.state)?.ceiling);
-  return { order: job.order, maxFee: gasOf(job) * capOf(lowest) };
-}
-
-/** Returns what the rows need of the budgets and of their rules' limits, and adds that to `taken`. */
-function addNeeds(parts: PaymentParts, { request, jobs }: OpenRows, funds: Funds, taken: Need[]): Need[] {
-  const { policyApprovals } = parts.service.context;
-  const { policy } = policyApprovals.file;
-  if (!policyApprovals.isInForce || policy === undefined) return [];
-  const start = taken.length;
-  const leftOf = (title: string, limit: string, spent: string): bigint => {
-    const promised = total(taken.filter((each) => each.title === title).map(({ needed }) => needed));
-    return larger(0n, unitsOf(limit) - unitsOf(spent) - promised);
+  const remedy = needed > limit ? ': raise the budget, or cancel some' : '';
+  return {
+    cause: 'limit',
+    reason: `waits for a limit: ${title} has ${text(left)} left, and ${who} ${text(needed)}${remedy}`,
   };
-  const ids = new Set(jobs.map(({ order }) => order.id));
-  const open = request.messages.filter(({ payment }) => ids.has(payment!.id));
-  for (const { budget, period, unit, limit, amount } of policyApprovals.budgetUsesOf(
-    { ...request, messages: open },
-    policy,
-  )) {
-    const title = `${PERIODS[period]} budget ${titled(budget)}`;
-    const left = leftOf(title, limit, policyApprovals.spent(budget, 'budget', period));
-    taken.push({ title, unit, isFee: false, needed: unitsOf(amount), left });
-  }
-  for (const alike of groupsOf(jobs, ({ order }) => order.token ?? '')) {
+}
+
+const costOf = ({ order, gas, tip, ceiling }: OpenRow, { fees }: Funds): CostedOrder => ({
+  order,
+  maxFee: gas * capOf(within(feesAt(fees, LOW_CAP, tip), gas, ceiling)),
+});
+
+/** Returns what is left of a limit after what is `spent`, and what is `taken` by other rows. */
+function roomIn(
+  title: string,
+  limit: string,
+  spent: string,
+  taken: readonly Need[],
+): Pick<Need, 'title' | 'left' | 'limit'> {
+  const promised = total(taken.filter((each) => each.title === title).map(({ needed }) => needed));
+  return { title, limit: unitsOf(limit), left: larger(0n, unitsOf(limit) - unitsOf(spent) - promised) };
+}
+
+function budgetNeedsOf(
+  { service }: PaymentParts,
+  request: ApprovalRequest,
+  taken: readonly Need[],
+  ahead: readonly SpendCount[] = [],
+): Need[] {
+  const { policyApprovals } = service.context;
+  return policyApprovals
+    .budgetUsesOf(request, policyApprovals.file.policy!)
+    .map(({ budget, period, unit, limit, amount }) => {
+      const title = `${PERIODS[period]} budget ${titled(budget)}`;
+      const planned = ahead.flatMap((each) =>
+        each.sum === 'budget' && each.rule === budget ? each.amount : [],
+      );
+      const room = roomIn(
+        title,
+        limit,
+        sumOf([policyApprovals.spent(budget, 'budget', period), ...planned]),
+        taken,
+      );
+      return { ...room, unit, sum: 'budget', needed: unitsOf(amount) };
+    });
+}
+
+/** Returns what the rows need of the budgets, and of the limits of their rules. */
+function needsOf(
+  parts: PaymentParts,
+  { request, rows }: OpenRows,
+  funds: Funds,
+  taken: readonly Need[],
+): Need[] {
+  const { policyApprovals } = parts.service.context;
+  if (!policyApprovals.isInForce || policyApprovals.file.policy === undefined) return [];
+  const ids = new Set(rows.map(({ order }) => order.id));
+  const messages = request.messages.filter(({ payment }) => ids.has(payment!.id));
+  const needs = budgetNeedsOf(parts, { ...request, messages }, taken);
+  for (const alike of groupsOf(rows, ({ order }) => order.token ?? '')) {
     const { id, chain, asset, decimals } = alike[0]!.order;
     const sums = {
       amount: unitsOf(decimal(total(alike.map(({ order }) => BigInt(order.units))), decimals)),
-      fee: WEI * total(alike.map((job) => costOf(job, funds).maxFee)),
+      fee: WEI * total(alike.map((row) => costOf(row, funds).maxFee)),
     };
     const choices = allowingRules(parts, request, id).map((rule) =>
-      limitsOf(rule)
-        // A limit that is smaller than the file would never have room. Such a file takes several days.
-        .filter(({ sum, limit }) => sums[sum] <= unitsOf(limit))
-        .map(({ sum, period, limit }): Need => {
-          const isFee = sum === 'fee';
-          const title = `${PERIODS[period]} limit ${isFee ? 'for fees ' : ''}of the rule ${titled(rule.name)}`;
-          const left = leftOf(title, limit, policyApprovals.spent(rule.name, sum, period));
-          return {
-            title,
-            unit: isFee ? coinOfChain(parts, chain).asset : asset,
-            isFee,
-            needed: sums[sum],
-            left,
-          };
-        }),
+      limitsOf(rule).map(({ sum, period, limit }): Need => {
+        const isFee = sum === 'fee';
+        const title = `${PERIODS[period]} limit ${isFee ? 'for fees ' : ''}of the rule ${titled(rule.name)}`;
+        const room = roomIn(title, limit, policyApprovals.spent(rule.name, sum, period), [
+          ...taken,
+          ...needs,
+        ]);
+        return { ...room, unit: isFee ? coinOfChain(parts, chain).asset : asset, sum, needed: sums[sum] };
+      }),
     );
-    taken.push(...(choices.find((needs) => !needs.some(isShort)) ?? choices[0] ?? []));
+    const roomy = choices.find((each) => each.every(({ needed, left }) => needed <= left));
+    needs.push(...(roomy ?? choices.find((each) => each.some(isShort)) ?? choices[0] ?? []));
   }
-  return taken.slice(start);
+  return needs;
 }
 
 /** Returns the rules that allow the rows of a request that have the asset of the payment `id`. */

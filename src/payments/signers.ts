@@ -126,7 +126,7 @@ export function absenceOf(parts: PaymentParts, asked: Asked, leader?: PartyName)
   if (away.length > 0)
     return {
       cause: 'signer',
-      reason: `waits for ${away.join(', ')}, which must sign it and is not connected: ${advice}`,
+      reason: `waits for ${away.join(', ')}, which must sign it and is not connected: start it to keep the approvals, or ${advice}`,
     };
   return trouble
     ? { cause: 'signer', reason: `waits for its signers, because ${trouble}: ${advice}` }

@@ -216,8 +216,10 @@ export class Signer {
 
   /** Claims the signed transactions that follow no gap. Returns the lowest nonce without a signed one. */
   async #claimSigned(jobs: readonly Job[]): Promise<number> {
-    const { claims } = this.#parts;
-    const signed = jobs
+    const { claims, service } = this.#parts;
+    // A change that this party has missed may have removed the payee, or voided the approvals.
+    const isBehind = service.context.policyApprovals.isBehind(service.context.self);
+    const signed = (isBehind ? [] : jobs)
       .filter(isSigning)
       .filter((job) => job.signed !== undefined && claims.hasBallot(job.name) && !this.#mustLeave(job))
       .sort((a, b) => a.state.nonce - b.state.nonce);
@@ -316,7 +318,7 @@ export class Signer {
     this.#latest = funds.latest;
     const jobs = wanted.slice(0, Math.max(0, funds.latest + MAX_UNMINED - first));
     if (jobs.length === 0) return this.#jobs.wake(head);
-    const signings = await this.#readiness.prepare(jobs, open, node, first, funds);
+    const signings = await this.#readiness.prepare(jobs, node, first, funds);
     const nonces = noncesOf(signings);
     this.#turns += 1;
     const calls = new Set(jobs.map(({ stored }) => stored.call));

@@ -14,6 +14,7 @@ import { asMpcError, MpcError } from '../core/errors.js';
 import type { Payment } from '../core/payment.js';
 import { type Refusal, reasonOf } from '../daemon/approvals/refusal.js';
 import { chosenOf, isSameOrder, nameOf, type Order, type PaymentRef } from '../daemon/claims/claim.js';
+import { closingOf } from '../daemon/claims/stored-causes.js';
 import { bindsOrder } from '../daemon/claims/votes.js';
 import { checkEnabled } from '../party/choose-key.js';
 import { checkUnfrozen } from '../party/freezes/check.js';
@@ -22,13 +23,12 @@ import type { User } from '../service/parts.js';
 import { unlessEmpty } from '../service/unless-empty.js';
 import { NEW_ID_HINT, NO_PEOPLE_TEXT, previousAttemptOf, withAsked, withInherited } from './asked.js';
 import type { FailedRow } from './call-ends.js';
-import { feeWarningsOf, planCall, requestsFor, rulesLeftOut } from './call-plan.js';
+import { feeHintOf, feeWarningsOf, planCall, requestsFor, rulesLeftOut } from './call-plan.js';
 import { describeOrder } from './describe.js';
 import { estimateGas, type FeeWishes, priceOf, wishesOf } from './fees.js';
 import { type CostedOrder, coinOfChain, type Funds, fundsFor, lackOf } from './funds.js';
 import type { Job, Jobs } from './jobs.js';
 import { orderOf, otherOrderError, repeats } from './orders.js';
-import { closingOf } from './outcome.js';
 import { type Account, idText, nodeOf, type PaymentParts, waitsForText } from './parts.js';
 import type { Payer } from './payer.js';
 import { isDenied, needsApprovers, type Piece, type Row, trialFor } from './plan.js';
@@ -204,6 +204,7 @@ export class Submission {
       });
       const verdict = await parts.service.dryRunAfter(pieces[0]!.ahead, request, user);
       verdict.warnings = unlessEmpty([...(verdict.warnings ?? []), ...feeWarningsOf(pieces)]);
+      verdict.hint = feeHintOf(pieces[0]!) ?? verdict.hint;
       if (pieces[0]!.lacksPeople) Object.assign(verdict, denial(NO_PEOPLE_TEXT, NEW_ID_HINT));
       else if (rejected && free.includes(pieces[0]!))
         Object.assign(
@@ -393,16 +394,15 @@ export class Submission {
   }
 }
 
-const deniedError = ({ lacksPeople, ahead }: Piece<Row>, refusal: Refusal): MpcError =>
-  lacksPeople
-    ? new MpcError('REJECTED', NO_PEOPLE_TEXT, { hint: `nothing was submitted; ${NEW_ID_HINT}` })
-    : new MpcError(
-        'REJECTED',
-        `${reasonOf(refusal)}${ahead.length > 0 ? ', after the other payments' : ''}`,
-        {
-          hint: 'nothing was submitted; correct the payment, or leave it out',
-        },
-      );
+function deniedError(piece: Piece<Row>, refusal: Refusal): MpcError {
+  const [message, remedy] = piece.lacksPeople
+    ? [NO_PEOPLE_TEXT, NEW_ID_HINT]
+    : [
+        `${reasonOf(refusal)}${piece.ahead.length > 0 ? ', after the other payments' : ''}`,
+        feeHintOf(piece) ?? 'correct the payment, or leave it out',
+      ];
+  return new MpcError('REJECTED', message, { hint: `nothing was submitted; ${remedy}` });
+}
 
 /** The part of a dry run's verdict for a payment that the rules alone would allow. */
 const denial = (why: string, hint: string): Partial<DryRunAnswer> => ({

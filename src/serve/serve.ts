@@ -246,7 +246,7 @@ class DaemonServer implements ServiceControl {
       if (owner !== undefined) postPaymentEnd(this.#webhooks!, context, payment, owner, returns);
       this.#notifications?.onPaymentEnd(payment, returns, file);
     });
-    endpointContext.payments.onHeld((id, reason) => this.#notifications?.onHeld(id, reason));
+    endpointContext.payments.onHeld((...held) => this.#notifications?.onHeld(...held));
     this.#schedule = scheduleOf(endpointContext.service, (reason) =>
       logger.warn({ reason }, 'refresh by schedule'),
     );

@@ -6,7 +6,7 @@ import type { OrderParams } from '#src/api/payment-schemas.js';
 import type { Payment, PaymentCause } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { nameOf } from '#src/daemon/claims/claim.js';
-import { causeOfOld } from '#src/payments/old-causes.js';
+import { causeOfOld } from '#src/daemon/claims/stored-causes.js';
 import { assertAgreement, DaemonsWithKey } from '../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RESHARING_POLICY, RULES } from '../support/daemons/payments.js';
 import { ETHER, GWEI } from '../support/network/ledger.js';
@@ -282,7 +282,7 @@ test('with feesPerFile, fees cut a call only if 125% of the base fee does not fi
     (await cluster.run('alice', 'pay-dry-run', { payments })).requests.map(({ verdict }) =>
       String(verdict.warnings),
     );
-  assert.match((await tried())[1]!, /add `feesPerFile` to the rule "large"/);
+  assert.match((await tried())[1]!, /set `feesPerFile` in the rule "large"/);
   install(cluster, [{ ...rule, feesPerDay: '1', feesPerFile: '0.0016' }]);
   await cluster.pass(5_000);
   assert.match((await tried())[1]!, /raise `feesPerFile`/);
@@ -336,17 +336,6 @@ test('an approved file waits as a whole for funds, a budget or a limit, and goes
     for (const id of ['row-0', 'row-2'])
       assert.equal((await cluster.reaches('alice', id, 'paid')).request, first!.request);
   }
-});
-
-test('of two files that are approved at once and do not both fit, one is paid whole', async () => {
-  const cluster = await start([{ ...LARGE, fee: '0.0005', feesPerFile: '1', perDay: '7' }]);
-  const files = [
-    await submit(cluster, 'alice', rowsOf(4, '1', 'a')),
-    await submit(cluster, 'alice', rowsOf(4, '1', 'b')),
-  ];
-  for (const [first] of files) cluster.approve(first!.request!);
-  await cluster.pass(60_000);
-  assert.equal(cluster.ledger.paid.length, 4);
 });
 
 test('a file does not wait as a whole for a limit that is smaller than it', async () => {

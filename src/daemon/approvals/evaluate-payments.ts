@@ -89,6 +89,8 @@ function evaluateReplacements(
   const asNew = judge(rules);
   if (own.decision === 'waiting' && asNew.decision !== 'approved')
     return { ...own, people: [...new Set([...own.people, ...asNew.people])] };
+  // As a new transaction, a cancellation fails for its recipient, which would hide what it really lacks.
+  if (basis.isCancellation && asNew.decision === 'rejected' && own.nearest.length > 0) return own;
   const automatic = asNew.decision === 'rejected' && basis.needsApprovers ? judge(all).rule : undefined;
   return automatic === undefined
     ? asNew

@@ -75,6 +75,8 @@ export interface Notification {
   /** The party whose operator has acted, or must decide. */
   readonly operator?: PartyName | undefined;
   readonly reason?: string | undefined;
+  /** What a request is `held` for. */
+  readonly cause?: Payment['cause'];
   /**
    * Set only in a message that reports dropped notifications. It is the number of events that did not fit
    * into the delivery queue. Such a message has no other details.

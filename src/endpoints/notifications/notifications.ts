@@ -12,7 +12,7 @@ import { longestLifetimeOf, type Settings } from '../../config/settings.js';
 import { pause } from '../../core/clock.js';
 import { asMpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
-import type { FileProgress, Payment } from '../../core/payment.js';
+import type { FileProgress, Payment, PaymentCause } from '../../core/payment.js';
 import type { ApprovalRequest } from '../../daemon/approvals/approval-request.js';
 import { Notifier } from '../../daemon/approvals/notify.js';
 import type { CurrentProxy } from '../../network/http-proxy.js';
@@ -251,8 +251,8 @@ export class Notifications implements Disposable {
   }
 
   /** Posts that an approved payment request waits for a signer. Its approvers would take it for paid. */
-  onHeld(id: string, reason: string): void {
-    this.#runAndLogErrors(() => this.#hasReceiver && this.#requests.held(id, reason));
+  onHeld(id: string, reason: string, cause: PaymentCause): void {
+    this.#runAndLogErrors(() => this.#hasReceiver && this.#requests.held(id, reason, cause));
   }
 
   [Symbol.dispose](): void {

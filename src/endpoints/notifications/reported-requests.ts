@@ -9,6 +9,7 @@ import { isRoutine } from '../../approvals/audit/recorded-rows.js';
 import { EVENTS, type NotificationEvent } from '../../config/notification-settings.js';
 import { longestLifetimeOf } from '../../config/settings.js';
 import type { PartyName } from '../../core/errors.js';
+import type { PaymentCause } from '../../core/payment.js';
 import { legible } from '../../core/untrusted.js';
 import type { ApprovalRequest } from '../../daemon/approvals/approval-request.js';
 import type { RequestEnd } from '../../daemon/requests/ends.js';
@@ -46,6 +47,8 @@ export const reportedRequestSchema = z.strictObject({
   isRejected: z.boolean(),
   /** The ends of the signatures of the approvals that were reported as void. */
   voided: z.array(z.string()),
+  /** The causes for which `held` was posted since the last other event. */
+  heldFor: z.array(z.string()).optional(),
 });
 export type ReportedRequest = z.output<typeof reportedRequestSchema>;
 
@@ -143,12 +146,13 @@ export class ReportedRequests {
     if (open !== undefined && wouldWaitForUnfreeze(context, open.request)) this.held(id);
   }
 
-  /** Posts once that an approved request waits: for a freeze, or else for `reason`. */
-  held(id: string, reason?: string): void {
+  /** Posts once for each cause that an approved request waits. A freeze needs no `reason`. */
+  held(id: string, reason?: string, cause: PaymentCause = 'frozen'): void {
     const entry = this.#entryOf(id);
-    if (entry?.events.at(-1) === 'held') return;
-    const details = { ...this.#about(id, entry), event: 'held', reason } as const;
-    this.#remember(details);
+    const posted = entry?.events.at(-1) === 'held' ? (entry.heldFor ?? []) : [];
+    if (posted.includes(cause)) return;
+    const details = { ...this.#about(id, entry), event: 'held', reason, cause } as const;
+    this.#remember(details, { heldFor: [...posted, cause] });
     this.#options.announce(details);
   }
 

@@ -6,6 +6,7 @@ import { groupsOf } from '../../core/collections.js';
 import { duplicateText, quotedId } from '../../core/payment-error.js';
 import { legible } from '../../core/untrusted.js';
 import { chosenOf, nameOf, type PaymentRef } from '../../daemon/claims/claim.js';
+import { closingOf } from '../../daemon/claims/stored-causes.js';
 import type { PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
 import { asksToPay, paymentsOf } from '../../daemon/history/earlier-requests.js';
@@ -74,8 +75,8 @@ function rejectedAttemptOf({ claims }: Daemon, { key, path, id: retry }: Payment
     const name = nameOf({ key, path, id });
     const binding = chosenOf(unlessFileFails(() => claims.store.get(name)));
     if (binding === undefined || !('closed' in binding)) break;
-    if (binding.cause === 'rejected' || binding.cause === 'file-rejected')
-      return { id, request: binding.request, reason: binding.closed };
+    const { cause, reason } = closingOf(binding)!;
+    if (cause === 'rejected' || cause === 'file-rejected') return { id, request: binding.request, reason };
     id = attemptBefore(id);
   }
   return [];

@@ -10,6 +10,7 @@ import { MpcError } from '../../core/errors.js';
 import type { Payment } from '../../core/payment.js';
 import { duplicateText, quotedId } from '../../core/payment-error.js';
 import { searchForm } from '../../core/search.js';
+import { legible } from '../../core/untrusted.js';
 import { attemptsOf, findPayment, retriedText, transferText } from '../payment-attempts.js';
 import type { PaymentFile, RowProblem } from './reader.js';
 
@@ -98,7 +99,7 @@ export async function moveToRetries(
       order.id = retryId();
       const change = (await repeats(commands, order, latest))
         ? ''
-        : `, which corrects ${transferText(latest)}`;
+        : `, which pays ${legible(`${order.amount} ${order.asset} to ${order.to}`, 500)} instead of ${transferText(latest)}`;
       return [[id, order.id, `${quotedId(id)} has failed, and its retry is ${quotedId(order.id)}${change}`]];
     }
     if (latest.id === id && !isSkipped) return [];

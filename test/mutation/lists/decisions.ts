@@ -133,15 +133,15 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a part of a file is paid while the rest cannot be',
     file: 'payments/ready',
-    edits: [['shortfall === undefined', 'true']],
+    edits: [['obstacle === undefined', 'true']],
     test,
     named: 'waits as a whole',
   },
   {
     name: 'two files share the room that only one has',
     file: 'payments/ready',
-    edits: [['other.hasBegun &&', 'false &&']],
-    test,
+    edits: [['file?.hasBegun ?', 'true ?']],
+    test: 'payments/whole-files',
     named: 'of two files',
   },
   {
@@ -157,5 +157,19 @@ export const mutants: readonly Mutant[] = [
     edits: [['ruleFee === undefined', 'true']],
     test,
     named: 'room for its cancellation',
+  },
+  {
+    name: 'a signing outlives the removal of its address',
+    file: 'payments/open-requests',
+    edits: [["state.is === 'signing' &&", 'false &&']],
+    test: 'payments/whole-files',
+    named: 'lost in a signing',
+  },
+  {
+    name: "an automatic payment takes a running file's budget",
+    file: 'payments/ready',
+    edits: [['&& !shortfallOf(count)', '']],
+    test: 'payments/whole-files',
+    named: 'neither the funds nor the budget',
   },
 ];

@@ -62,7 +62,7 @@ export class PaymentConsoles {
     for (const act of early) tell(act);
     const { payments } = cluster.at(self);
     payments.onEnd((payment, _, returns, file) => tell((to) => to.onPaymentEnd(payment, returns, file)));
-    payments.onHeld((id, reason) => tell((to) => to.onHeld(id, reason)));
+    payments.onHeld((...held) => tell((to) => to.onHeld(...held)));
   }
 
   eventsAt(self: PartyName): string[] {

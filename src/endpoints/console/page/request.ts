@@ -152,7 +152,9 @@ const earlierRejections = (request: ConsoleRequest): DomContent =>
     notice(
       'caution',
       element('strong', {}, person),
-      ' rejected the same message in ',
+      (request.payments?.count ?? 1) > 1
+        ? ' rejected some or all of these payments in '
+        : ' rejected the same message in ',
       element('a', { href: addressOf(`history/${id}`) }, `the request ${id.slice(0, 8)}`),
       ', ',
       time(when),

@@ -1,8 +1,9 @@
 /**
- * Finds the cause in a record of version 0.5 or 0.6, which has only a sentence. No other code may decide by a
- * payment's `reason`. The patterns are the words of those versions, so they never change.
+ * Reads the cause of a stored payment. A record of version 0.5 or 0.6 has only a sentence, and no other code
+ * may decide by that. The patterns are the words of those versions, so they never change.
  */
-import type { PaymentCause } from '../core/payment.js';
+import type { Explanation, PaymentCause } from '../../core/payment.js';
+import type { Binding } from './claim.js';
 
 /** An approver's or a hook's own words can contain any of these, so each pattern begins at the start. */
 const OLD_REASONS: readonly (readonly [RegExp, PaymentCause])[] = [
@@ -30,3 +31,9 @@ interface StoredReason {
 
 export const causeOf = ({ cause, reason }: StoredReason): PaymentCause | undefined =>
   cause ?? (reason === undefined ? undefined : causeOfOld(reason));
+
+/** Returns why a payment was closed, or undefined if it was not. */
+export const closingOf = (binding: Binding | undefined): Explanation | undefined =>
+  binding && 'closed' in binding
+    ? { cause: binding.cause ?? causeOfOld(binding.closed), reason: binding.closed }
+    : undefined;
