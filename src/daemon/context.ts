@@ -132,7 +132,7 @@ export interface PublicContext
       'earlierRejections' | 'policyApprovals' | 'statements' | 'emit' | 'signal' | 'clock' | 'random'
     > {
   readonly store: PublicStore;
-  readonly rows: Pick<PaymentRows, 'folder' | 'find' | 'basisOf'>;
+  readonly rows: Pick<PaymentRows, 'folder' | 'find' | 'basisOf' | 'isUsed'>;
   readonly limits: Pick<ClusterLimits, 'totals' | 'problems' | 'ignored' | 'checkOther' | 'ignore'>;
   readonly journal: {
     readonly table: <S extends z.ZodType>(name: EndpointTable, schema: S) => JournalTable<z.output<S>>;

@@ -14,8 +14,7 @@ import {
 } from '../daemon/claims/claim.js';
 import { closingOf } from '../daemon/claims/stored-causes.js';
 import { storedName } from '../party/choose-key.js';
-import { attemptBefore } from '../service/payment-attempts.js';
-import type { Jobs } from './jobs.js';
+import { attemptBefore, firstAttemptOf } from '../service/payment-attempts.js';
 import type { PaymentParts } from './parts.js';
 import { hasPeerIn } from './signers.js';
 
@@ -24,16 +23,14 @@ export const NO_PEOPLE_TEXT =
 export const NEW_ID_HINT = 'if it should be paid without approvers, pay it under a new id';
 
 /**
- * Orders from before version 0.7 have no `asked`. They count as asked if they have been in a payment request,
- * and people decide on such payments.
+ * Orders from before version 0.7 have no `asked`. They count as asked if people have decided on them, or if
+ * they have been in a payment request, and people decide on such payments.
  */
 function wasAsked(parts: PaymentParts, order: Order): boolean {
-  if (order.asked) return true;
   const claim = parts.claims.store.get(nameOf(order));
-  if (boundOf(claim)?.approvers !== undefined) return true;
-  if (order.call !== undefined) return false;
-  const hadRequest = order.sum !== undefined || closingOf(chosenOf(claim))?.cause === 'rejected';
-  return hadRequest && mayNeedPeople(parts, order);
+  if (order.asked || boundOf(claim)?.approvers || closingOf(chosenOf(claim))?.cause === 'rejected')
+    return true;
+  return order.call === undefined && order.sum !== undefined && mayNeedPeople(parts, order);
 }
 
 /** Returns the order with `asked`, if its claim shows in another way that people were asked. */
@@ -57,26 +54,31 @@ function mayNeedPeople(parts: PaymentParts, order: Order): boolean {
   );
 }
 
-/** Returns the previous attempt, if the id looks like that of a retry. */
-export function previousAttemptOf({ key, path, id }: PaymentRef): PaymentRef | undefined {
-  const before = attemptBefore(id);
-  return before === undefined ? undefined : { key, path, id: before };
-}
+/** Returns the first attempt, and the previous one if that is another, for an id that looks like a retry. */
+export const earlierAttemptsOf = ({ key, path, id }: PaymentRef): PaymentRef[] =>
+  [...new Set([firstAttemptOf(id), attemptBefore(id)])].flatMap((each) =>
+    each === undefined ? [] : { key, path, id: each },
+  );
 
 /**
  * Returns the new orders of a call with what they inherit from their previous attempts, whose claims must
  * have been read from a majority. A correction may change the sum of a file, so only an unchanged call
  * inherits that.
  */
-export function withInherited(parts: PaymentParts, jobs: Jobs, orders: readonly Order[]): Order[] {
+export function withInherited(
+  parts: PaymentParts,
+  orders: readonly Order[],
+  ownOrderOf: (name: string) => Order | undefined,
+): Order[] {
   const { store } = parts.claims;
-  const earlier = orders.map((order): Order | undefined => {
-    const previous = previousAttemptOf(order);
-    const name = previous && nameOf(previous);
-    // A shop may number its orders like retries, so an attempt that is paid passes nothing on.
-    if (name === undefined || store.progressOf(name)?.mined?.state === 'paid') return undefined;
-    const [claimed, own] = [store.get(name)?.order, jobs.get(name)?.order];
+  const find = (attempt: PaymentRef): Order | undefined => {
+    const [claimed, own] = [store.get(nameOf(attempt))?.order, ownOrderOf(nameOf(attempt))];
     return claimed ? withDecisionsOf(claimed, own) : own;
+  };
+  const earlier = orders.map((order): Order | undefined => {
+    const [first, previous = first] = earlierAttemptsOf(order).map(find);
+    // A shop may number its orders like retries. `order#42` is none if there is no `order`, or #41 is paid.
+    return first && store.progressOf(nameOf(previous!))?.mined?.state !== 'paid' ? previous : undefined;
   });
   const isUnchanged = earlier.every((before, at) => !before || isSameOrder(before, orders[at]!));
   return orders.map((order, at) => {

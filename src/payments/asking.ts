@@ -10,6 +10,7 @@ import type { PartyName } from '../core/errors.js';
 import { asMpcError } from '../core/errors.js';
 import { reasonOf } from '../daemon/approvals/refusal.js';
 import { isPartOfSum, judgedSumOf, type Order, withDecisionsOf } from '../daemon/claims/claim.js';
+import { unlessEmpty } from '../service/unless-empty.js';
 import { NEW_ID_HINT, NO_PEOPLE_TEXT } from './asked.js';
 import { type CallTerms, planCall, requestsFor, rulesLeftOut } from './call-plan.js';
 import { currentFees, estimateGas, ifFailing, weiOf } from './fees.js';
@@ -22,6 +23,7 @@ import { clientOf, requestFor, submit } from './requests.js';
 import {
   hasOperator,
   hasRulesOnlyAtPeers,
+  operatorsAmong,
   signerOf,
   signersOfRequest,
   signsUnasked,
@@ -130,7 +132,11 @@ export class Asking {
   #withSigners(pieces: readonly Piece<JobRow>[]): PlannedRequest {
     const parts = this.#parts;
     const jobs = pieces.flatMap(({ rows }) => rows.map(({ job }) => job));
-    const { order, refusedBy = [] } = (jobs.find(({ state }) => state.is === 'new') ?? jobs[0]!).stored;
+    const {
+      order,
+      refusedBy = [],
+      operators = [],
+    } = (jobs.find(({ state }) => state.is === 'new') ?? jobs[0]!).stored;
     const [isForApprovers, isRefused] = [pieces.some(needsApprovers), pieces.some(isDenied)];
     // Without rules of its own, this party learns only from a peer's refusal that approvers are needed.
     const wasAsked = jobs.some(
@@ -143,6 +149,8 @@ export class Asking {
       (!wasAsked || isForApprovers || parts.claims.copies.holdersOf(order.key).some(isAway))
     )
       throw tooFewSigners();
+    // The operator who was asked before can be asked again once that party is back.
+    if (pieces.some(({ lacksPeople }) => lacksPeople) && operators.some(isAway)) throw tooFewSigners();
     return { pieces, signers, isForPeople: wasAsked || isForApprovers || hasOperator(parts, signers ?? []) };
   }
 
@@ -235,9 +243,13 @@ export class Asking {
       policy: policy?.hash,
       paymentHash: policy?.paymentHash,
     };
+    const operators = unlessEmpty(operatorsAmong(parts, signers));
     const grants = new Map(pieces.flatMap(grantsOf));
     for (const [{ job }] of rows) {
-      this.#jobs.move(job, { is: 'planned', grant: { ...grants.get(job), asked } }, '', fields);
+      this.#jobs.move(job, { is: 'planned', grant: { ...grants.get(job), asked } }, '', {
+        ...fields,
+        operators,
+      });
       // The caller of a denied payment gets its failure as the answer, which follows at once.
       job.isPlaced ||= !pieces.some(isDenied);
     }
@@ -252,5 +264,6 @@ function denialOf({ pieces, signers }: PlannedRequest, isAlone: boolean): string
   if (lacksPeople || signers === undefined) return `${NO_PEOPLE_TEXT}; ${NEW_ID_HINT}`;
   // A new single payment that the rules deny becomes a request all the same, so that the denial is on record.
   if (verdict?.is !== 'deny' || (isAlone && !order.asked && !isPartOfSum(order))) return undefined;
-  return reasonOf(verdict.refusal) + sumText(order);
+  const isOverLimit = verdict.judgement.nearest[0]?.failures[0]?.total !== undefined;
+  return reasonOf(verdict.refusal) + (isOverLimit ? '' : sumText(order));
 }

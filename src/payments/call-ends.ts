@@ -6,7 +6,12 @@ import { idText } from './parts.js';
 
 export interface FailedRow extends Explanation {
   readonly order: Order;
+  /** Whether other rows were approved together with it, and are signed. */
+  readonly isBesideSigned?: boolean;
 }
+
+/** Before version 0.7, orders had no `call`, and only those of a file can be told apart. */
+export const callOf = ({ call, file }: Order): string | undefined => call ?? file?.id;
 
 /**
  * Ends the `rows` of a call that cannot go on without the `failed` one. A rejection ends them all. Rows that
@@ -17,7 +22,7 @@ export function endWith(jobs: Jobs, failed: FailedRow, rows: readonly Job[]): vo
   if (cause !== 'rejected' && !order.asked) return;
   const open = rows.filter((job) => job.order.id !== order.id && job.state.is !== 'closing');
   const isOnlyThisRow = cause === 'cancelled' || cause === 'payee-removed';
-  const isStillAsked = isOnlyThisRow && open.some((job) => job.order.asked);
+  const goesOn = isOnlyThisRow && (failed.isBesideSigned || open.some((job) => job.order.asked));
   for (const job of open)
     if (cause === 'rejected')
       jobs.move(job, {
@@ -25,7 +30,7 @@ export function endWith(jobs: Jobs, failed: FailedRow, rows: readonly Job[]): vo
         cause: 'file-rejected',
         reason: `it was submitted with ${idText(order.id)}, which has failed: ${reason}`,
       });
-    else if (!job.order.asked && !isStillAsked)
+    else if (!job.order.asked && !goesOn)
       jobs.move(job, {
         is: 'cancelled',
         cause: 'withdrawn',
@@ -45,7 +50,7 @@ export function endRepeated(jobs: Jobs, failed: readonly FailedRow[], rows: read
       jobs,
       each,
       rows.filter(
-        ({ order }) => order.call === each.order.call || (each.cause === 'rejected' && !order.asked),
+        ({ order }) => callOf(order) === callOf(each.order) || (each.cause === 'rejected' && !order.asked),
       ),
     );
 }
@@ -53,6 +58,6 @@ export function endRepeated(jobs: Jobs, failed: readonly FailedRow[], rows: read
 /** Keeps one of the rows that have failed alike, so that a file of a thousand is gone through only once. */
 export const distinct = <T extends FailedRow>(failed: readonly T[]): T[] => [
   ...new Map(
-    failed.toReversed().map((each) => [`${each.order.call} ${each.order.asked} ${each.cause}`, each]),
+    failed.toReversed().map((each) => [`${callOf(each.order)} ${each.order.asked} ${each.cause}`, each]),
   ).values(),
 ];

@@ -1,5 +1,7 @@
 /** Adds up the payments that were submitted as one file. */
 import { type FileProgress, hasEnded, type Payment } from '../core/payment.js';
+import { chosenOf } from '../daemon/claims/claim.js';
+import { closingOf } from '../daemon/claims/stored-causes.js';
 import type { LedgerEntry } from '../service/ledger/ledger-index.js';
 import { totalsOf } from '../service/ledger/totals.js';
 import { briefOf } from './describe.js';
@@ -35,9 +37,15 @@ export class Files {
   async endOf({ file }: Payment): Promise<FileProgress | undefined> {
     if (file === undefined) return undefined;
     await this.#parts.indexes.scan.finish();
+    const rows = this.#parts.indexes.ledger.rowsOf(file.id);
+    // All rows of a rejected file end at once, and each asks here.
+    const [count, known] = this.#final.get(rows) ?? [];
+    if (count === rows.length) return known;
+    const { store } = this.#parts.claims;
     // The last rows end last, so this search is short while the file goes on.
-    const isOpen = ({ name }: LedgerEntry): boolean => !hasEnded(this.#briefOf(name)?.state ?? 'failed');
-    if (this.#parts.indexes.ledger.rowsOf(file.id).findLast(isOpen)) return undefined;
+    const isOpen = ({ name }: LedgerEntry): boolean =>
+      !closingOf(chosenOf(store.get(name))) && !hasEnded(this.#briefOf(name)?.state ?? 'failed');
+    if (rows.findLast(isOpen)) return undefined;
     await this.indexAll();
     const progress = this.progressOf(file);
     return progress.states.waiting || progress.states.sent ? undefined : progress;

@@ -12,6 +12,7 @@ import { causeOfOld } from '../daemon/claims/stored-causes.js';
 import type { Service } from '../service/service.js';
 import { MAX_PREDECESSORS } from '../storage/audit/fields.js';
 import type { JournalTable } from '../storage/journal/journal.js';
+import { withAsked } from './asked.js';
 import type { Funds } from './funds.js';
 import { type PaymentParts, TICK_MILLIS } from './parts.js';
 import { type Draft, withdraw } from './requests.js';
@@ -45,6 +46,8 @@ const submittedSchema = z.strictObject({
   /** The ids of its earlier requests, and the peers that have refused one. */
   predecessors: z.array(z.string()).optional(),
   refusedBy: z.array(z.string()).optional(),
+  /** The signers of its latest request whose operators decide. */
+  operators: z.array(z.string()).optional(),
   /** Set if nobody has submitted the payment here: this party only closes it, and does not report its end. */
   isForPeer: z.literal(true).optional(),
   /** Set if it was closing when the operator confirmed a loss of ids. It then ends as `undecided`. */
@@ -221,16 +224,18 @@ export class Jobs {
     return [...new Set(calls.flatMap((call) => [...(this.#byCall.get(call) ?? [])]))];
   }
 
-  /** Makes the jobs of earlier calls rows of `call` too, if that has brought jobs of its own. */
+  /** Makes the jobs of earlier calls rows of `call` too, unless one call has all of them already. */
   join(jobs: readonly Job[], call: string): void {
-    if (!this.#byCall.has(call)) return;
-    const isOpen = (other: string): boolean =>
-      [...(this.#byCall.get(other) ?? [])].some(({ stored }) => stored.call === other);
-    const open = new Set([...new Set(jobs.flatMap(({ calls }) => calls))].filter(isOpen));
+    if (jobs[0]?.calls.some((other) => jobs.every(({ calls }) => calls.includes(other)))) return;
+    // A caller may repeat a waiting payment for days, so the repeats that this one includes are forgotten.
+    const all = new Set(jobs);
+    const included = [...new Set(jobs.flatMap(({ stored }) => stored.repeatedIn ?? []))].filter((other) =>
+      [...this.#byCall.get(other)!].every((job) => all.has(job) && job.stored.call !== other),
+    );
     for (const job of jobs.filter(({ calls }) => !calls.includes(call))) {
-      const { repeatedIn = [] } = job.stored;
-      for (const other of repeatedIn) if (!open.has(other)) this.#byCall.remove(other, job);
-      this.change(job, { repeatedIn: [...repeatedIn.filter((other) => open.has(other)), call] });
+      const kept = job.stored.repeatedIn?.filter((other) => !included.includes(other)) ?? [];
+      this.change(job, { repeatedIn: [...kept, call] });
+      for (const other of included) this.#byCall.remove(other, job);
       this.#byCall.add(call, job);
     }
   }
@@ -258,7 +263,10 @@ export class Jobs {
    */
   learn(job: Job): boolean {
     const claim = this.#parts.claims.store.get(job.name);
-    const [before, order] = [job.order, withDecisionsOf(job.order, claim?.order)];
+    const [before, order] = [
+      job.order,
+      withDecisionsOf(job.order, claim && withAsked(this.#parts, claim.order)),
+    ];
     if (order === before || claim!.isChosen) return false;
     if (!before.asked) this.move(job, { is: 'void' }, 'another party has asked people about it');
     this.change(job, { order });

@@ -3,6 +3,7 @@
 import { MAX_LISTED_PAYMENTS, type PaymentParams, type PaymentResult } from '../api/payment-schemas.js';
 import { anyOf } from '../core/abort-signal.js';
 import { pause } from '../core/clock.js';
+import { groupsOf } from '../core/collections.js';
 import { asMpcError, MpcError } from '../core/errors.js';
 import { type Explanation, hasEnded, type Payment } from '../core/payment.js';
 import { quotedText } from '../core/untrusted.js';
@@ -98,13 +99,27 @@ export class Lookup {
     const gap = await this.#catchUp(payer.keys(params)).catch(asMpcError);
     await this.#tracker.files.indexAll();
     const files = this.#parts.indexes.ledger.filesCalled(params.file).flatMap((entries) => {
-      const rows = entries.flatMap(({ name }): [string, Payment][] => {
+      const jobs = groupsOf(
+        entries.flatMap(({ name }) => this.#jobs.get(name) ?? []),
+        ({ stored }) => stored.call,
+      );
+      // A repeated row keeps its first file, so only the jobs of the call show that it is in this one too.
+      const repeated = jobs
+        .flatMap(([job]) => (job!.order.file?.earlier ? this.#jobs.ofCall(job!) : []))
+        .filter(({ order }) => payer.mayChange(order));
+      const names = new Set([...entries, ...repeated].map(({ name }) => name));
+      const rows = [...names].flatMap((name): [string, Payment][] => {
         const row = briefOf(this.#parts, name, this.#jobs.get(name));
         return row && isSelected({ ...row, path: row.path ?? '' }) ? [[name, row]] : [];
       });
       return rows.length > 0 ? [rows] : [];
     });
-    const open = files.filter((rows) => rows.some(([, { state }]) => !hasEnded(state)));
+    const seen = new Set<string>();
+    const open = files.filter((rows) => {
+      const further = rows.filter(([name, { state }]) => !hasEnded(state) && !seen.has(name));
+      for (const [name] of further) seen.add(name);
+      return further.length > 0;
+    });
     if (open.length > 1) {
       const ids = open.map((rows) => `${rows[0]![1].file!.id} (${rows[0]![1].since.slice(0, 16)}Z)`);
       throw new MpcError('USAGE', `${open.length} files with the name ${title} have open payments`, {

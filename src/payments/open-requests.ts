@@ -6,6 +6,7 @@ import { groupsOf } from '../core/collections.js';
 import type { Explanation, PaymentCause } from '../core/payment.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import { paymentRequestOf } from '../daemon/validate-request.js';
+import { unlessFileFails } from '../storage/files/files.js';
 import { endWith } from './call-ends.js';
 import type { FeeWishes } from './fees.js';
 import type { Job, Jobs } from './jobs.js';
@@ -56,6 +57,19 @@ export class OpenRequests {
     this.#jobs = jobs;
   }
 
+  /** Applies each change of the policy at once, because the next could undo it and so revive approvals. */
+  resume(): void {
+    const [jobs, { policyApprovals }] = [this.#jobs, this.#parts.service.context];
+    // The daemon may have caught up on missed changes before its payments are resumed.
+    if (policyApprovals.isInForce && policyApprovals.paymentHashes.size > 1)
+      for (const request of new Set(jobs.all.flatMap(({ state }) => grantOf(state)?.asked?.request ?? [])))
+        unlessFileFails(() => this.#void(request));
+    policyApprovals.watchers.add(() => {
+      unlessFileFails(() => this.applyPolicy(jobs.all));
+      for (const job of jobs.all) if (job.waitsSince !== undefined) jobs.tryAgain(job);
+    });
+  }
+
   /** Whether a job that needs nobody must wait for the rest of its call. */
   waitsForCall(job: Job): boolean {
     return this.#jobs
@@ -95,7 +109,7 @@ export class OpenRequests {
     );
   }
 
-  /** Fails the rows whose address is no longer listed, and replaces the requests that the policy has voided. */
+  /** Fails the rows whose address is no longer listed, and replaces the requests with void approvals. */
   applyPolicy(jobs: readonly Job[]): void {
     const { policyApprovals } = this.#parts.service.context;
     const { policy } = policyApprovals.file;
@@ -119,8 +133,11 @@ export class OpenRequests {
     const asked = unsigned.filter(({ state }) => grantOf(state)?.asked);
     for (const [job] of groupsOf(asked, ({ state }) => requestOf(state)!))
       if (this.#isOutdated(job!)) voided.add(requestOf(job!.state)!);
-    for (const request of voided)
-      this.#replace(request, (job) => this.#isUnclaimed(job), 'the approval policy has changed');
+    for (const request of voided) this.#void(request);
+  }
+
+  #void(request: string): void {
+    this.#replace(request, (job) => this.#isUnclaimed(job), 'the approval policy has changed');
   }
 
   /** Whether a planned payment can still be held back. A signed transaction leaves only with its claim. */

@@ -58,17 +58,21 @@ export class Payer {
     return { key: printId(stored.keyId), path, from: await addressOf(stored, path) };
   }
 
-  /** Throws `FORBIDDEN` unless this caller may speed up or cancel the payment. */
-  checkMayChange(payment: Pick<Payment, 'client' | 'by'>): void {
+  /** Whether this caller may speed up or cancel the payment. */
+  mayChange(payment: Pick<Payment, 'client' | 'by'>): boolean {
     const { client, by } = this;
-    const { client: owner } = payment;
     const { policy } = this.#service.context.policyApprovals.file;
-    if (by !== undefined && policy !== undefined && !mayChangePayment(policy, by, payment))
-      throw new MpcError('FORBIDDEN', `${by} can speed up or cancel only their own payments`, {
-        hint: 'ask an approver',
-      });
-    if (client !== undefined && client.name !== owner && !client.may.includes('reject'))
-      throw forbidden(client, "speed up or cancel another caller's payment");
+    if (by !== undefined && policy !== undefined && !mayChangePayment(policy, by, payment)) return false;
+    return client === undefined || client.name === payment.client || client.may.includes('reject');
+  }
+
+  checkMayChange(payment: Pick<Payment, 'client' | 'by'>): void {
+    if (this.mayChange(payment)) return;
+    if (this.client !== undefined)
+      throw forbidden(this.client, "speed up or cancel another caller's payment");
+    throw new MpcError('FORBIDDEN', `${this.by} can speed up or cancel only their own payments`, {
+      hint: 'ask an approver',
+    });
   }
 
   /** Returns the named key, or else this caller's only key for Ethereum. */

@@ -20,7 +20,7 @@ import type { PaymentCommand, PaymentParams, PaymentResult } from '../api/paymen
 import { toHex } from '../core/bytes.js';
 import { asMpcError, MpcError } from '../core/errors.js';
 import { isSettled, type Payment } from '../core/payment.js';
-import { nameOf, noncesOf } from '../daemon/claims/claim.js';
+import { nameOf, noncesOf, type Order } from '../daemon/claims/claim.js';
 import { storedName } from '../party/choose-key.js';
 import type { ClientsContext } from '../service/clients/session.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
@@ -249,12 +249,23 @@ export class Payments {
             hint: 'repeat the call when some have been sent, or cancel some',
           },
         );
+      // Another caller's payments must not wait for this caller's rows, nor end when those are cancelled.
+      const callFor = (order: Order): string => (payer.mayChange(order) ? call : `${call} others`);
       const rows = [
         ...fresh.map((each) => this.#queues.submit(each, payer, call)),
-        ...open.map((order) => this.#queues.submit({ order, ...submission.wishesFor(order) }, payer, call)),
+        ...open.map((order) =>
+          this.#queues.submit({ order, ...submission.wishesFor(order) }, payer, callFor(order)),
+        ),
       ];
-      this.#jobs.join(rows, call);
-      endRepeated(this.#jobs, failed, rows);
+      const own = rows.filter(({ order }) => order.asked || payer.mayChange(order));
+      this.#jobs.join(own, call);
+      endRepeated(this.#jobs, failed, own);
+      if (own.length < rows.length)
+        endRepeated(
+          this.#jobs,
+          failed.filter(({ order }) => !payer.mayChange(order)),
+          rows,
+        );
       return rows;
     });
     await this.#lookup.news(() => jobs.every(({ isPlaced }) => isPlaced), ANSWER_MILLIS, signal);

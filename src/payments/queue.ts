@@ -139,7 +139,7 @@ export class Queue {
     await this.#finishChosen();
     if (held === undefined) this.#review();
     await leading.clear(this.#open());
-    // The holders may just have told of a rejection, so no other row of that call may be signed in this round.
+    // The holders may just have told of a rejection, which must end its call before this round signs a row.
     this.#endCalls();
     const clear = (...states: State['is'][]): Job[] =>
       this.#open().filter(({ isClear, state }) => isClear && states.includes(state.is));
@@ -210,9 +210,14 @@ export class Queue {
     const failed = this.#open().flatMap((job) => {
       const claim = parts.claims.store.get(job.name);
       const closing = closingOf(chosenOf(claim));
-      return closing
-        ? { ...closing, job, order: withAsked(parts, withDecisionsOf(job.order, claim!.order)) }
-        : [];
+      if (closing === undefined) return [];
+      const isBesideSigned = parts.service.context.rows.isUsed(chosenOf(claim)!.request ?? '');
+      return {
+        ...closing,
+        job,
+        isBesideSigned,
+        order: withAsked(parts, withDecisionsOf(job.order, claim!.order)),
+      };
     });
     for (const alike of groupsOf(failed, ({ job }) => job.calls.join()))
       for (const each of distinct(alike)) {

@@ -2,7 +2,6 @@
 
 import { type KeyAccount, nameOf } from '../daemon/claims/claim.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
-import { unlessFileFails } from '../storage/files/files.js';
 import { Asking } from './asking.js';
 import type { Job, Jobs } from './jobs.js';
 import { Leading } from './leading.js';
@@ -38,11 +37,7 @@ export class Queues {
       if (requestOf(job.state) !== undefined) claims.led.set(job.name, Infinity);
       this.add(job);
     }
-    // A later change could undo this one before the next round, and so revive the approvals that it has voided.
-    service.context.policyApprovals.watchers.add(() => {
-      unlessFileFails(() => this.requests.applyPolicy(jobs.all));
-      for (const job of jobs.all) if (job.waitsSince !== undefined) jobs.tryAgain(job);
-    });
+    this.requests.resume();
     service.daemon.durable.onEnd(({ id }) => {
       for (const job of jobs.ofRequest(id)) jobs.wake(job);
     });

@@ -431,11 +431,16 @@ function oneSigningOf(jobs: readonly Job[], usual: Fees): readonly Job[] {
  * leave room for the other rows of the request, and for a cancellation within the rule's `fee`.
  */
 function feesOf({ job, gas, usual, headroom }: ReadyRow, percent: bigint): Fees {
-  const { tip } = job.stored;
+  const { tip, maxFee, order } = job.stored;
   const { ruleFee } = grantOf(job.state) ?? {};
+  const [lowest, isForCoin] = [capOf(feesAt(usual, LOW_CAP, tip)), order.token === undefined];
   const limits = [
     ceilingOf(job),
-    headroom === undefined ? undefined : gas * (capOf(feesAt(usual, LOW_CAP, tip)) + headroom),
+    headroom === undefined ? undefined : gas * (lowest + headroom),
+    // A cancellation above the ceiling would need people. That of a token takes less gas, and so fits.
+    isForCoin && order.asked && maxFee === undefined
+      ? gas * larger(lowest, cancellableCap(ceilingOf(job), gas))
+      : undefined,
     ruleFee === undefined
       ? undefined
       : gas * larger(priceOf(usual, tip), cancellableCap(BigInt(ruleFee), gas)),

@@ -22,21 +22,11 @@ export function whyUnsigned(
   binding: NonceBinding | undefined,
 ): Explanation {
   if (failure === undefined) return { cause: 'error', reason: 'the daemon stopped before it had asked' };
-  const { refusal, reason, error } = failure;
-  if (refusal === 'person' || refusal === 'operator') {
-    // Whoever rejects a speed-up may believe that this ends the payment.
-    const original = binding?.stops
-      ? 'The original stays stopped, but a node may have it'
-      : 'The original stands, and may still be paid';
-    return {
-      cause: 'rejected',
-      reason:
-        kind === 'cancel'
-          ? reason
-          : `${error.message}. ${original}: cancel the payment if it must not be made`,
-    };
-  }
-  if (refusal !== undefined) return { cause: 'denied', reason };
-  if (error.code === 'TIMEOUT') return { cause: 'expired', reason };
-  return { cause: error.code === 'INTERRUPTED' ? 'withdrawn' : 'error', reason };
+  const { cause, reason, error } = failure;
+  if (cause !== 'rejected' || kind === 'cancel') return { cause, reason };
+  // Whoever rejects a speed-up may believe that this ends the payment.
+  const original = binding?.stops
+    ? 'The original stays stopped, but a node may have it'
+    : 'The original stands, and may still be paid';
+  return { cause, reason: `${error.message}. ${original}: cancel the payment if it must not be made` };
 }

@@ -75,7 +75,7 @@ export function coverageOf(
   const needs = needsOf(parts, file, funds, reserved.needs);
   const own = rows.map((row) => costOf(row, funds));
   const others = [...unmined.map((order) => ({ order, maxFee: own[0]!.maxFee })), ...reserved.costs];
-  // A limit counts what a transaction offers, so its last quarter is kept for replacements and other payments.
+  // A limit counts what a transaction offers, so its last quarter stays free for later transactions.
   const spare = needs
     .filter(({ sum }) => sum === 'fee')
     .map(({ needed, left, limit }) => (left - needed - limit / 4n) / WEI)

@@ -47,9 +47,12 @@ export function signersFor(
   return chooseQuorum(sharing, self, { isUp, failuresOf }, {}).quorum;
 }
 
-/** Whether the operator of one of these signers decides on this party's payment requests. */
+/** Returns the signers whose operator decides on this party's payment requests. */
+export const operatorsAmong = (parts: PaymentParts, signers: readonly PartyName[]): PartyName[] =>
+  signers.filter((name) => name !== parts.service.context.self && signerOf(parts, name)?.mode === 'manual');
+
 export const hasOperator = (parts: PaymentParts, signers: readonly PartyName[]): boolean =>
-  signers.some((name) => name !== parts.service.context.self && signerOf(parts, name)?.mode === 'manual');
+  operatorsAmong(parts, signers).length > 0;
 
 export const appliesRules = (parts: PaymentParts, signers: readonly PartyName[]): boolean =>
   signers.some((name) => signerOf(parts, name)?.mode === 'policy');

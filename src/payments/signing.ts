@@ -173,7 +173,7 @@ export class Signer {
     const unsigned = jobs.filter(({ state, isClear }) => state.is === 'unsigned' && isClear);
     const due = groupsOf(
       unsigned,
-      ({ state, stored }) => grantOf(state)!.asked?.request ?? stored.call,
+      ({ state, calls }) => `${grantOf(state)!.asked?.request} ${calls}`,
     ).flatMap((alike) => {
       const [first] = alike as [Job];
       const { asked } = grantOf(first.state)!;

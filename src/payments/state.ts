@@ -21,7 +21,7 @@ const grantSchema = z.strictObject({
     .strictObject({
       request: z.string(),
       signers: z.array(z.string()),
-      /** The two hashes of the approval policy under which it was made. Version 0.6 has stored only the first. */
+      /** The hashes of the approval policy under which it was made. Version 0.6 has only the first. */
       policy: z.string().optional(),
       paymentHash: z.string().optional(),
       /** Unused, but jobs of version 0.6 have it. */

@@ -13,7 +13,14 @@ import { Semaphore } from '../core/condition.js';
 import { asMpcError, MpcError } from '../core/errors.js';
 import type { Payment } from '../core/payment.js';
 import { type Refusal, reasonOf } from '../daemon/approvals/refusal.js';
-import { chosenOf, isSameOrder, nameOf, type Order, type PaymentRef } from '../daemon/claims/claim.js';
+import {
+  boundOf,
+  chosenOf,
+  isSameOrder,
+  nameOf,
+  type Order,
+  type PaymentRef,
+} from '../daemon/claims/claim.js';
 import { closingOf } from '../daemon/claims/stored-causes.js';
 import { bindsOrder } from '../daemon/claims/votes.js';
 import { checkEnabled } from '../party/choose-key.js';
@@ -21,8 +28,8 @@ import { checkUnfrozen } from '../party/freezes/check.js';
 import type { DryRunAnswer } from '../service/dry-run/dry-run-answer.js';
 import type { User } from '../service/parts.js';
 import { unlessEmpty } from '../service/unless-empty.js';
-import { NEW_ID_HINT, NO_PEOPLE_TEXT, previousAttemptOf, withAsked, withInherited } from './asked.js';
-import type { FailedRow } from './call-ends.js';
+import { earlierAttemptsOf, NEW_ID_HINT, NO_PEOPLE_TEXT, withAsked, withInherited } from './asked.js';
+import { callOf, type FailedRow } from './call-ends.js';
 import { feeHintOf, feeWarningsOf, planCall, requestsFor, rulesLeftOut } from './call-plan.js';
 import { describeOrder } from './describe.js';
 import { estimateGas, type FeeWishes, priceOf, wishesOf } from './fees.js';
@@ -103,9 +110,15 @@ export class Submission {
 
   /** The known orders that have failed without a transaction. */
   get failed(): FailedRow[] {
+    const { store } = this.#parts.claims;
+    const signed = new Set(
+      this.known.filter((order) => order.asked && boundOf(store.get(nameOf(order)))).map(callOf),
+    );
     return this.known.flatMap((order) => {
-      const closing = closingOf(chosenOf(this.#parts.claims.store.get(nameOf(order))));
-      return closing ? { ...closing, order: withAsked(this.#parts, order) } : [];
+      const closing = closingOf(chosenOf(store.get(nameOf(order))));
+      return closing
+        ? { ...closing, order: withAsked(this.#parts, order), isBesideSigned: signed.has(callOf(order)) }
+        : [];
     });
   }
 
@@ -245,7 +258,7 @@ export class Submission {
     const { store } = this.#parts.claims;
     return this.#params
       .filter((_, at) => !store.get(this.names[at]!)?.isChosen && !this.#jobs.get(this.names[at]!))
-      .flatMap(({ id }) => previousAttemptOf({ ...this.#account, id }) ?? [])
+      .flatMap(({ id }) => earlierAttemptsOf({ ...this.#account, id }))
       .filter((attempt) => !store.get(nameOf(attempt))?.isChosen);
   }
 
@@ -299,7 +312,7 @@ export class Submission {
       });
     this.known = known.filter((order) => order !== undefined);
     [this.#chains, this.#pieces] = [[], []];
-    const fresh = withInherited(this.#parts, this.#jobs, given);
+    const fresh = withInherited(this.#parts, given, (name) => this.#jobs.get(name)?.order);
     if (fresh.length === 0) return;
     const stored = store.key(fromHex(this.#account.key)!)!;
     if (!stored.terms.kinds.includes('ethereum'))

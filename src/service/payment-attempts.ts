@@ -23,6 +23,9 @@ export function attemptBefore(id: string): string | undefined {
   return stem === undefined || number === '2' ? stem : `${stem}#${Number(number) - 1}`;
 }
 
+/** Returns the id of the first attempt, if `id` looks like that of a retry. */
+export const firstAttemptOf = (id: string): string | undefined => RETRY_ID.exec(id)?.[1];
+
 const isId = (text: string): boolean => paymentIdField.safeParse(text).success;
 
 /** Runs the command `payment` for one account. */

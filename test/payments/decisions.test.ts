@@ -150,6 +150,78 @@ test('a row that needs nobody fails when no approval is coming, and not when one
   await has(cluster, 'alice', 'token', 'withdrawn', 'failed');
 });
 
+/** It needs nobody, and waits for lower fees until it is sped up. */
+const slow = (id: string): OrderParams => ({ ...row(id, '5', 'USDC'), maxFee: '0.00001' });
+
+test('a repeat ties rows of earlier calls together, and no others', async () => {
+  const cluster = await start();
+  await submit(cluster, 'alice', [slow('alone'), slow('tied')]);
+  const [large] = await submit(cluster, 'alice', [FILE[0]!]);
+  await submit(cluster, 'alice', [slow('tied'), FILE[0]!]);
+  await cluster.run('alice', 'speed-up-payment', { id: 'tied' });
+  await has(cluster, 'alice', 'tied', 'rest-of-file');
+  cluster.reject(large!.request!);
+  await has(cluster, 'alice', 'tied', 'file-rejected', 'failed');
+  await has(cluster, 'alice', 'alone', 'fees');
+});
+
+test("a client ends no other caller's payment by repeating it beside its own", async () => {
+  const cluster = await start();
+  await submit(cluster, 'alice', [slow('other')]);
+  for (const self of ['alice', 'bob']) {
+    cluster.daemons.at(self).clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
+    await cluster.run(self, 'pay', { payments: [slow('other'), row(self, '5')] }, { client: 'shop' });
+    await cluster.run(self, 'cancel-payment', { id: self }, { client: 'shop' });
+  }
+  await cluster.pass(10_000);
+  await has(cluster, 'alice', 'other', 'fees');
+});
+
+test('cancelling the last open row of an approved request ends no other row, nor does a repeat', async () => {
+  const cluster = await start();
+  const payments = [row('a', '2'), { ...row('b', '2'), maxFee: '0.00001' }, slow('token')];
+  cluster.approve((await submit(cluster, 'alice', payments))[0]!.request!);
+  await cluster.reaches('alice', 'a', 'paid');
+  await cluster.run('alice', 'cancel-payment', { id: 'b' });
+  await submit(cluster, 'alice', payments);
+  await cluster.run('alice', 'speed-up-payment', { id: 'token' });
+  await cluster.reaches('alice', 'token', 'paid');
+});
+
+test("a shop's numbered orders are no retries, and a retry that skips a number is one", async () => {
+  const cluster = await start();
+  await reject(cluster, [row('order#41', '5'), row('invoice', '5')]);
+  await cluster.pay('bob', 'order#42', '0.5');
+  await cluster.reaches('bob', 'order#42', 'paid');
+  for (const id of ['order#41#2', 'invoice#3'])
+    assert.equal((await cluster.pay('bob', id, '0.5')).cause, 'approval');
+});
+
+test('a payment that only an absent operator can approve waits for that party', async () => {
+  const cluster = await PayingDaemons.start(shared, { policy: undefined as never, isManual: true });
+  const withRules = { policy: paymentsPolicy([SMALL]), isManual: false };
+  for (const self of ['alice', 'charlie']) await cluster.kill(self);
+  await cluster.up('alice', withRules);
+  await cluster.pass(60_000);
+  assert.equal((await cluster.pay('alice', 'rent')).cause, 'approval');
+  await cluster.up('charlie', withRules);
+  await cluster.kill('bob');
+  await cluster.run('alice', 'speed-up-payment', { id: 'rent' });
+  await cluster.pass(20_000);
+  await cluster.up('bob');
+  await has(cluster, 'alice', 'rent', 'approval');
+});
+
+test('a file that was sent again with more rows is withdrawn with all of them', async () => {
+  const cluster = await start();
+  for (const count of [2, 3]) {
+    await submit(cluster, 'alice', rowsOf(count, '2'), 'run.csv');
+    await cluster.pass(5_000);
+  }
+  const { payments } = await cluster.run('alice', 'cancel-file', { file: 'run.csv' });
+  assert.equal(causesOf(payments), 'withdrawn,withdrawn,withdrawn');
+});
+
 test('a retry needs people at a party that was down, if it is corrected, and after a cancelled retry', async () => {
   const cluster = await start();
   await cluster.kill('charlie');
@@ -297,14 +369,20 @@ test('with feesPerFile, fees cut a call only if 125% of the base fee does not fi
   await assertAgreement(cluster.daemons, true);
 });
 
-test("a payment leaves room for its cancellation within the rule's fee", async () => {
-  const cluster = await start([{ ...LARGE, fee: '0.001' }]);
-  const { ledger } = cluster;
-  [ledger.isAutomatic, ledger.baseFee] = [false, 24n * GWEI];
-  cluster.approve((await cluster.pay('alice', 'mistake', '2')).request!);
-  await cluster.reaches('alice', 'mistake', 'sent');
-  await cluster.run('alice', 'cancel-payment', { id: 'mistake' });
-  await cluster.passUntil(() => ledger.pool.some(({ to }) => to !== ACME), 'the cancellation');
+test("a payment leaves room for its cancellation within the rule's fee, and within its ceiling", async () => {
+  for (const [rule, count] of [
+    [SMALL, 1],
+    [LARGE, 2],
+  ] as const) {
+    const cluster = await start([{ ...rule, fee: `0.00${count}` }]);
+    const { ledger } = cluster;
+    [ledger.isAutomatic, ledger.baseFee] = [false, 24n * GWEI];
+    const [first] = await submit(cluster, 'alice', rowsOf(count, '1'), 'run.csv');
+    if (rule === LARGE) cluster.approve(first!.request!);
+    await cluster.passUntil(() => ledger.pool.length === count, 'the payments');
+    await cluster.run('alice', 'cancel-file', { file: 'run.csv' });
+    await cluster.passUntil(() => ledger.pool.every(({ to }) => to !== ACME), 'the cancellations');
+  }
 });
 
 test('an approved file waits as a whole for funds, a budget or a limit, and goes once a row is cancelled', async () => {

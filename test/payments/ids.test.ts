@@ -276,7 +276,7 @@ test('a cancelled row keeps its rejection when the rest of its file is approved'
     );
 });
 
-test('an equal payment that needs nobody erases no rejection', async () => {
+test('a request whose rules need nobody erases no rejection', async () => {
   const cluster = await PayingDaemons.start(shared);
   const first = await waiting(cluster, 'a', '2');
   cluster.reject(first);
@@ -285,6 +285,8 @@ test('an equal payment that needs nobody erases no rejection', async () => {
     cluster.daemons
       .at(self)
       .context.policyApprovals.install(paymentsPolicy([{ ...RULES[0], amount: '2' }, RULES[2]!]));
+  // A party without rules makes a payment request even for a payment that needs nobody.
+  cluster.daemons.at('alice').context.policyApprovals.isInForce = false;
   await cluster.pay('alice', 'b', '2');
   await cluster.reaches('alice', 'b', 'paid');
   const id = await waitingFile(cluster, row('c', '2'), row('d', '4'));

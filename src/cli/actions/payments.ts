@@ -152,8 +152,9 @@ export const cancelFile = (file: string, options: PaymentsOptions, context: Comm
         `${withdrawalTitleOf(alike[0]!)}: ${alike.map(({ id }) => quotedId(id)).join(', ')}`,
         ...totalLines(totalsOf(alike)),
       ]);
-    const earlier = payments[0]?.file?.earlier;
-    if (earlier)
+    const { id, earlier: all = 0 } = payments[0]?.file ?? {};
+    const earlier = all - payments.filter(({ file }) => file?.id !== id).length;
+    if (earlier > 0)
       warn(
         `this leaves out ${countOf(earlier)} that had been submitted before the file: see \`ecdsa-mpc payments\``,
       );

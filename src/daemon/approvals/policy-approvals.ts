@@ -50,6 +50,8 @@ export class PolicyApprovals {
   changed: () => void = () => {};
   /** Callbacks that are called synchronously when a different policy comes into force. */
   readonly watchers = new Set<() => void>();
+  /** The payment hashes of all policies that have been in force since the start. */
+  readonly paymentHashes = new Set<string>();
   /** Called when a request has been evaluated again, and still waits for approvers. */
   stillWaits: (request: ApprovalRequest) => void = () => {};
   readonly #context: PolicyContext;
@@ -68,6 +70,7 @@ export class PolicyApprovals {
     this.people = new Enrolments(context, folder);
     // The policy file may have been changed while the daemon was not running.
     if (this.file.policy !== undefined) this.people.applyPolicy(this.file.policy);
+    if (this.file.policy !== undefined) this.paymentHashes.add(this.file.policy.paymentHash);
     this.#waiting = waiting;
     const state: PolicyState = {
       file: this.file,
@@ -369,6 +372,7 @@ export class PolicyApprovals {
   /** Updates all state that depends on the approval policy, after a different policy has come into force. */
   #policyChanged(): void {
     this.people.applyPolicy(this.#policy());
+    this.paymentHashes.add(this.#policy().paymentHash);
     this.#changes.forget();
     this.#context.statements().policyChanged();
     this.warnings.log();

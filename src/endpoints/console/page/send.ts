@@ -385,7 +385,7 @@ export function askToWithdraw(
         rows('waiting', states.waiting, 'will fail, unless signed first'),
         rows('sent', states.sent, 'will be cancelled for a fee, unless mined first'),
         rows('paid', states.paid, 'cannot be taken back'),
-        rows('earlier', earlier, 'submitted before this file, and not withdrawn with it'),
+        rows('earlier', earlier, 'submitted before this file, so check afterwards whether they go on'),
       ),
       verb: 'Withdraw with passkey',
       dismissal: 'Back',
