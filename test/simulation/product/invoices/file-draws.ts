@@ -54,6 +54,8 @@ export const FILE_DRAWS = {
   /** Speeds up one row, which takes along the rows before it. `maxFee` is in ether. */
   'speed-up-file': (dice: Dice) => ({ ...choice(dice), maxFee: dice.pick([undefined, undefined, '0.009']) }),
   'cancel-file': choice,
+  /** The operator cancels the request of the last row. If that is sent, it is stopped, and not replaced. */
+  'stop-file': choice,
   /** A day passes. If a payment is open, all daemons are down meanwhile, because its polls are slow to simulate. */
   'next-day': () => ({}),
 };
@@ -97,7 +99,7 @@ const STORIES = {
   'a sent file is stuck': (dice) => [
     ['file', 0, APPROVED],
     ['raise-fees', 4, { gwei: dice.pick([30, 200, 200, 300]), millis: 40_000 }],
-    [dice.pick(['speed-up-file', 'cancel-invoice', 'cancel-file'] as const), 3],
+    [dice.pick(['speed-up-file', 'stop-file', 'stop-file', 'cancel-invoice', 'cancel-file'] as const), 3],
     ['speed-up-file', dice.pick([1, 5])],
   ],
   'the policy changes under an approved file': (dice) => [

@@ -71,6 +71,16 @@ const STORIES: Record<string, Story> = {
     reaches: 'a replacement that needs people',
     paid: ['0', '1', '2'],
   },
+  'a speed-up of a stopped payment needs people': {
+    steps: [
+      at(0, 'alice', file([30], 'approve')),
+      at(5, 'alice', raise(30)),
+      at(6, 'alice', { action: 'stop-file', choice: 0 }),
+      at(8, 'alice', { action: 'speed-up-file', choice: 0, maxFee: undefined }),
+    ],
+    reaches: 'a speed-up of a stopped payment',
+    paid: ['0'],
+  },
   'a new supplier and a new budget void no approval': {
     setup: { budget: { perDay: '9', isLate: true } },
     steps: [...HELD, at(6, 'bob', change('add a supplier')), at(10, 'bob', change('add the budget'))],

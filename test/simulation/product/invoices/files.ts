@@ -1,4 +1,5 @@
 /** Plays the callers that submit files, and that repeat, retry, speed up and withdraw them. */
+import { asMpcError } from '#src/core/errors.js';
 import { unanswered } from '#src/endpoints/poll.js';
 import type { Endpoint } from '#src/library/endpoint.js';
 import { FailoverEndpoint } from '#src/library/failover.js';
@@ -6,6 +7,7 @@ import { type AccountCommands, moveToRetries } from '#src/service/payment-file/c
 import { succeeds } from '../approvers.js';
 import type { Cluster } from '../cluster.js';
 import { PAYEES, PETTY_PAYEE } from '../fixtures.js';
+import { requestsFor } from '../model/decision-state.js';
 import { DAY, SECOND, type Step } from '../plan.js';
 import { Disconnected, type Site } from '../site.js';
 import { type FILE_DRAWS, NIGHT_MILLIS } from './file-draws.js';
@@ -67,6 +69,7 @@ export class Files {
         invoices.ask(site, 'speed-up-payment', rows.at(-1)!.id, { maxFee }),
       ),
       'cancel-file': withChosen((file, site) => this.#cancel(file, site)),
+      'stop-file': withChosen(({ rows }) => this.#stop(rows.at(-1)!)),
       'next-day': () => this.#passNight(during),
     };
   }
@@ -129,8 +132,26 @@ export class Files {
     const [cluster, party] = [this.#cluster, site.name];
     const since = cluster.trace.facts.length;
     const { payments } = await site.command('cancel-file', { key: cluster.idOf('treasury'), file });
-    for (const payment of payments) cluster.invoices.told(party, payment);
+    for (const payment of payments) {
+      const { id, state, block } = payment;
+      cluster.invoices.told(party, payment);
+      if (state === 'sent' && block === undefined) cluster.note({ type: 'invoice stopped', party, id });
+    }
     cluster.note({ type: 'file cancelled', party, file, since });
+  }
+
+  async #stop({ id }: Order): Promise<void> {
+    const cluster = this.#cluster;
+    const signing = requestsFor(cluster.trace, id, 'signing').at(-1);
+    if (signing === undefined) return;
+    const { party } = signing;
+    await cluster
+      .at(party)
+      .command('cancel', { id: signing.of ?? signing.id })
+      .catch((cause: unknown) => {
+        if (!asMpcError(cause).message.includes('no party sends')) throw cause;
+        cluster.note({ type: 'invoice stopped', party, id });
+      });
   }
 
   async #passNight(during: During): Promise<void> {

@@ -246,12 +246,12 @@ export class Invoices {
     // The new payment may first wait a minute behind a nonce that a lost machine has claimed.
     await world.sleep(1.5 * MINUTE);
     const all = await waiting();
-    for (const { id, at: party, reason = '' } of all) {
+    for (const { id, at: party, reason = '', cause } of all) {
       // A holder that has got no call for the payment only repeats what the others have told it.
       const rows = trace.all('invoiced', { party, id }).flatMap((row) => callOf(trace, row));
       if (rows.length === 0 || !trace.last('told', { party, id })) continue;
       const requests = all.flatMap((each) => (rows.some((row) => row.id === each.id) && each.request) || []);
-      cluster.note({ type: 'still waiting', party, id, reason, requests });
+      cluster.note({ type: 'still waiting', party, id, reason, cause, requests });
     }
   }
 

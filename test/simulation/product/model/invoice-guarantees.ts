@@ -290,8 +290,16 @@ export const INVOICE_CHECKS = {
       const [, leader = party] = /^waits until (\w+) has had it signed/.exec(reason) ?? [];
       const atLeader = trace.last('still waiting', { id, party: leader })?.reason ?? reason;
       if (/^waits for a limit: /.test(atLeader) && waitsForBudget(trace, id, fact)) continue;
+      // A row that needs nobody waits for the other rows of its call, which are checked by themselves.
+      const isHeld = (row: Fact<'invoiced'>): boolean =>
+        trace
+          .all('still waiting', { id: row.id, party: leader })
+          .some(({ cause }) => cause !== 'rest-of-file');
+      const followsCall = trace.last('still waiting', { id, party: leader, cause: 'rest-of-file' });
+      if (followsCall && trace.all('invoiced', { id }).some((row) => callOf(trace, row).some(isHeld)))
+        continue;
       const [, ahead = ''] = /^waits behind the payment "(.+?)"/.exec(atLeader) ?? [];
-      if (trace.all('told', { id: ahead }).some((each) => each.reason?.startsWith('is stopped'))) continue;
+      if (trace.last('told', { id: ahead, cause: 'stopped' })) continue;
       if (trace.isHonest(leader) && !isUndecided && !NEEDS_OPERATOR.test(reason))
         yield [fact, `${id} needs nobody, and at ${party} it ${reason}`];
     }

@@ -51,7 +51,7 @@ export interface InvoiceObservations {
    * Minutes after all failures have stopped, and before approvers decide on what is left, a payment waits at
    * this party. `requests` are those of all payments of its calls.
    */
-  'still waiting': { id: string; reason: string; requests: readonly string[] };
+  'still waiting': { id: string; reason: string; cause?: string | undefined; requests: readonly string[] };
   /** The state at a holder minutes after all failures have stopped, before callers repeat their payments. */
   'left alone': { id: string; state: string; isMined: boolean; reason?: string | undefined };
   /** The transaction is in a block. */

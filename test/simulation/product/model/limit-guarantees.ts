@@ -103,7 +103,9 @@ function* unfairVerdicts(trace: Trace): Iterable<readonly [Fact<'denied' | 'show
     const wasAsked = request.ids
       ?.flatMap(attemptsUpTo)
       .some((id) => questionsAbout(trace, id, request.n).length > 0);
-    if ((wasAsked && !onlyBudgets) || !fits(trace, request, fact, { onlyBudgets })) continue;
+    // A payment may have been found to need people long before it gets its request.
+    const [call] = fact.type === 'shown' ? trace.all('invoiced', { id: request.ids?.[0] ?? '' }) : [];
+    if ((wasAsked && !onlyBudgets) || !fits(trace, request, fact, { onlyBudgets, since: call })) continue;
     // A recovered party waits for the report of a peer that is cut off, or of a liar until that is ignored.
     // Meanwhile it denies only its own requests, or plans its payments under a rule with approvers.
     const judges = request.role === 'payment request' ? [fact.party, request.party] : [fact.party];

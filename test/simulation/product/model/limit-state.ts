@@ -334,18 +334,23 @@ export const mayExceedBudget = (trace: Trace, amount: number, from: Fact, at: Fa
         limit.max,
     );
 
-/**
- * Whether a rule that needs no approvers certainly allows the request from its creation until `at`, at every
- * honest party. The requests for which `isRival` is true are counted as well. With `onlyBudgets`, the rules
- * do not matter.
- */
+interface FitOptions {
+  /** Selects further requests that are counted. */
+  readonly isRival?: (other: Fact<'requested'>) => boolean;
+  /** If true, the rules do not matter. */
+  readonly onlyBudgets?: boolean;
+  /** The default is the creation of the request. */
+  readonly since?: Fact | undefined;
+}
+
+/** Whether a rule that needs no approvers certainly allows the request from `since` until `at`, at every honest party. */
 export function fits(
   trace: Trace,
   request: Fact<'requested'>,
   at: Pick<Fact, 'n' | 'time'>,
-  { isRival = (_: Fact<'requested'>): boolean => false, onlyBudgets = false } = {},
+  { isRival = () => false, onlyBudgets = false, since = request }: FitOptions = {},
 ): boolean {
-  const { key = '', time, n } = request;
+  const [{ key = '' }, { time, n }] = [request, since];
   const names = inForceFrom(n, trace.honest('key', { key }, at.n)).map(
     ({ attributes }) => attributes?.name ?? key,
   );
