@@ -169,3 +169,10 @@ test('a row that a smaller call may have taken does not count for its file', () 
   };
   assert.deepEqual([checksAfter(single, ...answers).length, checksAfter(...answers, single).length], [0, 1]);
 });
+
+test('a row may wait for its call only while another row of that call is held up', () => {
+  const waiting = make('still waiting', { id: 'one', reason: 'waits', cause: 'rest-of-file', requests: [] });
+  const frozen = waiting({ id: 'two', reason: 'the key is frozen', cause: 'frozen' });
+  const checks = [0, 1].map((call) => failedChecks([invoiced({ id: 'two', call }), frozen, waiting()]));
+  assert.deepEqual(checks, [[], ['G8 account moves on']]);
+});
