@@ -33,6 +33,7 @@ import { APPROVALS_FILE, type ApprovalPolicy } from '../../approvals/policy.js';
 import { loadCluster, partiesOf } from '../../config/cluster.js';
 import { show } from '../../config/json-file.js';
 import { normalizedAddress } from '../../content/addresses.js';
+import { listingText } from '../../content/names.js';
 import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { asciiJson, folded, terminalSafe, visible } from '../../core/untrusted.js';
 import { displayPath, exists, removeFile } from '../../storage/files/files.js';
@@ -427,7 +428,7 @@ function* listsOf({
   for (const [party, origin] of next?.consoles ?? []) yield `next console of ${party}: ${origin}`;
   for (const [list, items] of lists)
     for (const item of items)
-      yield `in @${list}: ${visible(item)} ${names.get(normalizedAddress(item) ?? '') ?? ''}`.trimEnd();
+      yield `in @${list}: ${visible(item)} ${listingText(names.get(normalizedAddress(item) ?? '')) ?? ''}`.trimEnd();
   for (const [what, entries] of Object.entries({
     token: tokens,
     chain: chains,
