@@ -297,12 +297,11 @@ test('a file retries its failed rows only with --retry, and counts a paid retry 
   assert.deepEqual((await runWith({ ...states, 'b#2': 'paid' }, file)).ids, ['b', 'b#2']);
 });
 
-test('the repeat of a withdrawn file first says which of its rows will be paid', async () => {
+test('the repeat of a file first gives the total of the rows that still wait', async () => {
   saveFile('a;Acme;1;USDC', 'b;Acme;1;USDC');
   for (const flag of ['--dry-run', '--detach']) {
     const { stdout } = await runWith({ a: 'failed', b: 'waiting' }, `pay --file payroll.csv ${flag}`);
-    assert.match(stdout, /Will now be paid.*: 1 payment\n {2}"b": 250.5 USDC.*\n {2}total 250.5 USDC/);
-    assert.doesNotMatch(stdout, /Nothing is new/);
+    assert.match(stdout, /Nothing is new\nContinued: 1 payment.*\n {2}total 250.5 USDC/);
   }
 });
 
