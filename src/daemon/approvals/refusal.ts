@@ -177,8 +177,11 @@ export function denialText(denial: Denial, verb: 'is' | 'would be', max = 2 * MA
 
 /** A budget restricts all rules alike, and the cause has its name. */
 function ruleText({ key, rules: [closest] }: Denial): string {
-  if (closest === undefined || closest.failures[0]?.field === 'budget') return '';
-  return ` (closest rule ${quotedText(closest.rule)}${key ? `, for the key ${key}` : ''})`;
+  const field = closest?.failures[0]?.field;
+  if (closest === undefined || field === 'budget') return '';
+  // Otherwise people would expect "today's limit" to start again at midnight.
+  const period = field === 'perDay' || field === 'feesPerDay' ? ', which counts the last 24 hours' : '';
+  return ` (closest rule ${quotedText(closest.rule)}${period}${key ? `, for the key ${key}` : ''})`;
 }
 
 /** The parts of a refused request that `refusalError` needs, as the initiator has decoded them. */
