@@ -28,6 +28,7 @@ test('help loads only the command-line code', async () => {
     'core/abort-signal',
     'core/arithmetic-choice',
     'core/bytes',
+    'core/chat-id',
     'core/clock',
     'core/duration',
     'core/errors',
