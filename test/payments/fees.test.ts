@@ -313,7 +313,7 @@ test('a holder gets no replacement from a peer that the rule or a hook could den
       });
     const { payment } = await cluster.run('charlie', 'cancel-payment', { id: 'row-1' });
     if (hasHook) assert.equal(payment.replacement!.state, 'waiting');
-    else assert.match(payment.replacement!.reason!, /cancel it at the party that has sent it/);
+    else assert.match(payment.replacement!.reason!, /charlie is not alice, so the request is denied/);
     assert.equal(recordsOf(cluster.daemons, 'bob', 'signing').length, 1);
   }
 });

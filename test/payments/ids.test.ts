@@ -156,7 +156,7 @@ test('a retry may correct a failed row of a file, and never passes for another p
     await cluster.reaches('alice', id, 'failed');
   }
   assert.match(await check('a,Acme Ltd,2', false), /^DISAGREEMENT/);
-  assert.match(await check('a,Acme Ltd,2', true), /^a#2 new: .*corrects 9 ETH/);
+  assert.match(await check('a,Acme Ltd,2', true), /^a#2 new: .*pays 2 ETH to Acme Ltd instead of 9 ETH/);
   assert.match(await check(`a,${other},9.0`, true), /^a#2 new/);
   assert.match(await check(`a,${other},2`, true), /^DISAGREEMENT/);
   assert.match(await check(`a,${other},9`, true, 'USDC'), /^DISAGREEMENT/);

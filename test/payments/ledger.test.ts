@@ -11,7 +11,7 @@ import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { ledgerCsv } from '#src/service/ledger/csv.js';
 import { PaymentConsoles } from '../support/approvals/payment-consoles.js';
 import { DaemonsWithKey } from '../support/daemons/daemons.js';
-import { ACME, PayingDaemons } from '../support/daemons/payments.js';
+import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
 import { Ledger } from '../support/network/ledger.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -273,7 +273,8 @@ test('a file is one entry with its total and progress, and its end is one messag
 });
 
 test('the chat hears at once of an undecided row, although its file goes on', async () => {
-  const consoles = await PaymentConsoles.start(shared);
+  const policy = paymentsPolicy(RULES.map((rule) => ({ ...rule, approvals: 2 })));
+  const consoles = await PaymentConsoles.start(shared, { policy });
   const { cluster } = consoles;
   cluster.ledger.token = 'silent';
   const payments = [

@@ -69,7 +69,7 @@ test("a peer's approvers see the total, and each payment's id, note and requeste
   assert.equal(waiting.total, '8.75 ETH');
   assert.match(
     chatText({ party: 'bob', time: '', ...waitingEvent(bob as unknown as NotificationSource, waiting) }),
-    /Total: `8.75 ETH`.*Acme Ltd.*"row-4"`\n.*`für 4`\nAnd 2 more.*Asked for by \(unverified\): `cleo`/s,
+    /Total: `8.75 ETH`.*Acme Ltd.*`row-4`\n.*`für 4`\nAnd 2 more.*Asked for by \(unverified\): `cleo`/s,
   );
 });
 
