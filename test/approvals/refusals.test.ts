@@ -77,6 +77,13 @@ test('a recorded denial is whole for a long rule, and keeps its end whatever the
   assert.ok(reasonOf({ ...denial, cause: 'long '.repeat(60) }).endsWith(`...${end}`));
 });
 
+test('a cancellation that no approval covers is sent to its leader, and no new payee is advised', () => {
+  const payment = { replaces: new Uint8Array(32), terms: {} } as never;
+  const request = { ...REQUEST, messages: [{ ...messages[0]!, payment }] };
+  const { hint } = refusalError('bob', policyRefusal(judged([ETHER])), request);
+  assert.match(hint!, /^cancel it at the party that has sent it/);
+});
+
 test('the closest rule is the one that was written for the request, wherever it is in the file', () => {
   const suppliers = { ...ETHER, name: 'suppliers', amount: '5' };
   const petty = { ...ETHER, name: 'petty', to: undefined };
