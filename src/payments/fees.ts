@@ -17,7 +17,8 @@ export const LOW_CAP = 125n;
 
 /**
  * A token transfer costs 17,100 more gas if the recipient's balance is zero. That can become so after the
- * estimate, as when an exchange empties a deposit address. Unused gas costs nothing.
+ * estimate, as when an exchange empties a deposit address. This margin is not added to the usual one,
+ * because the rules' limits on fees also count the gas that stays unused.
  */
 const TOKEN_MARGIN = 20_000n;
 
@@ -39,8 +40,7 @@ export async function estimateGas(
   content: TransactionContent,
 ): Promise<bigint> {
   try {
-    const gas = await gasOf(paramsOf(node.chain, content), from, node);
-    return content.data === '0x' ? gas : gas + TOKEN_MARGIN;
+    return await gasOf(paramsOf(node.chain, content), from, node, content.data === '0x' ? 0n : TOKEN_MARGIN);
   } catch (error) {
     if (!(error instanceof NodeRefusal)) throw error;
     throw new MpcError(

@@ -403,7 +403,9 @@ test('a token payment has enough gas for a recipient who empties the address whi
   const cluster = await start();
   const [request] = (await cluster.run('alice', 'pay-dry-run', { payments: rows('1') })).requests;
   const estimate = Number(cluster.ledger.answer('eth_estimateGas', [{ to: TOKEN, data: '0xa9059cbb' }]));
-  assert.ok(request!.payments[0]!.gas >= estimate + 17_100);
+  const margin = request!.payments[0]!.gas - estimate;
+  assert.ok(margin >= 17_100);
+  assert.ok(margin <= 20_000, 'more would use up the limits on fees');
 });
 
 test('every party says what a payment waits for', async () => {

@@ -45,6 +45,7 @@ export async function gasOf(
   params: TransactionParams,
   from: string,
   node: ChainNode | undefined,
+  leastMargin = 0n,
 ): Promise<bigint> {
   if (params.gas !== undefined) return params.gas;
   const { to, value, data, accessList } = params;
@@ -57,7 +58,7 @@ export async function gasOf(
   const estimate = await askNumber(asked, 'eth_estimateGas', call);
   if (estimate === PAYMENT_GAS) return estimate;
   // Add a margin of 20 %, because contract state can change while the request waits for approval.
-  const roomy = estimate + estimate / 5n;
+  const roomy = estimate + larger(estimate / 5n, leastMargin);
   if (roomy <= SMALL_GAS) return roomy;
   // Ignore a cap that is below the node's estimate: such a cap evidently does not apply to this chain.
   return [TRANSACTION_GAS_CAP, (await latestBlock(asked))('gasLimit')].reduce<bigint>(
