@@ -26,6 +26,7 @@ import { bindsOrder } from '../daemon/claims/votes.js';
 import { checkEnabled } from '../party/choose-key.js';
 import { checkUnfrozen } from '../party/freezes/check.js';
 import type { DryRunAnswer } from '../service/dry-run/dry-run-answer.js';
+import { outcomeOf } from '../service/dry-run/dry-run-answer.js';
 import type { User } from '../service/parts.js';
 import { unlessEmpty } from '../service/unless-empty.js';
 import { earlierAttemptsOf, NEW_ID_HINT, NO_PEOPLE_TEXT, withAsked, withInherited } from './asked.js';
@@ -217,6 +218,13 @@ export class Submission {
       });
       const verdict = await parts.service.dryRunAfter(pieces[0]!.ahead, request, user);
       verdict.warnings = unlessEmpty([...(verdict.warnings ?? []), ...feeWarningsOf(pieces)]);
+      // Alone, a row may fit a rule that the sum of its file does not. Only the plan knows why it is denied.
+      const { verdict: planned } = pieces[0]!;
+      if (planned?.is === 'deny' && verdict.rules.length === 0)
+        Object.assign(
+          verdict,
+          outcomeOf(planned, parts.service.context.policyApprovals.file.policy!, request, []),
+        );
       verdict.hint = feeHintOf(pieces[0]!) ?? verdict.hint;
       if (pieces[0]!.lacksPeople) Object.assign(verdict, denial(NO_PEOPLE_TEXT, NEW_ID_HINT));
       else if (rejected && free.includes(pieces[0]!))

@@ -168,6 +168,12 @@ test('fees raise no tier while 125% of the base fee fits, and name their limits 
   await assert.rejects(submit(cluster, rowsOf(9)), { hint: /raise `feesPerFile` and `feesPerDay`/ });
 });
 
+test("a dry run names the limit that denies a file's last row, although another rule fits that row alone", async () => {
+  const cluster = await start([{ ...TIGHT, name: 'single', amount: '1' }, TIGHT]);
+  const { requests } = await cluster.run('alice', 'pay-dry-run', { payments: rowsOf(9) });
+  assert.match(requests.at(-1)!.verdict.summary, /^Over today's limit for fees: .*closest rule "large"/);
+});
+
 test('the chat names each obstacle of an approved file once, also across a restart', async () => {
   const consoles = await PaymentConsoles.start(shared);
   const { cluster, posts } = consoles;
