@@ -64,6 +64,8 @@ export class Signer {
   /** For each signing, the monotonic times at which it was first seen, and at which it last made progress. */
   readonly #progress = new WeakMap<State, { readonly since: number; at: number }>();
   #renewedAt = 0;
+  /** The monotonic time since which this party may have lacked a policy change. */
+  #behindSince: number | undefined;
   /** The account's transaction count in the node's latest answer, with those that are not mined. */
   #pending: number | undefined;
   /** The account's count of mined transactions, when it was last read. */
@@ -216,10 +218,8 @@ export class Signer {
 
   /** Claims the signed transactions that follow no gap. Returns the lowest nonce without a signed one. */
   async #claimSigned(jobs: readonly Job[]): Promise<number> {
-    const { claims, service } = this.#parts;
-    // A change that this party has missed may have removed the payee, or voided the approvals.
-    const isBehind = service.context.policyApprovals.isBehind(service.context.self);
-    const signed = (isBehind ? [] : jobs)
+    const { claims } = this.#parts;
+    const signed = (this.#awaitsPolicy() ? [] : jobs)
       .filter(isSigning)
       .filter((job) => job.signed !== undefined && claims.hasBallot(job.name) && !this.#mustLeave(job))
       .sort((a, b) => a.state.nonce - b.state.nonce);
@@ -247,6 +247,16 @@ export class Signer {
     }
     await this.#leading.decide(wishes);
     return this.#nonces.firstUnsigned(this.#account, this.#pending!);
+  }
+
+  /**
+   * A policy change that this party has missed may have removed a payee, or voided approvals. A signed
+   * transaction waits for it only briefly, because its nonce holds up the payments of all parties.
+   */
+  #awaitsPolicy(): boolean {
+    const { policyApprovals, self, clock } = this.#parts.service.context;
+    this.#behindSince = policyApprovals.isBehind(self) ? (this.#behindSince ?? clock.millis()) : undefined;
+    return clock.millis() < (this.#behindSince ?? -Infinity) + GRACE_MILLIS;
   }
 
   #mustLeave({ state: { nonce }, name }: SigningJob): boolean {

@@ -82,6 +82,11 @@ test('a leader with a slow disk does not keep its nonce from the others for long
   assert.deepEqual(await checksFailedBy([{ ...invoice(0, 1), party: 'bob' }, slow, invoice(2, 1)]), []);
 });
 
+test('a leader that is behind on the policy does not keep its nonce from the others', async () => {
+  const steps = [unwell(0, 'behind'), { ...invoice(10, 1), party: 'bob' }, invoice(15, 1)];
+  assert.deepEqual(await checksFailedBy(steps), []);
+});
+
 test('finds that an approved payment does not say that its signer is unwell', async ({ mock }) => {
   const steps = [invoice(0, 30, 40_000), unwell(2, 'slow')];
   assert.deepEqual(await checksFailedBy(steps), []);
