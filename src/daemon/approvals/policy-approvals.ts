@@ -13,6 +13,7 @@ import { Enrolments, type FirstUse } from '../../approvals/people/enrolments.js'
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { type BudgetUse, budgetUses } from '../../approvals/rules/budgets.js';
 import { type KeyNames, namesOf } from '../../approvals/rules/key-names.js';
+import { AUTOMATIC_RULES } from '../../approvals/rules/payment-rules.js';
 import type { PolicyEvaluation } from '../../approvals/rules/rules.js';
 import type { Period } from '../../approvals/spending/limits.js';
 import type { SpendCount, TotalKey } from '../../approvals/spending/spend-entries.js';
@@ -186,8 +187,10 @@ export class PolicyApprovals {
 
   /** Whether the request waits only for this party to catch up. Approvers are not notified of it. */
   needsNoApprover(request: ApprovalRequest): boolean {
-    const mayWait =
-      this.isBehind(request.from) || this.#isRecovering(request) || this.#context.limits.awaitsTotals;
+    const isBehind = this.isBehind(request.from);
+    // The missing policy may pay these rows automatically, and nobody must have been asked by then (G5).
+    if (isBehind && request.paymentRequest?.without.includes(AUTOMATIC_RULES) === false) return true;
+    const mayWait = isBehind || this.#isRecovering(request) || this.#context.limits.awaitsTotals;
     const verdict = mayWait && this.file.policy ? this.verdictOn(request) : undefined;
     return verdict?.is === 'wait' && verdict.until === 'caught up';
   }

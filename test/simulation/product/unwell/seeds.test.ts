@@ -87,6 +87,9 @@ test('a leader that is behind on the policy does not keep its nonce from the oth
   assert.deepEqual(await checksFailedBy(steps), []);
 });
 
+test('a signer that is behind asks nobody about a file that the present policy pays automatically', () =>
+  assertNothingNew(3_960_012));
+
 test('finds that an approved payment does not say that its signer is unwell', async ({ mock }) => {
   const steps = [invoice(0, 30, 40_000), unwell(2, 'slow')];
   assert.deepEqual(await checksFailedBy(steps), []);
