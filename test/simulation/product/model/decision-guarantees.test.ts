@@ -97,6 +97,14 @@ const EXAMPLES: Record<keyof typeof DECISION_CHECKS, Record<string, (wrong: bool
       wrong && rejected('first'),
       sent(['b'], 'second'),
     ],
+    'a later row, unless people approve it': (wrong) => [
+      asked('file', ['a']),
+      rejected('file'),
+      call(1, ['a', 'b#2']),
+      asked('retry', ['b#2']),
+      !wrong && approved('retry'),
+      sent(['b#2'], 'retry'),
+    ],
     'a repeat, but not a row that is sent alone': (wrong) => [
       asked('file', ['a']),
       rejected('file'),

@@ -68,13 +68,17 @@ export const DECISION_CHECKS = {
     }
   },
 
-  /** A row that somebody has also sent without the rejected ones is judged alone. */
+  /**
+   * A row that somebody has also sent without the rejected ones is judged alone. People may approve a row
+   * that was first sent after the rejection, such as a retry.
+   */
   *'G5 rejected call'(trace) {
     for (const { id, offer, signing } of keepsIds(trace) ? sentPayments(trace) : []) {
+      const since = hasApprovals(trace, signing.of, offer.n) ? (trace.all('invoiced', { id })[0]?.n ?? 0) : 0;
       const isRejected = (row: Fact<'invoiced'>): boolean =>
         questionsAbout(trace, row.id).some((request) =>
           rejectionsOf(trace, request, signing.n).some(
-            (heard) => heard.party === signing.party && trace.survives(heard, signing.n),
+            (heard) => heard.n > since && heard.party === signing.party && trace.survives(heard, signing.n),
           ),
         );
       if (trace.all('invoiced', { id }, signing.n).every((each) => callOf(trace, each).some(isRejected)))
