@@ -14,6 +14,8 @@ import { defineJob } from './compute/job.js';
 import { scalarBytes, scalarsIn } from './multiplication/multiplication.js';
 import type { Run } from './session/run.js';
 
+const MODULE = '#src/protocol/point-jobs.js';
+
 /** Up to this many multiplications run in the calling thread, where they cost less than a job. */
 const MAX_INLINE = 4;
 
@@ -35,11 +37,11 @@ const coordinatesOf = (P: Point): Coordinates => (P.isIdentity ? null : [P.x, P.
 const secretOf = (curve: Curve, ks: readonly bigint[]): Secret =>
   Secret.own(scalarBytes(ks.map((k) => curve.mod(k))));
 
-const baseJob = defineJob(import.meta.url, 'multiply base', ({ name, method, secret }: BaseInput) =>
+const baseJob = defineJob(MODULE, 'multiply base', ({ name, method, secret }: BaseInput) =>
   curveByName(name)[method](scalarsIn(secret)).map(coordinatesOf),
 );
 
-const checkJob = defineJob(import.meta.url, 'check multiples', (input: CheckInput, { random }) => {
+const checkJob = defineJob(MODULE, 'check multiples', (input: CheckInput, { random }) => {
   const curve = curveByName(input.name);
   const [Ps, Qs] = [curve.uncheckedPoints(input.Ps), curve.uncheckedPoints(input.Qs)];
   return curve[input.method](Ps, scalarsIn(input.secret.ks), Qs, scalarsIn(input.secret.ds), random);

@@ -18,6 +18,8 @@ import { defineJob } from '../compute/job.js';
 import type { Recipient, RecipientPrivateKey } from './recipient.js';
 import { recipientOfPlain, recipientToPlain } from './trustees.js';
 
+const MODULE = '#src/protocol/backup/pve.js';
+
 /** Version of this scheme. Part of every hash. */
 const PROOF_VERSION = 1;
 /** How many instances there are, and how many of them stay closed. */
@@ -287,7 +289,7 @@ function statementOfPlain({ curve: name, label, Q: bytes, recipient, subject }: 
 }
 
 export const encryptJob = defineJob(
-  import.meta.url,
+  MODULE,
   'pve encrypt',
   (input: { readonly statement: PlainStatement; readonly secret: Uint8Array }, { random }): Ciphertext => {
     using x = Secret.own(input.secret);
@@ -296,7 +298,7 @@ export const encryptJob = defineJob(
 );
 
 export const verifyJob = defineJob(
-  import.meta.url,
+  MODULE,
   'pve verify',
   (input: { readonly statement: PlainStatement; readonly ciphertext: Ciphertext }): boolean =>
     verify(statementOfPlain(input.statement), input.ciphertext),

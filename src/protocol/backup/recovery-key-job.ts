@@ -9,7 +9,7 @@ import { RSA_BITS } from './recipient.js';
 
 /** An RSA recovery key: the public key in PEM, and the bytes of the private key's file in PKCS #8. */
 export const rsaRecoveryKey = defineJob(
-  import.meta.url,
+  '#src/protocol/backup/recovery-key-job.js',
   'rsa recovery key',
   (_: undefined, { random, aborted }) => {
     const key = generateRsaKey(RSA_BITS, random, aborted);

@@ -11,8 +11,9 @@ import { wipeSecrets, withSharedSecrets } from './secrets.js';
 const jobs = new Map<string, Job<unknown, unknown>>();
 
 /**
- * Defines a job. Call it at the top level of a module, whose `import.meta.url` is `module`:
- * `export const proveMod = defineJob(import.meta.url, 'prove mod', (input, context) => …)`.
+ * Defines a job. Call it at the top level of a module, and name that `module` as a worker thread can import
+ * it: `defineJob('#src/protocol/point-jobs.js', 'multiply base', (input, context) => …)`. The sources do not
+ * ask for their own URL, because the library contains jobs, and React Native's compiler refuses that syntax.
  */
 export function defineJob<I, O>(module: string, name: string, run: Job<I, O>['run']): Job<I, O> {
   invariant(!jobs.has(name), `job ${name} is defined twice`);

@@ -7,11 +7,13 @@ import * as base from './ot-base.js';
 import { CHOICE_BYTES, type Extension, extend, extendChosen, ROWS_BYTES } from './ot-extension.js';
 import { type Correction, chosenSums, receiveProducts, sendProducts } from './ot-products.js';
 
+const MODULE = '#src/protocol/multiplication/ot-jobs.js';
+
 // Pairwise setup
 
-export const choose = defineJob(import.meta.url, 'ot choose', base.choose);
-export const transfer = defineJob(import.meta.url, 'ot transfer', base.transfer);
-export const receive = defineJob(import.meta.url, 'ot receive', base.receive);
+export const choose = defineJob(MODULE, 'ot choose', base.choose);
+export const transfer = defineJob(MODULE, 'ot transfer', base.transfer);
+export const receive = defineJob(MODULE, 'ot receive', base.receive);
 
 // Use
 
@@ -24,7 +26,7 @@ interface UseInput {
 
 /** Receiver: message 1, all χ, and the state for {@link finish}: m, all β_j, all rows t_j. */
 export const open = defineJob(
-  import.meta.url,
+  MODULE,
   'ot open',
   ({ context, sids, secret }: UseInput & { readonly secret: { readonly kept: Uint8Array } }, { random }) => {
     const { extension, exchanged, ...extended } = extend(context, secret.kept, sids.length, random);
@@ -40,7 +42,7 @@ export const open = defineJob(
  * fails.
  */
 export const respond = defineJob(
-  import.meta.url,
+  MODULE,
   'ot respond',
   (
     {
@@ -75,7 +77,7 @@ export const respond = defineJob(
  * Receiver: checks message 2 and returns the shares d, two for each χ. Returns undefined if a check fails.
  */
 export const finish = defineJob(
-  import.meta.url,
+  MODULE,
   'ot finish',
   ({
     context,

@@ -3,6 +3,7 @@
  * first job.
  */
 import assert from 'node:assert/strict';
+import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { start } from '../../support/processes/command.js';
 import { packagesIn } from '../../support/processes/loaded-packages.js';
@@ -29,4 +30,18 @@ test('a thread reads no messages or files, and loads nothing for that', async ()
   // Positive control: the packages that it would load otherwise.
   const files = await packagesOf('protocol/backup/backup-file.js');
   for (const name of ['zod', 'cborg']) assert.ok(files.includes(name), name);
+});
+
+test('each job names the module that defines it, so that a new thread finds it', () => {
+  const folder = new URL('.', import.meta.resolve('#src/protocol/key-share.js'));
+  const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((name) =>
+    name.endsWith('.js'),
+  );
+  const named = files.flatMap((file) => {
+    const text = readFileSync(new URL(file, folder), 'utf8');
+    if (!/= defineJob\(/.test(text)) return [];
+    return [[text.match(/'#src\/[^']+'/g), [`'#src/protocol/${file}'`]]];
+  });
+  assert.ok(named.length > 0);
+  for (const [found, own] of named) assert.deepEqual(found, own);
 });
