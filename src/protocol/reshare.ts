@@ -9,7 +9,7 @@
 
 import { z } from 'zod';
 import { onNetwork } from '../core/bitcoin-networks.js';
-import { disposeOnFailure, Secret } from '../core/bytes.js';
+import { disposeOnFailure, equalBytes, Secret } from '../core/bytes.js';
 import { memoized } from '../core/memoized.js';
 import { leaves } from '../crypto/access/policy.js';
 import { coefficients, isConsistent, publicSummands } from '../crypto/access/sharing.js';
@@ -37,7 +37,7 @@ export interface ReshareSteps {
   readonly note: (sharing: Sharing) => void | Promise<void>;
   readonly store: (share: KeyShare) => Promise<void>;
   /** Called when all new shares are stored and proved. Erases the older shares. */
-  readonly confirm: (sharing: Sharing, confirmation: Confirmation) => void;
+  readonly confirm: (sharing: Sharing, confirmation: Confirmation) => void | Promise<void>;
 }
 
 /** The maximum number of sharings of one key that a participant reports. */
@@ -102,7 +102,7 @@ export async function reshare(
   // Find out which sharings exist, and have the holders prove their shares of the current one.
   const own = mostTelling(known);
   const told = await run.broadcast(rounds.known, { sharings: own });
-  const ofThisKey = ({ sharing }: KnownSharing): boolean => Buffer.compare(sharing.keyId, keyId) === 0;
+  const ofThisKey = ({ sharing }: KnownSharing): boolean => equalBytes(sharing.keyId, keyId);
   await run.check('sharings of the key', (peer) => ofPeer(told, peer).sharings.every(ofThisKey));
   const all = [...known, ...[...told.values()].flatMap(({ sharings }) => sharings)];
   checkSuccession(succession, run.parties, all);
@@ -140,9 +140,9 @@ export async function reshare(
   const confirmation = isHolder
     ? await storeShare(Secret.fromBigint(dealt.share, 32))
     : await confirmShare(run, rounds.confirm, 'holding', { sharing }, sharing.parties);
-  if (isHolder) steps.confirm(sharing, confirmation);
+  if (isHolder) await steps.confirm(sharing, confirmation);
   await run.confirm(rounds.confirmed, sharing.shid);
-  if (!isHolder) steps.confirm(sharing, confirmation);
+  if (!isHolder) await steps.confirm(sharing, confirmation);
   return sharing;
 
   async function storeShare(x: Secret): Promise<Confirmation> {

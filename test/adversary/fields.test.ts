@@ -103,6 +103,10 @@ test('every file that declares rounds has its place in the table', () => {
     'cli/ceremony/ceremony.ts',
     // Its round `held` has only a party's own word: test/adversary/library.test.ts falsifies it.
     'library/protocol/setups.ts',
+    'library/protocol/operations.ts',
+    // Its rounds have only a party's own word and public records: test/library/protocol/reshare.test.ts
+    // falsifies them.
+    'library/protocol/replacement.ts',
     // Its round has no secret and no proof: test/daemon/freezes/resharing.test.ts falsifies it.
     'party/freezes/carry.ts',
     // Its round has only a party's own word on its keys: test/daemon/batch-operations/processes.test.ts runs

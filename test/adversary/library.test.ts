@@ -7,7 +7,15 @@ import { concatBytes, Secret } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import { firstOf, flipBit, setField, tamper } from '../support/cheats/tamper.js';
-import { assertValid, digestOf, errorOf, idle, sharingsIn, Team } from '../support/protocol/library.js';
+import {
+  assertValid,
+  digestOf,
+  errorOf,
+  fitTogether,
+  idle,
+  sharingsIn,
+  Team,
+} from '../support/protocol/library.js';
 import { count, either } from '../support/torture.js';
 
 const CHEAT = 'mallory';
@@ -231,13 +239,6 @@ async function cutAfter(team: Team, kind: 'keygenAt' | 'refreshAt', limit: numbe
   return sent > limit;
 }
 
-const haveSharingInCommon = (team: Team): boolean => {
-  const [first, ...others] = team.names.map((name) =>
-    sharingsIn(team.saved(name), name).map(({ shid }) => `${shid}`),
-  );
-  return first!.some((shid) => others.every((list) => list.includes(shid)));
-};
-
 for (const names of [pair, [...pair, 'bob']])
   test(`a refresh of ${names.length} parties that is cut off at each message loses no key`, async (t) => {
     using team = new Team(names);
@@ -247,7 +248,7 @@ for (const names of [pair, [...pair, 'bob']])
     for (const order of [names, names.toReversed()])
       for (let limit = 0; await cutAfter(team, 'refreshAt', limit, order); limit += 1) {
         cuts += 1;
-        assert.ok(haveSharingInCommon(team), `after ${limit} messages`);
+        assert.ok(fitTogether(names.map((name) => team.saved(name))), `after ${limit} messages`);
         const state = `${names.map((name) => sharingsIn(team.saved(name), name).length)}`;
         // A signature after a restart needs a setup, so the short form signs once for each kind of state.
         if (either(names === pair && !states.has(state), true))

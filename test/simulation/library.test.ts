@@ -1,18 +1,26 @@
 // Random histories of `ecdsa-mpc/protocol`. Parties start, abort and overlap their calls, messages and saves
-// take any time, saves fail or arrive late, and parties crash. Once any party shows the public key, the saved
-// shares must have a sharing in common, even if a store forgets the saves that have failed.
+// take any time, saves fail or arrive late, parties crash, and one of three devices is lost. Once any party
+// shows the public key, the saved shares must have a sharing in common, even if a store forgets the saves that
+// have failed. Once a call that settles has resolved anywhere, no store may have an older sharing.
 // No party may be blamed, and every call must end. The seed determines all events.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
+import { p256 } from '@noble/curves/nist.js';
 import { Secret, toHex } from '#src/core/bytes.js';
-import { createParty, type MpcError, type Party, type Signature } from '#src/library/protocol/protocol.js';
+import {
+  createParty,
+  type Key,
+  type MpcError,
+  type Party,
+  type Signature,
+} from '#src/library/protocol/protocol.js';
 import { publicKeyOf, readShare } from '#src/library/protocol/share.js';
-import { assertValid, DIGEST, idle, sharingsIn, Team } from '../support/protocol/library.js';
+import { assertValid, DIGEST, fitTogether, idle, sharingsIn, Team } from '../support/protocol/library.js';
 import { Chance, count, either } from '../support/torture.js';
 
-const HISTORIES = Number(process.env.LIBRARY_HISTORIES ?? either(12, 400));
+const HISTORIES = Number(process.env.LIBRARY_HISTORIES ?? either(16, 400));
 const STEPS = 250;
 const EXPECTED = [
   'INTERRUPTED',
@@ -25,7 +33,11 @@ const EXPECTED = [
   'USAGE',
 ];
 
-type Kind = 'keygen' | 'sign' | 'refresh';
+type Kind = 'keygen' | 'importKey' | 'sign' | 'refresh' | 'settle' | 'reshare';
+
+const PRIVATE_KEY = new Uint8Array(32).fill(7);
+const PATH = '0/5';
+const nothingSeen = () => ({ refreshed: 0, settled: 0, reshared: 0, signed: 0, unconfirmed: 0, crashes: 0 });
 
 interface Machine {
   readonly name: string;
@@ -36,11 +48,17 @@ interface Machine {
 }
 
 class History {
-  readonly seen = { refreshed: 0, signed: 0, unconfirmed: 0, crashes: 0 };
+  readonly seen = nothingSeen();
   readonly #chance: Chance;
   readonly #team: Team;
   /** Set when the first party has saved a confirmed share. */
   publicKey: Uint8Array | undefined;
+  #derivedKey: Uint8Array | undefined;
+  /** The holder whose device is lost, until a resharing that began after the loss has resolved somewhere. */
+  lost: string | undefined;
+  #losses = 0;
+  /** The epoch of the newest sharing that a call has reported as settled. */
+  #settledEpoch = 0;
   readonly #machines: readonly Machine[];
   /** The messages on their way, for each sender and receiver. */
   readonly #links = new Map<string, (() => void)[]>();
@@ -90,6 +108,7 @@ class History {
     if (roll % 40 === 0) this.#lateWrites.pop()?.();
     // Crashes matter most while a share is being saved.
     if (roll < (saving.length > 0 ? 12 : 1)) this.#crash(machine);
+    else if (isStill && roll % 5 === 0 && this.#canLose()) this.#lose(machine);
     else if (roll === 199 || (isStill && roll % 2 === 0 && this.#running.size > 0))
       chance.pick([...this.#running.keys()])?.abort();
     else if (roll > 194 || isStill) this.#ask();
@@ -103,7 +122,7 @@ class History {
   }
 
   #ask(): void {
-    const hasShares = this.#team.disks.size === this.#machines.length;
+    const hasShares = this.lost !== undefined || this.#team.disks.size === this.#machines.length;
     if (!hasShares && this.#running.size + this.#due.length > 0) return;
     // A key of which a party has no share is given up.
     if (!hasShares) {
@@ -112,14 +131,33 @@ class History {
       this.#lateWrites.length = 0;
     }
     // A signing after a refresh needs a setup, which takes as long as 50 refreshes.
-    const later = this.#chance.between(0, 16) === 0 ? 'sign' : 'refresh';
-    const kind: Kind = hasShares ? later : 'keygen';
-    const session = this.#team.newSession();
+    const chance = this.#chance;
+    const later: Kind[] = this.lost ? ['reshare', 'reshare', 'reshare', 'settle'] : ['refresh', 'settle'];
+    const usual = chance.between(0, 16) === 0 ? 'sign' : chance.pick(later);
+    const kind = hasShares ? usual : chance.pick(['keygen', 'importKey'] as const);
+    const asked = { session: this.#team.newSession(), lost: this.lost, losses: this.#losses };
     for (const machine of kind === 'sign' ? this.#machines.slice(0, 2) : this.#machines)
-      this.#due.push(() => this.#call(machine, kind, session));
+      this.#due.push(() => this.#call(machine, kind, asked));
   }
 
-  #call({ name, party, saves }: Machine, kind: Kind, session: string): void {
+  #canLose(): boolean {
+    return this.#machines.length === 3 && this.publicKey !== undefined && this.lost === undefined;
+  }
+
+  #lose(machine: Machine): void {
+    this.#crash(machine);
+    for (const write of this.#lateWrites.splice(0)) write();
+    this.#team.disks.delete(machine.name);
+    this.#durable.delete(machine.name);
+    this.lost = machine.name;
+    this.#losses += 1;
+  }
+
+  #call(
+    { name, party, saves }: Machine,
+    kind: Kind,
+    { session, lost, losses }: { session: string; lost: string | undefined; losses: number },
+  ): void {
     const controller = new AbortController();
     const options = { session, signal: controller.signal, timeout: 600_000 };
     const [share, parties] = [this.#team.saved(name), this.#team.names];
@@ -140,17 +178,37 @@ class History {
         if (this.#chance.between(0, 4) === 0) this.#stalled.add(saves.at(-1));
       });
     const signed = (signature: Signature): void => {
-      if (this.publicKey) assertValid('P-256', this.publicKey, signature);
+      if (this.#derivedKey) assertValid('P-256', this.#derivedKey, signature);
       this.seen.signed += 1;
     };
     const refreshed = (): void => {
       this.seen.refreshed += 1;
     };
+    const settled = (key: Key): void => {
+      this.#settledEpoch = Math.max(this.#settledEpoch, sharingsIn(key.share)[0]!.epoch);
+      this.seen[kind === 'reshare' ? 'reshared' : 'settled'] += 1;
+      if (kind === 'reshare' && losses === this.#losses) this.lost = undefined;
+      this.#lastChecked = '';
+    };
+    const fresh = { ...options, curve: 'P-256', parties, threshold: 2, save } as const;
+    const imported = {
+      importer: 'alice',
+      publicKey: p256.getPublicKey(PRIVATE_KEY),
+      privateKey: name === 'alice' ? PRIVATE_KEY : undefined,
+    };
     const calls = {
-      keygen: () => party.keygen({ ...options, curve: 'P-256', parties, threshold: 2, save }).then(() => {}),
+      keygen: () => party.keygen(fresh).then(() => {}),
+      importKey: () => party.importKey({ ...fresh, ...imported }).then(() => {}),
       sign: () =>
-        party.sign({ ...options, share, digest: DIGEST, signers: parties.slice(0, 2) }).then(signed),
+        party
+          .sign({ ...options, share, digest: DIGEST, signers: parties.slice(0, 2), path: PATH })
+          .then(signed),
       refresh: () => party.refresh({ ...options, share, save }).then(refreshed),
+      settle: () => party.refresh({ ...options, share, save, settle: true }).then(settled),
+      reshare: () =>
+        party
+          .reshare({ ...options, parties, lost: [lost!], publicKey: this.publicKey!, share, save })
+          .then(settled),
     };
     const ended = calls[kind]()
       .catch((error: MpcError) => {
@@ -204,31 +262,31 @@ class History {
     this.#lastChecked = disks;
     for (const [name, share] of team.disks) {
       using held = readShare(share, name);
-      if (!held.pending) this.publicKey ??= publicKeyOf(held);
+      if (held.pending) continue;
+      this.publicKey ??= publicKeyOf(held);
+      this.#derivedKey ??= team.at(name).publicKey(share, PATH);
     }
     if (!this.publicKey) return;
-    const [first, ...others] = team.names.flatMap((name) =>
-      [team.saved(name), this.#durable.get(name)].map((share) =>
-        share ? sharingsIn(share, name).map(({ shid }) => toHex(shid)) : [],
-      ),
-    );
-    assert.ok(
-      first!.some((shid) => others.every((list) => list.includes(shid))),
-      'the key is lost',
-    );
-    this.seen.unconfirmed += Number(first!.length > 1);
+    const shares = team.names
+      .filter((name) => name !== this.lost)
+      .flatMap((name) => [team.disks.get(name), this.#durable.get(name)]);
+    assert.ok(fitTogether(shares), 'the key is lost');
+    const epochs = shares.flatMap((share) => sharingsIn(share!).map(({ epoch }) => epoch));
+    assert.ok(Math.min(...epochs) >= this.#settledEpoch, 'a revoked share still signs');
+    this.seen.unconfirmed += Number(epochs.length > shares.length);
   }
 }
 
 test('no history of calls, delays, failed saves and crashes loses the key', async (t) => {
   const chance = new Chance(t);
   const before = Secret.live;
-  const totals = { refreshed: 0, signed: 0, unconfirmed: 0, crashes: 0 };
+  const totals = nothingSeen();
   for (let k = 0; k < HISTORIES; k += 1) {
     using team = new Team(['alice', 'bob', 'carol'].slice(0, 2 + (k % 2)));
     const history = new History(chance, team, k % 4 >= 2);
     await history.run();
     for (const what of Object.keys(totals) as (keyof typeof totals)[]) totals[what] += history.seen[what];
+    if (history.lost) await team.reshare([history.lost], history.publicKey!);
     if (history.publicKey) assert.deepEqual(await team.refresh(), history.publicKey);
   }
   assert.equal(Secret.live, before);

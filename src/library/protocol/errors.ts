@@ -33,7 +33,9 @@ export function explained(error: MpcError, peers: readonly PartyName[]): MpcErro
   }
   // A peer's word on its shares is no reason to name anybody.
   if (code === 'DISAGREEMENT') {
-    const hint = 'make the same call at every party, with the same version and the share that was saved last';
+    const hint =
+      'make the same call at every party, with the share that was saved last; path, settle, reshare and ' +
+      'importKey need version 0.7 at all of them';
     return new MpcError(code, message, { hint });
   }
   return error;

@@ -1,28 +1,34 @@
-/** Key generation, signing and refresh of one party object (docs/security/protocol.md §9, the library). */
-import { equalBytes, toHex } from '../../core/bytes.js';
+/** The calls of one party object (docs/security/protocol.md §9, the library). */
+import { disposeOnFailure, equalBytes, Secret, toHex } from '../../core/bytes.js';
 import type { MpcError, PartyName } from '../../core/errors.js';
 import { parsePolicy } from '../../crypto/access/policy.js';
 import { type Curve, curveByName } from '../../crypto/curve/curve.js';
 import { dkg, dkgRounds } from '../../protocol/dkg.js';
+import { importKey, importRounds } from '../../protocol/import.js';
 import { type KeyShare, printId, type Sharing } from '../../protocol/key-share.js';
 import { otMultiplication } from '../../protocol/multiplication/ot.js';
 import { presign, presignRounds } from '../../protocol/presign.js';
 import { refreshRounds, refreshWithoutSetup } from '../../protocol/refresh.js';
 import { brokeProtocol } from '../../protocol/session/blame.js';
 import { MAX_SHARINGS } from '../../protocol/session/frames.js';
-import type { AnyRound, Run } from '../../protocol/session/run.js';
+import { type AnyRound, confirmRound, type Run } from '../../protocol/session/run.js';
 import { setup, setupRounds } from '../../protocol/setup.js';
+import { isShareOf } from '../../protocol/share-check.js';
 import { confirmShare, shareProofRound } from '../../protocol/share-proof.js';
 import { reserveItems, sign, signRounds } from '../../protocol/sign.js';
 import { checkArgument } from '../arguments.js';
 import type { Call } from './calls.js';
-import { Saving } from './saving.js';
+import type { CheckedKeygen, CheckedSign } from './options.js';
+import { checkReplaceable, chooseOldSharing, replaceLost } from './replacement.js';
+import { keyOf, Saving } from './saving.js';
 import { chooseSetupRounds, Setups } from './setups.js';
-import { type HeldShares, readShare, writeShare } from './share.js';
-import type { Key, KeygenOptions, RefreshOptions, Signature, SignOptions } from './types.js';
+import { type HeldShares, keyAt, readShare, writeShare } from './share.js';
+import type { ImportOptions, Key, RefreshOptions, ReshareOptions, Signature } from './types.js';
 
 export const oldShareRound = (curve: Curve): ReturnType<typeof shareProofRound> =>
   shareProofRound(curve, 'old sharing');
+
+export const settledRound = confirmRound('refresh', 'settled');
 
 export const signingRounds = (curve: Curve, withSetup: boolean): readonly AnyRound[] => [
   ...(withSetup ? setupRounds(otMultiplication(curve)) : []),
@@ -33,38 +39,63 @@ export const signingRounds = (curve: Curve, withSetup: boolean): readonly AnyRou
 export class Operations {
   readonly #self: PartyName;
   readonly #setups = new Setups();
-  /** For each key, the newest epoch that a refresh has saved. */
+  /** For each key, the newest epoch that a refresh or resharing has saved. */
   readonly #savedEpochs = new Map<string, number>();
 
   constructor(self: PartyName) {
     this.#self = self;
   }
 
-  async keygen(call: Call, options: KeygenOptions & { readonly threshold: number }): Promise<Key> {
+  async keygen(call: Call, options: CheckedKeygen): Promise<Key> {
     const { parties, threshold, save } = options;
-    const params = {
-      curve: curveByName(options.curve),
-      policy: parsePolicy({ threshold, of: parties }, parties),
-    };
+    const params = paramsOf(options);
     const descriptor = { call: 'keygen', curve: options.curve, threshold };
-    using saving = new Saving(save);
+    using saving = new Saving(save, 'refresh');
     using share = await call.session({ parties, descriptor, rounds: dkgRounds(params) }, (run) =>
-      dkg(run, params, (made) => {
-        saving.lock(made);
-        return saving.unconfirmed(run, writeShare([made], true));
-      }),
+      dkg(run, params, (made) => this.#saveFirst(run, saving, made)),
     );
     return await saving.confirmed(share);
   }
 
-  async sign(call: Call, options: SignOptions): Promise<Signature> {
-    const { digest } = options;
+  async importKey(call: Call, options: ImportOptions & CheckedKeygen): Promise<Key> {
+    const { parties, threshold, importer, chainCode = null, save } = options;
+    using privateKey = options.privateKey && Secret.own(Uint8Array.from(options.privateKey));
+    const { curve, policy } = paramsOf(options);
+    const publicKey = curve.point(options.publicKey);
+    const hint = 'check the curve, and give the public key of the private key that is imported';
+    checkArgument(publicKey !== undefined, `publicKey is not a point of ${curve.name}`, hint);
+    checkArgument(
+      privateKey === undefined || isShareOf(publicKey, privateKey),
+      'privateKey does not belong to publicKey',
+      hint,
+    );
+    const params = { curve, policy, importer, publicKey, chainCode };
+    const descriptor = {
+      call: 'importKey',
+      curve: curve.name,
+      threshold,
+      importer,
+      publicKey: toHex(options.publicKey),
+      chainCode: chainCode ? toHex(chainCode) : 'new',
+    };
+    using saving = new Saving(save, 'refresh');
+    using share = await call.session({ parties, descriptor, rounds: importRounds(params) }, (run) =>
+      importKey(run, params, { privateKey, epoch: 0 }, (made) => this.#saveFirst(run, saving, made)),
+    );
+    return await saving.confirmed(share);
+  }
+
+  async sign(call: Call, options: CheckedSign): Promise<Signature> {
+    const { digest, path } = options;
     using held = readShare(options.share, this.#self);
-    const { curve, keyId, publicKey } = held.sharing;
+    const { curve, keyId } = held.sharing;
+    const { publicKey, offset } = keyAt(held.sharing, path);
     const parties = signersOf(held.sharing, options.signers);
     using setups = this.#setups.use(held.sharing, parties);
 
-    const agreed = { call: 'sign', key: printId(keyId), digest: toHex(digest) };
+    // The field is left out for the root key, so that a peer of 0.6 refuses only what it cannot do.
+    const derived = path.length > 0 && { path: path.join('/') };
+    const agreed = { call: 'sign', key: printId(keyId), digest: toHex(digest), ...derived };
     const { share, found } = await call.session(
       { parties, descriptor: agreed, sharings: sharingsOf(held), rounds: chooseSetupRounds },
       async (run) => {
@@ -83,7 +114,7 @@ export class Operations {
         call.bar(brokeProtocol([peer], 'the check of its oblivious transfers fails'));
       using presignature = (await presign(run, { share, setup: pairwise, multiplication }))[0]!;
       setups.endTurn();
-      using reserved = reserveItems([{ presignature, digest, publicKey }]);
+      using reserved = reserveItems([{ presignature, digest, publicKey, offset }]);
       return await sign(run, { reserved, receivers: parties, gate: async () => {} });
     });
     // Only this session uses secrets that a cheater could learn by trying again: those of the setup.
@@ -92,19 +123,14 @@ export class Operations {
     return { der: der.slice(), compact: compact.slice(), r, s, recovery };
   }
 
-  async refresh(call: Call, { share, save }: RefreshOptions): Promise<Key> {
+  async refresh(call: Call, { share, save, settle }: RefreshOptions): Promise<Key> {
     using held = readShare(share, this.#self);
-    const { curve, keyId, parties, epoch } = held.sharing;
-    const id = printId(keyId);
-    using saving = new Saving(save, share);
-    saving.lock(held.shares[0]!);
-    checkArgument(
-      epoch >= (this.#savedEpochs.get(id) ?? 0),
-      'the share is out of date: a refresh has saved a newer one, which this call would overwrite',
-      'give the bytes that save has stored last, also after a refresh that has failed',
-    );
-    const descriptor = { call: 'refresh', key: id };
-    const rounds = [oldShareRound(curve), ...refreshRounds(held.sharing)];
+    const { curve, keyId, parties } = held.sharing;
+    using saving = new Saving(save, settle ? 'settle' : 'refresh', share);
+    saving.lock(this.#self, held.sharing);
+    this.#checkLatest(held.sharing);
+    const descriptor = { call: 'refresh', key: printId(keyId), ...(settle && { settle: 'true' }) };
+    const rounds = [oldShareRound(curve), ...refreshRounds(held.sharing), ...(settle ? [settledRound] : [])];
     using refreshed = await call.session(
       { parties, descriptor, sharings: sharingsOf(held), rounds },
       async (run) => {
@@ -113,22 +139,77 @@ export class Operations {
         if (held.pending || old !== held.shares.at(-1)) await saving.again();
         // These proofs complete a key generation or a refresh that was cut off.
         await confirmShare(run, oldShareRound(curve), 'holding', old);
-        return await refreshWithoutSetup(run, old, async (made) => {
+        const share = await refreshWithoutSetup(run, old, async (made) => {
           // The unconfirmed shares stay too, in case a peer has completed their refresh.
           const unconfirmed = [made, ...held.shares.slice(0, held.shares.indexOf(old))];
           await saving.unconfirmed(run, writeShare([...unconfirmed.slice(0, MAX_SHARINGS - 1), old]));
-          this.#savedEpochs.set(id, made.sharing.epoch);
+          this.#noteSaved(made.sharing);
         });
+        this.#setups.drop(keyId);
+        // A stolen copy of one old share signs for as long as the other holders have theirs.
+        if (settle)
+          await disposeOnFailure(share, async () => {
+            await saving.settle(share);
+            await run.confirm(settledRound, share.sharing.shid);
+          });
+        return share;
       },
     );
-    this.#setups.drop(keyId);
-    return await saving.confirmed(refreshed);
+    return settle ? keyOf(refreshed) : await saving.confirmed(refreshed);
+  }
+
+  async reshare(call: Call, options: ReshareOptions): Promise<Key> {
+    using held = options.share === undefined ? undefined : readShare(options.share, this.#self);
+    using saving = new Saving(options.save, 'reshare', options.share);
+    if (held) {
+      checkReplaceable(held.sharing, options);
+      saving.lock(this.#self, held.sharing);
+      this.#checkLatest(held.sharing);
+    }
+    const old = await chooseOldSharing(call, options, held);
+    if (!held) saving.lock(this.#self, old);
+    using share = await replaceLost(call, options, old, held, {
+      unconfirmed: async (run, bytes, sharing) => {
+        await saving.unconfirmed(run, bytes);
+        this.#noteSaved(sharing);
+      },
+      settle: (made) => {
+        this.#setups.drop(old.keyId);
+        return saving.settle(made);
+      },
+    });
+    return keyOf(share);
   }
 
   close(): void {
     this.#setups.drop();
   }
+
+  /** Saves the first share of a key, as pending. */
+  async #saveFirst(run: Run, saving: Saving, made: KeyShare): Promise<void> {
+    saving.lock(made.self, made.sharing);
+    await saving.unconfirmed(run, writeShare([made], true));
+    // An imported key may have had shares here before, and its epochs begin anew.
+    this.#savedEpochs.delete(printId(made.sharing.keyId));
+  }
+
+  #noteSaved({ keyId, epoch }: Sharing): void {
+    this.#savedEpochs.set(printId(keyId), epoch);
+  }
+
+  #checkLatest({ keyId, epoch }: Sharing): void {
+    checkArgument(
+      epoch >= (this.#savedEpochs.get(printId(keyId)) ?? 0),
+      'the share is out of date: a refresh has saved a newer one, which this call would overwrite',
+      'give the bytes that save has stored last, also after a refresh that has failed',
+    );
+  }
 }
+
+const paramsOf = ({ curve, parties, threshold }: CheckedKeygen): Pick<Sharing, 'curve' | 'policy'> => ({
+  curve: curveByName(curve),
+  policy: parsePolicy({ threshold, of: parties }, parties),
+});
 
 const sharingsOf = ({ shares }: HeldShares): Sharing[] => shares.map(({ sharing }) => sharing);
 

@@ -2,11 +2,21 @@
  * Validates and copies the arguments of the library's functions, because JavaScript callers have no type
  * checker. Each function throws `USAGE`.
  */
+import { concatBytes } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
 import { isPartyName, MAX_PARTIES } from '../../crypto/access/policy.js';
+import { type Path, parsePath } from '../../crypto/curve/derivation.js';
 import { isEcdsa } from '../../crypto/curve/names.js';
 import { checkArgument, checkOptions, isBytes, signalOf } from '../arguments.js';
-import type { CallOptions, KeygenOptions, PartyOptions, RefreshOptions, SignOptions } from './types.js';
+import type {
+  CallOptions,
+  ImportOptions,
+  KeygenOptions,
+  PartyOptions,
+  RefreshOptions,
+  ReshareOptions,
+  SignOptions,
+} from './types.js';
 
 const CALL_OPTIONS = ['session', 'signal', 'timeout'];
 const DEFAULT_TIMEOUT = 60_000;
@@ -66,11 +76,35 @@ function saveOf({ save }: Pick<KeygenOptions, 'save'>): KeygenOptions['save'] {
   return save;
 }
 
+/** Reads `0/5` or `m/0/5`. The root key has the empty path. */
+export function pathOf(path: string | undefined): Path {
+  if (path === undefined || path === 'm') return [];
+  checkArgument(typeof path === 'string', 'path is not a string', "give a text such as '0/5'");
+  return parsePath(path.replace(/^m\//, ''));
+}
+
+/** Returns the compressed encoding. The point is not checked, because a new device lacks the curve. */
+function compressed(publicKey: Uint8Array): Uint8Array {
+  const [prefix, length] = isBytes(publicKey) ? [publicKey[0], publicKey.length] : [];
+  checkArgument(
+    length === 65 ? prefix === 4 : length === 33 && (prefix === 2 || prefix === 3),
+    'publicKey is not a public key of 33 or 65 bytes',
+    "give the bytes of SEC 1's encoding, not hex, an address or an xpub",
+  );
+  const parity = length === 65 ? 2 + (publicKey[64]! & 1) : prefix!;
+  return concatBytes(Uint8Array.of(parity), publicKey.subarray(1, 33));
+}
+
+const has32Bytes = (value: unknown): boolean => isBytes(value) && value.length === 32;
+
+export type CheckedKeygen = KeygenOptions & CheckedCall & { readonly threshold: number };
+
 export function keygenOptions(
   options: KeygenOptions,
   self: PartyName,
-): KeygenOptions & CheckedCall & { readonly threshold: number } {
-  const call = callOptions(options, ['curve', 'parties', 'threshold', 'save']);
+  others: readonly string[] = [],
+): CheckedKeygen {
+  const call = callOptions(options, ['curve', 'parties', 'threshold', 'save', ...others]);
   const parties = namesOf(options.parties, 'parties', self);
   const { curve, threshold = parties.length } = options;
   checkArgument(
@@ -86,20 +120,70 @@ export function keygenOptions(
   return { ...call, curve, parties, threshold, save: saveOf(options) };
 }
 
-export function signOptions(options: SignOptions, self: PartyName): SignOptions & CheckedCall {
-  const call = callOptions(options, ['share', 'digest', 'signers']);
+export function importOptions(options: ImportOptions, self: PartyName): ImportOptions & CheckedKeygen {
+  const keygen = keygenOptions(options, self, ['importer', 'publicKey', 'chainCode', 'privateKey']);
+  const { importer, chainCode, privateKey } = options;
+  checkArgument(
+    keygen.parties.includes(importer),
+    'importer is not one of parties',
+    'name the party that has the private key',
+  );
+  checkArgument(
+    importer === self ? has32Bytes(privateKey) : privateKey === undefined,
+    importer === self
+      ? 'privateKey is not a Uint8Array of 32 bytes'
+      : `privateKey is given, but the importer is ${importer}`,
+    'give the bytes of the private key at the importer, and at no other party',
+  );
+  checkArgument(
+    chainCode === undefined || has32Bytes(chainCode),
+    'chainCode is not a Uint8Array of 32 bytes',
+    'give the chain code of the extended key, or none',
+  );
+  const publicKey = compressed(options.publicKey);
+  return { ...keygen, importer, publicKey, chainCode: chainCode && Uint8Array.from(chainCode), privateKey };
+}
+
+export type CheckedSign = Omit<SignOptions, 'path'> & CheckedCall & { readonly path: Path };
+
+export function signOptions(options: SignOptions, self: PartyName): CheckedSign {
+  const call = callOptions(options, ['share', 'digest', 'signers', 'path']);
   const { share, digest, signers } = options;
   checkArgument(
-    isBytes(digest) && digest.length === 32,
+    has32Bytes(digest),
     'digest is not a Uint8Array of 32 bytes',
     'hash the message, and give the bytes of the hash, not hex',
   );
   const names = signers === undefined ? undefined : namesOf(signers, 'signers', self);
-  return { ...call, share, digest: Uint8Array.from(digest), signers: names };
+  return { ...call, share, digest: Uint8Array.from(digest), signers: names, path: pathOf(options.path) };
 }
 
-export const refreshOptions = (options: RefreshOptions): RefreshOptions & CheckedCall => ({
-  ...callOptions(options, ['share', 'save']),
-  share: options.share,
-  save: saveOf(options),
-});
+export function refreshOptions(options: RefreshOptions): RefreshOptions & CheckedCall {
+  const call = callOptions(options, ['share', 'save', 'settle']);
+  const { share, settle = false } = options;
+  checkArgument(typeof settle === 'boolean', 'settle is neither true nor false', 'give one of them');
+  return { ...call, share, settle, save: saveOf(options) };
+}
+
+export function reshareOptions(options: ReshareOptions, self: PartyName): ReshareOptions & CheckedCall {
+  const call = callOptions(options, ['parties', 'lost', 'publicKey', 'share', 'save']);
+  const parties = namesOf(options.parties, 'parties', self);
+  const { share } = options;
+  const lost = Array.isArray(options.lost) ? parties.filter((party) => options.lost.includes(party)) : [];
+  checkArgument(
+    lost.length > 0 && lost.length === options.lost.length,
+    'lost is not a list of some of parties',
+    "name each holder that is replaced once, as in ['phone']",
+  );
+  checkArgument(
+    parties.length - lost.length >= 2,
+    'fewer than two holders are left, so they cannot replace the others',
+    'recover the lost share from its backup',
+  );
+  checkArgument(
+    share !== undefined || lost.includes(self),
+    `share is missing, and ${self} is not in lost`,
+    'give the bytes that save has stored last',
+  );
+  return { ...call, parties, lost, publicKey: compressed(options.publicKey), share, save: saveOf(options) };
+}

@@ -1,7 +1,15 @@
 /** Puts a party object together. */
 import { Calls, type Work } from './calls.js';
 import { Operations } from './operations.js';
-import { keygenOptions, partyOptions, refreshOptions, signOptions } from './options.js';
+import {
+  importOptions,
+  keygenOptions,
+  partyOptions,
+  pathOf,
+  refreshOptions,
+  reshareOptions,
+  signOptions,
+} from './options.js';
 import { publicKeyOf, readShare } from './share.js';
 import type { Party, PartyOptions } from './types.js';
 
@@ -14,6 +22,10 @@ export function partyWith(work: Work, options: PartyOptions): Party {
       const checked = keygenOptions(given, self);
       return await calls.run(checked, (call) => operations.keygen(call, checked));
     },
+    async importKey(given) {
+      const checked = importOptions(given, self);
+      return await calls.run(checked, (call) => operations.importKey(call, checked));
+    },
     async sign(given) {
       const checked = signOptions(given, self);
       return await calls.run(checked, (call) => operations.sign(call, checked));
@@ -22,9 +34,14 @@ export function partyWith(work: Work, options: PartyOptions): Party {
       const checked = refreshOptions(given);
       return await calls.run(checked, (call) => operations.refresh(call, checked));
     },
-    publicKey(share) {
+    async reshare(given) {
+      const checked = reshareOptions(given, self);
+      return await calls.run(checked, (call) => operations.reshare(call, checked));
+    },
+    publicKey(share: Uint8Array, path?: string, list?: unknown) {
       using held = readShare(share, self);
-      return publicKeyOf(held);
+      // A program of 0.6 may pass this method to `map`, which adds an index and the list.
+      return publicKeyOf(held, Array.isArray(list) ? [] : pathOf(path));
     },
     close() {
       calls.close();

@@ -11,6 +11,7 @@ import type { Party, PartyOptions } from './types.js';
 
 export { MpcError } from '../../core/errors.js';
 export { memoryTransports } from './memory-transports.js';
+export { exportKey, isSettled, xpub } from './offline.js';
 export type * from './types.js';
 
 /** Jobs run in the calling thread. A page moves the whole party into a Web Worker. */

@@ -12,6 +12,7 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
 import { printable } from '../../core/untrusted.js';
 import { SCALAR_BYTES } from '../../crypto/curve/curve.js';
+import { type DerivedKey, deriveKey, type Path } from '../../crypto/curve/derivation.js';
 import { isEcdsa } from '../../crypto/curve/names.js';
 import { type KeyShare, makeKeyShare, type Sharing } from '../../protocol/key-share.js';
 import { MAX_SHARINGS } from '../../protocol/session/frames.js';
@@ -33,11 +34,11 @@ const publicPart = z.strictObject({
 });
 
 export interface HeldShares extends Disposable {
-  /** Newest first. All parties have confirmed the last one, unless the key is `pending`. */
+  /** Newest first. All parties have confirmed the last one, unless the share is `pending`. */
   readonly shares: readonly KeyShare[];
   /** The newest sharing. All of them have the same key and policy. */
   readonly sharing: Sharing;
-  /** Whether the key generation has not ended here, so that a peer may lack its share. */
+  /** Whether this party has not seen any of its sharings confirmed, so that a peer may lack them all. */
   readonly pending: boolean;
 }
 
@@ -56,8 +57,8 @@ export function writeShare(shares: readonly KeyShare[], pending = false): Key['s
   return concatBytes(body.bytes, checksumOf(body.bytes)) as Key['share'];
 }
 
-/** Throws `FILE` unless `given` is an undamaged share, and `USAGE` if it belongs to another party. */
-export function readShare(given: Uint8Array, self: PartyName): HeldShares {
+/** Throws `FILE` unless `given` is an undamaged share, and `USAGE` if it is not that of `owner`. */
+export function readShare(given: Uint8Array, owner?: PartyName): HeldShares {
   checkArgument(isBytes(given), 'share is not a Uint8Array', 'give the bytes that save has stored');
   const bytes = new Uint8Array(given.buffer, given.byteOffset, given.length);
   if (!equalBytes(bytes.subarray(0, MAGIC.length), MAGIC)) throw damaged('it does not begin like a share');
@@ -70,9 +71,10 @@ export function readShare(given: Uint8Array, self: PartyName): HeldShares {
       hint: 'upgrade ecdsa-mpc',
     });
   const fields = publicFields(body.subarray(HEAD_BYTES + count * SCALAR_BYTES));
+  const { self } = fields;
   checkArgument(
-    fields.self === self,
-    `the share belongs to ${printable(fields.self)}, not to ${self}`,
+    owner === undefined || self === owner,
+    `the share belongs to ${printable(self)}, not to ${owner}`,
     'give each party its own share, and the name that it had in keygen',
   );
   const secrets = fields.sharings.map((_, k) =>
@@ -104,11 +106,23 @@ const damaged = (why: string): MpcError =>
     hint: 'give exactly the bytes that save has stored; to keep them as text, use base64 or hex',
   });
 
+export const keyAt = ({ publicKey, history }: Sharing, path: Path): DerivedKey =>
+  deriveKey({ publicKey, chainCode: history!.chainCode }, path);
+
 /** Refuses a pending key: money that is sent to it may be lost. */
-export function publicKeyOf({ sharing, pending }: Pick<HeldShares, 'sharing' | 'pending'>): Key['publicKey'] {
+export function checkComplete({ pending }: Pick<HeldShares, 'pending'>): void {
   if (pending)
-    throw new MpcError('UNDECIDED', 'the key generation was cut off, and a peer may lack its share', {
-      hint: 'keep this share, and complete the key with refresh',
-    });
-  return Uint8Array.from(sharing.publicKey.toUncompressed());
+    throw new MpcError(
+      'UNDECIDED',
+      'the import, resharing or key generation was cut off, and a peer may lack its share',
+      { hint: 'keep this share, and complete the key with refresh, or by repeating the reshare' },
+    );
+}
+
+export function publicKeyOf(
+  held: Pick<HeldShares, 'sharing' | 'pending'>,
+  path: Path = [],
+): Key['publicKey'] {
+  checkComplete(held);
+  return Uint8Array.from(keyAt(held.sharing, path).publicKey.toUncompressed());
 }

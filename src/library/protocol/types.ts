@@ -54,8 +54,21 @@ export interface KeygenOptions extends CallOptions {
   readonly save: Save;
 }
 
+export interface ImportOptions extends KeygenOptions {
+  /** The party that has the private key. */
+  readonly importer: string;
+  /** The key to import, in SEC 1's encoding of 33 or 65 bytes. */
+  readonly publicKey: Uint8Array;
+  /** The 32 bytes of BIP-32, so that derived keys stay the same. Default: a new chain code. */
+  readonly chainCode?: Uint8Array | undefined;
+  /** 32 bytes. Only the importer gives it. */
+  readonly privateKey?: Uint8Array | undefined;
+}
+
 export interface SignOptions extends CallOptions {
   readonly share: Uint8Array;
+  /** Signs with a derived key, such as `0/5` or `m/0/5`. No index can be hardened. Default: the root key. */
+  readonly path?: string | undefined;
   /** The 32 bytes to sign. Each party must compute them itself, from a message that it has checked. */
   readonly digest: Uint8Array;
   /** As many holders as the threshold, this party included. Default: all, if the key needs all. */
@@ -66,6 +79,23 @@ export interface RefreshOptions extends CallOptions {
   /** The bytes that were saved last. */
   readonly share: Uint8Array;
   readonly save: Save;
+  /**
+   * Resolves only when every holder has dropped its old share, so that older copies sign no more. All holders
+   * must give the same value, and version 0.6 lacks it. Default: false.
+   */
+  readonly settle?: boolean | undefined;
+}
+
+export interface ReshareOptions extends CallOptions {
+  /** All holders of the key, in any order. All of them take part. */
+  readonly parties: readonly string[];
+  /** The holders for which a new device takes part, under the same name. The others must be a quorum. */
+  readonly lost: readonly string[];
+  /** The root key, in SEC 1's encoding of 33 or 65 bytes. A new device accepts a share of no other key. */
+  readonly publicKey: Uint8Array;
+  /** The bytes that were saved last. A new device has none, unless it repeats the call. */
+  readonly share?: Uint8Array | undefined;
+  readonly save: Save;
 }
 
 export interface Key {
@@ -73,6 +103,14 @@ export interface Key {
   readonly share: Bytes;
   /** The 65 bytes of SEC 1's uncompressed encoding. */
   readonly publicKey: Bytes;
+}
+
+/** The whole root key. Whoever has it signs alone. */
+export interface ExportedKey {
+  /** 32 bytes. */
+  readonly privateKey: Bytes;
+  /** The 32 bytes from which BIP-32 derives the other keys. */
+  readonly chainCode: Bytes;
 }
 
 /** An ECDSA signature with the smaller of its two possible `s`. It has been verified. */
@@ -90,12 +128,18 @@ export interface Signature {
 export interface Party {
   /** Creates a key with all of `parties`. */
   keygen(options: KeygenOptions): Promise<Key>;
+  /** Splits an existing private key among all of `parties`. */
+  importKey(options: ImportOptions): Promise<Key>;
   /** Signs a digest with all of `signers`. Each of them gets the signature. */
   sign(options: SignOptions): Promise<Signature>;
   /** Replaces the shares of all holders. The public key stays the same. */
   refresh(options: RefreshOptions): Promise<Key>;
-  /** The public key of a share, as in {@link Key}. Throws `UNDECIDED` if its `keygen` was cut off. */
+  /** Gives new devices the places of lost ones, and all holders new shares. It settles like `refresh`. */
+  reshare(options: ReshareOptions): Promise<Key>;
+  /** The public key of a share, as in {@link Key}. Throws `UNDECIDED` if its first call was cut off. */
   publicKey(share: Uint8Array): Bytes;
+  /** The public key that `sign` uses with this `path`. */
+  publicKey(share: Uint8Array, path: string | undefined): Bytes;
   /** Stops listening, ends all running calls with `INTERRUPTED`, and wipes the secrets in memory. */
   close(): void;
 }

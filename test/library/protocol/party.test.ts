@@ -12,8 +12,10 @@ import { createParty, memoryTransports, type Transport } from '#src/library/prot
 import { REPOSITORY } from '../../support/processes/command.js';
 import { assertValid, DIGEST, errorOf, idle, sharingsIn, Team } from '../../support/protocol/library.js';
 
-test('the entry point exports three values', () => {
-  assert.deepEqual(Object.keys(library).sort(), ['MpcError', 'createParty', 'memoryTransports']);
+test('the entry point exports only what the manual describes', () => {
+  const page = readFileSync(join(REPOSITORY, 'docs/develop/library.md'), 'utf8');
+  const undescribed = Object.keys(library).filter((name) => !new RegExp(`\\b${name}\\b`).test(page));
+  assert.deepEqual(undescribed, []);
 });
 
 test('the program of the manual runs', () => {

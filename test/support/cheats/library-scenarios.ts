@@ -4,7 +4,7 @@ import { whenAborted } from '#src/core/abort-signal.js';
 import { toHex } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { oldShareRound, signingRounds } from '#src/library/protocol/operations.js';
+import { oldShareRound, settledRound, signingRounds } from '#src/library/protocol/operations.js';
 import { partyWith } from '#src/library/protocol/party.js';
 import type { CallOptions, Key, Party, Signature } from '#src/library/protocol/protocol.js';
 import { chooseSetupRounds } from '#src/library/protocol/setups.js';
@@ -78,6 +78,23 @@ export async function libraryScenarios(): Promise<readonly Scenario[]> {
     },
   };
   // The scenarios are recorded at the same time, and a refresh runs alone on its key.
+  using settlers = new Team(parties);
+  await settlers.keygen('P-256');
+  const settle: Scenario<Key> = {
+    name: 'settling refresh of the library',
+    parties,
+    rounds: [settledRound],
+    act: (party, kept) =>
+      call(party, (own, options) =>
+        own.refresh({
+          ...options,
+          share: settlers.saved(party.self),
+          save: saveTo(kept, party.self),
+          settle: true,
+        }),
+      ),
+    settle: assertNoKeyIsLost,
+  };
   using signers = new Team(parties);
   const signingKey = await signers.keygen('P-256');
   const sign: Scenario<Signature> = {
@@ -96,5 +113,5 @@ export async function libraryScenarios(): Promise<readonly Scenario[]> {
       for (const signature of ended.values()) assertValid('P-256', signingKey, signature);
     },
   };
-  return [keygen, refresh, sign] as unknown as readonly Scenario[];
+  return [keygen, refresh, settle, sign] as unknown as readonly Scenario[];
 }

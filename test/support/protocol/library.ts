@@ -5,11 +5,14 @@ import { toHex } from '#src/core/bytes.js';
 import {
   type CallOptions,
   createParty,
+  type ImportOptions,
   type Key,
   type KeygenOptions,
   MpcError,
   memoryTransports,
   type Party,
+  type RefreshOptions,
+  type ReshareOptions,
   type Save,
   type Signature,
   type SignOptions,
@@ -39,9 +42,17 @@ export function assertValid(
   assert.equal(recoveredKey(curve, message, toHex(signature.compact), signature.recovery), key.publicKey);
 }
 
-export function sharingsIn(share: Uint8Array, self: string): HeldSharing[] {
+export function sharingsIn(share: Uint8Array, self?: string): HeldSharing[] {
   using held = readShare(share, self);
   return held.shares.map(({ sharing: { epoch, shid } }) => ({ epoch, shid }));
+}
+
+/** Whether these shares have a sharing in common. */
+export function fitTogether(shares: readonly (Uint8Array | undefined)[]): boolean {
+  const [first, ...others] = shares.map((share) =>
+    (share ? sharingsIn(share) : []).map(({ shid }) => toHex(shid)),
+  );
+  return first!.some((shid) => others.every((list) => list.includes(shid)));
 }
 
 /** Returns the error of a call that must fail. */
@@ -114,8 +125,35 @@ export class Team implements Disposable {
     return this.at(name).sign({ share: this.saved(name), digest: DIGEST, ...options });
   }
 
-  refreshAt(name: string, options: CallOptions & { share?: Uint8Array; save?: Save }): Promise<Key> {
+  refreshAt(name: string, options: Partial<RefreshOptions> & CallOptions): Promise<Key> {
     return this.at(name).refresh({ share: this.saved(name), save: this.saveAt(name), ...options });
+  }
+
+  reshareAt(
+    name: string,
+    options: Partial<ReshareOptions> & CallOptions & Pick<ReshareOptions, 'lost' | 'publicKey'>,
+  ): Promise<Key> {
+    const own = { parties: this.names, share: this.disks.get(name), save: this.saveAt(name) };
+    return this.at(name).reshare({ ...own, ...options });
+  }
+
+  /** The first party is the importer, and only it gets `privateKey`. */
+  importAt(
+    name: string,
+    options: Partial<ImportOptions> & CallOptions & Pick<ImportOptions, 'publicKey'>,
+  ): Promise<Key> {
+    const importer = this.names[0]!;
+    const own = { curve: 'P-256', parties: this.names, importer, save: this.saveAt(name) } as const;
+    const privateKey = name === importer ? options.privateKey : undefined;
+    return this.at(name).importKey({ ...own, ...options, privateKey });
+  }
+
+  /** Loses a device, and puts an empty one in its place. Returns the lost share. */
+  lose(name: string): Uint8Array {
+    const share = this.saved(name);
+    this.disks.delete(name);
+    this.restart(name);
+    return share;
   }
 
   /** Starts one call at each of `names`, under a new session id. */
@@ -143,6 +181,14 @@ export class Team implements Disposable {
   async refresh(): Promise<Uint8Array> {
     const keys = await Promise.all(this.each((name, call) => this.refreshAt(name, call)));
     return same(keys.map(({ publicKey }) => publicKey));
+  }
+
+  /** Returns the public key. */
+  async reshare(lost: readonly string[], publicKey: Uint8Array): Promise<Uint8Array> {
+    const keys = await Promise.all(
+      this.each((name, call) => this.reshareAt(name, { ...call, lost, publicKey })),
+    );
+    return same(keys.map((key) => key.publicKey));
   }
 
   [Symbol.dispose](): void {
