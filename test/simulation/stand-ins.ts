@@ -20,16 +20,8 @@ import { scalarField } from '#src/crypto/curve/fields.js';
 import { isEcdsa } from '#src/crypto/curve/names.js';
 import type { NoblePoint } from '#src/crypto/curve/parameters.js';
 import { short, suiteOf } from '#src/crypto/schnorr/suites.js';
-import {
-  type Ciphertext,
-  cover,
-  cutOf,
-  encryptJob,
-  infoHash,
-  SALT_BYTES,
-  SEED_BYTES,
-  verifyJob,
-} from '#src/protocol/backup/pve.js';
+import { type Ciphertext, cover, cutOf, infoHash, SALT_BYTES, SEED_BYTES } from '#src/protocol/backup/pve.js';
+import { encryptJob, verifyJob } from '#src/protocol/backup/pve-jobs.js';
 import { recipientOfPlain } from '#src/protocol/backup/trustees.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
 import type {

@@ -34,3 +34,25 @@ export interface Platform {
   /** Turns off the warning about too many listeners on `signal`. */
   readonly allowManyListeners: (signal: AbortSignal) => void;
 }
+
+/** A key pair on P-256. Points have the 65 bytes of SEC 1's uncompressed encoding. */
+export interface EcdhKey {
+  getPublicKey(): Uint8Array;
+  /** The x-coordinate of the shared point, 32 bytes. Throws if `point` is not on the curve. */
+  computeSecret(point: Uint8Array): Uint8Array;
+}
+
+/** AES-256-GCM under one key and nonce. `sealed` is the ciphertext, followed by a tag of 16 bytes. */
+export interface Aead {
+  encrypt(plaintext: Uint8Array): Uint8Array;
+  /** Throws if the tag is wrong. */
+  decrypt(sealed: Uint8Array): Uint8Array;
+}
+
+/** What only backups need. It is not part of {@link Platform}, so that a bundler can leave it out. */
+export interface HpkePrimitives {
+  readonly hmacSha256: (key: Uint8Array, parts: readonly Uint8Array[]) => Uint8Array;
+  readonly aesGcm: (key: Uint8Array, nonce: Uint8Array, aad: Uint8Array) => Aead;
+  /** The key pair of a scalar of 32 bytes, if the runtime can compute it synchronously. */
+  readonly ecdhKey?: (scalar: Uint8Array) => EcdhKey;
+}

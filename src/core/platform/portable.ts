@@ -2,13 +2,13 @@
  * The platform in browsers. Web Crypto has no SHAKE256, and only asynchronous AES, so both come from noble.
  * Its AES reads tables at secret places, and is therefore not constant-time.
  */
-import { ctr, ecb } from '@noble/ciphers/aes.js';
+import { ctr, ecb, gcm } from '@noble/ciphers/aes.js';
 import { equalBytes } from '@noble/ciphers/utils.js';
 import { hmac } from '@noble/hashes/hmac.js';
 import { sha256, sha512 } from '@noble/hashes/sha2.js';
 import { shake256 } from '@noble/hashes/sha3.js';
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js';
-import type { Platform } from './platform.js';
+import type { HpkePrimitives, Platform } from './platform.js';
 
 // Some browsers lack this symbol, which the compiled form of `using` needs.
 (Symbol as { dispose?: symbol }).dispose ??= Symbol.for('Symbol.dispose');
@@ -36,4 +36,13 @@ export const platform: Platform = {
   aesStream: (key, length) => ctr(key, new Uint8Array(16)).encrypt(new Uint8Array(length)),
   aesBlocks: (key) => (blocks) => ecb(key, { disablePadding: true }).encrypt(blocks),
   allowManyListeners: () => {},
+};
+
+export const hpkePrimitives: HpkePrimitives = {
+  hmacSha256(key, parts) {
+    const mac = hmac.create(sha256, key);
+    for (const part of parts) mac.update(part);
+    return mac.digest();
+  },
+  aesGcm: (key, nonce, aad) => gcm(key, nonce, aad),
 };

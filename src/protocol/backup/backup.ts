@@ -11,7 +11,8 @@ import type { Point } from '../../crypto/curve/curve.js';
 import { keyIdOf } from '../../crypto/curve/key-id.js';
 import type { Compute } from '../session/run.js';
 import { type Backup, type BackupSubject, encodeBackup, isLabel } from './backup-file.js';
-import { decrypt, encryptJob, type Statement, statementToPlain, verifyJob } from './pve.js';
+import { decrypt, type Statement } from './pve.js';
+import { encryptJob, statementToPlain, verifyJob } from './pve-jobs.js';
 import { fingerprint, type Recipient, type RecipientPrivateKey } from './recipient.js';
 
 export function statementOf(subject: BackupSubject, recipient: Recipient): Statement {

@@ -6,10 +6,11 @@
  * Names are those of the RFC. No expansion here is longer than 32 bytes, so one block of HKDF-Expand is
  * enough.
  */
-import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto';
+import { hpkePrimitives } from '#platform';
 import { concatBytes, fromHex, Secret } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
-import { type EcdhKey, ecdhKey } from '../../crypto/curve/ecdh.js';
+import type { EcdhKey } from '../../core/platform/platform.js';
+import { ecdhKey } from '../../crypto/curve/ecdh.js';
 
 /** Nenc: length of an encapsulated key, an uncompressed point. */
 export const NENC = 65;
@@ -26,14 +27,8 @@ const VERSION_LABEL = ascii('HPKE-v1');
 const KEM_SUITE = concatBytes(ascii('KEM'), Uint8Array.of(0x00, 0x10));
 const HPKE_SUITE = concatBytes(ascii('HPKE'), Uint8Array.of(0x00, 0x10, 0x00, 0x01, 0x00, 0x02));
 
-function hmac(key: Uint8Array, ...parts: readonly Uint8Array[]): Uint8Array {
-  const mac = createHmac('sha256', key);
-  for (const part of parts) mac.update(part);
-  return mac.digest();
-}
-
 const labeledExtract = (suite: Uint8Array, salt: Uint8Array, label: string, ikm: Uint8Array): Uint8Array =>
-  hmac(salt, VERSION_LABEL, suite, ascii(label), ikm);
+  hpkePrimitives.hmacSha256(salt, [VERSION_LABEL, suite, ascii(label), ikm]);
 
 function labeledExpand(
   suite: Uint8Array,
@@ -43,7 +38,13 @@ function labeledExpand(
   length: number,
 ): Uint8Array {
   const labeledInfo = [Uint8Array.of(0, length), VERSION_LABEL, suite, ascii(label), info];
-  return hmac(prk, ...labeledInfo, Uint8Array.of(1)).subarray(0, length);
+  return hpkePrimitives.hmacSha256(prk, [...labeledInfo, Uint8Array.of(1)]).subarray(0, length);
+}
+
+/** Whether 32 bytes are a scalar 0 < sk < n. They are not turned into a BigInt, which could not be wiped. */
+export function isPrivateKey(sk: Uint8Array): boolean {
+  const borrow = sk.reduceRight((owed, byte, k) => (byte - ORDER[k]! - owed) >>> 31, 0);
+  return sk.some((byte) => byte !== 0) && borrow === 1;
 }
 
 /** The private half of DeriveKeyPair, §7.1.3: a scalar 0 < sk < n, 32 bytes. */
@@ -51,7 +52,7 @@ export function derivePrivateKey(ikm: Uint8Array): Secret {
   using prk = Secret.own(labeledExtract(KEM_SUITE, EMPTY, 'dkp_prk', ikm));
   for (let counter = 0; counter <= 255; counter++) {
     const sk = labeledExpand(KEM_SUITE, prk.bytes, 'candidate', Uint8Array.of(counter), 32);
-    if (sk.some((byte) => byte !== 0) && Buffer.compare(sk, ORDER) < 0) return Secret.own(sk);
+    if (isPrivateKey(sk)) return Secret.own(sk);
   }
   throw new MpcError('BUG', 'DeriveKeyPairError: 256 candidates out of range'); // probability 2^-8192
 }
@@ -101,9 +102,7 @@ export function seal(
   using sharedSecret = extractAndExpand(dh, enc, pkR);
   const { key, nonce } = keySchedule(sharedSecret, context);
   using _key = key;
-  const cipher = createCipheriv('aes-256-gcm', key.bytes, nonce);
-  cipher.setAAD(aad);
-  return concatBytes(enc, cipher.update(plaintext), cipher.final(), cipher.getAuthTag());
+  return concatBytes(enc, hpkePrimitives.aesGcm(key.bytes, nonce, aad).encrypt(plaintext));
 }
 
 /**
@@ -124,12 +123,7 @@ export function open(
     using sharedSecret = extractAndExpand(dh, enc, pkR);
     const { key, nonce } = keySchedule(sharedSecret, context);
     using _key = key;
-    const decipher = createDecipheriv('aes-256-gcm', key.bytes, nonce, { authTagLength: NT });
-    decipher.setAAD(aad);
-    decipher.setAuthTag(sealed.subarray(-NT));
-    const plaintext = decipher.update(sealed.subarray(NENC, -NT));
-    decipher.final(); // throws when the tag is wrong; adds nothing to the plaintext
-    return Secret.own(plaintext);
+    return Secret.own(hpkePrimitives.aesGcm(key.bytes, nonce, aad).decrypt(sealed.subarray(NENC)));
   } catch (error) {
     if (error instanceof MpcError) throw error;
     return undefined;

@@ -11,12 +11,11 @@ import { isSatisfied, reduceQuorum } from '../../crypto/access/policy.js';
 import { coefficients } from '../../crypto/access/sharing.js';
 import { statementOf } from './backup.js';
 import type { Backup } from './backup-file.js';
+import { COINS_BYTES, pointOf } from './hpke-recipient.js';
 import { infoHash, unmask } from './pve.js';
 import {
   CIPHERTEXT_BYTES,
-  COINS_BYTES,
   generateRecipientKey,
-  pointOf,
   privateKeyFromPem,
   type RecipientPrivateKey,
   type RecoveryKeyRecipient,

@@ -9,16 +9,11 @@
  * it tries. Schemes with longer ciphertexts have more instances, of which fewer stay closed: for trustees 19
  * of 1024, and 16 of 2048 if some have RSA keys.
  */
-import { isDeepStrictEqual } from 'node:util';
-import { bytesToBigint, concatBytes, type Random, Secret } from '../../core/bytes.js';
+import { bytesToBigint, concatBytes, type Random, Secret, viewOf } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
 import { type HashField, hash } from '../../core/transcript.js';
-import { type Curve, curveByName, POINT_BYTES, type Point, SCALAR_BYTES } from '../../crypto/curve/curve.js';
-import { defineJob } from '../compute/job.js';
+import { type Curve, POINT_BYTES, type Point, SCALAR_BYTES } from '../../crypto/curve/curve.js';
 import type { Recipient, RecipientPrivateKey } from './recipient.js';
-import { recipientOfPlain, recipientToPlain } from './trustees.js';
-
-const MODULE = '#src/protocol/backup/pve.js';
 
 /** Version of this scheme. Part of every hash. */
 const PROOF_VERSION = 1;
@@ -54,7 +49,7 @@ export interface Row {
   readonly z: bigint;
 }
 
-/** Everything in a backup but the statement. Its lengths are checked by the schema in backup-file.ts. */
+/** Everything in a backup but the statement. Its lengths are checked by the parser of its format. */
 export interface Ciphertext {
   readonly salt: Uint8Array;
   /** T, ascending. */
@@ -93,11 +88,11 @@ export interface FirstMessage {
  * bytes for M > 256, and is reduced modulo M.
  */
 export function challenge(info: Uint8Array, { R, c }: FirstMessage, cut = CUTS['hpke-p256']): number[] {
-  const stream = Buffer.from(hash('pve challenge', [info, R, c], 256));
+  const stream = viewOf(hash('pve challenge', [info, R, c], 256));
   const size = cut.instances > 256 ? 2 : 1;
   const positions = Array.from(
-    { length: stream.length / size },
-    (_, k) => stream.readUIntBE(k * size, size) % cut.instances,
+    { length: stream.byteLength / size },
+    (_, k) => (size === 1 ? stream.getUint8(k) : stream.getUint16(2 * k)) % cut.instances,
   );
   const closed = [...new Set(positions)].slice(0, cut.closed);
   invariant(closed.length === cut.closed, 'too few positions in the challenge'); // probability 2^-670
@@ -207,7 +202,7 @@ export function verify(statement: Statement, ciphertext: Ciphertext): boolean {
   const info = infoHash(statement, ciphertext.salt);
   const message = complete(statement, ciphertext, reopen(statement, info, ciphertext));
   const cut = cutOf(statement.recipient.scheme);
-  return message !== undefined && isDeepStrictEqual(challenge(info, message, cut), ciphertext.closed);
+  return message !== undefined && challenge(info, message, cut).join() === ciphertext.closed.join();
 }
 
 /**
@@ -267,39 +262,3 @@ export function unmask({ curve, Q }: Statement, z: bigint, r: bigint): Secret | 
   const x = curve.mod(z - r);
   return curve.multiplyBase(x).equals(Q) ? Secret.fromBigint(x, SCALAR_BYTES) : undefined;
 }
-
-// Jobs for worker threads. This module must not load the file format: its libraries take longer to load in a
-// new thread than a job takes to run.
-
-export const statementToPlain = ({ curve, label, Q, recipient, subject }: Statement) => ({
-  curve: curve.name,
-  label,
-  Q: Q.toBytes(),
-  recipient: recipientToPlain(recipient),
-  subject,
-});
-
-type PlainStatement = ReturnType<typeof statementToPlain>;
-
-function statementOfPlain({ curve: name, label, Q: bytes, recipient, subject }: PlainStatement): Statement {
-  const curve = curveByName(name);
-  const Q = curve.point(bytes);
-  invariant(Q !== undefined, 'a statement was garbled between threads');
-  return { curve, label, Q, recipient: recipientOfPlain(recipient), subject };
-}
-
-export const encryptJob = defineJob(
-  MODULE,
-  'pve encrypt',
-  (input: { readonly statement: PlainStatement; readonly secret: Uint8Array }, { random }): Ciphertext => {
-    using x = Secret.own(input.secret);
-    return encrypt(statementOfPlain(input.statement), x, random);
-  },
-);
-
-export const verifyJob = defineJob(
-  MODULE,
-  'pve verify',
-  (input: { readonly statement: PlainStatement; readonly ciphertext: Ciphertext }): boolean =>
-    verify(statementOfPlain(input.statement), input.ciphertext),
-);

@@ -21,14 +21,23 @@ import {
   publicEncrypt,
 } from 'node:crypto';
 import { promisify } from 'node:util';
-import { bytesToBigint, concatBytes, equalBytes, fromHex, Secret } from '../../core/bytes.js';
+import { bytesToBigint, concatBytes, equalBytes, Secret } from '../../core/bytes.js';
 import { invariant, MpcError } from '../../core/errors.js';
 import { savedPem } from '../../core/saved-pem.js';
 import { savedBytes, savedText } from '../../core/saved-text.js';
 import { hash } from '../../core/transcript.js';
 import { validatedKey } from '../../core/validated-key.js';
 import type { Curve } from '../../crypto/curve/curve.js';
-import { ephemeralKey, keyScheduleContext, NENC, NT, open, seal } from './hpke.js';
+import { NENC } from './hpke.js';
+import {
+  COINS_BYTES,
+  decryptHpke,
+  HPKE_BYTES,
+  hpkeRecipient,
+  P256_SPKI_PREFIX,
+  PLAINTEXT_BYTES,
+  pointOf,
+} from './hpke-recipient.js';
 
 /** The schemes that encrypt backups to one recovery key. */
 export const SCHEMES = ['rsa-oaep', 'hpke-p256'] as const;
@@ -41,17 +50,13 @@ export type Scheme = (typeof SCHEMES)[number];
 export const TRUSTEE_SCHEMES = ['trustees', 'trustees-rsa'] as const;
 export type TrusteeScheme = (typeof TRUSTEE_SCHEMES)[number];
 
-/** Length of a plaintext, and of the coins. */
-const PLAINTEXT_BYTES = 32;
-export const COINS_BYTES = 32;
-
 export const RSA_BITS = 3072;
 const RSA_BYTES = RSA_BITS / 8;
 const RSA_EXPONENT = 65537;
 
 export const CIPHERTEXT_BYTES: Readonly<Record<Scheme, number>> = {
   'rsa-oaep': RSA_BYTES,
-  'hpke-p256': NENC + PLAINTEXT_BYTES + NT,
+  'hpke-p256': HPKE_BYTES,
 };
 
 /**
@@ -95,7 +100,12 @@ export const recoveryKeyOf = (
   decrypt: (info, ciphertext) =>
     recipient.scheme === 'rsa-oaep'
       ? decryptRsa(operate, info, ciphertext)
-      : decryptHpke(operate, recipient.encoded, info, ciphertext),
+      : decryptHpke(
+          (enc) => operate(concatBytes(P256_SPKI_PREFIX, enc)),
+          recipient.encoded,
+          info,
+          ciphertext,
+        ),
 });
 
 /** SHA-256 of what identifies the recipient, hex; for a recovery key that is its SubjectPublicKeyInfo. */
@@ -173,13 +183,6 @@ function decryptRsa(operate: PrivateOperation, info: Uint8Array, ciphertext: Uin
 
 // HPKE
 
-/** SubjectPublicKeyInfo of a P-256 point of 65 bytes, without the point (RFC 5480). */
-const P256_SPKI_PREFIX = fromHex('3059301306072a8648ce3d020106082a8648ce3d030107034200')!;
-export const NO_AAD = new Uint8Array(0);
-
-/** The public key of an `hpke-p256` recipient as an uncompressed point. */
-export const pointOf = (spki: Uint8Array): Uint8Array => spki.subarray(-NENC);
-
 const COMPRESSED_BYTES = 33;
 
 /**
@@ -201,28 +204,6 @@ export function recipientFromShortForm(bytes: Uint8Array): RecoveryKeyRecipient 
 
 const converted = (point: Uint8Array, form: 'compressed' | 'uncompressed'): Uint8Array =>
   new Uint8Array(ECDH.convertKey(point, 'prime256v1', undefined, undefined, form) as Buffer);
-
-const hpkeRecipient = (spki: Uint8Array): RecoveryKeyRecipient => ({
-  scheme: 'hpke-p256',
-  encoded: spki,
-  ciphertextBytes: CIPHERTEXT_BYTES['hpke-p256'],
-  coinsBytes: COINS_BYTES,
-  encryptor: (info) => {
-    const context = keyScheduleContext(info);
-    return (plaintext, coins) => seal(pointOf(spki), context, NO_AAD, plaintext, ephemeralKey(coins));
-  },
-});
-
-function decryptHpke(
-  operate: PrivateOperation,
-  spki: Uint8Array,
-  info: Uint8Array,
-  ciphertext: Uint8Array,
-): Secret | undefined {
-  if (ciphertext.length !== CIPHERTEXT_BYTES['hpke-p256']) return undefined;
-  const agree = (enc: Uint8Array): Uint8Array => operate(concatBytes(P256_SPKI_PREFIX, enc));
-  return open(agree, pointOf(spki), keyScheduleContext(info), NO_AAD, ciphertext);
-}
 
 // Parsing and creating keys
 

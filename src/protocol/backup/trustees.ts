@@ -11,11 +11,9 @@ import type { Policy } from '../../crypto/access/policy.js';
 import { coefficientCount, shareWith } from '../../crypto/access/polynomials.js';
 import { type Curve, SCALAR_BYTES } from '../../crypto/curve/curve.js';
 import { ephemeralKey, keyScheduleContext, NENC, seal } from './hpke.js';
+import { COINS_BYTES, NO_AAD, pointOf } from './hpke-recipient.js';
 import {
   CIPHERTEXT_BYTES,
-  COINS_BYTES,
-  NO_AAD,
-  pointOf,
   type Recipient,
   type RecoveryKeyRecipient,
   recipientFromSpki,

@@ -5,7 +5,6 @@ const BY_REASON: Readonly<Record<string, readonly string[]>> = {
     'protocol/sign-schnorr makePartials: always false R.isIdentity',
     'protocol/sign rerandomise: always false R.isIdentity',
     'protocol/sign rerandomise: always false r === 0n',
-    'protocol/backup/hpke derivePrivateKey: always true sk.some((byte) => byte !== 0)',
   ],
   'The decoder in the try block throws no other error, whatever its input.': [
     'protocol/backup/backup-file policyField: always true error instanceof UndecodableError',
@@ -49,7 +48,7 @@ const BY_REASON: Readonly<Record<string, readonly string[]>> = {
       'protocol/session/session-run decodePart: always true schema',
     ],
   'The assertion narrows a type: the calling thread has just encoded this value.': [
-    'protocol/backup/pve statementOfPlain: always true Q !== undefined',
+    'protocol/backup/pve-jobs statementOfPlain: always true Q !== undefined',
     'protocol/backup/trustees recipientOfPlain: always true recipient !== undefined',
   ],
 };

@@ -5,7 +5,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the challenge is not compared',
     file: 'protocol/backup/pve',
-    edits: [['isDeepStrictEqual(challenge(info, message, cut), ciphertext.closed)', 'true']],
+    edits: [['challenge(info, message, cut).join() === ciphertext.closed.join()', 'true']],
     test: 'protocol/backup/pve',
     named: 'a prover who garbles a chosen set',
   },
@@ -116,7 +116,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'the tag of HPKE is not checked',
-    file: 'protocol/backup/hpke',
+    file: 'core/platform/node',
     edits: [['decipher.final();', '']],
     test: 'protocol/backup/hpke',
     named: 'a ciphertext with any change does not open',

@@ -25,7 +25,7 @@ test('a thread reads no messages or files, and loads nothing for that', async ()
   assert.deepEqual(await packagesOf('protocol/compute/worker.js'), []);
   assert.deepEqual(await packagesOf('protocol/multiplication/prime-jobs.js'), ['bigint-crypto-utils']);
   assert.deepEqual(await packagesOf('protocol/multiplication/ot-jobs.js'), CURVES);
-  assert.deepEqual(await packagesOf('protocol/backup/pve.js'), CURVES);
+  assert.deepEqual(await packagesOf('protocol/backup/pve-jobs.js'), CURVES);
   assert.deepEqual(await packagesOf('protocol/point-jobs.js'), CURVES);
   // Positive control: the packages that it would load otherwise.
   const files = await packagesOf('protocol/backup/backup-file.js');

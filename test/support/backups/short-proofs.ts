@@ -7,7 +7,8 @@
  * A torture run keeps the real size.
  */
 
-import { cutOf, encryptJob, verifyJob } from '#src/protocol/backup/pve.js';
+import { cutOf } from '#src/protocol/backup/pve.js';
+import { encryptJob, verifyJob } from '#src/protocol/backup/pve-jobs.js';
 import { defineJob } from '#src/protocol/compute/job.js';
 import { TORTURE } from '../torture.js';
 
