@@ -55,7 +55,7 @@ export const policyField = decodedField(
 
 export const epochField = z.int().min(0).max(0xffffffff);
 
-const recordSchema = z.strictObject({
+export const recordSchema = z.strictObject({
   curve: z.enum(CURVE_NAMES),
   publicKey: bytesField(POINT_BYTES),
   policy: policyField,

@@ -33,7 +33,7 @@ export interface Succession {
  * attempts that a peer reports, so a peer can force this limit each time. From epoch 2^31 on, the steps are
  * so small that the peer cannot use up the epochs.
  */
-const limitAfter = (epoch: number): number => epoch + (epoch < 2 ** 31 ? 1000 : 1);
+export const limitAfter = (epoch: number): number => epoch + (epoch < 2 ** 31 ? 1000 : 1);
 
 /**
  * Returns the epoch for the successor of a sharing of `epoch`. The result is above every epoch that a

@@ -1,0 +1,172 @@
+/** Creates, verifies and opens backups of shares (docs/security/protocol.md §10, the library). */
+import { equalBytes, toHex } from '../../core/bytes.js';
+import { decodeAs, encode } from '../../core/codec.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { policyBytes } from '../../crypto/access/policy.js';
+import { isEcdsa } from '../../crypto/curve/names.js';
+import { pointOf } from '../../protocol/backup/hpke-recipient.js';
+import type { Recipient } from '../../protocol/backup/recipient.js';
+import { type KeyShare, makeKeyShare, type Sharing } from '../../protocol/key-share.js';
+import { RECORD_MAX_BYTES, recordOf, recordSchema, sharingOfRecord } from '../../protocol/stored-sharing.js';
+import { limitAfter } from '../../protocol/succession.js';
+import { checkArgument, checkOptions } from '../arguments.js';
+import { type Content, damaged, type Entry, orDamaged, readBackup, writeBackup } from './backup-format.js';
+import { Proofs } from './backup-proofs.js';
+import type { CreateBackupOptions, RecoverShareOptions, VerifyBackupOptions } from './backup-types.js';
+import { readRecoveryKey, readRecoveryPublicKey } from './recovery-key.js';
+import { readShare, writeShare } from './share.js';
+import type { Key } from './types.js';
+
+/** The milliseconds of work after which the event loop gets a turn. */
+const TURN_MS = 20;
+
+/**
+ * Encrypts a share to a recovery key, with a proof that the other holders can verify. Call it inside `save`,
+ * because a refresh makes earlier backups useless. A backup shows the key's xpub and its holders.
+ */
+export async function createBackup(options: CreateBackupOptions): Promise<Key['share']> {
+  checkOptions(options, ['share', 'recoveryPublicKey']);
+  using held = readShare(options.share);
+  const { shares, pending } = held;
+  const { self } = shares[0]!;
+  const recipient = readRecoveryPublicKey(options.recoveryPublicKey, held.sharing.publicKey);
+  const proofs = new Proofs({ self, pending, recipient, sharings: shares.map(({ sharing }) => sharing) });
+  const sharings = await inTurns(shares, ({ sharing, x }) => proofs.prove(sharing, x));
+  return writeBackup({ self, pending, recoveryPublicKey: pointOf(recipient.encoded), sharings });
+}
+
+/**
+ * Resolves if the recovery key opens `backup` to a share of `party` that signs with the verifier's `share`.
+ * Otherwise throws `BACKUP`. Verify again after each refresh.
+ */
+export async function verifyBackup(options: VerifyBackupOptions): Promise<void> {
+  checkOptions(options, ['backup', 'party', 'share', 'recoveryPublicKey']);
+  const { party } = options;
+  const own = newestSharingOf(options.share);
+  checkArgument(
+    own.parties.includes(party),
+    'party is not a holder of the key',
+    `give one of ${own.parties.join(', ')}`,
+  );
+  const recipient = readRecoveryPublicKey(options.recoveryPublicKey, own.publicKey);
+  const content = readBackup(options.backup);
+  checkClaims(content, party, own, recipient);
+  const { sharings, proofs } = await signedSharings(content, recipient);
+  await inTurns(content.sharings, (entry, k) => {
+    if (!proofs.isRecoverable(sharings[k]!, entry)) throw wrongProof();
+  });
+}
+
+/** Returns the bytes of the share that was backed up, and saves nothing. Throws `BACKUP` if that fails. */
+export async function recoverShare(options: RecoverShareOptions): Promise<Key['share']> {
+  checkOptions(options, ['backup', 'recoveryKey']);
+  const key = readRecoveryKey(options.recoveryKey);
+  const content = readBackup(options.backup);
+  if (!isFor(key.recipient, content))
+    throw refusal(
+      'wrong recovery key: the backup is encrypted to another one',
+      `give the private key whose public key is ${toHex(content.recoveryPublicKey)}`,
+    );
+  const { sharings, proofs } = await signedSharings(content, key.recipient);
+  const shares: KeyShare[] = [];
+  try {
+    await inTurns(sharings, (sharing, k) => {
+      const x = proofs.open(sharing, content.sharings[k]!, key);
+      if (x === undefined) throw wrongProof();
+      shares.push(makeKeyShare(sharing, content.self, x));
+    });
+    return writeShare(shares, content.pending);
+  } finally {
+    for (const { x } of shares) x.dispose();
+  }
+}
+
+/** Like `map`, but lets the event loop run between the items, so that messages and timers are not held up. */
+async function inTurns<T, R>(items: readonly T[], step: (item: T, index: number) => R): Promise<R[]> {
+  const results: R[] = [];
+  let since = Date.now();
+  for (const [index, item] of items.entries()) {
+    // A hidden tab may delay each timer by a second, so quick steps share a turn.
+    if (Math.abs(Date.now() - since) >= TURN_MS) {
+      await new Promise((resolve) => setTimeout(resolve));
+      since = Date.now();
+    }
+    results.push(step(item, index));
+  }
+  return results;
+}
+
+function newestSharingOf(share: Uint8Array): Sharing {
+  using held = readShare(share);
+  return held.sharing;
+}
+
+const isFor = (recipient: Recipient, content: Content): boolean =>
+  equalBytes(pointOf(recipient.encoded), content.recoveryPublicKey);
+
+/** Reads a record without the arithmetic on its points, which takes seconds for a policy of many parties. */
+function summaryOf(record: Uint8Array) {
+  const fields = orDamaged(() => decodeAs(recordSchema, record, RECORD_MAX_BYTES));
+  const { curve, publicKey, policy, epoch, history } = fields;
+  // Of the history, only the session id differs between the sharings of a key.
+  const key = encode([curve, publicKey, policyBytes(policy), history && { ...history, sid: null }]);
+  return { key, epoch };
+}
+
+/**
+ * Compares the claims of a backup with `own`, the verifier's newest sharing. A holder can make up further
+ * sharings of its key, and the verifier cannot tell them from those of refreshes that were cut off. They must
+ * not keep the recovered share from signing or refreshing.
+ */
+function checkClaims(content: Content, party: PartyName, own: Sharing, recipient: Recipient): void {
+  const ownRecord = recordOf(own);
+  const { key } = summaryOf(ownRecord);
+  const records = content.sharings.map(({ record }) => record);
+  const summaries = records.map(summaryOf);
+  const again = `have ${party} back up the share of this key that it has saved last`;
+  if (!summaries.every((summary) => equalBytes(summary.key, key)))
+    throw refusal('the backup is of another key, or has another chain code or other holders', again);
+  if (content.self !== party)
+    throw refusal(`the backup is of another party: ${content.self}, not ${party}`, again);
+  if (!isFor(recipient, content))
+    throw refusal(
+      'the backup is encrypted to another recovery key',
+      `check that ${party} and the verifier have the same recoveryPublicKey`,
+    );
+  const epochs = summaries.map(({ epoch }) => epoch);
+  if (epochs.some((epoch, k) => k > 0 && epoch > epochs[k - 1]!))
+    throw damaged('its sharings are not in order');
+  if (new Set(records.map(toHex)).size < records.length) throw damaged('it has a sharing twice');
+  const isCovered = records.some((record) => equalBytes(record, ownRecord));
+  if (!isCovered && epochs[0]! > own.epoch)
+    throw refusal(
+      "the backup is newer than the verifier's share",
+      'verify with the share that was saved last; if a refresh was cut off, refresh again first',
+    );
+  if (!isCovered)
+    throw refusal(
+      "the backup is stale: it lacks the verifier's newest sharing",
+      `${again}; if a refresh was cut off, refresh again first`,
+    );
+  if (epochs[0]! > limitAfter(own.epoch)) throw damaged('it has a sharing that no refresh can have made');
+}
+
+/** Decodes the sharings of a backup, and checks that the share of each has signed all claims. */
+async function signedSharings({ self, pending, sharings: entries }: Content, recipient: Recipient) {
+  const sharings = await inTurns(entries, ({ record }: Entry) => orDamaged(() => sharingOfRecord(record)));
+  if (!sharings.every(({ curve, parties }) => isEcdsa(curve.name) && parties.includes(self)))
+    throw damaged(`it has a sharing that is not an ECDSA key of ${self}`);
+  const proofs = new Proofs({ self, pending, recipient, sharings });
+  await inTurns(entries, (entry, k) => {
+    if (!proofs.isSigned(sharings[k]!, entry)) throw wrongProof();
+  });
+  return { sharings, proofs };
+}
+
+const refusal = (message: string, hint: string): MpcError => new MpcError('BACKUP', message, { hint });
+
+const wrongProof = (): MpcError =>
+  refusal(
+    'the backup has a wrong proof: it is forged, or was changed',
+    'do not rely on this backup: get another copy, or have its party create a new one',
+  );
