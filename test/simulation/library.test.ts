@@ -20,7 +20,7 @@ import { publicKeyOf, readShare } from '#src/library/protocol/share.js';
 import { assertValid, DIGEST, fitTogether, idle, sharingsIn, Team } from '../support/protocol/library.js';
 import { Chance, count, either } from '../support/torture.js';
 
-const HISTORIES = Number(process.env.LIBRARY_HISTORIES ?? either(16, 400));
+const HISTORIES = Number(process.env.LIBRARY_HISTORIES ?? either(12, 400));
 const STEPS = 250;
 const EXPECTED = [
   'INTERRUPTED',
@@ -84,7 +84,7 @@ class History {
 
   async run(): Promise<void> {
     try {
-      for (let step = 0; step < STEPS; step += 1) {
+      for (let step = 0; step < STEPS * (this.#machines.length - 1); step += 1) {
         this.#step();
         await idle();
         this.#check();
@@ -118,6 +118,9 @@ class History {
       chance.pick(saving).saves.pop()!(
         roll % 8 > 0 ? 'written' : chance.pick(['lost', 'written, but failed'] as const),
       );
+    // Three parties need so many messages that few calls would end if each step delivered only some.
+    else if (links.length > 2 && roll % 4 > 0)
+      for (const deliver of links.flatMap((link) => link.splice(0))) deliver();
     else for (const deliver of chance.pick(links)?.splice(0, chance.between(1, 4)) ?? []) deliver();
   }
 

@@ -39,7 +39,8 @@ describe('the library of 0.6.0', { skip: LACKS_RELEASES }, () => {
     const publicKey = await team.keygen('secp256k1', 2);
     const saved = new Map(team.disks);
     const signers = ['alice', 'bob'];
-    const calls: readonly (readonly [RegExp, ...((call: CallOptions) => Promise<unknown>)[]])[] = [
+    type Act = (call: CallOptions) => Promise<unknown>;
+    const calls: readonly (readonly [RegExp, Act, Act])[] = [
       [
         /path: bob has "nothing", this party "0\/5"/,
         (call) => team.signAt('alice', { ...call, signers, path: '0/5' }),
@@ -61,12 +62,15 @@ describe('the library of 0.6.0', { skip: LACKS_RELEASES }, () => {
         (call) => team.keygenAt('bob', { ...call, curve: 'secp256k1' }),
       ],
     ];
-    for (const [message, ...sides] of calls) {
+    for (const [message, atPresent, atOld] of calls) {
       const call = { session: team.newSession() };
-      const [present] = await Promise.all(sides.map((side) => errorOf(side(call))));
-      assert.equal(present!.code, 'DISAGREEMENT');
-      assert.match(present!.message, message);
-      assert.match(present!.hint!, /need version 0\.7/);
+      const [present] = await Promise.all([
+        errorOf(atPresent(call)),
+        assert.rejects(atOld(call), { code: 'DISAGREEMENT' }),
+      ]);
+      assert.equal(present.code, 'DISAGREEMENT');
+      assert.match(present.message, message);
+      assert.match(present.hint!, /need version 0\.7/);
     }
     assert.deepEqual(team.disks, saved);
   });
