@@ -54,7 +54,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a refresh takes a share that is out of date',
     file: 'library/protocol/operations',
-    edits: [['epoch >= (this.#savedEpochs.get(id) ?? 0)', 'true']],
+    edits: [['epoch >= (this.#savedEpochs.get(printId(keyId)) ?? 0)', 'true']],
     test: 'adversary/library',
     named: 'a refresh refuses a share that an earlier refresh has replaced',
   },
@@ -122,7 +122,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a key is refreshed while its key generation saves',
     file: 'library/protocol/operations',
-    edits: [['saving.lock(made);', '']],
+    edits: [['saving.lock(made.self, made.sharing);', '']],
     test: 'adversary/library',
     named: 'a key signs while its key generation is still saving',
   },

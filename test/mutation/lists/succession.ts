@@ -78,7 +78,12 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a party leaves before all have the confirmation',
     file: 'protocol/reshare',
-    edits: [['if (isHolder) steps.confirm(sharing, confirmation);', 'steps.confirm(sharing, confirmation);']],
+    edits: [
+      [
+        'if (isHolder) await steps.confirm(sharing, confirmation);',
+        'await steps.confirm(sharing, confirmation);',
+      ],
+    ],
     test: 'protocol/succession',
     named: 'no share is stored before all have noted',
   },
