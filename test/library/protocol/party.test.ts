@@ -18,13 +18,14 @@ test('the entry point exports only what the manual describes', () => {
   assert.deepEqual(undescribed, []);
 });
 
-test('the program of the manual runs', () => {
-  const page = readFileSync(join(REPOSITORY, 'docs/develop/library.md'), 'utf8');
-  const [, program = ''] = /^```js\n(.*?)^```/ms.exec(page)!;
-  const options = { cwd: REPOSITORY, encoding: 'utf8' } as const;
-  const output = execFileSync(process.execPath, ['--input-type=module', '--eval', program], options);
-  assert.equal(output.match(/^(browser|server) has a key of 65 bytes, and a signature$/gm)?.length, 2);
-});
+for (const name of ['library.md', 'library-recovery.md'])
+  test(`the program of ${name} prints what the page shows`, () => {
+    const page = readFileSync(join(REPOSITORY, 'docs/develop', name), 'utf8');
+    const [, program = '', shown = ''] = /^```js\n(.*?)^```\n\n```console\n.*?\n(.*?)^```/ms.exec(page)!;
+    const options = { cwd: REPOSITORY, encoding: 'utf8' } as const;
+    const output = execFileSync(process.execPath, ['--input-type=module', '--eval', program], options);
+    assert.deepEqual(output.split('\n').sort(), shown.split('\n').sort());
+  });
 
 for (const curve of ['secp256k1', 'P-256'] as const)
   test(`${curve}: a key signs before and after a refresh, and no secret stays in memory`, async () => {
