@@ -5,7 +5,7 @@
 
 import { randomInt } from 'node:crypto';
 import { modPow as bigintModPow } from 'bigint-crypto-utils';
-import { bytesToBigint, concatBytes, randomBytes, Secret } from '#src/core/bytes.js';
+import { bigintToBytes, bytesToBigint, concatBytes, randomBytes, Secret } from '#src/core/bytes.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { MASK_BYTES, summandsOf } from '#src/crypto/curve/summands.js';
 import { arithmetic } from '#src/crypto/math/arithmetic.js';
@@ -48,6 +48,15 @@ const onNumber = (act: (secret: bigint) => unknown, fixed?: Uint8Array, make = s
     fixed,
   );
 
+/**
+ * Compares a peer's number just above the secret `modulus` with numbers just below it. `sent` gives what the
+ * peer sends for its number.
+ */
+function near(modulus: bigint, act: (x: bigint) => unknown, sent = (x: bigint): bigint => x): Operation {
+  const beside = (sign: bigint) => bigintToBytes(sent(modulus + sign * bytesToBigint(scalar())));
+  return onNumber(act, beside(1n), () => beside(-1n));
+}
+
 /** Runs a job in this thread. */
 const run = <I, O>(job: Job<I, O>, input: I): O =>
   job.run(input, { random: randomBytes, aborted: () => false }) as O;
@@ -80,9 +89,12 @@ function powers(): Readonly<Record<string, Operation>> {
   const key = keys[0]!;
   const peer = verifiedPublicKey(PublicKey.parse(key.N, securityLevel(112))!);
   const base = sampleUnit(key.N, randomBytes);
-  const t = arithmetic().fixedBase(base, key.N, 'public');
+  const t = arithmetic().fixedBase(base, key.N);
   const own = testRingPedersen(0);
   const exponent = () => randomBytes(256);
+  const { p1 } = key;
+  const short = (1n << 64n) - 1n;
+  const hiding = key.nthPower(base);
   return {
     'power modulo N': onNumber((x) => peer.pow(base, x), undefined, exponent),
     'power of a fixed base modulo N': onNumber(t, undefined, exponent),
@@ -96,11 +108,15 @@ function powers(): Readonly<Record<string, Operation>> {
       scalarBytes([own.kappa / 2n]),
       () => randomBytes(32).fill(255, 0, 2),
     ),
-    // The fixed exponent is just above p − 1, and the others are just below.
-    'commitment t^x under the own parameters, x near p': onNumber(
-      (x) => own.commit(0n, own.key.p1 - (1n << 255n) + x),
-      scalar().fill(255, 0, 1),
-      () => scalar().fill(127, 0, 1),
+    'commitment t^x under the own parameters, x near p': near(own.key.p1, (x) => own.commit(0n, x)),
+    'power under the own key, base near p': near(p1, (x) => key.pow(x, short)),
+    'power under the own key, base near p²': near(p1 * p1, (x) => key.powSquare(x, short)),
+    // With the exponent 1, a peer also chooses the result.
+    'power under the own key, result near p': near(p1, (x) => key.pow(x, 1n)),
+    'decryption, plaintext near p': near(
+      p1,
+      (c) => decrypt(key, c),
+      (x) => ((1n + x * key.N) * hiding) % key.NN,
     ),
     'first test of a sparse candidate for a prime': onNumber(
       (x) => arithmetic().powerOfTwo(x, curve.q),

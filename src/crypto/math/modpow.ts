@@ -7,28 +7,32 @@
  *
  * That class refuses to return 0, 1 and modulus − 1. A slower way for these results would reveal them by its
  * time: a peer could send elements of small order k and learn whether k divides a secret exponent. So a power
- * modulo m is computed modulo 3^323·m, with a base that is a multiple of 3. The power is then a multiple of 3
- * as well, as is the modulus. Hence it is neither 1 nor −1; and a power of a unit is never 0. The factor
- * 3^323 has two more advantages:
+ * modulo m is computed modulo 3km for a random k, with a base that is a multiple of 3. The power is then a
+ * multiple of 3 as well, as is the modulus. Hence it is neither 1 nor −1; and a power of a unit is never 0.
+ * The factor 3k has three more advantages:
  *
+ * - It blinds a secret m. Base and power are random modulo k, so their lengths do not depend on their
+ *   remainders modulo m.
  * - OpenSSL tests a new modulus for primality, which takes as long as many powers. With a small factor, this
  *   test ends at once. So every call can make a new object, and no secret modulus stays in memory.
- * - 3^323 has 512 bits. OpenSSL is fastest for moduli whose length is a multiple of 512 bits. Compared with
- *   the modulus m, a power modulo 3^323·m takes a sixth longer at 6144 bits and half as long again at 2048
- *   bits; modulo 3·m it would take twice as long.
+ * - 3k has 512 bits. OpenSSL is fastest for moduli whose length is a multiple of 512 bits. Compared with the
+ *   modulus m, a power modulo 3km takes a sixth longer at 6144 bits and half as long again at 2048 bits;
+ *   modulo 3m it would take twice as long.
  */
 import { createDiffieHellman, type DiffieHellman } from 'node:crypto';
-import { bigintToBytes, bitLength, bytesToBigint } from '../../core/bytes.js';
+import { bigintToBytes, bitLength, bytesToBigint, randomBytes } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
 import bigintUtils from './bigint-crypto-utils.cjs';
 import { mod } from './modular.js';
+import { blindedPower } from './powers.js';
+import { sampleBits } from './sample.js';
 import { modInverse } from './units.js';
 
-/** The longest power of 3 that fits 512 bits. */
-const MULTIPLIER = 3n ** 323n;
+/** A random odd k for which 3k has 512 bits. */
+const randomFactor = (): bigint => (1n << 510n) | sampleBits(508, randomBytes) | 1n;
 
 /** OpenSSL refuses Diffie–Hellman moduli longer than 10,000 bits. */
-const MAX_BITS = 10_000 - bitLength(MULTIPLIER);
+const MAX_BITS = 10_000 - 512;
 
 const ONE = Uint8Array.of(1);
 
@@ -101,33 +105,41 @@ export class Engine {
     const e = exponent < 0n ? -exponent : exponent;
     if (e === 0n) return 1n;
     if (b === 0n) return 0n;
-    return this.#throughOpenSsl(b, e, modulus) ?? bigintUtils.modPow(b, e, modulus);
+    return this.blindedPower(b, e, modulus) % modulus;
+  }
+
+  /** See {@link blindedModPow}. */
+  blindedPower(base: bigint, exponent: bigint, modulus: bigint): bigint {
+    if (exponent === 0n) return 1n;
+    return this.#throughOpenSsl(base, exponent, modulus) ?? blindedPower(base, exponent, modulus, 1);
   }
 
   /** Whether OpenSSL and BigInt compute the same powers, also for an exponent longer than the modulus. */
   selfTest(): boolean {
-    const compute: Power = (base, exponent, modulus) => this.#compute(base, exponent, modulus);
+    const compute: Power = (base, exponent, modulus) => this.#compute(base, exponent, modulus) % modulus;
     return computesPowers(compute, [3n, SAMPLE_MODULUS / 5n, (SAMPLE_MODULUS << 64n) / 11n]);
   }
 
-  /** The power, or `undefined` when OpenSSL cannot compute it. */
+  /** The blinded power, or `undefined` when OpenSSL cannot compute it. */
   #throughOpenSsl(base: bigint, exponent: bigint, modulus: bigint): bigint | undefined {
     const fits = modulus % 2n !== 0n && modulus % 3n !== 0n && bitLength(modulus) <= MAX_BITS;
     if (!fits || this.name === 'bigint') return undefined;
     try {
       return this.#compute(base, exponent, modulus);
     } catch {
-      // The power is 0 because the base is not a unit, or OpenSSL failed after it had passed the self-test.
+      // OpenSSL failed after it had passed the self-test.
       return undefined;
     }
   }
 
   #compute(base: bigint, exponent: bigint, modulus: bigint): bigint {
-    const group = this.#groupOf(MULTIPLIER * modulus);
+    const multiple = randomFactor() * modulus;
+    const blinded = mod(base + sampleBits(640, randomBytes) * modulus, multiple);
+    const group = this.#groupOf(3n * multiple);
     const key = bigintToBytes(exponent);
     try {
       group.setPrivateKey(key);
-      return powerOf(group, multipleOf3(base, modulus)) % modulus;
+      return powerOf(group, multipleOf3(blinded, modulus));
     } finally {
       // The object lives until it is garbage-collected. A new private key makes OpenSSL wipe the secret one.
       key.fill(0);
@@ -145,7 +157,7 @@ export class Engine {
   }
 }
 
-/** The multiple of 3 in m … 4m − 1 that is ≡ base mod m, for 0 ≤ base < m. */
+/** The multiple of 3 among base + m, base + 2m and base + 3m, for base ≥ 0. */
 function multipleOf3(base: bigint, m: bigint): bigint {
   // m ≡ ±1 mod 3, so m is its own inverse modulo 3. The factor is never 0, which would be faster.
   return base + m * (3n - ((base * m) % 3n));
@@ -160,13 +172,21 @@ const engine = new Engine();
  * The time of the power depends only on the lengths of exponent and modulus, in words of 64 bits. This holds
  * for units, for moduli of at most 9,488 bits that are not multiples of 2 or 3, and where {@link engineName}
  * is `openssl`. The reductions and conversions before and after it use BigInt, which is not constant time.
+ * So use {@link blindedModPow} for a peer's base and a secret modulus.
  */
 export const modPow = (base: bigint, exponent: bigint, modulus: bigint): bigint =>
   engine.power(base, exponent, modulus);
 
 /**
+ * Like {@link modPow} for exponent ≥ 0 and modulus > 1, but reduces neither base nor power by the modulus.
+ * The result is a random number that is congruent to the power.
+ */
+export const blindedModPow = (base: bigint, exponent: bigint, modulus: bigint): bigint =>
+  engine.blindedPower(base, exponent, modulus);
+
+/**
  * A group for one public modulus m, kept for many powers. They take less time than with {@link modPow},
- * because the modulus has no factor 3^323. But OpenSSL tests m for primality when the group is used first,
+ * because the modulus has no factor 3k. But OpenSSL tests m for primality when the group is used first,
  * which takes as long as one or two powers.
  */
 class KeptGroup {

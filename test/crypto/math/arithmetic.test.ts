@@ -60,20 +60,31 @@ test('powers modulo n and n², for any base', () => {
   fc.assert(property, RUNS);
 });
 
+test('blinded powers are congruent to the powers, and differ each time', () => {
+  const property = fc.property(cases, ([x, e, n]) => {
+    const expected = modPow(x, e, n * n);
+    assertBothGive([expected, expected % n], () => {
+      const { blindedPower } = arithmetic();
+      return [blindedPower(x, e, n, 2) % (n * n), blindedPower(x, e, n, 1) % n];
+    });
+  });
+  fc.assert(property, { numRuns: RUNS.numRuns / 4 });
+  const { p1 } = testPrivateKey(0);
+  inBothArithmetics(() => {
+    const power = (): bigint => arithmetic().blindedPower(p1 + 1n, 1n, p1, 1);
+    assert.notEqual(power(), power());
+  });
+});
+
 test('negative powers of units, and powers of a fixed base in any order', () => {
   const property = fc.property(cases, fc.array(signed(200), { maxLength: 2 }), ([x, e, n], others) => {
     fc.pre(gcd(x, n) === 1n);
     const es = [-e, ...others, e, -e];
     const expected = es.map((each) => modPow(x, each, n));
-    assertBothGive([modPow(x, -e, n * n), expected[0], expected, expected], () => {
-      const { power, fixedBase } = arithmetic();
-      const [open, secret] = [fixedBase(x, n, 'public'), fixedBase(x, n, 'secret')];
-      return [
-        power(x, -e, n, 2),
-        power(x, -e, n),
-        es.map((each) => open(each)),
-        es.map((each) => secret(each)),
-      ];
+    assertBothGive([modPow(x, -e, n * n), expected[0], expected, modPow(x, e, n)], () => {
+      const { power, fixedBase, blindedFixedBase } = arithmetic();
+      const [open, blinded] = [fixedBase(x, n), blindedFixedBase(x, n)];
+      return [power(x, -e, n, 2), power(x, -e, n), es.map((each) => open(each)), blinded(e) % n];
     });
   });
   fc.assert(property, { numRuns: RUNS.numRuns / 4 });
@@ -83,11 +94,7 @@ test('a negative power of a number that is no unit throws BUG', () => {
   const { N, p1 } = testPrivateKey(0);
   inBothArithmetics(() => {
     const { power, fixedBase } = arithmetic();
-    for (const compute of [
-      () => power(p1, -1n, N),
-      () => power(0n, -5n, N, 2),
-      () => fixedBase(p1, N, 'secret')(-1n),
-    ])
+    for (const compute of [() => power(p1, -1n, N), () => power(0n, -5n, N, 2), () => fixedBase(p1, N)(-1n)])
       assert.throws(compute, { code: 'BUG' });
   });
 });

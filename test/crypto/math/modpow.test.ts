@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import * as fc from 'fast-check';
-import { bigintToBytes, bytesToBigint, toHex } from '#src/core/bytes.js';
+import { bigintToBytes, bitLength, bytesToBigint, toHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import { Engine, engineName, FixedBase, FixedExponent, modPow } from '#src/crypto/math/modpow.js';
 import { mod } from '#src/crypto/math/modular.js';
@@ -43,18 +43,19 @@ const withoutOpenSsl = (): Engine =>
     throw new Error('not supported');
   });
 
-/** An engine that records its objects with their moduli and exponents, and how often OpenSSL refused. */
+/** An engine that records its objects, their moduli, exponents and bases, and how often OpenSSL refused. */
 function observed() {
   const made: {
     readonly modulus: bigint;
     readonly group: DiffieHellman;
     readonly exponents: Uint8Array[];
   }[] = [];
-  const seen = { refusals: 0 };
+  const seen = { refusals: 0, bases: [] as bigint[] };
   const engine = new Engine((modulus) => {
     const group = openSsl(modulus);
     const compute = group.computeSecret.bind(group) as (base: Uint8Array) => Buffer;
     const watched = (base: Uint8Array): Buffer => {
+      seen.bases.push(bytesToBigint(base));
       let power: Buffer | undefined;
       try {
         power = compute(base);
@@ -192,9 +193,16 @@ test('OpenSSL computes powers only for moduli of at most 9,488 bits that are not
   const moduli = [7n, 2n ** 61n - 1n, longest, longest + 6n, 2n ** 600n, 2n ** 600n - 1n];
   for (const modulus of moduli) assert.equal(engine.power(12_345n, 77n, modulus), 12_345n ** 77n % modulus);
   assert.deepEqual(
-    made.map(({ modulus }) => modulus / 3n ** 323n),
-    moduli.slice(0, 3),
+    made.map(({ modulus }, k) => [modulus % (3n * moduli[k]!), bitLength(modulus / moduli[k]!)]),
+    Array(3).fill([0n, 512]),
   );
+});
+
+test('OpenSSL gets a new multiple of the modulus for each power, and a base that is as long', () => {
+  const { engine, made, seen } = observed();
+  for (let k = 0; k < 2; k += 1) engine.blindedPower(prime + 1n, 1n, prime);
+  assert.notEqual(made[0]!.modulus, made[1]!.modulus);
+  assert.ok(seen.bases.slice(-2).every((base) => base > prime << 400n));
 });
 
 test('OpenSSL refuses no power of a unit of any order, so none takes longer than another', () => {
@@ -213,11 +221,10 @@ test('OpenSSL refuses no power of a unit of any order, so none takes longer than
   }
   engine.power(4n, (prime - 1n) / 2n, prime);
   engine.power(-4n, (prime - 1n) / 2n, prime);
-  assert.equal(seen.refusals, 0);
-  // Only non-units have a power that is 0.
+  // The power 0 of a non-unit is not refused either, because it is not 0 modulo the random factor.
   const factor = 2n ** 385n - 1n;
   assert.equal(engine.power(factor, 400n, factor ** 2n), 0n);
-  assert.equal(seen.refusals, 1);
+  assert.equal(seen.refusals, 0);
 });
 
 test('BigInt computes the powers when OpenSSL is missing or wrong', () => {
@@ -261,7 +268,7 @@ test('each power uses a new object, which does not keep the exponent', () => {
   for (let i = 2n; i < 6n; i += 1n) engine.power(i, N / 3n, N);
   assert.equal(engine.power(0n, N / 3n, N), 0n);
   const factor = 2n ** 521n - 1n;
-  assert.equal(engine.power(factor, 400n, factor ** 2n), 0n); // refused
+  assert.equal(engine.power(factor, 400n, factor ** 2n), 0n);
   assert.equal(made.length, 5);
   for (const { group, exponents } of made) {
     assert.equal(toHex(group.getPrivateKey()), '01');

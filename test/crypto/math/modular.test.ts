@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { MpcError } from '#src/core/errors.js';
 import { modPow } from '#src/crypto/math/modpow.js';
-import { crt, isqrt, jacobi, mod } from '#src/crypto/math/modular.js';
+import { isqrt, jacobi, mod } from '#src/crypto/math/modular.js';
 import { areUnits, gcd, modInverse } from '#src/crypto/math/units.js';
 import { testSafePrimes } from '../../support/protocol/primes.js';
 
@@ -113,15 +113,4 @@ test('isqrt is the floor of the square root', () => {
     { numRuns: 50 },
   );
   assert.throws(() => isqrt(-1n), isBug);
-});
-
-test('crt is the one residue with both remainders', () => {
-  const inverse = modInverse(q, p);
-  assert(inverse !== undefined);
-  fc.assert(
-    fc.property(fc.bigInt({ min: 0n, max: p * q - 1n }), (x) => {
-      assert.equal(crt(x % p, p, x % q, q, inverse), x);
-    }),
-    { numRuns: 50 },
-  );
 });

@@ -53,7 +53,7 @@ test('public and private key agree for units of small order and exponents around
   assert.equal(privateKey.powSquare(2n, phi * N), 1n);
 });
 
-test('public and private key agree for non-units, where exponents must not be reduced', () => {
+test('public and private key agree for non-units, whose exponents must not become 0', () => {
   for (const base of [0n, p1, p2 * 5n, N, p1 ** 2n, p2 ** 2n * 7n]) {
     for (const e of [0n, 1n, 2n, p1 - 1n, p2 - 1n, privateKey.phi]) {
       assert.equal(privateKey.pow(base, e), publicKey.pow(base, e));
@@ -130,31 +130,28 @@ test('printing a private key shows no prime', () => {
   }
 });
 
-test('a number just above a secret modulus is reduced like one just below, so that time cannot tell', (t) => {
-  const power = t.mock.method(arithmetic(), 'power');
+test('an exponent just above a secret order is treated like one just below, so that time cannot tell', (t) => {
+  const power = t.mock.method(arithmetic(), 'blindedPower');
   const exponents: bigint[] = [];
-  t.mock.method(arithmetic(), 'fixedBase', () => (e: bigint) => BigInt(exponents.push(e)));
-  /** The base and the exponent with which `act` computes modulo p₁ or its square. */
-  const operandsOf = (act: () => bigint): readonly bigint[] => {
+  t.mock.method(arithmetic(), 'blindedFixedBase', () => (e: bigint) => BigInt(exponents.push(e)));
+  /** The exponent with which `act` computes modulo p₁ or its square. */
+  const exponentOf = (act: () => bigint): bigint => {
     power.mock.resetCalls();
     act();
-    const [base, e] = power.mock.calls.find((call) => call.arguments[2] === p1)!.arguments;
-    return [base, e];
+    return power.mock.calls.find((call) => call.arguments[2] === p1)!.arguments[1];
   };
   for (const step of [-5n, 5n]) {
-    const [base, e] = operandsOf(() => privateKey.pow(p1 + step, p1 - 1n + step));
-    assert(base! > p1 << 61n);
-    assert.equal(e, p1 - 1n + step);
-
-    const order = p1 * (p1 - 1n);
-    const [squareBase, squareExponent] = operandsOf(() => privateKey.powSquare(p1 * p1 + step, order + step));
-    assert(squareBase! > (p1 * p1) << 61n);
-    assert.equal(squareExponent, order + step);
-
+    const [e, squareExponent] = [p1 - 1n + step, p1 * (p1 - 1n) + step];
+    assert.deepEqual(
+      [exponentOf(() => privateKey.pow(2n, e)), exponentOf(() => privateKey.powSquare(2n, squareExponent))],
+      [e, squareExponent],
+    );
     exponents.length = 0;
-    privateKey.powersOf(4n)(p1 - 1n + step);
-    assert.equal(exponents[0], p1 - 1n + step);
+    privateKey.powersOf(4n)(e);
+    assert.equal(exponents[0], e);
   }
-  const long = (): bigint | undefined => operandsOf(() => privateKey.pow(2n, ((p1 - 1n) << 200n) + 5n))[1];
+  const long = (): bigint => exponentOf(() => privateKey.pow(2n, ((p1 - 1n) << 200n) + 5n));
   assert.notEqual(long(), long());
+  // A reduction to 0 would make the power of a non-unit 1.
+  for (let k = 0; k < 40; k += 1) assert(long() >= (p1 - 1n) << 62n);
 });
