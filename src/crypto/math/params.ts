@@ -34,11 +34,11 @@ export const KAPPA_BITS = 256;
 /** The length of a mask in Π^prm. All 128 responses together hide κ up to a distance of 2^−100. */
 export const KAPPA_MASK_BITS = KAPPA_BITS + 107;
 
-/** The number of fourth roots in Π^mod. A cheating prover finds each with probability 1/4. */
+/** The number of fourth roots in Π^mod. A cheating prover finds each with probability at most 1/4. */
 export const FOURTH_ROOTS = 64;
 
-/** The number of N-th roots in Π^mod. zk/mod.ts says why four are enough. */
-export const ROOTS = 4;
+/** The number of N-th roots in Π^mod. A cheating prover finds each with probability below 2^−16. */
+export const ROOTS = 8;
 
 /** The products of one multiplication, which one Π^aff covers. */
 export const PRODUCTS = 2;

@@ -4,8 +4,8 @@
  *
  * CGGMP24, "Paillier affine operation", without the group element and without the encryption of y under the
  * prover's key: the checks of docs/security/protocol.md §8.3 bind x to its point. The two results share one
- * set of masks, and each has its own challenge (§3). A cheating prover is bound to x_l ∈ ±2^{ℓ+ε+1} and y_l ∈
- * ±2^{ℓ'+ε+1}.
+ * set of masks, and each has its own challenge. By the lemma in §3, a cheating prover is bound to x_l ∈
+ * ±2^{ℓ+ε+1} and y_l ∈ ±2^{ℓ'+ε+1}.
  *
  * The verifier's key and parameters (N̂, s, t) have the same modulus N̂, and must have passed Π^prm, Π^mod
  * and Π^fac. C must have passed Π^enc, which shows that its plaintext is small. Otherwise D_l may reveal x_l.

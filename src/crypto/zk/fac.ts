@@ -5,6 +5,8 @@
  * prime factors. This proof shows that each is at most about 2^{ℓ+ε}√N_P, hence neither is smaller than about
  * √N_P / 2^{ℓ+ε}. The prover must have checked Π^prm for the verifier's (N̂, s, t), because that keeps its
  * primes hidden. It needs to know nothing else of N̂.
+ *
+ * The first message has the σ of the paper's version of 2021. The response of CGGMP24 is v − e·σ (§13).
  */
 import type { Random } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';

@@ -30,8 +30,7 @@ test('κ is twice as long as the security level, and all masks of Π^prm togethe
 
 test('Π^mod has enough roots for each kind of false modulus', () => {
   assert(2 * FOURTH_ROOTS >= CHALLENGE_BITS, 'index 16');
-  assert(FOURTH_ROOTS + 16 * ROOTS >= CHALLENGE_BITS, 'index 8, with a square factor');
-  assert(32 * ROOTS >= CHALLENGE_BITS, 'gcd(N, φ(N)) ≥ 2^32');
+  assert(16 * ROOTS >= CHALLENGE_BITS, 'a prime above 2^16 that divides N and φ(N)');
 });
 
 test('the plaintext of a multiplication never wraps around: 2^(ℓ+ε)·2^ℓ + 2^(ℓ’+ε) < N/2', () => {

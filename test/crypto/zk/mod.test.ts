@@ -18,6 +18,7 @@ import {
   forgeMod,
   keyWithoutFactors,
   modulusOf,
+  PRIME_5_MOD_8,
   withSmallFactors,
 } from '../../support/cheats/forgeries.js';
 import {
@@ -72,6 +73,14 @@ test('Π^mod refuses every altered value', () => {
   assertEveryAlterationRefused(proof, [key.N, key.phi], (altered) => mod.verify(CONTEXT, statement, altered));
 });
 
+test('Π^mod demands eight N-th roots, and checks each of them', () => {
+  const accepts = (z: readonly bigint[]) => mod.verify(CONTEXT, statement, { ...proof, z: [...z] });
+  assert.equal(proof.z.length, 8);
+  assert.equal(accepts(proof.z.slice(0, 4)), false);
+  for (const i of proof.z.keys())
+    assert.equal(accepts(proof.z.map((zi, k) => (k === i ? key.N - zi : zi))), false, `root ${i}`);
+});
+
 test('Π^mod is bound to its context', () => {
   assertBoundToContext((ctx) => mod.verify(ctx, statement, proof));
 });
@@ -88,16 +97,14 @@ test('Π^mod is bound to its statement', () => {
 
 // Wrong moduli, from a prover that knows the factors and does its best.
 
-/** The best forgery with known factors, and how many of the 64 and of the 4 equations hold. */
+/** The best forgery with known factors, and how many of the 64 and of the 8 equations hold. */
 function forge(factors: readonly Factor[], choice?: Parameters<typeof forgeMod>[2]) {
   const { proof, ...counts } = forgeMod(CONTEXT, factors, choice);
   const key = keyWithoutFactors(modulusOf(factors));
   return { accepted: mod.verify(CONTEXT, { level: LEVEL, key }, proof), ...counts };
 }
 
-const PRIME_5_MOD_8 = 2n ** 2047n + 5061n;
-
-const allEquations = (accepted: boolean) => ({ accepted, fourthRoots: 64, nthRoots: 4 });
+const allEquations = (accepted: boolean) => ({ accepted, fourthRoots: 64, nthRoots: 8 });
 
 /** With the primes ≡ 3 mod 4 that are closest to 2^16. */
 const [BELOW, ABOVE] = [withSmallFactors([65519n]), withSmallFactors([65539n])];
@@ -126,9 +133,9 @@ test('Π^mod refuses w = 0 for a modulus of four primes, with all equations sati
   const factors = withSmallFactors([65539n, 65543n, 65551n]);
   const N = modulusOf(factors);
   const width = LEVEL.modulusBits / 8 + 16;
-  const stream = hashStream('proof mod', [...contextFields(CONTEXT), N, 0n], 4 * width);
+  const stream = hashStream('proof mod', [...contextFields(CONTEXT), N, 0n], 8 * width);
   const y = Array.from(
-    { length: 4 },
+    { length: 8 },
     (_, i) => bytesToBigint(stream.subarray(i * width, (i + 1) * width)) % N,
   );
   const exponent = modInverse(
@@ -151,7 +158,7 @@ test('Π^mod refuses w = 0 for a modulus of four primes, with all equations sati
 });
 
 test('Π^mod refuses a prime, with all equations satisfied', () => {
-  // A prime ≡ 3 mod 4 is refused at once. For one ≡ 5 mod 8, ±1 and ±w are all four classes of fourth powers.
+  // A prime ≡ 3 mod 4 is refused at once. Only the primality test refuses the other.
   for (const p of [PRIME_5_MOD_8, bytesToBigint(getDiffieHellman('modp14').getPrime())]) {
     assert.ok(checkPrimeSync(p));
     assert.deepEqual(forge([new Factor(p)]), allEquations(false));
@@ -199,7 +206,7 @@ test('Π^mod refuses two prime factors ≡ 1 mod 4, and four prime factors: a ch
   const two = [p, fillingPrime(p, 8n, 5n)].map((q) => new Factor(q));
   for (const factors of [two, withSmallFactors([65539n, 65543n, 65551n])]) {
     const { accepted, fourthRoots, nthRoots } = forge(factors);
-    assert.deepEqual([accepted, nthRoots], [false, 4]);
+    assert.deepEqual([accepted, nthRoots], [false, 8]);
     assert.ok(fourthRoots < 40, `${fourthRoots} of 64`);
   }
 });

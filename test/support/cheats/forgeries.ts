@@ -64,6 +64,9 @@ export class Factor {
   }
 }
 
+/** A prime of 2048 bits that satisfies all equations of Π^mod: ±1 and ±w are all classes of fourth powers. */
+export const PRIME_5_MOD_8 = 2n ** 2047n + 5061n;
+
 /** Returns a prime q ≡ `rem` mod `add` such that q · `others` has exactly 2048 bits. */
 export function fillingPrime(others: bigint, add: bigint, rem: bigint): bigint {
   for (let spare = 0; ; spare = 1 - spare) {
@@ -97,7 +100,7 @@ interface ModChoice {
 const BITS = [0, 1] as const;
 
 /**
- * Forges Π^mod for the product of `factors`. Also returns how many of the 64 fourth roots and of the 4 N-th
+ * Forges Π^mod for the product of `factors`. Also returns how many of the 64 fourth roots and of the 8 N-th
  * roots are correct.
  */
 export function forgeMod(
@@ -122,7 +125,7 @@ export function forgeMod(
     });
     return candidates.find(({ holds }) => holds) ?? candidates[0]!;
   });
-  const z = y.slice(0, 4).map((yi) => combine((factor) => factor.nthRoot(yi, N)));
+  const z = y.slice(0, 8).map((yi) => combine((factor) => factor.nthRoot(yi, N)));
   return {
     proof: { w, a: rows.map(({ a }) => a), b: rows.map(({ b }) => b), x: rows.map(({ x }) => x), z },
     fourthRoots: rows.filter(({ holds }) => holds).length,
