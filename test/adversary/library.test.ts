@@ -326,9 +326,9 @@ test('a wrong oblivious transfer ends all running calls with its sender, and bar
       await start('alice', 'later'),
       await errorOf(team.refreshAt('alice', { session: 'refresh', timeout: 1000 })),
     );
-    for (const { code, culprits, message } of errors) {
+    for (const { code, culprits, message, hint } of errors) {
       assert.deepEqual([code, culprits], ['PROTOCOL', [CHEAT]], message);
-      assert.match(message, /the check of its oblivious transfers fails/);
+      assert.match(`${message} ${hint}`, /the check of its oblivious transfers fails/);
     }
     assert.match(errors.at(-1)!.hint!, /no further call with that peer/);
     await Promise.all(theirs);

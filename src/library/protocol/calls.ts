@@ -5,34 +5,28 @@
 import { whenAborted } from '../../core/abort-signal.js';
 import { asMpcError, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { quoted } from '../../core/untrusted.js';
-import type { Network } from '../../protocol/session/network.js';
 import type { Run } from '../../protocol/session/run.js';
 import { type SessionOptions, withSession } from '../../protocol/session/session.js';
-import { SessionRouter } from '../../protocol/session/session-router.js';
 import { checkArgument, isArrayBuffer, isBytes } from '../arguments.js';
-import { abortedBy, explained, messageOf, notBytes, timedOut } from './errors.js';
+import { CallRouter, PREFIXES, type RoutedCall } from './call-router.js';
+import { abortedBy, explained, notBytes, timedOut } from './errors.js';
 import type { CheckedCall } from './options.js';
+import { Outbox } from './outbox.js';
 import type { Transport } from './types.js';
 
 /**
- * Installed apps cannot upgrade together with their server, so this number does not follow the daemons'
- * protocol version, and the messages of released calls must not change.
+ * The limit on running calls with the same peers. A limit for each peer would let one user take all places of
+ * a peer that holds a share of every user's key.
  */
-const LIBRARY_PROTOCOL_VERSION = 6;
-
 const MAX_RUNNING = 256;
-
-/**
- * The number of ended calls whose ids are remembered. Reusing an older id does no harm, because the parties'
- * fresh nonces identify a session.
- */
-const REMEMBERED_CALLS = 10_000;
-
-/** A call has at most two sessions, whose names are one of these prefixes and the call's id. */
-const PREFIXES = ['1 ', '2 '] as const;
 
 export interface Call {
   readonly signal: AbortSignal;
+  /**
+   * Names the participants, so that they are told if the call fails before its first session. This uses up
+   * the call's id with them, so name nobody who does not hold the key. A session names its own parties.
+   */
+  join(parties: readonly PartyName[]): void;
   /** Runs the call's next session. */
   session<T>(
     options: Pick<SessionOptions, 'parties' | 'descriptor' | 'sharings' | 'rounds'>,
@@ -42,89 +36,65 @@ export interface Call {
   bar(error: MpcError): void;
 }
 
-type Failure = Pick<MpcError, 'code' | 'message' | 'culprits'>;
-
-interface Running {
+interface Running extends RoutedCall {
   readonly controller: AbortController;
-  parties: readonly PartyName[];
+  /** The names of the peers that the call has named first. It counts towards their `MAX_RUNNING`. */
+  group?: string;
 }
+
+/** Returns the error for a call with `peers`, one of whom is barred. */
+type Bar = (peers: readonly PartyName[]) => MpcError;
 
 export type Work = Pick<SessionOptions, 'random' | 'compute'>;
 
 export class Calls {
-  readonly #transport: Transport;
+  readonly #self: PartyName;
   readonly #work: Work;
-  readonly #router: SessionRouter;
-  readonly #running = new Map<string, Running>();
-  /** The latest ended calls, oldest first, with the errors of those that have failed. */
-  readonly #ended = new Map<string, Failure | undefined>();
-  readonly #barred = new Map<PartyName, MpcError>();
-  /** The last message to each peer that the transport has not taken yet. */
-  readonly #sending = new Map<PartyName, Promise<unknown>>();
+  readonly #outbox: Outbox;
+  readonly #router: CallRouter<Running>;
+  readonly #unsubscribe: unknown;
+  readonly #running = new Set<Running>();
+  /** The number of running calls of each group that has any. */
+  readonly #counts = new Map<string, number>();
+  /** This table has no limit, because a cheater who is forgotten could try again. */
+  readonly #barred = new Map<PartyName, Bar>();
   #isClosed = false;
 
   constructor(self: PartyName, transport: Transport, work: Work) {
+    this.#self = self;
     this.#work = work;
-    this.#transport = transport;
-    const running = this.#running;
-    const network: Network = {
-      self,
-      get parties() {
-        return [...running.values()].flatMap(({ parties }) => parties);
-      },
-      send: (to, bytes) => this.#send(to, bytes),
-      subscribe: (handler) => {
-        const stop = transport.subscribe((from, message) => {
-          if (this.#isClosed) return;
-          const bytes = isArrayBuffer(message) ? new Uint8Array(message) : message;
-          // The session keeps the bytes, and the transport may reuse its buffer.
-          if (isBytes(bytes)) handler.message(from, new Uint8Array(bytes));
-          else this.#bar(from, notBytes(from));
-        });
-        return () => typeof stop === 'function' && stop();
-      },
-    };
-    this.#router = new SessionRouter(network, {
-      version: LIBRARY_PROTOCOL_VERSION,
-      earlyOperations: PREFIXES.length * MAX_RUNNING,
-      refuse: (operation) => {
-        const failure = this.#ended.get(operation.slice(PREFIXES[0].length));
-        return failure && new MpcError(failure.code, failure.message, failure);
-      },
+    this.#outbox = new Outbox(transport);
+    this.#router = new CallRouter(self, (to, bytes) => this.#outbox.send(to, bytes));
+    this.#unsubscribe = transport.subscribe((from, message) => {
+      if (this.#isClosed) return;
+      const bytes = isArrayBuffer(message) ? new Uint8Array(message) : message;
+      // The session keeps the bytes, and the transport may reuse its buffer.
+      if (isBytes(bytes)) this.#router.receive(from, new Uint8Array(bytes));
+      else this.#bar(from, notBytesBar(from));
     });
   }
 
   /** Runs `body` as the call `session`. If it fails, its peers are told, even those that come later. */
   async run<T>({ session, signal, timeout }: CheckedCall, body: (call: Call) => Promise<T>): Promise<T> {
     checkArgument(!this.#isClosed, 'this party is closed', 'create a new one');
-    checkArgument(
-      !this.#running.has(session) && !this.#ended.has(session),
-      `the session id ${quoted(session)} has been used before`,
-      'give each call a new id, also when you repeat one that has failed',
-    );
     const controller = new AbortController();
-    const running: Running = { controller, parties: [] };
-    this.#running.set(session, running);
+    const running: Running = { id: session, peers: [], channels: [], controller };
+    this.#running.add(running);
     const timer = setTimeout(() => controller.abort(timedOut(`no result after ${timeout} ms`)), timeout);
     const stopListening = whenAborted(signal, () => controller.abort(abortedBy(signal?.reason)));
     let failure: MpcError | undefined;
     try {
-      throwIfAborted(controller.signal);
-      checkArgument(
-        this.#running.size <= MAX_RUNNING,
-        `${MAX_RUNNING} calls are running already`,
-        'wait until some have ended',
-      );
-      const result = await body(this.#callOf(session, running));
+      const result = await body(this.#callOf(running));
       await this.#flush(running);
       return result;
     } catch (error) {
-      failure = asMpcError(error);
+      // A call that was aborted from the start has run only to find its peers.
+      failure = asMpcError(running.group ? error : (controller.signal.reason ?? error));
       throw failure;
     } finally {
       clearTimeout(timer);
       stopListening();
-      this.#end(session, failure);
+      this.#end(running, failure);
     }
   }
 
@@ -132,80 +102,97 @@ export class Calls {
     if (this.#isClosed) return;
     this.#isClosed = true;
     const reason = new MpcError('INTERRUPTED', 'this party has been closed');
-    for (const { controller } of this.#running.values()) controller.abort(reason);
-    this.#router.close();
+    for (const { controller } of this.#running) controller.abort(reason);
+    if (typeof this.#unsubscribe === 'function') this.#unsubscribe();
   }
 
-  #callOf(session: string, running: Running): Call {
+  #callOf(running: Running): Call {
     const { signal } = running.controller;
-    const operations = PREFIXES.map((prefix) => prefix + session);
     return {
       signal,
-      bar: (error) => this.#barCulprits(error),
+      join: (parties) => void this.#join(running, parties),
+      bar: (error) => this.#barCulprits(error, running.peers),
       session: async (options, body) => {
-        running.parties = options.parties;
-        for (const party of options.parties) if (this.#barred.has(party)) throw this.#barred.get(party);
-        const own = { operation: operations.shift()!, signal, ...this.#work };
+        const peers = this.#join(running, options.parties);
+        for (const peer of peers) if (this.#barred.has(peer)) throw this.#barred.get(peer)!(running.peers);
+        const own = { operation: PREFIXES[running.channels.length]! + running.id, signal, ...this.#work };
         try {
-          return await withSession(this.#router, { ...options, ...own }, body);
+          return await withSession(this.#router.next(running), { ...options, ...own }, body);
         } catch (error) {
-          const peers = options.parties.filter((party) => party !== this.#router.network.self);
           throw explained(asMpcError(error), peers);
         }
       },
     };
   }
 
-  #barCulprits(error: MpcError): void {
-    const { code, message, culprits } = error.code === 'UNDECIDED' ? asMpcError(error.cause) : error;
-    const hint =
-      'this party object makes no further call with that peer; find the cause, then create another';
-    if (code === 'PROTOCOL')
-      for (const peer of culprits) this.#bar(peer, new MpcError(code, message, { culprits, hint }));
-  }
-
-  #bar(peer: PartyName, error: MpcError): void {
-    if (!this.#barred.has(peer)) this.#barred.set(peer, error);
-    for (const { controller, parties } of this.#running.values())
-      if (parties.includes(peer)) controller.abort(error);
-  }
-
-  #end(session: string, failure: MpcError | undefined): void {
-    this.#running.delete(session);
-    // The error itself would keep the memory of its session alive, through its stack and its cause.
-    this.#ended.set(
-      session,
-      failure && { code: failure.code, message: failure.message, culprits: failure.culprits },
+  /** Returns the peers among `parties`. The id is claimed before any check, so they learn of a failure. */
+  #join(running: Running, parties: readonly PartyName[]): readonly PartyName[] {
+    const peers = parties.filter((party) => party !== this.#self);
+    const used = peers.filter((peer) => !this.#router.claim(running, peer));
+    const isFirst = !running.group && peers.length > 0;
+    if (isFirst) running.group = peers.toSorted().join();
+    const count = isFirst ? this.#count(running.group!, 1) : 0;
+    checkArgument(
+      used.length === 0,
+      `the session id ${quoted(running.id)} has been used before`,
+      `give each call with ${used[0]} a new id, also when you repeat one that has failed`,
     );
-    const [oldest = session] = this.#ended.keys();
-    if (this.#ended.size > REMEMBERED_CALLS) this.#ended.delete(oldest);
-    if (failure) for (const prefix of PREFIXES) this.#router.refuseEarly(prefix + session);
+    if (isFirst) throwIfAborted(running.controller.signal);
+    checkArgument(
+      count <= MAX_RUNNING,
+      `${MAX_RUNNING} calls are running already with these peers`,
+      'wait until some have ended',
+    );
+    return peers;
   }
 
-  /**
-   * Hands over one message at a time, so that an asynchronous transport keeps their order. A failure also
-   * fails the messages that wait behind it: the peer would take a gap for cheating.
-   */
-  #send(to: PartyName, bytes: Uint8Array): Promise<void> {
-    const sent = Promise.resolve(this.#sending.get(to)).then(async () => {
-      try {
-        // The session keeps the bytes, and the transport may transfer its buffer to another thread.
-        await this.#transport.send(to, bytes.slice());
-      } catch (cause) {
-        // Other peers see the message, so the transport's own words go into the hint.
-        const hint = `repair the transport, which says: ${messageOf(cause)}`;
-        throw new MpcError('PEER_LEFT', `sending to ${to} has failed`, { cause, hint });
-      }
-    });
-    this.#sending.set(to, sent);
-    return sent.finally(() => this.#sending.get(to) === sent && this.#sending.delete(to));
+  #count(group: string, change: number): number {
+    const count = (this.#counts.get(group) ?? 0) + change;
+    if (count === 0) this.#counts.delete(group);
+    else this.#counts.set(group, count);
+    return count;
+  }
+
+  #barCulprits(error: MpcError, witnesses: readonly PartyName[]): void {
+    const cause = error.code === 'UNDECIDED' ? asMpcError(error.cause) : error;
+    if (cause.code === 'PROTOCOL')
+      for (const peer of cause.culprits) this.#bar(peer, cheaterBar(peer, cause, witnesses));
+  }
+
+  #bar(peer: PartyName, bar: Bar): void {
+    if (!this.#barred.has(peer)) this.#barred.set(peer, bar);
+    for (const { controller, peers } of this.#router.callsWith(peer)) controller.abort(bar(peers));
+  }
+
+  #end(running: Running, failure: MpcError | undefined): void {
+    this.#running.delete(running);
+    this.#router.end(running, failure);
+    if (running.group) this.#count(running.group, -1);
+    else if (failure) this.#router.failUnclaimed(running.id, failure);
   }
 
   /** Waits until the transport has the call's last messages, because the caller may close it next. */
-  #flush({ parties, controller }: Running): Promise<unknown> {
+  #flush({ peers, controller }: Running): Promise<unknown> {
     return Promise.race([
-      Promise.allSettled(parties.map((party) => this.#sending.get(party))),
+      this.#outbox.flushed(peers),
       new Promise((resolve) => whenAborted(controller.signal, resolve)),
     ]);
   }
+}
+
+const notBytesBar =
+  (peer: PartyName): Bar =>
+  () =>
+    notBytes(peer);
+
+/** Peers see the message, so it has details only if all are `witnesses`, who were in the cheater's call. */
+function cheaterBar(peer: PartyName, { message, culprits }: MpcError, witnesses: readonly PartyName[]): Bar {
+  const hint = 'this party object makes no further call with that peer; find the cause, then create another';
+  return (peers) =>
+    peers.every((other) => witnesses.includes(other))
+      ? new MpcError('PROTOCOL', message, { culprits, hint })
+      : new MpcError('PROTOCOL', `${peer} broke the protocol`, {
+          culprits: [peer],
+          hint: `${hint} (${message})`,
+        });
 }

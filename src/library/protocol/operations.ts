@@ -59,6 +59,7 @@ export class Operations {
 
   async importKey(call: Call, options: ImportOptions & CheckedKeygen): Promise<Key> {
     const { parties, threshold, importer, chainCode = null, save } = options;
+    call.join(parties);
     using privateKey = options.privateKey && Secret.own(Uint8Array.from(options.privateKey));
     const { curve, policy } = paramsOf(options);
     const publicKey = curve.point(options.publicKey);
@@ -88,6 +89,7 @@ export class Operations {
   async sign(call: Call, options: CheckedSign): Promise<Signature> {
     const { digest, path } = options;
     using held = readShare(options.share, this.#self);
+    call.join(holdersAmong(held.sharing, options.signers));
     const { curve, keyId } = held.sharing;
     const { publicKey, offset } = keyAt(held.sharing, path);
     const parties = signersOf(held.sharing, options.signers);
@@ -126,6 +128,7 @@ export class Operations {
   async refresh(call: Call, { share, save, settle }: RefreshOptions): Promise<Key> {
     using held = readShare(share, this.#self);
     const { curve, keyId, parties } = held.sharing;
+    call.join(parties);
     using saving = new Saving(save, settle ? 'settle' : 'refresh', share);
     saving.lock(this.#self, held.sharing);
     this.#checkLatest(held.sharing);
@@ -162,6 +165,7 @@ export class Operations {
     using held = options.share === undefined ? undefined : readShare(options.share, this.#self);
     using saving = new Saving(options.save, 'reshare', options.share);
     if (held) {
+      call.join(holdersAmong(held.sharing, options.parties));
       checkReplaceable(held.sharing, options);
       saving.lock(this.#self, held.sharing);
       this.#checkLatest(held.sharing);
@@ -216,6 +220,10 @@ const sharingsOf = ({ shares }: HeldShares): Sharing[] => shares.map(({ sharing 
 /** The share of the newest sharing that all participants hold. */
 const chosenShare = (run: Run, { shares }: HeldShares): KeyShare =>
   shares.find(({ sharing }) => equalBytes(sharing.shid, run.sharing!.shid))!;
+
+/** A server may have the names from a user, who must not be able to use up another user's session ids. */
+const holdersAmong = ({ parties }: Sharing, names: readonly PartyName[] = parties): PartyName[] =>
+  names.filter((name) => parties.includes(name));
 
 function signersOf(
   { parties, policy }: Sharing,

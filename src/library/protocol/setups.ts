@@ -7,9 +7,13 @@ import { Condition } from '../../core/condition.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { confirmRound, DIGEST_BYTES, type Run, toEach } from '../../protocol/session/run.js';
 import type { PairwiseSetup } from '../../protocol/setup.js';
+import { PeerTable } from './peer-table.js';
 
-/** The setups that were used longest ago are dropped beyond this number. Each takes 6 kB for each peer. */
-const MAX_SETUPS = 1024;
+/**
+ * The numbers of setups for each quorum and in all, beyond which those that were used longest ago are
+ * dropped. Each takes 6 kB for each peer.
+ */
+const MAX_SETUPS = { each: 1024, all: 8192 };
 
 const step = 'choose setup';
 const rounds = { turn: confirmRound(step, 'turn'), held: confirmRound(step, 'held') };
@@ -40,18 +44,22 @@ export interface SetupUse extends Disposable {
 }
 
 export class Setups {
-  /** In the order of their last use. */
-  readonly #entries = new Map<string, Entry>();
-  /** The keys and quorums for which a signing is making the first setup. */
-  readonly #making = new Set<string>();
-  readonly #turns = new Condition();
+  /** By quorum and key. */
+  readonly #entries = new PeerTable<Entry>(MAX_SETUPS, (entry, quorum) =>
+    this.#forget(quorum, printId(entry.sharing.keyId), entry),
+  );
+  /** The quorums that have a setup for each key. */
+  readonly #quorums = new Map<string, Set<string>>();
+  /** The keys and quorums for which a signing is making the first setup, with those that wait for it. */
+  readonly #making = new Map<string, Condition>();
 
   use({ keyId }: Sharing, signers: readonly string[]): SetupUse {
-    const name = `${printId(keyId)} ${signers}`;
+    const [key, quorum] = [printId(keyId), signers.join()];
+    const name = `${key} ${quorum}`;
     let held: Entry | undefined;
-    let hasTurn = false;
+    let turn: Condition | undefined;
     const current = ({ shid }: Sharing): Entry | undefined => {
-      const entry = this.#entries.get(name);
+      const entry = this.#entries.get(quorum, key);
       return entry && equalBytes(entry.sharing.shid, shid) ? entry : undefined;
     };
     const hold = (entry: Entry): void => {
@@ -59,24 +67,23 @@ export class Setups {
       entry.holders += 2;
       if (held) release(held);
       held = entry;
-      this.#put(name, entry);
+      this.#put(quorum, key, entry);
     };
     const endTurn = (): void => {
-      if (hasTurn) this.#making.delete(name);
-      hasTurn = false;
-      this.#turns.changed();
+      if (turn) this.#making.delete(name);
+      turn?.changed();
+      turn = undefined;
     };
     return {
       choose: async (run, sharing) => {
         // Concurrent signings would each make a setup, which takes as long as 20 signatures. Only the first
         // signer lines them up: two signers could choose different orders, and wait for each other.
-        if (run.self === run.parties[0])
-          await this.#turns.until(() => {
-            if (this.#making.has(name)) return false;
-            hasTurn = current(sharing) === undefined;
-            if (hasTurn) this.#making.add(name);
-            return true;
-          }, run.signal);
+        if (run.self === run.parties[0]) {
+          for (let other = this.#making.get(name); other; other = this.#making.get(name))
+            await other.until(() => this.#making.get(name) !== other, run.signal);
+          turn = current(sharing) ? undefined : new Condition();
+          if (turn) this.#making.set(name, turn);
+        }
         await run.confirm(rounds.turn, run.sid);
         const entry = current(sharing);
         if (entry) hold(entry);
@@ -98,20 +105,23 @@ export class Setups {
 
   /** Drops the setups of one key, or all. */
   drop(keyId?: Uint8Array): void {
-    for (const [name, { sharing }] of this.#entries)
-      if (keyId === undefined || equalBytes(sharing.keyId, keyId)) this.#remove(name);
+    for (const key of keyId ? [printId(keyId)] : this.#quorums.keys())
+      for (const quorum of this.#quorums.get(key) ?? [])
+        this.#forget(quorum, key, this.#entries.take(quorum, key)!);
   }
 
-  #put(name: string, entry: Entry): void {
-    this.#remove(name);
-    this.#entries.set(name, entry);
-    const [oldest = name] = this.#entries.keys();
-    if (this.#entries.size > MAX_SETUPS) this.#remove(oldest);
+  #put(quorum: string, key: string, entry: Entry): void {
+    const earlier = this.#entries.get(quorum, key);
+    if (earlier) release(earlier);
+    this.#quorums.set(key, (this.#quorums.get(key) ?? new Set<string>()).add(quorum));
+    this.#entries.set(quorum, key, entry);
   }
 
-  #remove(name: string): void {
-    const entry = this.#entries.get(name);
-    this.#entries.delete(name);
-    if (entry) release(entry);
+  /** Releases an entry that has left the table. */
+  #forget(quorum: string, key: string, entry: Entry): void {
+    const quorums = this.#quorums.get(key)!;
+    quorums.delete(quorum);
+    if (quorums.size === 0) this.#quorums.delete(key);
+    release(entry);
   }
 }

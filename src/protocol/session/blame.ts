@@ -1,5 +1,5 @@
 /** The errors that peers cause, and the parties that each error names (docs/security/protocol.md §11). */
-import { ERROR_CODES, type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
+import { asMpcError, ERROR_CODES, type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
 import { legible, printable, quotedText } from '../../core/untrusted.js';
 import { type AbortFrame, MAX_PARTIES, MAX_REASON, type WaitingFrame } from './frames.js';
 import type { PeerMap } from './run.js';
@@ -7,6 +7,10 @@ import type { PeerMap } from './run.js';
 /** `culprits` provably broke the protocol. */
 export const brokeProtocol = (culprits: readonly PartyName[], what: string): MpcError =>
   new MpcError('PROTOCOL', `${culprits.join(', ')} broke the protocol: ${what}`, { culprits });
+
+/** Describes a frame whose decoding has thrown `error`. */
+export const undecodableFrame = (error: unknown): string =>
+  `an undecodable frame (${printable(asMpcError(error).message, 100)})`;
 
 /**
  * The error for parties that hold different values for `what`, which must be equal. Any of them may have

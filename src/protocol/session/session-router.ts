@@ -1,18 +1,21 @@
 /**
  * Routes frames from the network to the open operations of this party. Frames for an operation that is not
  * open yet are kept, within limits for each peer; frames for an ended operation are dropped. Control messages
- * belong to no operation and go to a handler.
+ * belong to no operation and go to a handler. All peers belong to one cluster, and share the names of
+ * operations. The library, whose peers do not, has its own router.
  */
 import { equalBytes } from '../../core/bytes.js';
 import { asMpcError, invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { printable, quoted } from '../../core/untrusted.js';
-import { abortFrame, brokeProtocol } from './blame.js';
+import { abortFrame, brokeProtocol, undecodableFrame } from './blame.js';
 import { Channel, type ChannelOptions, type Notice } from './channel.js';
 import {
   type ControlFrame,
   decodeFrame,
+  EARLY_FRAMES,
   encodeFrame,
   type Frame,
+  isHello,
   type OperationFrame,
   PROTOCOL_VERSION,
 } from './frames.js';
@@ -31,13 +34,6 @@ const EARLY_BYTES = 8 * 1024 * 1024;
 const HANDLED_BYTES = 64 * 1024 * 1024;
 const HANDLING_BYTES = 64 * 1024;
 
-/**
- * Limit for each peer on the frames kept for one operation that is not open yet. An honest peer sends at most
- * four: hello, hello echo, first round and abort. A fifth frame breaks the protocol, and is kept so that its
- * sender can be named.
- */
-const EARLY_FRAMES = 5;
-
 /** Maximum number of ended operations that are remembered. */
 const ENDED_OPERATIONS = 1024;
 
@@ -48,10 +44,6 @@ const REFUSED_OPERATIONS = 64;
 type Answering = Pick<Channel, 'operation' | 'hello' | 'answered'>;
 
 export interface SessionRouterOptions {
-  /** The protocol version that this party sends, and requires of its peers. Default: that of the daemons. */
-  readonly version?: number;
-  /** Limit for each peer on the operations that are not open yet, and whose frames are kept. Default: 64. */
-  readonly earlyOperations?: number;
   /** Called to log that a peer's frame was dropped, and that no honest peer sends such a frame. */
   readonly notice?: Notice;
   /** Called when a peer has aborted an operation that is not open here. Opening it shows the reason. */
@@ -74,7 +66,7 @@ export interface SessionRouterOptions {
 
 export class SessionRouter {
   readonly network: Network;
-  readonly version: number;
+  readonly version = PROTOCOL_VERSION;
   readonly #options: SessionRouterOptions;
   readonly #unsubscribe: () => void;
   readonly #open = new Map<string, Channel>();
@@ -88,7 +80,6 @@ export class SessionRouter {
 
   constructor(network: Network, options: SessionRouterOptions = {}) {
     this.network = network;
-    this.version = options.version ?? PROTOCOL_VERSION;
     this.#options = options;
     this.#unsubscribe = network.subscribe({
       message: (from, bytes) => this.#receive(from, bytes),
@@ -110,15 +101,8 @@ export class SessionRouter {
     for (const [from, operations] of this.#early) {
       const waiting = operations.get(channel.operation) ?? [];
       operations.delete(channel.operation);
-      for (const bytes of waiting) this.#deliver(channel, from, decodeKept(bytes, this.version), bytes);
+      for (const bytes of waiting) this.#deliver(channel, from, decodeKept(bytes), bytes);
     }
-  }
-
-  /** Asks `refuse` again about the hellos that are kept for `operation`, which this party will not open. */
-  refuseEarly(operation: string): void {
-    for (const [from, operations] of this.#early)
-      for (const bytes of operations.get(operation) ?? [])
-        this.#refuses(from, decodeKept(bytes, this.version));
   }
 
   /**
@@ -126,7 +110,7 @@ export class SessionRouter {
    */
   end(channel: Channel): void {
     const { operation, hello } = channel;
-    channel.fail(new MpcError('BUG', `${operation} was used after its end`));
+    channel.end();
     this.#open.delete(operation);
     this.#ended.set(operation, { operation, hello, answered: new Set() });
     const [oldest] = this.#ended.keys();
@@ -217,9 +201,9 @@ export class SessionRouter {
    */
   #decode(from: PartyName, bytes: Uint8Array): Frame | undefined {
     try {
-      return decodeFrame(bytes, this.version);
+      return decodeFrame(bytes);
     } catch (error) {
-      const what = `an undecodable frame (${printable(asMpcError(error).message, 100)})`;
+      const what = undecodableFrame(error);
       this.#notice(from, what);
       for (const channel of this.#open.values())
         if (channel.hears(from)) channel.fail(brokeProtocol([from], what));
@@ -247,8 +231,7 @@ export class SessionRouter {
     if (kept.length >= EARLY_FRAMES || kept.some((other) => equalBytes(other, bytes))) return;
     // Copy the bytes, because the network's array may be a small part of a large buffer.
     operations.set(frame.operation, [...kept, Uint8Array.from(bytes)]);
-    const { earlyOperations = EARLY_OPERATIONS } = this.#options;
-    while (operations.size > earlyOperations || sizeOf(operations) > EARLY_BYTES) {
+    while (operations.size > EARLY_OPERATIONS || sizeOf(operations) > EARLY_BYTES) {
       const [oldest = ''] = operations.keys();
       // Dropping an aborted operation is not logged, because honest peers cause this too: a peer opens a
       // session early for a request, and aborts it when this party refuses the request.
@@ -295,7 +278,7 @@ export class SessionRouter {
   }
 
   #hasAbort(frames: readonly Uint8Array[] = []): boolean {
-    return frames.some((bytes) => decodeKept(bytes, this.version).kind === 'abort');
+    return frames.some((bytes) => decodeKept(bytes).kind === 'abort');
   }
 
   /** Sends without waiting. Failures are ignored: `lost` reports a lost peer. */
@@ -319,13 +302,11 @@ export class SessionRouter {
   }
 }
 
-function decodeKept(bytes: Uint8Array, version: number): OperationFrame {
-  const frame = decodeFrame(bytes, version);
+function decodeKept(bytes: Uint8Array): OperationFrame {
+  const frame = decodeFrame(bytes);
   invariant(frame.kind !== 'control', 'a control message was kept for an operation');
   return frame;
 }
-
-const isHello = (frame: OperationFrame): boolean => frame.kind === 'hello' || frame.kind === 'foreign hello';
 
 const sizeOf = (operations: ReadonlyMap<string, readonly Uint8Array[]>): number =>
   [...operations.values()].flat().reduce((sum, bytes) => sum + bytes.length, 0);

@@ -8,9 +8,9 @@
 import { whenAborted } from '../../core/abort-signal.js';
 import type { Random } from '../../core/bytes.js';
 import { asMpcError, invariant, type PartyName } from '../../core/errors.js';
+import type { Channel, ChannelOptions } from './channel.js';
 import { type HelloFrame, MAX_SHARINGS, NONCE_BYTES } from './frames.js';
 import type { AnyRound, Compute, HeldSharing, Progress, Run } from './run.js';
-import type { SessionRouter } from './session-router.js';
 import { SessionRun } from './session-run.js';
 
 /**
@@ -22,10 +22,20 @@ export type DescriptorValue = string | number;
 /** Everything that the participants must agree on. Errors list differences in the order of the fields. */
 export type Descriptor = Readonly<Record<string, DescriptorValue>>;
 
+/** Connects a session to the network. */
+export interface Router {
+  /** The protocol version that this party sends, and requires of its peers. */
+  readonly version: number;
+  open(options: ChannelOptions): Channel;
+  /** Gives a new channel the frames that have arrived for it. */
+  deliverEarly(channel: Channel): void;
+  end(channel: Channel): void;
+}
+
 export interface SessionOptions {
   /**
-   * The name that distinguishes this operation from concurrent ones. It must be unique in the life of a
-   * process, and consist of at most 128 printable ASCII characters.
+   * The name that distinguishes this operation from concurrent ones. It must be new to the router,
+   * and consist of at most 128 printable ASCII characters.
    */
   readonly operation: string;
   /** Participants, this party included. The session takes them in the order of their names. */
@@ -52,7 +62,7 @@ export interface SessionOptions {
  * after `body` has received its last message does not affect the result.
  */
 export async function withSession<T>(
-  router: SessionRouter,
+  router: Router,
   options: SessionOptions,
   body: (run: Run) => Promise<T>,
 ): Promise<T> {

@@ -5,21 +5,21 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a session id can be used twice',
     file: 'library/protocol/calls',
-    edits: [['!this.#running.has(session) && !this.#ended.has(session)', 'true']],
+    edits: [['used.length === 0', 'true']],
     test: 'adversary/library',
     named: 'a session id is refused while its call runs',
   },
   {
     name: 'a barred peer can make further calls',
     file: 'library/protocol/calls',
-    edits: [['if (this.#barred.has(party))', 'if (false)']],
+    edits: [['if (this.#barred.has(peer))', 'if (false)']],
     test: 'adversary/library',
     named: 'a wrong oblivious transfer ends all running calls',
   },
   {
     name: 'the running calls with a cheater go on',
     file: 'library/protocol/calls',
-    edits: [['if (parties.includes(peer))', 'if (false)']],
+    edits: [['controller.abort(bar(peers));', ';']],
     test: 'adversary/library',
     named: 'a wrong oblivious transfer ends all running calls',
   },
@@ -33,7 +33,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a peer waits for a call that has failed before its session',
     file: 'library/protocol/calls',
-    edits: [['if (failure)', 'if (false)']],
+    edits: [['else if (failure)', 'else if (false)']],
     test: 'library/protocol/shares',
     named: 'a call with a damaged share saves nothing',
   },
