@@ -1,92 +1,71 @@
-// The server's party. It also serves the page, and runs anvil as a local chain. Its shares are in ./state.
+// The server. It checks each request, and passes it to the party in server-party.js. It also serves the page,
+// and runs anvil as a local chain.
 import { spawn } from 'node:child_process';
 import { createHash, randomUUID, timingSafeEqual } from 'node:crypto';
+import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { open, rename, writeFile } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
-import { createParty } from 'ecdsa-mpc/protocol';
+import { Worker } from 'node:worker_threads';
 import { keccak256, parseEther, parseTransaction } from 'viem';
 import { preview } from 'vite';
 import { WebSocketServer } from 'ws';
 
-const fileOf = (wallet) => {
-  if (!/^[0-9a-f-]{36}$/.test(wallet)) throw new Error('that is not the id of a wallet');
-  return `state/${wallet}.share`;
-};
-
-function load(wallet) {
-  if (!existsSync(fileOf(wallet)))
-    throw new Error('it has no share of this wallet; clear this site’s data to start again');
-  return readFileSync(fileOf(wallet));
+/** The second share protects something only if the server reads what it signs, and hashes it itself. */
+function digestOf(transaction) {
+  const { type, chainId, to, data, value = 0n, gas = 0n, maxFeePerGas = 0n } = parseTransaction(transaction);
+  const isPayment = type === 'eip1559' && chainId === 31337 && to && !data;
+  if (!isPayment || value + gas * maxFeePerGas > parseEther('1'))
+    throw new Error('it signs only plain payments on the local chain, of at most 1 ETH with their fee');
+  return keccak256(transaction, 'bytes');
 }
 
-/** After a crash, the file has either the old share or the new one. */
-const saveAs = (wallet) => async (share) => {
-  const temporary = `state/${randomUUID()}.new`;
-  await writeFile(temporary, share, { mode: 0o600, flush: true });
-  await rename(temporary, fileOf(wallet));
-  const folder = await open('state');
-  await folder.sync().finally(() => folder.close());
-};
+const SAVING_CALLS = ['keygen', 'refresh', 'register'];
+const lastTurns = new Map();
 
-const creating = new Set();
+/**
+ * Runs `act` after the wallet's earlier ones. The library's own lock covers only one thread, and two calls
+ * that save at once can lose the key. Several servers need a lock in their database.
+ */
+function inTurn(wallet, act) {
+  const turn = Promise.resolve(lastTurns.get(wallet)).then(act, act);
+  lastTurns.set(wallet, turn);
+  return turn.finally(() => lastTurns.get(wallet) === turn && lastTurns.delete(wallet));
+}
 
-/** Each function checks a request of the browser, and throws to refuse it. */
-const calls = {
-  keygen(party, { session, wallet }) {
-    if (creating.has(wallet) || existsSync(fileOf(wallet))) throw new Error('that wallet exists');
-    creating.add(wallet);
-    return party
-      .keygen({ session, curve: 'secp256k1', parties: ['browser', 'server'], save: saveAs(wallet) })
-      .finally(() => creating.delete(wallet));
-  },
-
-  // The second share protects something only if the server reads what it signs, and hashes it itself.
-  sign(party, { session, wallet, transaction }) {
-    const {
-      type,
-      chainId,
-      to,
-      data,
-      value = 0n,
-      gas = 0n,
-      maxFeePerGas = 0n,
-    } = parseTransaction(transaction);
-    const isPayment = type === 'eip1559' && chainId === 31337 && to && !data;
-    if (!isPayment || value + gas * maxFeePerGas > parseEther('1'))
-      throw new Error('it signs only plain payments on the local chain, of at most 1 ETH with their fee');
-    return party.sign({ session, share: load(wallet), digest: keccak256(transaction, 'bytes') });
-  },
-
-  refresh: (party, { session, wallet }) =>
-    party.refresh({ session, share: load(wallet), save: saveAs(wallet) }),
-};
-
+/** Each connection has a thread, because its party computes for seconds, and nobody else should wait. */
 function serve(socket) {
-  const transport = {
-    send: (_to, message) => socket.send(message),
-    subscribe(receive) {
-      const listener = (data, isBinary) => isBinary && receive('browser', data);
-      socket.on('message', listener);
-      return () => socket.off('message', listener);
-    },
-  };
-  const party = createParty({ self: 'server', transport });
-  socket.on('close', () => party.close());
-  socket.on('error', (error) => console.error(error.message));
+  const thread = new Worker(new URL('./server-party.js', import.meta.url));
+  const ended = new Promise((resolve) => thread.on('exit', () => resolve([{}])));
+  thread.on('message', (message) => socket.send(message));
+  thread.on('exit', () => socket.close());
+  socket.on('close', () => thread.terminate());
+  for (const side of [thread, socket]) side.on('error', (error) => console.error(error.message));
+
+  /** Resolves when the thread has answered or ended. Until then it may still save. */
+  async function ask(request) {
+    const { port1, port2 } = new MessageChannel();
+    thread.postMessage({ request, port: port2 }, [port2]);
+    const [answer] = await Promise.race([once(port1, 'message'), ended]);
+    port1.close();
+    return answer;
+  }
+
   socket.on('message', async (data, isBinary) => {
-    if (isBinary) return;
+    if (isBinary) return thread.postMessage(data);
     let request;
     try {
       request = JSON.parse(data);
-      if (!Object.hasOwn(calls, request.call)) throw new Error('there is no such call');
-      await calls[request.call](party, request);
-      console.log(`${request.call}: done`);
+      const { call, session, wallet } = request;
+      if (typeof wallet !== 'string' || !/^[0-9a-f-]{36}$/.test(wallet))
+        throw new Error('that is not the id of a wallet');
+      if (call === 'sign') request.digest = digestOf(request.transaction);
+      const { result, error } = await (SAVING_CALLS.includes(call)
+        ? inTurn(wallet, () => ask(request))
+        : ask(request));
+      // A page of version 0.6 takes any answer for a refusal.
+      if (result || error) socket.send(JSON.stringify({ session, result, error }));
     } catch (error) {
-      console.error(`failed: ${error.message}`);
-      // The library tells the peer of its own errors, and keeps their details on this machine.
-      if (error.name !== 'MpcError')
-        socket.send(JSON.stringify({ session: request?.session, error: error.message }));
+      socket.send(JSON.stringify({ session: request?.session, error: error.message }));
     }
   });
 }
@@ -106,7 +85,9 @@ function startAnvil() {
 }
 
 // The transport must be authenticated and confidential. Here a token and the loopback interface see to that.
-// A real server needs its users' login, and wss://.
+// A real server needs wss:// and its users' login. It checks that a wallet belongs to the user, and limits
+// each user's connections and requests. Before a recovery it ends the lost device's login: until the
+// recovery has settled a thief can pay, and at any time they can hold up the wallet's refreshes.
 mkdirSync('state', { recursive: true, mode: 0o700 });
 if (!existsSync('state/token')) writeFileSync('state/token', randomUUID(), { mode: 0o600 });
 const token = readFileSync('state/token', 'utf8');

@@ -1,16 +1,17 @@
 /** `ecdsa-mpc/protocol` in Chromium beside Node.js, and the size of its bundle. */
 import { execFileSync } from 'node:child_process';
-import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { chromium } from 'playwright-core';
+import { bundle } from '#test/support/programs/bundle.js';
 import { CHROMIUM } from '#test/support/programs/chromium.js';
 import { duration, middle, printTable, QUICK, ROOT, rounded } from './measure.js';
 
 const RUNS = QUICK ? 1 : 7;
 const [WARM_UP, LATER] = QUICK ? [1, 1] : [10, 50];
 const STEPS = fileURLToPath(new URL('library-steps.js', import.meta.url));
+const EXAMPLE = join(ROOT, 'examples/wallet');
 
 /** The CPU times of a key with its first signature, and of a later signature. */
 type Times = readonly [first: number, later: number];
@@ -27,13 +28,14 @@ const MEASURE = `(async () => {
   return [first, ((await cpu()) - warm) / ${LATER}];
 })()`;
 
-/** Bundles and minifies `entry` with the example's Vite. Its exports become the global `bundled`. */
-async function bundle(entry: string): Promise<string> {
-  execFileSync('sh', [join(ROOT, 'scripts/wallet.sh')], { stdio: 'inherit' });
-  const { build } = await import(createRequire(join(ROOT, 'examples/wallet/')).resolve('vite'));
-  const lib = { entry, name: 'bundled', formats: ['iife'] };
-  const [{ output }] = await build({ configFile: false, logLevel: 'error', build: { write: false, lib } });
-  return output[0].code;
+async function printSizes(): Promise<void> {
+  const rows: string[][] = [];
+  for (const [what, names] of Object.entries({ '`createParty` only': '{ createParty }', everything: '*' })) {
+    const code = await bundle(EXAMPLE, join(ROOT, 'dist/library/protocol/protocol.js'), names);
+    const sizes = [Buffer.byteLength(code), gzipSync(code).length];
+    rows.push([what, ...sizes.map((size) => `${Math.ceil(size / 1000)} kB`)]);
+  }
+  printTable('The library: size of the bundle', ['a page imports', 'minified', 'zipped'], rows);
 }
 
 function inNode(curve: string): Times {
@@ -46,7 +48,8 @@ function inNode(curve: string): Times {
 }
 
 export async function benchLibrary(): Promise<void> {
-  const script = await bundle(STEPS);
+  execFileSync('sh', [join(ROOT, 'scripts/wallet.sh')], { stdio: 'inherit' });
+  const script = await bundle(EXAMPLE, STEPS);
   const browser = await chromium.launch({
     executablePath: CHROMIUM!,
     chromiumSandbox: process.getuid?.() !== 0,
@@ -82,9 +85,5 @@ export async function benchLibrary(): Promise<void> {
   }
   const title = `The library: CPU of both parties of a 2-of-2 key, in Chromium ${browser.version()}`;
   printTable(title, ['curve', 'work', 'Node.js, `openssl`', 'Chromium', 'ratio'], rows);
-  const library = await bundle(join(ROOT, 'dist/library/protocol/protocol.js'));
-  const [plain, zipped] = [Buffer.byteLength(library), gzipSync(library).length].map((size) =>
-    Math.ceil(size / 1000),
-  );
-  console.log(`\nThe bundle has ${plain} kB, and ${zipped} kB zipped.`);
+  await printSizes();
 }

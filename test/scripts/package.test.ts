@@ -95,7 +95,7 @@ test('the release tarball installs offline without scripts, and its demo leaves 
 });
 
 test(
-  'the wallet example creates a key, pays, refreshes, and keeps both shares over a restart',
+  'the wallet example in the release tarball creates a key, backs it up, and pays',
   { skip: NO_BROWSER },
   (t) => tryWallet(t, join(folder, file)),
 );

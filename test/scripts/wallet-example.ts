@@ -1,16 +1,12 @@
-/**
- * Runs examples/wallet as a user of the package does: from the release tarball, with Vite's defaults, in
- * Chromium, and on anvil.
- */
+/** Installs and runs examples/wallet as a user does: with Vite's defaults, in Chromium, and on anvil. */
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { cpSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { TestContext } from 'node:test';
-import { gzipSync } from 'node:zlib';
 import type { Page } from 'playwright-core';
 import { freePort } from '../support/network/ports.js';
 import { REPOSITORY } from '../support/processes/command.js';
@@ -19,20 +15,30 @@ import { foundryProgram } from '../support/programs/installed.js';
 import { NPM_ENVIRONMENT } from '../support/programs/npm.js';
 import { TORTURE } from '../support/torture.js';
 
+function run(cwd: string, program: string, ...args: string[]): void {
+  execFileSync(program, args, { cwd, env: NPM_ENVIRONMENT, stdio: ['ignore', 'ignore', 'inherit'] });
+}
+
+function npm(example: string, ...args: string[]): void {
+  cpSync(join(REPOSITORY, 'examples/wallet/package-lock.json'), join(example, 'package-lock.json'));
+  run(example, 'npm', ...args, '--ignore-scripts', '--prefer-offline', '--no-audit', '--loglevel=error');
+}
+
+/** Installs all packages of a copy of the example, except for ecdsa-mpc. */
+export function installPackages(example: string): void {
+  // npm is slow to write the thousands of files of viem, so it installs only the rest.
+  npm(example, 'uninstall', 'viem');
+  symlinkSync(join(REPOSITORY, 'node_modules/viem'), join(example, 'node_modules/viem'));
+}
+
 /** Unpacks the example from the tarball, and installs the tarball for it. Returns the example's folder. */
 function install(folder: string, tarball: string): string {
-  const run = (cwd: string, program: string, ...args: string[]) =>
-    execFileSync(program, args, { cwd, env: NPM_ENVIRONMENT, stdio: ['ignore', 'ignore', 'inherit'] });
   run(folder, 'tar', '-xzf', tarball, '--strip-components=2', 'package/examples/wallet');
   const example = join(folder, 'wallet');
-  cpSync(join(REPOSITORY, 'examples/wallet/package-lock.json'), join(example, 'package-lock.json'));
-  const flags = ['--ignore-scripts', '--prefer-offline', '--no-audit', '--loglevel=error'];
-  if (TORTURE) run(example, 'npm', 'install', tarball, ...flags);
+  if (TORTURE) npm(example, 'install', tarball);
   else {
-    // npm is slow to write the thousands of files of viem and the tarball, so it installs only the rest.
-    run(example, 'npm', 'uninstall', 'viem', ...flags);
+    installPackages(example);
     const modules = join(example, 'node_modules');
-    symlinkSync(join(REPOSITORY, 'node_modules/viem'), join(modules, 'viem'));
     run(modules, 'tar', '-xzf', tarball);
     renameSync(join(modules, 'package'), join(modules, 'ecdsa-mpc'));
   }
@@ -40,7 +46,7 @@ function install(folder: string, tarball: string): string {
 }
 
 /** Runs `npm start`. Returns the link that it prints, and a function that stops it as Ctrl-C does. */
-async function startExample(cwd: string, port: number) {
+export async function startExample(cwd: string, port: number) {
   const env = {
     ...process.env,
     PORT: `${port}`,
@@ -66,16 +72,17 @@ async function startExample(cwd: string, port: number) {
 }
 
 /** Waits until the page is no longer at work, and returns its status. */
-async function statusOf(page: Page): Promise<string> {
+export async function statusOf(page: Page): Promise<string> {
   await page.locator('fieldset:not([disabled])').waitFor({ state: 'attached' });
   return (await page.getByRole('status').textContent()) ?? '';
 }
 
-async function press(page: Page, name: string): Promise<string> {
+export async function press(page: Page, name: string): Promise<string> {
   await page.getByRole('button', { name }).click();
   return await statusOf(page);
 }
 
+/** Runs the example from the release tarball. wallet-example.test.ts tests what it does. */
 export async function tryWallet(t: TestContext, tarball: string): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-wallet-'));
   let server: Awaited<ReturnType<typeof startExample>> | undefined;
@@ -83,49 +90,13 @@ export async function tryWallet(t: TestContext, tarball: string): Promise<void> 
     await server?.stop();
     rmSync(folder, { recursive: true });
   });
-  const example = install(folder, tarball);
-  const port = await freePort();
-  server = await startExample(example, port);
-
-  const assets = join(example, 'dist/assets');
-  const worker = readFileSync(join(assets, readdirSync(assets).find((name) => name.startsWith('worker'))!));
-  assert.ok(gzipSync(worker).length <= 180_000);
-  assert.doesNotMatch(worker.toString(), /['"`]node:|vite-browser-external|SharedArrayBuffer\(/);
-
+  server = await startExample(install(folder, tarball), await freePort());
   const faults: string[] = [];
   const page = await newPage(await newBrowser(), faults);
   await page.goto(server.link);
   await statusOf(page);
-  assert.match(await press(page, 'Create a key'), /^The key is ready/);
-  assert.equal(page.workers().length, 1);
-  const address = await page.locator('#address').textContent();
-  assert.match(await press(page, 'Pay'), /^Paid in block 1: 0x/);
-  assert.match((await page.locator('#balance').textContent())!, /^9\.899\d+ ETH$/);
-
-  const share = (): Buffer => {
-    const names = readdirSync(join(example, 'state')).filter((name) => name !== 'token');
-    assert.equal(names.length, 1);
-    return readFileSync(join(example, 'state', names[0]!));
-  };
-  const old = share();
-  assert.match(await press(page, 'Refresh the shares'), /^Both shares are new/);
-  assert.notDeepEqual(share(), old);
-
-  // The fee counts towards the limit.
-  await page.getByLabel('Amount in ETH').fill('1');
-  assert.match(await press(page, 'Pay'), /^Failed: the server refuses: it signs only .* at most 1 ETH/);
-  await page.getByLabel('To', { exact: true }).fill(' ');
-  assert.match(await press(page, 'Pay'), /^Failed: Address "" is invalid/);
-
-  await server.stop();
-  server = await startExample(example, port);
-  await page.reload();
-  await statusOf(page);
-  assert.equal(await page.locator('#address').textContent(), address);
+  await press(page, 'Create a key');
+  assert.match(await press(page, 'I have written it down'), /^The wallet is ready/);
   assert.match(await press(page, 'Pay'), /^Paid in block 1: 0x/);
   assert.deepEqual(faults, []);
-
-  const stranger = await newPage(await newBrowser(), []);
-  await stranger.goto(server.link.replace(/#.*/, '#guess'));
-  assert.match(await statusOf(stranger), /^Failed: no connection/);
 }
