@@ -100,7 +100,7 @@ for (const [compiler, args, output] of SETTINGS.slice(0, either(1, SETTINGS.leng
   });
 
 const IN_A_PAGE = `
-import { createParty, MpcError, type Transport } from 'ecdsa-mpc/protocol';
+import { createBackup, createParty, createRecoveryKey, MpcError, recoveryPublicKey, type Transport } from 'ecdsa-mpc/protocol';
 declare const socket: WebSocket;
 const transport: Transport = {
   send: (_to, message) => socket.send(message),
@@ -108,7 +108,8 @@ const transport: Transport = {
 };
 const party = createParty({ self: 'browser', transport });
 const { compact } = await party.sign({ session: '1', share: new Uint8Array(), digest: new Uint8Array(32) });
-export const used = [new Blob([compact]), MpcError];
+const backup = await createBackup({ share: new Uint8Array(), recoveryPublicKey: recoveryPublicKey(createRecoveryKey()) });
+export const used = [new Blob([compact, backup]), MpcError];
 `;
 
 test("a page's program compiles against the library, without the types of Node.js", async (context) => {

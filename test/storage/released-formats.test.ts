@@ -11,6 +11,10 @@ import { bundleSchema } from '#src/certificates/bundle.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { storedChange } from '#src/daemon/approvals/stored-changes.js';
 import { reportsSchema } from '#src/daemon/limits/stored-reports.js';
+import {
+  contentSchema,
+  BACKUP_VERSION as LIBRARY_BACKUP_VERSION,
+} from '#src/library/protocol/backup-format.js';
 import { lossesSchema } from '#src/party/backups/losses.js';
 import { backupManifestSchema } from '#src/party/backups/manifest-file.js';
 import { noteSchema } from '#src/party/batch-operations/unfinished.js';
@@ -45,6 +49,7 @@ for (const [name, version, schema] of [
   ['approval-policy-change', storedChange.shape.version.value, storedChange],
   ['freezes', freezesSchema.shape.version.value, freezesSchema],
   ['history', HISTORY_VERSION, anyLineSchema],
+  ['library-backup', LIBRARY_BACKUP_VERSION, contentSchema()],
   ['lock', LOCK_VERSION, holderSchema],
   ['losses', lossesSchema.shape.version.value, lossesSchema],
   ['unfinished-lot', noteSchema.shape.version.value, noteSchema],

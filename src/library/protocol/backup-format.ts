@@ -31,8 +31,7 @@ const MAX_BYTES = 1_048_576;
  */
 export function contentSchema() {
   const cut = cutOf('hpke-p256');
-  const isAscending = (closed: Uint8Array): boolean =>
-    closed.every((j, k) => j < cut.instances && (k === 0 || j > closed[k - 1]!));
+  const isAscending = (closed: Uint8Array): boolean => closed.every((j, k) => k === 0 || j > closed[k - 1]!);
   const ciphertext = z.strictObject({
     salt: bytesField(SALT_BYTES),
     closed: bytesField(cut.closed).refine(isAscending, 'not ascending'),

@@ -35,7 +35,7 @@ const made = new Map<string, Entry['ciphertext']>();
 const verified = new Map<string, boolean>();
 
 /** Returns the cached result for `key`, or computes it. The entry that was used longest ago makes room. */
-function cached<T>(cache: Map<string, T>, key: string, compute: () => T): T {
+export function cached<T>(cache: Map<string, T>, key: string, compute: () => T): T {
   const value = cache.get(key) ?? compute();
   cache.delete(key);
   cache.set(key, value);
@@ -82,10 +82,9 @@ export class Proofs {
   /** Whether the recovery key opens the entry to the party's share. */
   isRecoverable(sharing: Sharing, entry: Entry): boolean {
     const statement = this.#statementOf(sharing);
-    return cached(verified, keyOf(statement, encode(entry.ciphertext)), () => {
-      const ciphertext = ciphertextOf(entry);
-      return ciphertext.rows.every(({ z }) => z < sharing.curve.q) && verify(statement, ciphertext);
-    });
+    return cached(verified, keyOf(statement, encode(entry.ciphertext)), () =>
+      verify(statement, ciphertextOf(entry)),
+    );
   }
 
   open(sharing: Sharing, entry: Entry, key: RecipientPrivateKey): Secret | undefined {

@@ -1,5 +1,5 @@
 /** Creates, verifies and opens backups of shares (docs/security/protocol.md §10, the library). */
-import { equalBytes, toHex } from '../../core/bytes.js';
+import { bytesToBigint, equalBytes, toHex } from '../../core/bytes.js';
 import { decodeAs, encode } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { policyBytes } from '../../crypto/access/policy.js';
@@ -156,6 +156,9 @@ async function signedSharings({ self, pending, sharings: entries }: Content, rec
   const sharings = await inTurns(entries, ({ record }: Entry) => orDamaged(() => sharingOfRecord(record)));
   if (!sharings.every(({ curve, parties }) => isEcdsa(curve.name) && parties.includes(self)))
     throw damaged(`it has a sharing that is not an ECDSA key of ${self}`);
+  const isReduced = ({ ciphertext }: Entry, k: number): boolean =>
+    ciphertext.rows.every(({ z }) => bytesToBigint(z) < sharings[k]!.curve.q);
+  if (!entries.every(isReduced)) throw damaged('a number in a proof is out of range');
   const proofs = new Proofs({ self, pending, recipient, sharings });
   await inTurns(entries, (entry, k) => {
     if (!proofs.isSigned(sharings[k]!, entry)) throw wrongProof();

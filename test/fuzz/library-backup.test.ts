@@ -1,0 +1,52 @@
+/** Fuzzes the library's backups. Each changed one is refused with `BACKUP`, or opens to the original share. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { concatBytes, equalBytes } from '#src/core/bytes.js';
+import { decode, encode, type PlainData } from '#src/core/codec.js';
+import { recoverShare, verifyBackup } from '#src/library/protocol/protocol.js';
+import { anythingFor, cases, plainData, refusalWith, spoiled, spoiledData } from '../support/input/fuzz.js';
+import { bodyOf, HEAD_BYTES, RELEASED_BACKUPS, withChecksum } from '../support/protocol/library-backups.js';
+
+const isRefusal = refusalWith('BACKUP');
+const refused = (error: unknown): undefined => {
+  if (!isRefusal(error)) throw error;
+};
+
+function encodeOrNothing(plain: PlainData): Uint8Array {
+  try {
+    return encode(plain);
+  } catch {
+    return new Uint8Array();
+  }
+}
+
+for (const { what, backup: honest, recoveryKey, recoveryPublicKey, alice, bob } of RELEASED_BACKUPS)
+  test(`a mutated backup is refused, or opens to its share: ${what}`, async () => {
+    const body = bodyOf(honest);
+    const content = decode(body.subarray(HEAD_BYTES), body.length) as { sharings: { record: Uint8Array }[] };
+    const [first, ...others] = content.sharings;
+    const framed = (plain: PlainData): Uint8Array =>
+      withChecksum(concatBytes(body.subarray(0, HEAD_BYTES), encodeOrNothing(plain)));
+    const withRecord = (record: Uint8Array): Uint8Array =>
+      framed({ ...content, sharings: [{ ...first, record }, ...others] });
+    const backups = fc.oneof(
+      anythingFor(fc.constant(honest)),
+      anythingFor(fc.constant(body)).map(withChecksum),
+      spoiledData<PlainData>(fc.constant(content), plainData).map(framed),
+      // The record is short, so few of the mutations above hit it.
+      spoiled(fc.constant(first!.record)).map(withRecord),
+      spoiledData(fc.constant(decode(first!.record, 1000)), plainData)
+        .map(encodeOrNothing)
+        .map(withRecord),
+    );
+    await fc.assert(
+      fc.asyncProperty(backups, async (backup) => {
+        const share = await recoverShare({ backup, recoveryKey }).catch(refused);
+        if (share) assert.deepEqual(share, alice);
+        const verifying = verifyBackup({ backup, party: 'alice', share: bob, recoveryPublicKey });
+        assert.equal(await verifying.then(() => true, refused), equalBytes(backup, honest) || undefined);
+      }),
+      cases(100),
+    );
+  });
