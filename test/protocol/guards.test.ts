@@ -10,7 +10,7 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { securityLevel } from '#src/crypto/math/params.js';
 import { proofContext } from '#src/crypto/zk/context.js';
 import { agreeOnSharing, agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
-import { derivePrivateKey } from '#src/protocol/backup/hpke.js';
+import { derivePrivateKey, isPrivateKey } from '#src/protocol/backup/hpke.js';
 import { challenge } from '#src/protocol/backup/pve.js';
 import {
   oaepEncode,
@@ -294,6 +294,10 @@ test('HPKE derives a second candidate if the first is not below the order', () =
   // The first candidate begins with ffffffffc6.
   using key = derivePrivateKey(fromHex('68706b652d656467652d703235362d72656a656374696f6e00000001c6be4ce7')!);
   assert.equal(toHex(key.bytes), 'd9cbff7adaa1c604a2e4fcfb762c9e1c5ed7d2e33b15fcad4c6c3f23a9637325');
+});
+
+test('0 is not a private key of HPKE', () => {
+  assert.ok(!isPrivateKey(new Uint8Array(32)));
 });
 
 test('OAEP refuses a short seed and a long message', () => {
