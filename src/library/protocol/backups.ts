@@ -1,9 +1,11 @@
 /** Creates, verifies and opens backups of shares (docs/security/protocol.md §10, the library). */
-import { bytesToBigint, equalBytes, toHex } from '../../core/bytes.js';
+import { bytesToBigint, equalBytes, Secret, toHex } from '../../core/bytes.js';
 import { decodeAs, encode } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { policyBytes } from '../../crypto/access/policy.js';
+import { SCALAR_BYTES } from '../../crypto/curve/curve.js';
 import { isEcdsa } from '../../crypto/curve/names.js';
+import { derivePrivateKey } from '../../protocol/backup/hpke.js';
 import { pointOf } from '../../protocol/backup/hpke-recipient.js';
 import type { Recipient } from '../../protocol/backup/recipient.js';
 import { type KeyShare, makeKeyShare, type Sharing } from '../../protocol/key-share.js';
@@ -19,6 +21,17 @@ import type { Key } from './types.js';
 
 /** The milliseconds of work after which the event loop gets a turn. */
 const TURN_MS = 20;
+
+/** Creates the private key that opens backups: a scalar of P-256, in 32 bytes. */
+export function createRecoveryKey(): Key['share'] {
+  using seed = Secret.random(SCALAR_BYTES);
+  using key = derivePrivateKey(seed.bytes);
+  return new Uint8Array(key.bytes);
+}
+
+/** The public key of `recoveryKey`, in the 65 bytes of SEC 1's uncompressed encoding. */
+export const recoveryPublicKey = (recoveryKey: Uint8Array): Key['publicKey'] =>
+  new Uint8Array(pointOf(readRecoveryKey(recoveryKey).recipient.encoded));
 
 /**
  * Encrypts a share to a recovery key, with a proof that the other holders can verify. Call it inside `save`,

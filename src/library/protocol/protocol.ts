@@ -11,10 +11,9 @@ import type { Party, PartyOptions } from './types.js';
 
 export { MpcError } from '../../core/errors.js';
 export type * from './backup-types.js';
-export { createBackup, recoverShare, verifyBackup } from './backups.js';
+export { createBackup, createRecoveryKey, recoverShare, recoveryPublicKey, verifyBackup } from './backups.js';
 export { memoryTransports } from './memory-transports.js';
 export { exportKey, isSettled, xpub } from './offline.js';
-export { createRecoveryKey, recoveryPublicKey } from './recovery-key.js';
 export type * from './types.js';
 
 /** Jobs run in the calling thread. A page moves the whole party into a Web Worker. */

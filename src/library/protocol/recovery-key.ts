@@ -1,28 +1,11 @@
-/** The recovery keys of the library's backups: P-256 keys as raw bytes. Invalid ones throw `USAGE`. */
+/** Reads the recovery keys of the library's backups: P-256 keys as raw bytes. Invalid ones throw `USAGE`. */
 import { concatBytes, equalBytes, Secret } from '../../core/bytes.js';
 import { curveByName, POINT_BYTES, type Point, SCALAR_BYTES } from '../../crypto/curve/curve.js';
 import { ecdhKey } from '../../crypto/curve/ecdh.js';
-import { derivePrivateKey, isPrivateKey, NENC } from '../../protocol/backup/hpke.js';
-import {
-  decryptHpke,
-  hpkeRecipient,
-  P256_SPKI_PREFIX,
-  pointOf,
-} from '../../protocol/backup/hpke-recipient.js';
+import { isPrivateKey, NENC } from '../../protocol/backup/hpke.js';
+import { decryptHpke, hpkeRecipient, P256_SPKI_PREFIX } from '../../protocol/backup/hpke-recipient.js';
 import type { RecipientPrivateKey, RecoveryKeyRecipient } from '../../protocol/backup/recipient.js';
 import { checkArgument, isBytes } from '../arguments.js';
-import type { Key } from './types.js';
-
-/** Creates the private key that opens backups: a scalar of P-256, in 32 bytes. */
-export function createRecoveryKey(): Key['share'] {
-  using seed = Secret.random(SCALAR_BYTES);
-  using key = derivePrivateKey(seed.bytes);
-  return new Uint8Array(key.bytes);
-}
-
-/** The public key of `recoveryKey`, in the 65 bytes of SEC 1's uncompressed encoding. */
-export const recoveryPublicKey = (recoveryKey: Uint8Array): Key['publicKey'] =>
-  new Uint8Array(pointOf(readRecoveryKey(recoveryKey).recipient.encoded));
 
 const recipientOf = (point: Uint8Array): RecoveryKeyRecipient =>
   hpkeRecipient(concatBytes(P256_SPKI_PREFIX, point));
