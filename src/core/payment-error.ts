@@ -51,8 +51,8 @@ const UNPAID = [
   },
 ] as const;
 
-/** The reason of a denial has its remedy, and a mere retry would be denied again. */
-const DENIED_HINT = 'nothing was paid under this id, and it cannot be used again';
+/** The reason of a denial has its remedy. Without that, a retry would be denied again. */
+const DENIED_HINT = 'nothing was paid; once the payment is allowed, repeat it with --retry';
 
 /** Returns `UNDECIDED` if one of the payments is undecided, or else `REJECTED` if one has failed. */
 export function unpaidError(payments: readonly Payment[]): PaymentError | undefined {

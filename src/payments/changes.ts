@@ -76,7 +76,13 @@ export class Changes {
     );
   }
 
-  async #replace(kind: ReplacementKind, name: string, payer: Payer, wishes: FeeWishes): Promise<void> {
+  async #replace(
+    kind: ReplacementKind,
+    name: string,
+    payer: Payer,
+    wishes: FeeWishes,
+    file?: readonly string[],
+  ): Promise<void> {
     const { claims } = this.#parts;
     const { id } = claims.store.get(name)!.order;
     claims.store.setProgress(name, { owner: claims.store.progressOf(name)?.owner ?? payer.owner });
@@ -86,7 +92,7 @@ export class Changes {
         hint: 'cancel it again when they are back',
         culprits: missing,
       });
-    await this.#replacements.ask(name, kind, payer, wishes).catch((cause: unknown) => {
+    await this.#replacements.ask(name, kind, payer, wishes, file).catch((cause: unknown) => {
       const { code, message } = asMpcError(cause);
       if (kind !== 'cancel' || !boundOf(claims.store.get(name))?.stops || code === 'BUG') throw cause;
       const text = `${stoppedText([id], [])}, and it cannot be cancelled on the chain for now: ${message}`;
@@ -130,10 +136,10 @@ export class Changes {
     const states = await this.#lookup.describeAll(names, signal);
     const sent = names.filter((_, at) => states[at]!.state === 'sent' && states[at]!.block === undefined);
     const nonceOf = (name: string): number => boundOf(claims.store.get(name))?.nonce ?? 0;
-    await Promise.all(sent.map((name) => this.#replacements.stop(name)));
+    await Promise.all(sent.map((name) => this.#replacements.stop(name, true)));
     // A mined cancellation would clear the way for the rows behind it, so the last nonce is cancelled first.
     for (const name of sent.sort((a, b) => nonceOf(b) - nonceOf(a)))
-      if (!claims.store.progressOf(name)?.mined) await this.#replace('cancel', name, payer, {});
+      if (!claims.store.progressOf(name)?.mined) await this.#replace('cancel', name, payer, {}, sent);
     const isSigned = (name: string): boolean =>
       claims.store.progressOf(name)?.replacement?.state !== 'waiting';
     await this.#lookup.news(() => sent.every(isSigned), SIGNING_MILLIS, signal);

@@ -265,7 +265,12 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
       };
     const absence = signers && absenceOf(parts, { request: request!, signers: [...signers] }, leader);
     const isUndecided = request !== undefined && !daemon.participant.find(request)?.isApproved;
-    return absence ?? (isUndecided ? APPROVAL : inProgress(`waits until ${leader} has had it signed`));
+    if (absence || isUndecided) return absence || APPROVAL;
+    const reason = `waits until ${leader} has had it signed`;
+    // Only the leader knows what holds up a payment that has no nonce yet.
+    return claim?.reserved === undefined
+      ? { cause, reason: `${reason}: ask there for the cause` }
+      : inProgress(reason);
   };
   const here = ({ state }: Job): Explanation => {
     if (state.is === 'closing') return { cause: causeOf(state)!, reason: `is about to end: ${state.reason}` };

@@ -363,6 +363,10 @@ export async function unlessFailing<T>(
   }
 }
 
+/** Returns the time at which a job expires, unless it has a payment request. */
+export const deadlineOf = ({ service }: PaymentParts, { stored: { since, until } }: Job): number =>
+  until ?? since + service.context.settings.requestTimeoutMillis;
+
 /** Lets a job wait until the monotonic time `until`. */
 export function pause(job: Job, obstacle: Explanation | undefined, until: number): void {
   [job.obstacle, job.pausedUntil, job.isPlaced] = [obstacle, until, true];

@@ -99,15 +99,12 @@ export class Lookup {
     const gap = await this.#catchUp(payer.keys(params)).catch(asMpcError);
     await this.#tracker.files.indexAll();
     const files = this.#parts.indexes.ledger.filesCalled(params.file).flatMap((entries) => {
-      const jobs = groupsOf(
-        entries.flatMap(({ name }) => this.#jobs.get(name) ?? []),
-        ({ stored }) => stored.call,
-      );
-      // A repeated row keeps its first file, so only the jobs of the call show that it is in this one too.
-      const repeated = jobs
-        .flatMap(([job]) => (job!.order.file?.earlier ? this.#jobs.ofCall(job!) : []))
-        .filter(({ order }) => payer.mayChange(order));
-      const names = new Set([...entries, ...repeated].map(({ name }) => name));
+      const own = entries.map(({ name }) => name);
+      const repeated = this.#repeatedBy(own).filter((name) => {
+        const order = this.#orderOf(name);
+        return order !== undefined && payer.mayChange(order);
+      });
+      const names = new Set([...own, ...repeated]);
       const rows = [...names].flatMap((name): [string, Payment][] => {
         const row = briefOf(this.#parts, name, this.#jobs.get(name));
         return row && isSelected({ ...row, path: row.path ?? '' }) ? [[name, row]] : [];
@@ -131,6 +128,19 @@ export class Lookup {
     throw new MpcError('USAGE', `no payments were submitted in a file ${title}`, {
       hint: '`ecdsa-mpc payments ID` names the file of a payment',
     });
+  }
+
+  /**
+   * Returns the rows that a file has repeated, and which keep their first file. Every holder knows its earlier
+   * versions. Rows from elsewhere show only in the jobs of the party that got the call.
+   */
+  #repeatedBy(rows: readonly string[]): string[] {
+    const { earlier, continues = [] } = this.#orderOf(rows[0]!)?.file ?? {};
+    const jobs = earlier ? rows.flatMap((name) => this.#jobs.get(name) ?? []) : [];
+    return [
+      ...continues.flatMap((file) => this.#parts.indexes.ledger.rowsOf(file)),
+      ...groupsOf(jobs, ({ stored }) => stored.call).flatMap(([job]) => this.#jobs.ofCall(job!)),
+    ].map(({ name }) => name);
   }
 
   /** Returns the payment, after asking the holders and the node as far as they could know more. */

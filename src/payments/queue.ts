@@ -15,7 +15,7 @@ import { withAsked } from './asked.js';
 import type { Asking } from './asking.js';
 import { distinct, endWith } from './call-ends.js';
 import { obstacleOf, peerRequests, waitBehind } from './describe.js';
-import { type Job, type Jobs, unlessFailing } from './jobs.js';
+import { deadlineOf, type Job, type Jobs, unlessFailing } from './jobs.js';
 import type { Leading } from './leading.js';
 import { whyPaymentsWait } from './lost-ids.js';
 import type { OpenRequests } from './open-requests.js';
@@ -132,7 +132,7 @@ export class Queue {
     const isPollDue = this.#now >= this.#polledAt + TICK_MILLIS;
     if (isPollDue) this.#polledAt = this.#now;
     const held = whyPaymentsWait(parts, this.#account.key);
-    if (this.#held) for (const job of this.#open()) if (job.obstacle === this.#held) job.obstacle = held;
+    if (this.#held) for (const job of this.#open()) if (job.obstacle === this.#held) this.#hold(job, held);
     this.#held = held;
     // While ids may be lost, a payment may already have been made, so it must not expire.
     if (held === undefined) await this.#signer.readResults(this.#open());
@@ -165,6 +165,15 @@ export class Queue {
     await this.#finishChosen();
   }
 
+  /** The wait for an operator who must confirm a loss of ids does not count towards a payment's expiry. */
+  #hold(job: Job, held: Explanation | undefined): void {
+    const { parts, jobs } = this.#with;
+    const { clock, settings } = parts.service.context;
+    job.obstacle = held;
+    const until = clock.now().getTime() + settings.requestTimeoutMillis;
+    if (held === undefined && until > deadlineOf(parts, job)) jobs.change(job, { until });
+  }
+
   /** Has the holders record the jobs that have got no nonce in this round. See {@link GATHER_MILLIS}. */
   async #place(jobs: readonly Job[]): Promise<void> {
     const { parts, leading } = this.#with;
@@ -191,15 +200,19 @@ export class Queue {
       const order = job.order.call === undefined ? withAsked(parts, job.order) : job.order;
       if (order !== job.order) jobs.change(job, { order });
       jobs.learn(job);
-      const { owner, since, until = since + context.settings.requestTimeoutMillis, state } = job.stored;
-      const { reason } = job.obstacle ?? waitBehind(parts, job.order, job.behind) ?? {};
+      const { owner, state } = job.stored;
+      const obstacle = job.obstacle ?? waitBehind(parts, job.order, job.behind);
       if (owner !== '' && clients.withId(owner) === undefined) {
         // Another party's caller may still want the payment.
         if (state.is === 'watching') jobs.remove(job, '');
         else jobs.move(job, { is: 'failed', cause: 'client-removed', reason: 'its client was removed' });
       } else if (state.is === 'unsigned' && state.grant.asked) asked.push(job);
-      else if ((state.is === 'new' || state.is === 'unsigned') && settled > until && reason !== undefined)
-        jobs.move(job, { is: 'failed', cause: 'expired', reason: `it has expired: it ${reason}` });
+      else if (
+        (state.is === 'new' || state.is === 'unsigned') &&
+        obstacle &&
+        settled > deadlineOf(parts, job)
+      )
+        jobs.move(job, { is: 'failed', cause: 'expired', reason: `it has expired: it ${obstacle.reason}` });
     }
     for (const alike of groupsOf(asked, ({ state }) => requestOf(state)!)) requests.follow(alike);
   }

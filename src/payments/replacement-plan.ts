@@ -130,28 +130,33 @@ async function chooseFees(parts: PaymentParts, sent: Sent, usual: Terms): Promis
 
 /**
  * Returns the requests of a plan. A speed-up takes along the payments of the same request and asset whose
- * fees are too low. Each request must fit the rule's `fee`, so the payments get less headroom if people are
- * then asked less often, or if a limit then has room for more of them.
+ * fees are too low, and a cancellation that needs people those in `file`. Each request must fit the rule's
+ * `fee`, so the payments get less headroom if people are then asked less often, or if a limit then has room
+ * for more of them.
  */
 export async function batchesOf(
   parts: PaymentParts,
   plan: ReplacementPlan,
+  file: readonly string[],
   isBeingReplaced: (name: string) => boolean,
 ): Promise<Batch[]> {
   const { sent, terms, judged } = plan;
   const alone = [{ all: [sent], judged }];
-  if (terms.kind === 'cancel' || judged.denial) return alone;
+  const isCancellation = terms.kind === 'cancel';
+  if (judged.denial || (isCancellation && (judged.needsNobody || file.length < 2))) return alone;
   const isAlike = (each: Sent): boolean =>
     each.order.id !== sent.order.id &&
-    !each.binding.stops &&
     !isBeingReplaced(nameOf(each.order)) &&
     originOf(each.binding) === originOf(sent.binding) &&
     each.order.token === sent.order.token &&
     !each.proven.isCancellation &&
-    isUnderpriced(each, terms.funds.fees);
+    (isCancellation
+      ? file.includes(nameOf(each.order))
+      : !each.binding.stops && isUnderpriced(each, terms.funds.fees));
   const others = (await sentFrom(parts, sent.order, terms.funds.latest)).filter(isAlike);
   if (others.length === 0) return alone;
-  const all = [sent, ...others].slice(0, MAX_ITEMS);
+  // A mined cancellation clears the way for the rows behind it, so the last nonce is cancelled first.
+  const all = [sent, ...(isCancellation ? others.reverse() : others)].slice(0, MAX_ITEMS);
   let best = await batchesAt(parts, plan, all, terms.percent);
   if (terms.percent > LOW_CAP && (rowsIn(best) < all.length || decisionsIn(best) > 1)) {
     const low = await batchesAt(parts, plan, all, LOW_CAP);

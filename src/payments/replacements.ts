@@ -122,8 +122,14 @@ export class Replacements {
     return this.#namesOf(request).length > 0;
   }
 
-  /** Asks for a replacement, unless one of this kind waits already. */
-  async ask(name: string, kind: ReplacementKind, payer: Caller, wishes: FeeWishes): Promise<void> {
+  /** Asks for a replacement, unless one of this kind waits already. `file` is being cancelled with it. */
+  async ask(
+    name: string,
+    kind: ReplacementKind,
+    payer: Caller,
+    wishes: FeeWishes,
+    file: readonly string[] = [],
+  ): Promise<void> {
     const parts = this.#parts;
     using _turn = await this.#lock.enter(parts.service.context.signal);
     const waiting = this.#open.get(name)?.kind;
@@ -136,7 +142,7 @@ export class Replacements {
     if (await this.#delegate(plan, { is: kind, client: payer.client?.name, by: payer.by, ...wishes })) return;
     const batches = payer.peer
       ? [{ all: [sent], judged }]
-      : await batchesOf(parts, plan, (other) => this.#open.has(other));
+      : await batchesOf(parts, plan, file, (other) => this.#open.has(other));
     for (const batch of batches) this.#submit(batch, kind, owner);
   }
 
@@ -154,9 +160,9 @@ export class Replacements {
   }
 
   /** Stops the sending of a payment, and withdraws this party's speed-up of it. See {@link Tracker.stop}. */
-  stop(name: string): Promise<readonly PartyName[]> {
+  stop(name: string, isWithFile?: true): Promise<readonly PartyName[]> {
     if (this.#open.get(name)?.kind === 'speed-up') this.#drop(name, BEING_CANCELLED);
-    return this.#tracker.stop(name);
+    return this.#tracker.stop(name, isWithFile);
   }
 
   /** Asks for a replacement for a peer's caller, if this party has had the payment signed. */
@@ -330,6 +336,7 @@ export class Replacements {
           ...binding,
           transaction: signed,
           stops: undefined,
+          isWithFile: kind === 'cancel' ? binding.isWithFile : undefined,
           request,
           firstRequest: originOf(binding),
           revision: binding.revision + 1,

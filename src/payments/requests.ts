@@ -173,7 +173,7 @@ export interface Failure extends Explanation {
 
 /** Returns undefined if the request was never opened, or if its result has expired. */
 export function failureOf({ service }: PaymentParts, request: string): Failure | undefined {
-  const { end } = service.daemon.durable.find(request) ?? {};
+  const { end, state } = service.daemon.durable.find(request) ?? {};
   const stored = end && errorOf(end);
   if (stored === undefined) return undefined;
   const error =
@@ -187,14 +187,16 @@ export function failureOf({ service }: PaymentParts, request: string): Failure |
   return {
     error,
     refusal,
-    cause: causeOfEnd(refusal, error),
+    cause: causeOfEnd(refusal, error, state === 'expired'),
     reason: error.code === 'UNDECIDED' ? error.message : withHint(error),
   };
 }
 
-function causeOfEnd(refusal: string | undefined, { code }: MpcError): PaymentCause {
-  if (refusal !== undefined) return refusal === 'person' || refusal === 'operator' ? 'rejected' : 'denied';
-  if (code === 'REJECTED') return 'denied';
+function causeOfEnd(refusal: string | undefined, { code }: MpcError, hasExpired: boolean): PaymentCause {
+  if (refusal === 'person' || refusal === 'operator') return 'rejected';
+  // A peer at which the request has expired first reports that as a refusal.
+  if (hasExpired) return 'expired';
+  if (refusal !== undefined || code === 'REJECTED') return 'denied';
   return code === 'TIMEOUT' ? 'expired' : code === 'INTERRUPTED' ? 'withdrawn' : 'error';
 }
 

@@ -14,7 +14,7 @@ import { isDevelopmentNode, transactionCountOf } from '../service/ethereum/chain
 import type { NonceTable } from '../service/ethereum/nonce-table.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
 import { type Funds, fundsFor } from './funds.js';
-import { type Job, type Jobs, pause, unlessFailing } from './jobs.js';
+import { deadlineOf, type Job, type Jobs, pause, unlessFailing } from './jobs.js';
 import { lagOf, leaveNode, minedCountOf } from './lag.js';
 import type { Leading } from './leading.js';
 import type { OpenRequests } from './open-requests.js';
@@ -42,6 +42,8 @@ const REST_OF_FILE: Explanation = {
   cause: 'rest-of-file',
   reason: 'waits until the rest of its file is approved',
 };
+
+const TOO_LATE: Explanation = { cause: 'expired', reason: 'was not signed in time' };
 
 type SigningJob = Job & { readonly state: Extract<State, { is: 'signing' }> };
 const isSigning = (job: Job): job is SigningJob => job.state.is === 'signing';
@@ -184,10 +186,20 @@ export class Signer {
       if (!isDue)
         for (const job of alike)
           [job.obstacle, job.behind] = [isApproved ? REST_OF_FILE : undefined, undefined];
-      return isDue ? alike : [];
+      return isDue ? alike.filter((job) => asked || this.#isInTime(job)) : [];
     });
     for (const job of due) if (!this.#served.has(job)) this.#served.set(job, this.#turns);
     return due.sort((a, b) => this.#served.get(a)! - this.#served.get(b)!);
+  }
+
+  /**
+   * A payment whose time has run out during an outage must not be paid weeks later. It fails only once the
+   * clock is trusted, which takes some minutes after a start, and waits until then.
+   */
+  #isInTime(job: Job): boolean {
+    const isInTime = this.#parts.service.context.clock.now().getTime() <= deadlineOf(this.#parts, job);
+    if (!isInTime) [job.obstacle, job.isPlaced] = [job.obstacle ?? TOO_LATE, true];
+    return isInTime;
   }
 
   /** This party's node must not hold up its peers, so signed transactions are claimed even if it is down. */

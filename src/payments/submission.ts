@@ -9,6 +9,7 @@ import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import { COIN_DECIMALS } from '../content/ethereum/assets.js';
 import { capOf, contentOf } from '../content/ethereum/transfer.js';
 import { fromHex, toHex } from '../core/bytes.js';
+import { groupsOf } from '../core/collections.js';
 import { Semaphore } from '../core/condition.js';
 import { asMpcError, MpcError } from '../core/errors.js';
 import type { Payment } from '../core/payment.js';
@@ -17,6 +18,7 @@ import {
   boundOf,
   chosenOf,
   isSameOrder,
+  MAX_CONTINUED,
   nameOf,
   type Order,
   type PaymentRef,
@@ -292,6 +294,7 @@ export class Submission {
       ...this.#file,
       rows: known.length,
       earlier: known.filter((order) => order && order.file?.id !== this.#file!.id).length,
+      continues: unlessEmpty(this.#earlierVersions(known)),
     };
     for (const [at, params] of this.#params.entries())
       await this.#about(params, async () => {
@@ -344,6 +347,19 @@ export class Submission {
     if (denied?.verdict?.is !== 'deny') return;
     const error = deniedError(denied, denied.verdict.refusal);
     await this.#about(denied.rows[0]!.order, () => Promise.reject(error));
+  }
+
+  /**
+   * Returns the files of which this one repeats rows, and that have its name or no other rows. Sharing a row
+   * is not enough, or withdrawing this file would withdraw a colleague's.
+   */
+  #earlierVersions(known: readonly (Order | undefined)[]): string[] {
+    const { id, name } = this.#file!;
+    const files = known.flatMap((order) => (order?.file && order.file.id !== id ? order.file : []));
+    return groupsOf(files, (file) => file.id)
+      .filter(({ 0: file, length }) => file!.name === name || length === file!.rows - file!.earlier)
+      .map(([file]) => file!.id)
+      .slice(-MAX_CONTINUED);
   }
 
   async #readChain(orders: readonly Order[]): Promise<OnChain> {

@@ -172,7 +172,7 @@ export class Tracker {
    * Keeps all holders from sending the transaction of a chosen claim. That needs no signature, so it works
    * while the key is frozen. Resolves to the holders that a majority lacks. A cancellation is never stopped.
    */
-  async stop(name: string): Promise<readonly PartyName[]> {
+  async stop(name: string, isWithFile?: true): Promise<readonly PartyName[]> {
     const { claims } = this.#parts;
     const known = claims.store.get(name);
     // A stop must have a higher number than the earlier ones, of which this party may have missed some.
@@ -184,7 +184,9 @@ export class Tracker {
       const proven = await claims.prove(claim);
       if (claims.store.get(name) !== claim) continue;
       if (proven?.isCancellation !== false) return [];
-      claims.replace(claim, { ...binding, stops: (binding.stops ?? 0) + 1 });
+      // A payment that was first stopped by itself stays so, and is not retried with its file.
+      const { stops = 0 } = binding;
+      claims.replace(claim, { ...(stops ? binding : { ...binding, isWithFile }), stops: stops + 1 });
       marked = binding.transaction;
       // A holder answers this only after it has stored the stop. The answers may also show a later speed-up.
       const { missing } = await claims.read([claim.order]);

@@ -3,6 +3,7 @@ import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { OrderParams } from '#src/api/payment-schemas.js';
+import { fromHex } from '#src/core/bytes.js';
 import type { Payment, PaymentCause } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { nameOf } from '#src/daemon/claims/claim.js';
@@ -212,14 +213,63 @@ test('a payment that only an absent operator can approve waits for that party', 
   await has(cluster, 'alice', 'rent', 'approval');
 });
 
-test('a file that was sent again with more rows is withdrawn with all of them', async () => {
+test('a file that was sent again with more rows is withdrawn with all of them, at any party', async () => {
   const cluster = await start();
-  for (const count of [2, 3]) {
-    await submit(cluster, 'alice', rowsOf(count, '2'), 'run.csv');
+  const send = async (rows: OrderParams[], file?: string): Promise<Payment[]> => {
+    const payments = await submit(cluster, 'alice', rows, file);
     await cluster.pass(5_000);
-  }
-  const { payments } = await cluster.run('alice', 'cancel-file', { file: 'run.csv' });
-  assert.equal(causesOf(payments), 'withdrawn,withdrawn,withdrawn');
+    return payments;
+  };
+  const withdrawn = async (self: string, file: string): Promise<string[]> => {
+    const { payments } = await cluster.run(self, 'cancel-file', { file });
+    assert.deepEqual(new Set(payments.map(({ cause }) => cause)), new Set(['withdrawn']));
+    return payments.map(({ id }) => id).sort();
+  };
+  // The second version has the same name, and lacks a row. The third has another name.
+  await send(rowsOf(2, '2'), 'run.csv');
+  await send(rowsOf(3, '2').slice(1), 'run.csv');
+  assert.deepEqual(await withdrawn('charlie', 'run.csv'), ['row-0', 'row-1', 'row-2']);
+  await send(rowsOf(2, '2', 'b'), 'b.csv');
+  const added = (await send(rowsOf(3, '2', 'b'), 'b2.csv'))[2]!;
+  assert.deepEqual(await withdrawn('charlie', added.file!.id), ['b-0', 'b-1', 'b-2']);
+
+  // A file that only shares a row with another does not take all of that one with it.
+  await send(rowsOf(2, '2', 'c'), 'c.csv');
+  await send(rowsOf(3, '2', 'c').slice(1), 'd.csv');
+  assert.deepEqual(await withdrawn('alice', 'd.csv'), ['c-1', 'c-2']);
+});
+
+test('sent rows end as withdrawn with their file, unless they were cancelled before, and one request cancels them', async () => {
+  const cluster = await start();
+  const { ledger } = cluster;
+  ledger.isAutomatic = false;
+  const rows = rowsOf(4, '2');
+  cluster.approve((await submit(cluster, 'alice', rows, 'run.csv'))[0]!.request!);
+  for (const { id } of rows) await cluster.reaches('alice', id, 'sent');
+  await cluster.run('alice', 'cancel-payment', { id: 'row-3' });
+  await cluster.passUntil(() => ledger.pool.some(({ to }) => to !== ACME), 'the first cancellation');
+  // Without the signer bob, cancellations need approvers.
+  await cluster.kill('bob');
+  await cluster.pass(5_000);
+  const withdrawing = cluster.run('alice', 'cancel-file', { file: 'run.csv' });
+  await cluster.pass(30_000);
+  const cancellations = (await withdrawing).payments.slice(0, 3).map(({ replacement }) => replacement!);
+  assert.deepEqual(cancellations, Array(3).fill({ ...cancellations[0], kind: 'cancel', state: 'waiting' }));
+  cluster.approve(cancellations[0]!.request!, 'charlie');
+  await cluster.passUntil(() => ledger.pool.every(({ to }) => to !== ACME), 'the cancellations');
+  ledger.mine();
+  ledger.finalise();
+  for (const self of ['alice', 'charlie'])
+    for (const { id } of rows)
+      await has(cluster, self, id, id === 'row-3' ? 'cancelled' : 'withdrawn', 'failed');
+});
+
+test('a party that does not lead a payment points to the one that knows why it waits', async () => {
+  const cluster = await start();
+  cluster.ledger.baseFee *= 1_000n;
+  await cluster.run('alice', 'pay', { payments: [{ ...row('small', '0.5'), maxFee: '0.0001' }] });
+  await has(cluster, 'alice', 'small', 'fees');
+  assert.match((await has(cluster, 'charlie', 'small', 'leader')).reason!, /alice .*: ask there/);
 });
 
 test('a retry needs people at a party that was down, if it is corrected, and after a cancelled retry', async () => {
@@ -343,7 +393,7 @@ test('one command withdraws a file at any party, by its name or its id, and canc
   await cluster.passUntil(() => ledger.pool.every(({ to }) => to !== ACME), 'the cancellation');
   ledger.mine();
   ledger.finalise();
-  await has(cluster, 'charlie', 'large', 'cancelled', 'failed');
+  await has(cluster, 'charlie', 'large', 'withdrawn', 'failed');
 });
 
 test('with feesPerFile, fees cut a call only if 125% of the base fee does not fit, and a cut names the field', async () => {
@@ -490,16 +540,20 @@ test('a payment that has expired unsigned says so, also if all daemons were down
     cluster.ledger.baseFee *= 1_000n;
     cluster.approve(request!);
     await has(cluster, 'alice', 'approved', 'fees');
+    await cluster.run('alice', 'pay', { payments: [{ ...row('automatic', '0.5'), maxFee: '0.0001' }] });
+    await has(cluster, 'alice', 'automatic', 'fees');
     for (const self of PARTIES) await cluster.kill(self);
     cluster.clock.pass(days * DAY);
     cluster.ledger.baseFee /= 1_000n;
-    for (const self of PARTIES) await cluster.up(self);
+    for (const self of PARTIES.toReversed()) await cluster.up(self);
     for (const id of ['approved', 'large'])
       assert.match(
         (await has(cluster, 'bob', id, 'expired', 'failed')).reason!,
         /has expired before all its payments could be paid$/,
       );
     assert.match((await cluster.reaches('bob', 'token', 'failed')).reason!, /has expired/);
+    assert.match((await has(cluster, 'bob', 'automatic', 'expired', 'failed')).reason!, /not signed in time/);
+    assert.deepEqual(cluster.ledger.offered, []);
     for (const self of PARTIES) {
       const { requests } = await cluster.run(self, 'history', {});
       assert.deepEqual(
@@ -509,6 +563,19 @@ test('a payment that has expired unsigned says so, also if all daemons were down
       assert.doesNotMatch(JSON.stringify(requests), /no connection|did not approve/);
     }
   }
+});
+
+test('a request that has expired at its signer first is not taken for a denial', async () => {
+  const cluster = await start();
+  const { request } = await cluster.pay('alice', 'invoice', '5');
+  await cluster.pass(1_000);
+  for (const peer of ['bob', 'charlie'])
+    cluster.daemons.at(peer).context.post('alice', 'withdrawn', {
+      id: fromHex(request!)!,
+      end: 'expired',
+      reason: 'it had expired',
+    });
+  await has(cluster, 'alice', 'invoice', 'expired', 'failed');
 });
 
 test("the sentences of earlier versions get their cause, whatever people's own words say", () => {

@@ -124,10 +124,10 @@ export const cancel = (id: string, options: PaymentsOptions, context: CommandCon
       throw new MpcError('USAGE', `it is too late to cancel payment ${quotedId(id)}: it is ${payment.state}`);
   });
 
-function withdrawalTitleOf({ state, cause }: Payment): string {
+function withdrawalTitleOf({ state, cause, replacement }: Payment): string {
   const titles: Readonly<Record<PaymentState, string>> = {
     waiting: 'Not withdrawn yet, and may still be paid',
-    sent: 'Already sent, and may still be paid',
+    sent: `Already sent, and may still be paid${replacement?.state === 'waiting' ? ' until the cancellation is approved and signed' : ''}`,
     paid: 'Already paid',
     failed:
       cause === 'withdrawn' ? 'Withdrawn' : cause === 'cancelled' ? 'Cancelled' : 'Failed for another reason',

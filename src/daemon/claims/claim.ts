@@ -17,6 +17,7 @@ const hashField = z.string().regex(/^0x[0-9a-f]{64}$/);
 export const MAX_REASON = 1_000;
 export const MAX_EARLIER = 16;
 export const MAX_APPROVERS = 32;
+export const MAX_CONTINUED = 16;
 
 const address = z.string().regex(/^0x[0-9a-f]{40}$/);
 const rowField = z.int().min(0).max(MAX_ROWS);
@@ -64,9 +65,17 @@ export const orderSchema = paymentRefSchema.extend({
     .string()
     .regex(/^[0-9a-f]{16}$/)
     .optional(),
-  /** Of its `rows`, the `earlier` ones had been submitted in another way, and do not have this file's id. */
   file: z
-    .strictObject({ id: keyHexField, name: fileNameField, row: rowField, rows: rowField, earlier: rowField })
+    .strictObject({
+      id: keyHexField,
+      name: fileNameField,
+      row: rowField,
+      rows: rowField,
+      /** So many of its `rows` had been submitted in another way, and do not have this file's id. */
+      earlier: rowField,
+      /** The ids of its earlier versions, which are withdrawn with it. */
+      continues: z.array(keyHexField).max(MAX_CONTINUED).optional(),
+    })
     .optional(),
 });
 export type Order = Readonly<z.output<typeof orderSchema>>;
@@ -92,6 +101,8 @@ const nonceBindingSchema = z.strictObject({
   earlier: z.array(hashField).max(MAX_EARLIER),
   /** How often the transaction was stopped. While this is set, no party may send it. */
   stops: z.int().min(1).optional(),
+  /** Set if the payment was stopped together with its file, and has not been sped up since. */
+  isWithFile: z.literal(true).optional(),
   /** Set if another payment may be bound to the same nonce. The chain then decides. */
   isContested: z.literal(true).optional(),
   /**

@@ -13,6 +13,7 @@ import type { PaymentCause } from '../../core/payment.js';
 import { legible } from '../../core/untrusted.js';
 import type { ApprovalRequest } from '../../daemon/approvals/approval-request.js';
 import type { RequestEnd } from '../../daemon/requests/ends.js';
+import { expiryOf } from '../../daemon/requests/open-request.js';
 import { type EndState, NO_RECORD } from '../../daemon/requests/states.js';
 import { voidedApprovalsOf } from '../../service/approvals/voided-by-change.js';
 import { findRequest, wouldWaitForUnfreeze } from '../../service/open-requests.js';
@@ -134,6 +135,10 @@ export class ReportedRequests {
     const voided = this.#initiators.has(request.id) ? this.#voidedOf(request.id) : [];
     const known = voided.length === 0 ? undefined : this.#entryOf(request.id)?.voided;
     if (known === undefined || voided.every((each) => known.includes(each))) return;
+    // After a long outage, the approvals have expired together with their request.
+    const { context, daemon } = this.#source;
+    const open = findRequest(daemon, context.self, request.id)?.request;
+    if (open && context.clock.now().getTime() >= expiryOf(open, context)) return;
     const details = waitingEvent(this.#source, request);
     this.#remember(details, { voided });
     this.#options.announce(details, [], request);
