@@ -34,8 +34,8 @@ export function explained(error: MpcError, peers: readonly PartyName[]): MpcErro
   // A peer's word on its shares is no reason to name anybody.
   if (code === 'DISAGREEMENT') {
     const hint =
-      'make the same call at every party, with the share that was saved last; path, settle, reshare and ' +
-      'importKey need version 0.7 at all of them';
+      'make the same call at every party, with the share that was saved last, since a refresh revokes older ' +
+      'ones; path, settle, reshare and importKey need version 0.7';
     return new MpcError(code, message, { hint });
   }
   return error;

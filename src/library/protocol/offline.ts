@@ -10,7 +10,7 @@ import type { ExportedKey } from './types.js';
 
 /**
  * Whether a share has only one sharing, which all holders have confirmed. If not, a call was cut off, and
- * older shares of the other holders may still sign with it.
+ * older shares of the other holders may still sign with it. Their own shares may be unsettled in any case.
  */
 export function isSettled(share: Uint8Array): boolean {
   using held = readShare(share);

@@ -25,8 +25,8 @@ export interface PartyOptions {
 
 export interface CallOptions {
   /**
-   * An id that all participants give to this call, and to no other: up to 100 printable ASCII characters. It
-   * only routes messages.
+   * An id that all participants give to this call, and to no other with any of these peers: up to 100
+   * printable ASCII characters. It only routes messages.
    */
   readonly session: string;
   /** Ends the call with `INTERRUPTED`, or with `TIMEOUT` if it comes from `AbortSignal.timeout`. */
