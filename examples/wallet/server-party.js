@@ -25,7 +25,7 @@ function load(wallet) {
 async function store(wallet, record) {
   const { share, backup, recoveryPublicKey } = record;
   if (backup || recoveryPublicKey)
-    await verifyBackup({ backup, party: 'browser', share, recoveryPublicKey }).catch((error) => {
+    await verifyBackup({ backup, holder: 'browser', share, recoveryPublicKey }).catch((error) => {
       throw new Error(`it cannot verify the backup: ${error.message}`);
     });
   // These calls are synchronous, so that no write can arrive after this thread has ended.
@@ -100,7 +100,6 @@ const calls = {
 parentPort.on('message', async ({ request, port }) => {
   if (!request) return;
   try {
-    if (!Object.hasOwn(calls, request.call)) throw new Error('there is no such call');
     port.postMessage({ result: await calls[request.call](request) });
   } catch (error) {
     console.error(`${request.call} has failed: ${error.message}`);

@@ -20,6 +20,7 @@ function digestOf(transaction) {
 }
 
 const SAVING_CALLS = ['keygen', 'refresh', 'register'];
+const CALLS = [...SAVING_CALLS, 'sign', 'upload', 'download'];
 const lastTurns = new Map();
 
 /**
@@ -58,6 +59,7 @@ function serve(socket) {
       const { call, session, wallet } = request;
       if (typeof wallet !== 'string' || !/^[0-9a-f-]{36}$/.test(wallet))
         throw new Error('that is not the id of a wallet');
+      if (!CALLS.includes(call)) throw new Error('there is no such call');
       if (call === 'sign') request.digest = digestOf(request.transaction);
       const { result, error } = await (SAVING_CALLS.includes(call)
         ? inTurn(wallet, () => ask(request))

@@ -131,8 +131,8 @@ export class Lookup {
   }
 
   /**
-   * Returns the rows that a file has repeated, and which keep their first file. Every holder knows its earlier
-   * versions. Rows from elsewhere show only in the jobs of the party that got the call.
+   * Returns the rows that a file has repeated, and which keep their first file. Every holder knows its
+   * earlier versions. Rows from elsewhere show only in the jobs of the party that got the call.
    */
   #repeatedBy(rows: readonly string[]): string[] {
     const { earlier, continues = [] } = this.#orderOf(rows[0]!)?.file ?? {};

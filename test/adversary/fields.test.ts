@@ -104,6 +104,8 @@ test('every file that declares rounds has its place in the table', () => {
     // Its round `held` has only a party's own word: test/adversary/library.test.ts falsifies it.
     'library/protocol/setups.ts',
     'library/protocol/operations.ts',
+    // test/library/protocol/derived.test.ts falsifies its proof.
+    'library/protocol/import-proof.ts',
     // Its rounds have only a party's own word and public records: test/library/protocol/reshare.test.ts
     // falsifies them.
     'library/protocol/replacement.ts',

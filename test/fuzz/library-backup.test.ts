@@ -44,7 +44,7 @@ for (const { what, backup: honest, recoveryKey, recoveryPublicKey, alice, bob } 
       fc.asyncProperty(backups, async (backup) => {
         const share = await recoverShare({ backup, recoveryKey }).catch(refused);
         if (share) assert.deepEqual(share, alice);
-        const verifying = verifyBackup({ backup, party: 'alice', share: bob, recoveryPublicKey });
+        const verifying = verifyBackup({ backup, holder: 'alice', share: bob, recoveryPublicKey });
         assert.equal(await verifying.then(() => true, refused), equalBytes(backup, honest) || undefined);
       }),
       cases(100),

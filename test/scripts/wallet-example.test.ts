@@ -404,6 +404,8 @@ test('a verification holds up only the calls that would save the same wallet', a
   let hasAnswer = false;
   const queued = second.ask({ call: 'register', ...first }).then(() => (hasAnswer = true));
   try {
+    // A call that is not named by a plain string must not get around the queue.
+    assert.equal((await second.ask({ call: ['refresh'] })).error, 'there is no such call');
     const other = await connect();
     await other.keygen();
     await other.sign();

@@ -3,14 +3,14 @@
 export interface CreateBackupOptions {
   /** The bytes that `save` is given. */
   readonly share: Uint8Array;
-  /** A point of P-256 in SEC 1's encoding, compressed or uncompressed. */
+  /** The 65 bytes that the function `recoveryPublicKey` returns. */
   readonly recoveryPublicKey: Uint8Array;
 }
 
 export interface VerifyBackupOptions {
   readonly backup: Uint8Array;
   /** The name of the party whose backup it must be. */
-  readonly party: string;
+  readonly holder: string;
   /** The verifier's own share: the bytes that it has saved last. */
   readonly share: Uint8Array;
   /** The key that the backup must be encrypted to, as in {@link CreateBackupOptions}. */
@@ -21,4 +21,6 @@ export interface RecoverShareOptions {
   readonly backup: Uint8Array;
   /** The 32 secret bytes from `createRecoveryKey`. */
   readonly recoveryKey: Uint8Array;
+  /** The root key that the backup must be of, in 33 or 65 bytes. Anybody can back up another to this user. */
+  readonly publicKey?: Uint8Array | undefined;
 }

@@ -15,6 +15,7 @@ import { checkArgument, checkOptions } from '../arguments.js';
 import { type Content, damaged, type Entry, orDamaged, readBackup, writeBackup } from './backup-format.js';
 import { Proofs } from './backup-proofs.js';
 import type { CreateBackupOptions, RecoverShareOptions, VerifyBackupOptions } from './backup-types.js';
+import { compressed } from './options.js';
 import { readRecoveryKey, readRecoveryPublicKey } from './recovery-key.js';
 import { readShare, writeShare } from './share.js';
 import type { Key } from './types.js';
@@ -49,21 +50,23 @@ export async function createBackup(options: CreateBackupOptions): Promise<Key['s
 }
 
 /**
- * Resolves if the recovery key opens `backup` to a share of `party` that signs with the verifier's `share`.
+ * Resolves if the recovery key opens `backup` to a share of `holder` that signs with the verifier's `share`.
  * Otherwise throws `BACKUP`. Verify again after each refresh.
  */
 export async function verifyBackup(options: VerifyBackupOptions): Promise<void> {
-  checkOptions(options, ['backup', 'party', 'share', 'recoveryPublicKey']);
-  const { party } = options;
-  const own = newestSharingOf(options.share);
+  checkOptions(options, ['backup', 'holder', 'share', 'recoveryPublicKey']);
+  const { holder } = options;
+  const held = sharingsOf(options.share);
+  const own = held[0]!;
   checkArgument(
-    own.parties.includes(party),
-    'party is not a holder of the key',
+    own.parties.includes(holder),
+    'holder is not a holder of the key',
     `give one of ${own.parties.join(', ')}`,
   );
   const recipient = readRecoveryPublicKey(options.recoveryPublicKey, own.publicKey);
   const content = readBackup(options.backup);
-  checkClaims(content, party, own, recipient);
+  checkClaims(content, holder, own, recipient);
+  checkThirdHolders(content, held);
   const { sharings, proofs } = await signedSharings(content, recipient);
   await inTurns(content.sharings, (entry, k) => {
     if (!proofs.isRecoverable(sharings[k]!, entry)) throw wrongProof();
@@ -72,7 +75,8 @@ export async function verifyBackup(options: VerifyBackupOptions): Promise<void> 
 
 /** Returns the bytes of the share that was backed up, and saves nothing. Throws `BACKUP` if that fails. */
 export async function recoverShare(options: RecoverShareOptions): Promise<Key['share']> {
-  checkOptions(options, ['backup', 'recoveryKey']);
+  checkOptions(options, ['backup', 'recoveryKey', 'publicKey']);
+  const expected = options.publicKey === undefined ? undefined : compressed(options.publicKey);
   const key = readRecoveryKey(options.recoveryKey);
   const content = readBackup(options.backup);
   if (!isFor(key.recipient, content))
@@ -81,6 +85,11 @@ export async function recoverShare(options: RecoverShareOptions): Promise<Key['s
       `give the private key whose public key is ${toHex(content.recoveryPublicKey)}`,
     );
   const { sharings, proofs } = await signedSharings(content, key.recipient);
+  if (expected && !sharings.every(({ publicKey }) => equalBytes(publicKey.toBytes(), expected)))
+    throw refusal(
+      'the backup is of another key than publicKey',
+      "load this wallet's backup, and give its root key",
+    );
   const shares: KeyShare[] = [];
   try {
     await inTurns(sharings, (sharing, k) => {
@@ -109,9 +118,9 @@ async function inTurns<T, R>(items: readonly T[], step: (item: T, index: number)
   return results;
 }
 
-function newestSharingOf(share: Uint8Array): Sharing {
+function sharingsOf(share: Uint8Array): Sharing[] {
   using held = readShare(share);
-  return held.sharing;
+  return held.shares.map(({ sharing }) => sharing);
 }
 
 const isFor = (recipient: Recipient, content: Content): boolean =>
@@ -162,6 +171,20 @@ function checkClaims(content: Content, party: PartyName, own: Sharing, recipient
       `${again}; if a refresh was cut off, refresh again first`,
     );
   if (epochs[0]! > limitAfter(own.epoch)) throw damaged('it has a sharing that no refresh can have made');
+}
+
+/**
+ * A key that needs all its holders is lost unless the backup also fits the holders other than the verifier.
+ * After a refresh that was cut off, those may have only one of the verifier's older sharings.
+ */
+function checkThirdHolders({ sharings }: Content, held: readonly Sharing[]): void {
+  const { parties, policy } = held[0]!;
+  if (parties.length === 2 || policy.threshold < parties.length) return;
+  if (!held.map(recordOf).every((own) => sharings.some(({ record }) => equalBytes(record, own))))
+    throw refusal(
+      'the backup may be stale: it lacks a sharing that another holder may still need',
+      'keep the earlier backup, refresh again, and verify the new one',
+    );
 }
 
 /** Decodes the sharings of a backup, and checks that the share of each has signed all claims. */

@@ -18,12 +18,13 @@ import { confirmShare, shareProofRound } from '../../protocol/share-proof.js';
 import { reserveItems, sign, signRounds } from '../../protocol/sign.js';
 import { checkArgument } from '../arguments.js';
 import type { Call } from './calls.js';
-import type { CheckedKeygen, CheckedSign } from './options.js';
+import { importerRound, proveImporter } from './import-proof.js';
+import type { CheckedKeygen, CheckedReshare, CheckedSign } from './options.js';
 import { checkReplaceable, chooseOldSharing, replaceLost } from './replacement.js';
-import { keyOf, Saving } from './saving.js';
+import { keyOf, Saving, walletOf } from './saving.js';
 import { chooseSetupRounds, Setups } from './setups.js';
 import { type HeldShares, keyAt, readShare, writeShare } from './share.js';
-import type { ImportOptions, Key, RefreshOptions, ReshareOptions, Signature } from './types.js';
+import type { ImportOptions, Key, RefreshOptions, Signature } from './types.js';
 
 export const oldShareRound = (curve: Curve): ReturnType<typeof shareProofRound> =>
   shareProofRound(curve, 'old sharing');
@@ -39,7 +40,7 @@ export const signingRounds = (curve: Curve, withSetup: boolean): readonly AnyRou
 export class Operations {
   readonly #self: PartyName;
   readonly #setups = new Setups();
-  /** For each key, the newest epoch that a refresh or resharing has saved. */
+  /** For each wallet, the newest epoch that a refresh or resharing has saved. */
   readonly #savedEpochs = new Map<string, number>();
 
   constructor(self: PartyName) {
@@ -80,9 +81,13 @@ export class Operations {
       chainCode: chainCode ? toHex(chainCode) : 'new',
     };
     using saving = new Saving(save, 'refresh');
-    using share = await call.session({ parties, descriptor, rounds: importRounds(params) }, (run) =>
-      importKey(run, params, { privateKey, epoch: 0 }, (made) => this.#saveFirst(run, saving, made)),
-    );
+    const rounds = [importerRound(curve), ...importRounds(params)];
+    using share = await call.session({ parties, descriptor, rounds }, async (run) => {
+      await proveImporter(run, params, privateKey);
+      return await importKey(run, params, { privateKey, epoch: 0 }, (made) =>
+        this.#saveFirst(run, saving, made),
+      );
+    });
     return await saving.confirmed(share);
   }
 
@@ -161,7 +166,7 @@ export class Operations {
     return settle ? keyOf(refreshed) : await saving.confirmed(refreshed);
   }
 
-  async reshare(call: Call, options: ReshareOptions): Promise<Key> {
+  async reshare(call: Call, options: CheckedReshare): Promise<Key> {
     using held = options.share === undefined ? undefined : readShare(options.share, this.#self);
     using saving = new Saving(options.save, 'reshare', options.share);
     if (held) {
@@ -194,16 +199,16 @@ export class Operations {
     saving.lock(made.self, made.sharing);
     await saving.unconfirmed(run, writeShare([made], true));
     // An imported key may have had shares here before, and its epochs begin anew.
-    this.#savedEpochs.delete(printId(made.sharing.keyId));
+    this.#savedEpochs.delete(walletOf(made.sharing));
   }
 
-  #noteSaved({ keyId, epoch }: Sharing): void {
-    this.#savedEpochs.set(printId(keyId), epoch);
+  #noteSaved(sharing: Sharing): void {
+    this.#savedEpochs.set(walletOf(sharing), sharing.epoch);
   }
 
-  #checkLatest({ keyId, epoch }: Sharing): void {
+  #checkLatest(sharing: Sharing): void {
     checkArgument(
-      epoch >= (this.#savedEpochs.get(printId(keyId)) ?? 0),
+      sharing.epoch >= (this.#savedEpochs.get(walletOf(sharing)) ?? 0),
       'the share is out of date: a refresh has saved a newer one, which this call would overwrite',
       'give the bytes that save has stored last, also after a refresh that has failed',
     );

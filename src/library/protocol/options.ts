@@ -84,7 +84,7 @@ export function pathOf(path: string | undefined): Path {
 }
 
 /** Returns the compressed encoding. The point is not checked, because a new device lacks the curve. */
-function compressed(publicKey: Uint8Array): Uint8Array {
+export function compressed(publicKey: Uint8Array): Uint8Array {
   const [prefix, length] = isBytes(publicKey) ? [publicKey[0], publicKey.length] : [];
   checkArgument(
     length === 65 ? prefix === 4 : length === 33 && (prefix === 2 || prefix === 3),
@@ -165,10 +165,13 @@ export function refreshOptions(options: RefreshOptions): RefreshOptions & Checke
   return { ...call, share, settle, save: saveOf(options) };
 }
 
-export function reshareOptions(options: ReshareOptions, self: PartyName): ReshareOptions & CheckedCall {
+export type CheckedReshare = ReshareOptions & CheckedCall & { readonly share: Uint8Array | undefined };
+
+export function reshareOptions(options: ReshareOptions, self: PartyName): CheckedReshare {
   const call = callOptions(options, ['parties', 'lost', 'publicKey', 'share', 'save']);
   const parties = namesOf(options.parties, 'parties', self);
-  const { share } = options;
+  // A database answers with null for a new device.
+  const share = options.share ?? undefined;
   const lost = Array.isArray(options.lost) ? parties.filter((party) => options.lost.includes(party)) : [];
   checkArgument(
     lost.length > 0 && lost.length === options.lost.length,

@@ -2,7 +2,7 @@
 import { concatBytes, equalBytes, Secret } from '../../core/bytes.js';
 import { curveByName, POINT_BYTES, type Point, SCALAR_BYTES } from '../../crypto/curve/curve.js';
 import { ecdhKey } from '../../crypto/curve/ecdh.js';
-import { isPrivateKey, NENC } from '../../protocol/backup/hpke.js';
+import { isPrivateKey } from '../../protocol/backup/hpke.js';
 import { decryptHpke, hpkeRecipient, P256_SPKI_PREFIX } from '../../protocol/backup/hpke-recipient.js';
 import type { RecipientPrivateKey, RecoveryKeyRecipient } from '../../protocol/backup/recipient.js';
 import { checkArgument, isBytes } from '../arguments.js';
@@ -37,8 +37,8 @@ export function readRecoveryPublicKey(given: Uint8Array, publicKey: Point): Reco
     'recoveryPublicKey has 32 bytes, like a private key',
     `${hint}, and keep the private key away from this device`,
   );
-  const point = uncompressed(new Uint8Array(given));
-  checkArgument(point !== undefined, 'recoveryPublicKey is not a public key of P-256', hint);
+  const point = new Uint8Array(given);
+  checkArgument(isPoint(point), 'recoveryPublicKey is not a public key of P-256 in 65 bytes', hint);
   // Opening such a backup would take the key that it is meant to save.
   checkArgument(
     !equalBytes(point, publicKey.toUncompressed()),
@@ -48,9 +48,8 @@ export function readRecoveryPublicKey(given: Uint8Array, publicKey: Point): Reco
   return recipientOf(point);
 }
 
-function uncompressed(bytes: Uint8Array): Uint8Array | undefined {
-  const curve = curveByName('P-256');
-  if (bytes.length !== NENC) return curve.point(bytes)?.toUncompressed();
-  const point = curve.point(bytes.slice(0, POINT_BYTES).fill(2 + (bytes.at(-1)! & 1), 0, 1));
-  return point && equalBytes(point.toUncompressed(), bytes) ? bytes : undefined;
+/** Refuses compressed keys: half of those on secp256k1 would pass, and nobody could open their backups. */
+function isPoint(bytes: Uint8Array): boolean {
+  const point = curveByName('P-256').point(bytes.slice(0, POINT_BYTES).fill(2 + (bytes.at(-1)! & 1), 0, 1));
+  return point !== undefined && equalBytes(point.toUncompressed(), bytes);
 }

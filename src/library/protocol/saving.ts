@@ -14,6 +14,9 @@ import type { Key, Save } from './types.js';
  */
 const locked = new Set<string>();
 
+/** Names a key with its holders, because several users may import the same key. */
+export const walletOf = ({ keyId, parties }: Sharing): string => `${printId(keyId)} ${parties}`;
+
 export const keyOf = (share: KeyShare): Key => ({
   share: writeShare([share]),
   publicKey: publicKeyOf({ sharing: share.sharing, pending: false }),
@@ -41,8 +44,8 @@ export class Saving implements Disposable {
     this.#stored = stored && Secret.own(Uint8Array.from(stored));
   }
 
-  lock(self: PartyName, { keyId }: Sharing): void {
-    const name = `${self} ${printId(keyId)}`;
+  lock(self: PartyName, sharing: Sharing): void {
+    const name = `${self} ${walletOf(sharing)}`;
     if (locked.has(name))
       throw new MpcError('NOT_ALONE', 'a keygen, import, reshare or refresh of this key is still running', {
         hint: 'call again when it has ended, with a new session id and the share that it has saved',

@@ -94,7 +94,7 @@ export interface ReshareOptions extends CallOptions {
   /** The root key, in SEC 1's encoding of 33 or 65 bytes. A new device accepts a share of no other key. */
   readonly publicKey: Uint8Array;
   /** The bytes that were saved last. A new device has none, unless it repeats the call. */
-  readonly share?: Uint8Array | undefined;
+  readonly share?: Uint8Array | null | undefined;
   readonly save: Save;
 }
 

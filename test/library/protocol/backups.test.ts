@@ -36,13 +36,14 @@ interface Dealing {
   readonly key?: bigint;
   readonly chainCode?: number;
   readonly parties?: readonly string[];
+  readonly threshold?: number;
 }
 
 /** A new sharing, by default always of the same key. A holder can make up its own part of such a sharing. */
 function deal(epoch: number, dealing: Dealing = {}): Record<'alice' | 'bob', KeyShare> {
-  const { key = 7n, chainCode = 1, parties = ['alice', 'bob'] } = dealing;
+  const { key = 7n, chainCode = 1, parties = ['alice', 'bob'], threshold = 2 } = dealing;
   const curve = curveByName(dealing.curve ?? 'P-256');
-  const policy = parsePolicy({ threshold: 2, of: parties }, parties);
+  const policy = parsePolicy({ threshold, of: parties }, parties);
   const { shares } = shareWith(curve, policy, key, () => curve.randomScalar(randomBytes));
   const publicShares = new Map([...shares].map(([name, x]) => [name, curve.multiplyBase(x)]));
   const sharing = makeSharing(
@@ -62,7 +63,7 @@ const backupOf = (...shares: KeyShare[]) =>
 const verify = (backup: Uint8Array, options: Partial<VerifyBackupOptions> = {}) =>
   verifyBackup({
     backup,
-    party: 'alice',
+    holder: 'alice',
     share: writeShare([current.bob]),
     recoveryPublicKey: publicKey,
     ...options,
@@ -121,7 +122,7 @@ test('a backup made in Node.js opens with the condition `browser`, and the other
     const library = await import(${JSON.stringify(import.meta.resolve('#src/library/protocol/protocol.js'))});
     const [backup, share, recoveryKey] = process.argv.slice(1).map((hex) => Buffer.from(hex, 'hex'));
     const recoveryPublicKey = library.recoveryPublicKey(recoveryKey);
-    await library.verifyBackup({ backup, party: 'alice', share, recoveryPublicKey });
+    await library.verifyBackup({ backup, holder: 'alice', share, recoveryPublicKey });
     const recovered = await library.recoverShare({ backup, recoveryKey });
     const made = await library.createBackup({ share: recovered, recoveryPublicKey });
     process.stdout.write(made);`;
@@ -168,6 +169,8 @@ test('a backup for another key, party or recovery key is refused', async () => {
     /to another recovery key/,
   );
   await assertRefused(recoverShare({ backup, recoveryKey: otherKey }), /^wrong recovery key/);
+  await recoverShare({ backup, recoveryKey, publicKey: current.bob.sharing.publicKey.toUncompressed() });
+  await assertRefused(recoverShare({ backup, recoveryKey, publicKey }), /of another key than publicKey/);
 });
 
 test('an uploader cannot add sharings that keep the recovered share from working', async () => {
@@ -181,6 +184,18 @@ test('an uploader cannot add sharings that keep the recovered share from working
   await assertRefused(verify(await backupOf(current.alice, newer.alice)), /not in order/);
   await assertRefused(verify(await backupOf(current.alice, current.alice)), /a sharing twice/);
   await assertRefused(verify(await backupOf(deal(1006).alice, current.alice)), /no refresh can have made/);
+});
+
+test('if a key needs three holders, a backup must also cover the sharings that the third may be left with', async () => {
+  for (const threshold of [2, 3]) {
+    const [old, made] = [4, 5].map((epoch) => deal(epoch, { parties: ['alice', 'bob', 'carol'], threshold }));
+    const unsettled = { share: writeShare([made!.bob, old!.bob]) };
+    await verify(await backupOf(made!.alice, old!.alice), unsettled);
+    const trimmed = await backupOf(made!.alice);
+    await verify(trimmed, { share: writeShare([made!.bob]) });
+    if (threshold === 2) await verify(trimmed, unsettled);
+    else await assertRefused(verify(trimmed, unsettled), /another holder may still need/);
+  }
 });
 
 test('the worst backup that a verifier accepts still signs and refreshes', async () => {
@@ -308,14 +323,14 @@ test('the claims are compared before any point of the backup is decoded', async 
   await assertRefused(recover(backup), /damaged: not a point/);
 });
 
-test('recovery keys are those of P-256, and the public one may be compressed', async () => {
+test('recovery keys are those of P-256', async () => {
   assert.notDeepEqual(recoveryKey, otherKey);
   const curve = curveByName('P-256');
   for (const k of [1n, 3n, curve.q - 1n]) {
     const [key, point] = [curve.scalarBytes(k), curve.multiplyBase(k)];
     assert.deepEqual(recoveryPublicKey(key), point.toUncompressed());
     const share = writeShare([current.alice]);
-    const backup = await createBackup({ share, recoveryPublicKey: point.toBytes() });
+    const backup = await createBackup({ share, recoveryPublicKey: point.toUncompressed() });
     await verify(backup, { recoveryPublicKey: point.toUncompressed() });
     assert.deepEqual(await recoverShare({ backup, recoveryKey: key }), share);
   }
@@ -337,7 +352,9 @@ test('bad arguments are refused, and no error shows a secret', async () => {
     [hybrid, /not a public key of P-256/],
     [publicKey.with(40, publicKey[40]! ^ 1), /not a public key of P-256/],
     [publicKey.subarray(1), /not a public key of P-256/],
-    [current.alice.sharing.publicKey.toBytes(), /the public key of the share itself/],
+    [curveByName('P-256').multiplyBase(3n).toBytes(), /not a public key of P-256 in 65 bytes/],
+    [new Uint8Array(), /not a public key of P-256/],
+    [current.alice.sharing.publicKey.toUncompressed(), /the public key of the share itself/],
   ];
   for (const [key, message] of publicKeys) {
     await refused(createBackup({ share, recoveryPublicKey: key as never }), message);
@@ -353,7 +370,8 @@ test('bad arguments are refused, and no error shows a secret', async () => {
     await refused(recoverShare({ backup, recoveryKey: key as never }), message);
     assert.throws(() => recoveryPublicKey(key as never), { code: 'USAGE', message });
   }
-  for (const party of ['carol', undefined]) await refused(verify(backup, { party } as never), /not a holder/);
+  for (const holder of ['carol', undefined])
+    await refused(verify(backup, { holder } as never), /not a holder/);
   await refused(recover(toHex(backup) as never), /backup is not a Uint8Array/);
   await refused(createBackup({ recoveryPublicKey: publicKey } as never), /share is not a Uint8Array/);
   for (const call of [createBackup, verifyBackup, recoverShare]) {
@@ -377,7 +395,7 @@ test('arguments may be parts of a Buffer, are copied at once, and no secret is l
   const live = Secret.live;
   const backup = await wiping(createBackup, { share, recoveryPublicKey: publicKey });
   const given = { backup, share: writeShare([current.bob]), recoveryPublicKey: publicKey };
-  await wiping(verifyBackup, given, { party: 'alice' });
+  await wiping(verifyBackup, given, { holder: 'alice' });
   assert.deepEqual(await wiping(recoverShare, { backup, recoveryKey }), share);
   await errorOf(recover(changed(backup, ({ sharings }) => sharings[2]!.ciphertext.salt.fill(0))));
   assert.equal(Secret.live, live);

@@ -6,7 +6,15 @@ import { p256 } from '@noble/curves/nist.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { HDKey } from '@scure/bip32';
 import { fromHex, Secret, toHex } from '#src/core/bytes.js';
-import { exportKey, type ImportOptions, xpub } from '#src/library/protocol/protocol.js';
+import {
+  type CallOptions,
+  exportKey,
+  type ImportOptions,
+  type Key,
+  type Save,
+  xpub,
+} from '#src/library/protocol/protocol.js';
+import { flipBit, setField, tamper } from '../../support/cheats/tamper.js';
 import { assertValid, errorOf, Team } from '../../support/protocol/library.js';
 
 const uncompressed = ({ publicKey }: HDKey): Uint8Array =>
@@ -132,6 +140,50 @@ test('an import with a bad argument is refused with its cause, and saves nothing
     for (const { code } of await Promise.all(calls)) assert.equal(code, 'DISAGREEMENT');
   }
   assert.equal(team.disks.size, 0);
+});
+
+test('an importer that does not prove its key is named, and nobody saves a share', async () => {
+  using team = new Team();
+  const privateKey = p256.utils.randomSecretKey();
+  const key = { privateKey, publicKey: p256.getPublicKey(privateKey) };
+  for (const action of [setField('direct.proof', null), flipBit('direct.proof.z')]) {
+    team.intercept = tamper({ from: 'alice', step: 'importer' }, action).intercept;
+    const [, error] = await Promise.all(
+      team.each((name, call) => errorOf(team.importAt(name, { ...call, ...key }))),
+    );
+    assert.deepEqual([error!.code, error!.culprits, team.disks.size], ['PROTOCOL', ['alice'], 0]);
+  }
+});
+
+test('two users who have imported one key into one server refresh independently', async () => {
+  using team = new Team(['ann', 'ben', 'server']);
+  const privateKey = p256.utils.randomSecretKey();
+  const shares = new Map<string, Uint8Array>();
+  const withServer = (
+    user: string,
+    act: (name: string, options: CallOptions & { save: Save }) => Promise<Key>,
+  ) =>
+    Promise.all(
+      team.each(
+        (name, call) => act(name, { ...call, save: (share) => shares.set(user + name, share) }),
+        [user, 'server'],
+      ),
+    );
+  for (const importer of ['ann', 'ben']) {
+    const key = {
+      curve: 'P-256',
+      parties: [importer, 'server'],
+      importer,
+      publicKey: p256.getPublicKey(privateKey),
+    } as const;
+    await withServer(importer, (name, call) =>
+      team.at(name).importKey({ ...call, ...key, privateKey: name === importer ? privateKey : undefined }),
+    );
+  }
+  const refresh = (user: string) =>
+    withServer(user, (name, call) => team.at(name).refresh({ ...call, share: shares.get(user + name)! }));
+  await refresh('ben');
+  await Promise.all([refresh('ann'), refresh('ben')]);
 });
 
 test('an export says what is wrong with its shares', async () => {

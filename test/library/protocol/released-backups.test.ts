@@ -11,7 +11,7 @@ import '../../support/shortcuts.js';
 for (const { what, curve, publicKey, backup, recoveryKey, alice, bob, ...keys } of RELEASED_BACKUPS) {
   test(`a backup of 0.7.0 verifies and opens: ${what}`, async () => {
     assert.deepEqual(recoveryPublicKey(recoveryKey), keys.recoveryPublicKey);
-    await verifyBackup({ backup, party: 'alice', share: bob, ...keys });
+    await verifyBackup({ backup, holder: 'alice', share: bob, ...keys });
     assert.deepEqual(await recoverShare({ backup, recoveryKey }), alice);
   });
 

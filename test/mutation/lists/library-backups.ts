@@ -61,7 +61,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the party need not be a holder',
     file: 'library/protocol/backups',
-    edits: [['own.parties.includes(party)', 'true']],
+    edits: [['own.parties.includes(holder)', 'true']],
     test: 'library/protocol/backups',
     named: 'bad arguments are refused',
   },
@@ -283,9 +283,23 @@ export const mutants: readonly Mutant[] = [
     named: 'bad arguments are refused',
   },
   {
+    name: 'a backup need not fit a third holder',
+    file: 'library/protocol/backups',
+    edits: [['checkThirdHolders(content, held);', '']],
+    test: 'library/protocol/backups',
+    named: 'if a key needs three holders',
+  },
+  {
+    name: 'a recovery takes the backup of any key',
+    file: 'library/protocol/backups',
+    edits: [['if (expected &&', 'if (false &&']],
+    test: 'library/protocol/backups',
+    named: 'a backup for another key, party or recovery key',
+  },
+  {
     name: 'an uncompressed point is not checked',
     file: 'library/protocol/recovery-key',
-    edits: [['point && equalBytes(point.toUncompressed(), bytes)', 'true']],
+    edits: [['point !== undefined && equalBytes(point.toUncompressed(), bytes)', 'true']],
     test: 'library/protocol/backups',
     named: 'bad arguments are refused',
   },

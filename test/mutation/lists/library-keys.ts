@@ -124,6 +124,20 @@ export const mutants: readonly Mutant[] = [
     named: 'an import with a bad argument',
   },
   {
+    name: 'an importer need not know the private key',
+    file: 'library/protocol/import-proof',
+    edits: [['dlog.verify(context, { X }, proof)', 'true']],
+    ...derived,
+    named: 'an importer that does not prove its key',
+  },
+  {
+    name: 'the users of one imported key share its lock and its epochs',
+    file: 'library/protocol/saving',
+    edits: [['({ keyId, parties }) =>', "({ keyId }, parties = '') =>"]],
+    ...derived,
+    named: 'two users who have imported one key',
+  },
+  {
     name: 'importers do not compare their chain codes',
     file: 'library/protocol/operations',
     edits: [["chainCode ? toHex(chainCode) : 'new'", "'new'"]],

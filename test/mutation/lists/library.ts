@@ -54,7 +54,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a refresh takes a share that is out of date',
     file: 'library/protocol/operations',
-    edits: [['epoch >= (this.#savedEpochs.get(printId(keyId)) ?? 0)', 'true']],
+    edits: [['sharing.epoch >= (this.#savedEpochs.get(walletOf(sharing)) ?? 0)', 'true']],
     test: 'adversary/library',
     named: 'a refresh refuses a share that an earlier refresh has replaced',
   },

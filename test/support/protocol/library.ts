@@ -133,7 +133,7 @@ export class Team implements Disposable {
     name: string,
     options: Partial<ReshareOptions> & CallOptions & Pick<ReshareOptions, 'lost' | 'publicKey'>,
   ): Promise<Key> {
-    const own = { parties: this.names, share: this.disks.get(name), save: this.saveAt(name) };
+    const own = { parties: this.names, share: this.disks.get(name) ?? null, save: this.saveAt(name) };
     return this.at(name).reshare({ ...own, ...options });
   }
 
