@@ -28,13 +28,15 @@ async function cutAfter(team: Team, limit: number, order: readonly string[], act
   const stopped: (() => void)[] = [];
   const saveAt = (name: string) => async (share: Uint8Array, previous?: Uint8Array) => {
     assert.deepEqual(previous, team.disks.get(name));
+    // A write takes longer than any exchange of messages.
+    await idle();
     if (happens()) team.disks.set(name, share);
     if (!happens()) await new Promise((_, reject) => stopped.push(() => reject(new Error('stopped'))));
   };
   const calls = Promise.allSettled(
     team.each((name, call) => act(name, { ...call, save: saveAt(name) }), order),
   );
-  await idle();
+  for (let before = -1; events !== before; await idle().then(idle)) before = events;
   for (const name of team.names) team.restart(name);
   for (const stop of stopped) stop();
   const resolved = (await calls).filter(({ status }) => status === 'fulfilled').length;

@@ -127,7 +127,7 @@ test('an import with a bad argument is refused with its cause, and saves nothing
     [{ chainCode: publicKey }, /chainCode is not/],
   ];
   for (const [options, message] of cases) {
-    const call = { session: team.newSession(), publicKey, privateKey, ...options };
+    const call = { session: team.newSession(), publicKey, privateKey, timeout: 1000, ...options };
     const error = await errorOf(team.importAt('alice', call));
     assert.equal(error.code, 'USAGE');
     assert.match(error.message, message);

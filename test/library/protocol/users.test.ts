@@ -98,15 +98,13 @@ test('an import or a resharing that fails before its session tells its peers', a
     [['USAGE'], []],
   );
   await errorOf(
-    server
-      .at(SERVER)
-      .importKey({
-        ...options,
-        session: 'two',
-        curve: 'P-256',
-        importer: SERVER,
-        privateKey: new Uint8Array(32).fill(1),
-      }),
+    server.at(SERVER).importKey({
+      ...options,
+      session: 'two',
+      curve: 'P-256',
+      importer: SERVER,
+      privateKey: new Uint8Array(32).fill(1),
+    }),
   );
   assert.deepEqual(await answersTo(server, 'ann', 'two'), ['USAGE']);
 });
