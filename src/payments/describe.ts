@@ -16,7 +16,7 @@ import {
   nameOf,
   type Order,
 } from '../daemon/claims/claim.js';
-import { isCertain, type Progress as StoredProgress } from '../daemon/claims/progress.js';
+import { isCertain, type Mined, type Progress as StoredProgress } from '../daemon/claims/progress.js';
 import { causeOf } from '../daemon/claims/stored-causes.js';
 import { bindsOrder } from '../daemon/claims/votes.js';
 import { paymentRequestOf } from '../daemon/validate-request.js';
@@ -183,17 +183,24 @@ export function briefOf(parts: PaymentParts, name: string, job: Job | undefined)
   if (binding === undefined) return { ...fields, state: 'waiting' };
   if ('closed' in binding) return { ...fields, ...closedOutcomeOf(binding) };
   const { mined } = store.progressOf(name) ?? {};
-  const { state = 'sent', reason, hash, time, final } = mined ?? {};
+  const { state = 'sent', hash, time, final } = mined ?? {};
+  const { reason, cause } = mined ? whyMined(binding, mined) : {};
   return {
     ...fields,
     state,
     reason,
-    cause: mined && causeOf(mined),
+    cause,
     hash,
     minedAt: timeText(time),
     final,
     approvers: binding.approvers,
   };
+}
+
+/** A holder can see a cancellation on the chain before it learns that the whole file was withdrawn. */
+function whyMined({ isWithFile }: NonceBinding, mined: Mined): Pick<Mined, 'cause' | 'reason'> {
+  const cause = causeOf(mined);
+  return { cause: cause === 'cancelled' && isWithFile ? 'withdrawn' : cause, reason: mined.reason };
 }
 
 const timeText = (time: number | undefined): string | undefined =>
@@ -304,7 +311,8 @@ async function endOf(binding: Binding, { mined, replacement }: StoredProgress = 
   const { state, hash, block, time, fee: wei, final } = mined!;
   // Version 0.5 has stored `paid` for any equal transaction.
   const isListed = (await hashesOf(binding)).includes(hash);
-  const { reason, cause } = (state !== 'paid' ? mined : isListed ? undefined : UNLISTED) ?? {};
+  const { reason, cause } =
+    (state !== 'paid' ? whyMined(binding, mined!) : isListed ? undefined : UNLISTED) ?? {};
   const fee = wei === undefined ? undefined : decimal(BigInt(wei), COIN_DECIMALS);
   return {
     state,

@@ -46,7 +46,7 @@ export async function outcomeOf(
   const { twin } = binding;
   const isListed = (await hashesOf(binding)).includes(hash);
   const unlisted: Problem | undefined = isListed ? undefined : { state: 'undecided', ...UNLISTED };
-  const problem = problemOf(order, binding, receipt, content) ?? doubtAbout(twin) ?? unlisted;
+  const problem = problemOf(order, receipt, content) ?? doubtAbout(twin) ?? unlisted;
   // The ledger would otherwise charge the payment with what another transaction has cost.
   const isForeign = problem?.cause === UNLISTED.cause || problem?.cause === 'displaced';
   const { state = 'paid', cause, reason } = problem ?? {};
@@ -111,18 +111,12 @@ function doubtAbout(twin: string | undefined): Problem | undefined {
   };
 }
 
-function problemOf(
-  order: Order,
-  { isWithFile }: NonceBinding,
-  receipt: Receipt,
-  content: TransactionContent,
-): Problem | undefined {
+function problemOf(order: Order, receipt: Receipt, content: TransactionContent): Problem | undefined {
   if (!isSameContent(content, contentOf(order))) {
-    if (!isSameContent(content, { to: order.from, value: 0n, data: '0x' }))
-      return { state: 'failed', cause: 'displaced', reason: 'another transaction has used its nonce' };
-    return isWithFile
-      ? { state: 'failed', cause: 'withdrawn', reason: 'it was cancelled with its file' }
-      : { state: 'failed', cause: 'cancelled', reason: 'it was cancelled' };
+    const isCancellation = isSameContent(content, { to: order.from, value: 0n, data: '0x' });
+    return isCancellation
+      ? { state: 'failed', cause: 'cancelled', reason: 'it was cancelled' }
+      : { state: 'failed', cause: 'displaced', reason: 'another transaction has used its nonce' };
   }
   if (receipt.status !== 1)
     return { state: 'failed', cause: 'reverted', reason: 'its transaction has reverted' };

@@ -172,10 +172,12 @@ export class Readiness {
         lowestFeeOf(job, usual) > ceilingOf(job),
     );
     // The limits may already count the rows of an interrupted signing, which count only once.
-    const mayBeCounted = shortfall?.cause === 'limit' && jobs.some(({ tried }) => tried !== undefined);
+    const mayBeCounted = jobs.some(({ tried }) => tried !== undefined);
+    // Rows that no person has approved wait for no limit. If they do not fit, they are judged anew.
+    const ignoresLimits = mayBeCounted || !jobs.some(({ order }) => order.asked);
     const obstacle = dear
       ? this.#highFees(dear, lowestFeeOf(dear, usual))
-      : mayBeCounted
+      : ignoresLimits && shortfall?.cause === 'limit'
         ? undefined
         : shortfall;
     if (obstacle === undefined) {

@@ -4,6 +4,7 @@
  * transaction leaves this party only in its claim.
  */
 
+import { boundsOf } from '../core/clock.js';
 import { groupsOf } from '../core/collections.js';
 import type { ErrorCode } from '../core/errors.js';
 import type { Explanation } from '../core/payment.js';
@@ -197,9 +198,13 @@ export class Signer {
    * clock is trusted, which takes some minutes after a start, and waits until then.
    */
   #isInTime(job: Job): boolean {
-    const isInTime = this.#parts.service.context.clock.now().getTime() <= deadlineOf(this.#parts, job);
-    if (!isInTime) [job.obstacle, job.isPlaced] = [job.obstacle ?? TOO_LATE, true];
-    return isInTime;
+    const { clock } = this.#parts.service.context;
+    const deadline = deadlineOf(this.#parts, job);
+    if (clock.now().getTime() <= deadline) return true;
+    // If the clock is trusted, the next round ends the payment, and names what it has waited for.
+    const awaited = boundsOf(clock).settled > deadline ? job.obstacle : undefined;
+    [job.obstacle, job.isPlaced] = [awaited ?? TOO_LATE, true];
+    return false;
   }
 
   /** This party's node must not hold up its peers, so signed transactions are claimed even if it is down. */

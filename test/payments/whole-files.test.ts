@@ -191,3 +191,18 @@ test('the chat names each obstacle of an approved file once, also across a resta
     ['fees', 'funds'],
   );
 });
+
+test('the chat does not ask again for a request that has expired during an outage', async () => {
+  const consoles = await PaymentConsoles.start(shared);
+  const { cluster } = consoles;
+  const { parties } = cluster.daemons.homes;
+  consoles.decide('alice', 'ann', await submit(cluster, PAIR));
+  await cluster.pass(10_000);
+  for (const self of parties) await cluster.kill(self);
+  cluster.clock.pass(30 * 86_400_000);
+  consoles.posts.length = 0;
+  for (const self of parties) await consoles.up(self);
+  await cluster.pass(60_000);
+  assert.equal(consoles.eventsAt('alice')[0], 'expired');
+  assert.ok(consoles.posts.every(({ event }) => event !== 'waiting'));
+});

@@ -15,6 +15,7 @@ import { type ApprovalRequest, riskFlagsIn } from '../../daemon/approvals/approv
 import type { PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
 import { nameOfKey } from '../../daemon/host.js';
+import { expiryOf } from '../../daemon/requests/open-request.js';
 import { remainingSuspension } from '../../service/approvals/approvals.js';
 import { voidedApprovalsOf, voidedByChange, whyVoid } from '../../service/approvals/voided-by-change.js';
 import { describeFrozen } from '../../service/describe-frozen.js';
@@ -232,4 +233,10 @@ export function eventOf(source: NotificationSource, record: AuditEvent): Notific
     default:
       return undefined;
   }
+}
+
+/** After an outage, a request waits again for a moment although its time is over. Nobody must be called. */
+export function hasExpired({ context, daemon }: NotificationSource, { id }: ApprovalRequest): boolean {
+  const open = findRequest(daemon, context.self, id)?.request;
+  return open !== undefined && context.clock.now().getTime() >= expiryOf(open, context);
 }

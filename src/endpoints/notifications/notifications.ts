@@ -26,6 +26,7 @@ import {
   eventOf,
   fileEvent,
   frozenEvent,
+  hasExpired,
   type NotificationDetails,
   type NotificationSource,
   notificationOf,
@@ -169,7 +170,7 @@ export class Notifications implements Disposable {
       this.#reminders.waits(request, over, isNew);
       if (!this.#hasReceiver) return;
       const [{ signal }, until] = [over, this.#now + longestLifetimeOf(settings)];
-      const isPosted = isNew && this.#isPosted('waiting');
+      const isPosted = isNew && this.#isPosted('waiting') && !hasExpired(this.#source, request);
       const details = (): NotificationDetails => waitingEvent(this.#source, request);
       const done = (): void =>
         this.#runAndLogErrors(() => isPosted && !signal.aborted && this.#stored.put(mark, null, until));

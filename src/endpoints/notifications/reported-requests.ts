@@ -13,13 +13,18 @@ import type { PaymentCause } from '../../core/payment.js';
 import { legible } from '../../core/untrusted.js';
 import type { ApprovalRequest } from '../../daemon/approvals/approval-request.js';
 import type { RequestEnd } from '../../daemon/requests/ends.js';
-import { expiryOf } from '../../daemon/requests/open-request.js';
 import { type EndState, NO_RECORD } from '../../daemon/requests/states.js';
 import { voidedApprovalsOf } from '../../service/approvals/voided-by-change.js';
 import { findRequest, wouldWaitForUnfreeze } from '../../service/open-requests.js';
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
-import { aboutRequest, type NotificationDetails, type NotificationSource, waitingEvent } from './events.js';
+import {
+  aboutRequest,
+  hasExpired,
+  type NotificationDetails,
+  type NotificationSource,
+  waitingEvent,
+} from './events.js';
 
 /** The number of requests that are remembered: both the reported ones, and those that have just ended. */
 const MAX_REMEMBERED = 50_000;
@@ -135,10 +140,7 @@ export class ReportedRequests {
     const voided = this.#initiators.has(request.id) ? this.#voidedOf(request.id) : [];
     const known = voided.length === 0 ? undefined : this.#entryOf(request.id)?.voided;
     if (known === undefined || voided.every((each) => known.includes(each))) return;
-    // After a long outage, the approvals have expired together with their request.
-    const { context, daemon } = this.#source;
-    const open = findRequest(daemon, context.self, request.id)?.request;
-    if (open && context.clock.now().getTime() >= expiryOf(open, context)) return;
+    if (hasExpired(this.#source, request)) return;
     const details = waitingEvent(this.#source, request);
     this.#remember(details, { voided });
     this.#options.announce(details, [], request);

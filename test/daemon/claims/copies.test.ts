@@ -124,6 +124,8 @@ test('each holder waits for its operator once one of them has given up a party w
   await cluster.run('alice', 'confirm-payment-ids', {});
   assert.match((await cluster.pay('alice', 'old')).reason!, /cancelled it, but it may have been paid before/);
   assert.deepEqual(cluster.ends, ['bob old undecided']);
+  // The wait for the operator does not make the payment expire.
+  cluster.clock.pass(2 * 86_400_000);
   await cluster.pass(10_000);
   assert.deepEqual([(await cluster.get('bob', 'invoice')).state, cluster.ledger.paid], ['waiting', []]);
   assert.deepEqual((await cluster.run('bob', 'confirm-payment-ids', { key: 'treasury' })).keys, [

@@ -202,9 +202,23 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a payment that was cancelled by itself is retried with its file',
-    file: 'payments/outcome',
-    edits: [['return isWithFile ?', 'return true ?']],
+    file: 'payments/describe',
+    edits: [['&& isWithFile', '']],
     test: 'payments/decisions',
     named: 'sent rows end as withdrawn',
+  },
+  {
+    name: 'the wait for a confirmation of lost ids lets a payment expire',
+    file: 'payments/queue',
+    edits: [['held === undefined && until >', 'false && until >']],
+    test: 'daemon/claims/copies',
+    named: 'each holder waits for its operator',
+  },
+  {
+    name: 'the chat asks again for an expired request',
+    file: 'endpoints/notifications/events',
+    edits: [['>= expiryOf(open, context)', '=== 0']],
+    test: 'payments/whole-files',
+    named: 'the chat does not ask again',
   },
 ];

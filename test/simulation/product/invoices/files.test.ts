@@ -135,6 +135,11 @@ for (const [name, { setup, steps, reaches, paid }] of Object.entries(STORIES))
     assert.deepEqual(ids.sort(), paid);
   });
 
+test('a holder that was cut off lists a withdrawn row as the others do', () => assertNothingNew(4_450_415));
+
+test('a payment that is interrupted until the next day says that it has expired', () =>
+  assertNothingNew(4_450_798));
+
 if (TORTURE)
   test('40 seeds with files show no violation', async () => {
     for (let seed = FIRST_FILE_SEED; seed < FIRST_FILE_SEED + 40; seed += 1) await assertNothingNew(seed);

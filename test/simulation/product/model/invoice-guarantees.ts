@@ -290,6 +290,8 @@ export const INVOICE_CHECKS = {
       const [, leader = party] = /^waits until (\w+) has had it signed/.exec(reason) ?? [];
       const atLeader = trace.last('still waiting', { id, party: leader })?.reason ?? reason;
       if (/^waits for a limit: /.test(atLeader) && waitsForBudget(trace, id, fact)) continue;
+      // After a step of the clock, an expired payment takes some minutes to end. The next checks see to that.
+      if (trace.last('still waiting', { id, party: leader, cause: 'expired' })) continue;
       // A row that needs nobody waits for the other rows of its call, which are checked by themselves.
       const isHeld = (row: Fact<'invoiced'>): boolean =>
         trace

@@ -90,6 +90,9 @@ test('a leader that is behind on the policy does not keep its nonce from the oth
 test('a signer that is behind asks nobody about a file that the present policy pays automatically', () =>
   assertNothingNew(3_960_012));
 
+test('a file that nobody was asked about is judged anew when its limit is used up', () =>
+  assertNothingNew(3_437_134));
+
 test('finds that an approved payment does not say that its signer is unwell', async ({ mock }) => {
   const steps = [invoice(0, 30, 40_000), unwell(2, 'slow')];
   assert.deepEqual(await checksFailedBy(steps), []);
