@@ -41,18 +41,18 @@ const PAYMENT_REQUESTS: readonly Correction[] = [
   },
 ];
 
+const WHOLE_ID: Correction = {
+  difference: /^notify program: \.chatText was "(.*)<hex 16>(.*)", and is "\1<hex 64>\2"$/,
+  reason: 'The chat showed only the beginning of a request id, which `approve` refuses.',
+};
+
 /** The corrections, indexed by the name of the file in test/fixtures. */
 export const CORRECTIONS: Readonly<Record<string, readonly Correction[]>> = {
-  'interface-0.6.0.jsonl': [
-    AUDIT_FORMAT,
-    {
-      difference: /^notify program: \.chatText was "(.*)<hex 16>(.*)", and is "\1<hex 64>\2"$/,
-      reason: 'The chat showed only the beginning of a request id, which `approve` refuses.',
-    },
-  ],
-  'interface-0.5.0.jsonl': [AUDIT_FORMAT, ...PAYMENT_REQUESTS],
+  'interface-0.6.0.jsonl': [AUDIT_FORMAT, WHOLE_ID],
+  'interface-0.5.0.jsonl': [AUDIT_FORMAT, WHOLE_ID, ...PAYMENT_REQUESTS],
   'interface-0.4.0.jsonl': [
     AUDIT_FORMAT,
+    WHOLE_ID,
     {
       difference:
         /^backup verify stored\/backups\/alice stored\/backups\/bob .*\.keys\[0\]\.warnings was \[\]/,

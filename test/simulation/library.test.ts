@@ -57,6 +57,7 @@ class History {
   /** The holder whose device is lost, until a resharing that began after the loss has resolved somewhere. */
   lost: string | undefined;
   #losses = 0;
+  #isCalm = false;
   /** The epoch of the newest sharing that a call has reported as settled. */
   #settledEpoch = 0;
   readonly #machines: readonly Machine[];
@@ -103,7 +104,8 @@ class History {
     const links = [...this.#links.values()].filter((link) => link.length > 0);
     const saving = this.#machines.filter(({ saves }) => saves.some((end) => !this.#stalled.has(end)));
     const isStill = links.length + saving.length + this.#due.length === 0;
-    const roll = chance.between(0, 200);
+    // A resharing has so many steps that a fault would end nearly each one, unless some calls are spared.
+    const roll = this.#isCalm && !isStill ? chance.between(12, 195) : chance.between(0, 200);
     if (isStill && roll % 3 === 0) this.#stalled.clear();
     if (roll % 40 === 0) this.#lateWrites.pop()?.();
     // Crashes matter most while a share is being saved.
@@ -116,7 +118,7 @@ class History {
       this.#due.splice(chance.between(0, this.#due.length), 1)[0]!();
     else if (saving.length > 0 && (roll < 50 || links.length === 0))
       chance.pick(saving).saves.pop()!(
-        roll % 8 > 0 ? 'written' : chance.pick(['lost', 'written, but failed'] as const),
+        roll % 8 > 0 || this.#isCalm ? 'written' : chance.pick(['lost', 'written, but failed'] as const),
       );
     // Three parties need so many messages that few calls would end if each step delivered only some.
     else if (links.length > 2 && roll % 4 > 0)
@@ -138,6 +140,7 @@ class History {
     const later: Kind[] = this.lost ? ['reshare', 'reshare', 'reshare', 'settle'] : ['refresh', 'settle'];
     const usual = chance.between(0, 16) === 0 ? 'sign' : chance.pick(later);
     const kind = hasShares ? usual : chance.pick(['keygen', 'importKey'] as const);
+    this.#isCalm = kind === 'reshare' && chance.between(0, 2) === 0;
     const asked = { session: this.#team.newSession(), lost: this.lost, losses: this.#losses };
     for (const machine of kind === 'sign' ? this.#machines.slice(0, 2) : this.#machines)
       this.#due.push(() => this.#call(machine, kind, asked));
@@ -178,7 +181,7 @@ class History {
           this.#durable.set(name, bytes);
           resolve();
         });
-        if (this.#chance.between(0, 4) === 0) this.#stalled.add(saves.at(-1));
+        if (!this.#isCalm && this.#chance.between(0, 4) === 0) this.#stalled.add(saves.at(-1));
       });
     const signed = (signature: Signature): void => {
       if (this.#derivedKey) assertValid('P-256', this.#derivedKey, signature);

@@ -61,6 +61,7 @@ const NOBODY_NAMED = [
   /^choose setup\/turn\./,
   /\/confirm\.direct\.digest$/,
   / echo\./,
+  /^refresh\/settled\./,
   /^reshare\/(noted|confirmed)\./,
   /^terms\/stored\./,
   /^presign\/open\.direct\.echo$/,
