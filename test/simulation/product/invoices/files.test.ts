@@ -140,6 +140,9 @@ test('a holder that was cut off lists a withdrawn row as the others do', () => a
 test('a payment that is interrupted until the next day says that it has expired', () =>
   assertNothingNew(4_450_798));
 
+test('a retry needs people if the leader of its file was lost just before it asked them', () =>
+  assertNothingNew(4_500_260));
+
 if (TORTURE)
   test('40 seeds with files show no violation', async () => {
     for (let seed = FIRST_FILE_SEED; seed < FIRST_FILE_SEED + 40; seed += 1) await assertNothingNew(seed);
