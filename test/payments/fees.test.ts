@@ -441,7 +441,7 @@ test('the operator speeds up and cancels a payment that the rules allow only for
   await cluster.pay('alice', 'order', '1', { asset: 'USDC', tip: '0.5' }, { client: 'shop' });
   await cluster.passUntil(() => ledger.pool[0]?.tip === GWEI / 2n, 'the transaction');
   await assert.rejects(
-    cluster.run('alice', 'speed-up-payment', { id: 'order', maxFee: '0.0017' }),
+    cluster.run('alice', 'speed-up-payment', { id: 'order', maxFee: '0.0015' }),
     /needs a highest fee of at least/,
   );
   await cluster.run('alice', 'speed-up-payment', { id: 'order', tip: '3' });

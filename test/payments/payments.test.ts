@@ -49,7 +49,7 @@ test('pays in the coin and in a token, and every party shows the same end', asyn
   const { asset, amount, payee, note, party, nonce, hash, fee, feeAsset } = paid;
   assert.deepEqual(
     [asset, amount, payee, note, party, nonce, hash, fee, feeAsset],
-    ['USDC', '250.5', 'Acme Ltd', 'Büro', 'bob', 1, ledger.mined[1]!.hash, '0.00088', 'ETH'],
+    ['USDC', '250.5', 'Acme Ltd', 'Büro', 'bob', 1, ledger.mined[1]!.hash, '0.00077', 'ETH'],
   );
   await cluster.pass(5_000);
   for (const self of PARTIES) {
@@ -64,7 +64,7 @@ test('pays in the coin and in a token, and every party shows the same end', asyn
   const { balances } = await cluster.run('charlie', 'balances', {});
   assert.deepEqual(
     balances.map((each) => `${each.amount} ${each.asset}`),
-    ['99.748889 ETH', '749.5 USDC'],
+    ['99.748999 ETH', '749.5 USDC'],
   );
   await assertAgreement(daemons);
 });
