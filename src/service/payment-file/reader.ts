@@ -2,24 +2,25 @@
  * Reads the payments of a CSV file, as spreadsheets save it. Whatever could mean two things is refused, with
  * the number that its row has in the spreadsheet.
  */
-import { isUtf8 } from 'node:buffer';
-import { CsvError, parse as parseCsv } from 'csv-parse/sync';
 import { MAX_PAYMENTS, type OrderParams, orderSchema } from '../../api/payment-schemas.js';
 import type { Catalog } from '../../content/catalog.js';
 import { evmChainNamed } from '../../content/ethereum/assets.js';
-import { MpcError } from '../../core/errors.js';
-import { savedBytes } from '../../core/saved-text.js';
+import type { MpcError } from '../../core/errors.js';
 import { similarNames } from '../../core/similar.js';
 import { quoted, quotedText } from '../../core/untrusted.js';
 import { withHint } from '../../core/with-hint.js';
 import { parse } from '../parse.js';
-import { amountReader, isScientific } from './amounts.js';
-
-/** The limit on all rows. A spreadsheet saves every empty row that has been formatted. */
-const MAX_ROWS = 20_000;
-/** The header is among the first rows, below a title at most. */
-const HEADER_ROWS = 20;
-const MAX_COLUMNS = 1_024;
+import { amountReader } from './amounts.js';
+import {
+  type Cells,
+  DAMAGE_HINT,
+  isDamaged,
+  openSheet,
+  plain,
+  type Refuse,
+  type RowKind,
+  type Sheet,
+} from './sheet.js';
 
 /** The headers of each column, in lower case and without spaces or marks, besides its own name. */
 const HEADERS = {
@@ -65,7 +66,11 @@ export interface PaymentFile {
   readonly namesChains: boolean;
 }
 
-type Cells = readonly string[];
+const PAYMENTS: RowKind = {
+  noun: 'payment',
+  limit: MAX_PAYMENTS,
+  mayBeRow: (parts) => parts.length >= REQUIRED.length,
+};
 
 /**
  * Parses a file. `defaults` apply to rows without a chain or a note. Throws `USAGE` if the file as a whole
@@ -77,24 +82,18 @@ export function readPaymentFile(
   defaults: Pick<OrderParams, 'chain' | 'note'> = {},
   listed?: Pick<Catalog, 'chains'>,
 ): PaymentFile {
-  const refuse = (message: string, hint: string): never => {
-    throw new MpcError('USAGE', `${name} ${message}`, { hint });
-  };
-  if (/^(504b0304|d0cf11e0)/.test(Buffer.from(bytes.subarray(0, 4)).toString('hex')))
-    refuse('is a workbook, not a CSV file', 'save its sheet as CSV');
-  const [, declared, text = ''] = /^(?:"?sep=([^\n])"?[,;\t]*\n)?(.*)$/is.exec(textOf(bytes))!;
-  const { delimiter, headerAt, lacks } = findHeader(text, declared ? [declared] : [',', ';', '\t', '|']);
+  const { refuse, beginnings, rowsOf } = openSheet(bytes, name);
+  const { delimiter, headerAt, lacks } = findHeader(beginnings);
   if (lacks.length > 0)
     refuse(
       `has no header with the column ${lacks.join(', ')}`,
       lacks.join() === 'amount' ? AMOUNT_HINT : FORM_HINT,
     );
 
-  const table = tableOf(text, delimiter, refuse);
-  const header = table[headerAt]!;
+  const filled = rowsOf(delimiter, PAYMENTS);
+  const header = filled.find(({ row }) => row === headerAt + 1)?.cells ?? [];
   const at = positionsOf(header, refuse);
   const cell = (cells: Cells, column: Column): string => cells[at[column]] ?? '';
-  const filled = table.flatMap((cells, index) => (cells.some(Boolean) ? [{ row: index + 1, cells }] : []));
   const body = filled.filter(({ row }) => row > headerAt + 1);
   if (body.length === 0) refuse('has no payments', 'write one in each row below the header');
   if (body.length > MAX_PAYMENTS)
@@ -161,15 +160,6 @@ export function readPaymentFile(
   };
 }
 
-/** Decodes UTF-8 and UTF-16, and takes all other bytes for Windows-1252, in which Excel saves plain CSV. */
-function textOf(saved: Uint8Array): string {
-  const bytes = savedBytes(saved);
-  // Without `stream`, some versions of Node.js decode Windows-1252 as Latin-1, which lacks € and the quotes.
-  return new TextDecoder(isUtf8(bytes) ? 'utf-8' : 'windows-1252').decode(bytes, { stream: true });
-}
-
-const plain = (title: string): string => title.toLowerCase().replace(/[^\p{L}\p{N}]/gu, '');
-
 /** Returns the positions of the cells that name `column`. */
 function candidatesFor(header: Cells, column: Column): number[] {
   const among = (names: readonly string[]): number[] =>
@@ -181,66 +171,20 @@ function candidatesFor(header: Cells, column: Column): number[] {
   return column === 'note' && exact.length > 0 ? exact : among([column, ...HEADERS[column]]);
 }
 
-const CSV_OPTIONS = { record_delimiter: '\n', relax_column_count: true, trim: true } as const;
-
 /** Returns the delimiter and the row that lack the fewest required columns. */
-function findHeader(
-  text: string,
-  delimiters: readonly string[],
-): { readonly delimiter: string; readonly headerAt: number; readonly lacks: readonly Column[] } {
+function findHeader(beginnings: Sheet['beginnings']): {
+  readonly delimiter: string;
+  readonly headerAt: number;
+  readonly lacks: readonly Column[];
+} {
   let best = { delimiter: ',', headerAt: 0, lacks: REQUIRED };
-  for (const delimiter of delimiters) {
-    const first: Cells[] = [];
-    try {
-      const keep = (cells: string[]): undefined => void first.push(cells);
-      parseCsv(text.slice(0, 64 * 1024), {
-        ...CSV_OPTIONS,
-        delimiter,
-        relax_quotes: true,
-        to_line: HEADER_ROWS,
-        on_record: keep,
-      });
-    } catch {
-      // Quotes are misplaced if the delimiter is wrong. If it is right, `tableOf` names the row.
-    }
+  for (const { delimiter, first } of beginnings) {
     for (const [headerAt, cells] of first.entries()) {
       const lacks = REQUIRED.filter((column) => candidatesFor(cells, column).length === 0);
       if (lacks.length < best.lacks.length) best = { delimiter, headerAt, lacks };
     }
   }
   return best;
-}
-
-type Refuse = (message: string, hint: string) => never;
-
-/** A quote inside a cell without quotes around it, as in `27" monitor`, is ordinary text. */
-function tableOf(text: string, delimiter: string, refuse: Refuse, isRelaxed = false): Cells[] {
-  let table: string[][];
-  try {
-    table = parseCsv(text, { ...CSV_OPTIONS, delimiter, relax_quotes: isRelaxed, to: MAX_ROWS + 1 });
-  } catch (error) {
-    if (!(error instanceof CsvError)) throw error;
-    if (error.code === 'INVALID_OPENING_QUOTE' && !isRelaxed) return tableOf(text, delimiter, refuse, true);
-    return refuse(
-      `has a misplaced or unclosed quote in row ${Number(error.records) + 1}`,
-      'put the whole cell in double quotes, and write each quote inside it twice',
-    );
-  }
-  if (table.length > MAX_ROWS || table.some((cells) => cells.length > MAX_COLUMNS))
-    refuse(
-      `has more than ${MAX_ROWS} rows or ${MAX_COLUMNS} columns, and the limit is ${MAX_PAYMENTS} payments`,
-      'split the file, or delete its empty rows and columns',
-    );
-  // Two stray quotes, such as ditto marks, turn the rows between them into the text of one cell.
-  const mayHideRow = (cell: string): boolean =>
-    cell.includes('\n') && cell.split(delimiter, REQUIRED.length).length === REQUIRED.length;
-  const hiding = table.findIndex((cells) => cells.some(mayHideRow));
-  if (hiding >= 0)
-    refuse(
-      `has a quote in row ${hiding + 1} that is closed only in a later line, and may hide a payment`,
-      'remove the stray quotes, or write the cell in one line',
-    );
-  return table.map((cells) => cells.map((each) => each.trim()));
 }
 
 /** Ignoring a column with such a header could pay its rows on another chain. */
@@ -280,9 +224,8 @@ function* cellProblems(cell: (column: Column) => string): Generator<string> {
   if (empty.length > 0) yield `there is nothing in the column ${empty.join(', ')}`;
   // A changed id would pay again, because it is no longer the id of the earlier payment.
   for (const column of ['id', 'to'] as const)
-    if (isScientific(cell(column)) || /^(=|#+$|#[A-Z/0]+[!?]$|#N\/A$)/.test(cell(column)))
-      yield `the spreadsheet has damaged ${quoted(cell(column), 40)} in the column ${column}: ` +
-        'format the column as text, and enter the value again';
+    if (isDamaged(cell(column)))
+      yield `the spreadsheet has damaged ${quoted(cell(column), 40)} in the column ${column}: ${DAMAGE_HINT}`;
 }
 
 /**

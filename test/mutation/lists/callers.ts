@@ -80,6 +80,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a row between stray quotes is left out',
     ...FILE,
+    file: 'service/payment-file/sheet',
     edits: [['hiding >= 0', 'false']],
     named: 'stray quotes do not hide a row',
   },
