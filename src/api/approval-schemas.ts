@@ -9,6 +9,7 @@
 import { z } from 'zod';
 import { approverField, firstUse, passkeyField } from '../approvals/people/approver-fields.js';
 import { receivedDecisionSchema } from '../approvals/people/assertion.js';
+import { MAX_POLICY_BYTES } from '../core/policy-size.js';
 import { requestIdField as id } from './durable-schemas.js';
 import { earlierRejections, paymentWarnings } from './history-schemas.js';
 import { budgetFigure, limitFigure, limitsParam, waitsBecause } from './limit-schemas.js';
@@ -200,7 +201,7 @@ export const APPROVAL_COMMANDS = {
   'install-approvals': {
     route: 'socket',
     waitsFor: 'configuration backup',
-    params: z.strictObject({ text: z.string().max(128 * 1024) }),
+    params: z.strictObject({ text: z.string().max(MAX_POLICY_BYTES) }),
     result: z.strictObject({
       event: z.literal('approvals-installed'),
       party,

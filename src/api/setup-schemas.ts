@@ -3,6 +3,7 @@
  * parties, and of those that go with a change of the settings. They are part of the table in `schemas.ts`.
  */
 import { z } from 'zod';
+import { MAX_POLICY_BYTES } from '../core/policy-size.js';
 
 const party = z.string();
 
@@ -28,10 +29,7 @@ export const SETUP_COMMANDS = {
     route: 'socket',
     waitsFor: 'nothing',
     params: z.strictObject({
-      text: z
-        .string()
-        .max(128 * 1024)
-        .optional(),
+      text: z.string().max(MAX_POLICY_BYTES).optional(),
     }),
     result: z.strictObject({ event: z.literal('approvals-offered'), party }),
   },

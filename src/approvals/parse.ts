@@ -5,6 +5,7 @@
 
 import { catalogFieldsAt } from '../config/catalog.js';
 import {
+  type ConfigProblem,
   type FileErrorTexts,
   invalidFileError,
   parseFields,
@@ -17,8 +18,11 @@ import { parseStrictObject } from '../content/json.js';
 import { toHex } from '../core/bytes.js';
 import { encode, type PlainData } from '../core/codec.js';
 import { MpcError } from '../core/errors.js';
+import { MAX_POLICY_BYTES, MAX_SAVED_POLICY_BYTES } from '../core/policy-size.js';
+import { savedText } from '../core/saved-text.js';
 import { hash } from '../core/transcript.js';
 import { printable } from '../core/untrusted.js';
+import { readBytes } from '../storage/files/files.js';
 import { withoutNames } from './authoring/json-edits.js';
 import { checksumProblems, problemsOf } from './checks.js';
 import { hoursSchema } from './fields.js';
@@ -29,7 +33,7 @@ import {
   approverSchema,
   budgetAssetSchema,
   budgetSchema,
-  MAX_POLICY_BYTES,
+  MAX_LIST_ENTRIES,
   type PolicyTest,
   passkeySchema,
   ruleSchema,
@@ -64,6 +68,16 @@ const words: FileErrorTexts = {
       : { what: `${field} is too long`, hint: `use at most ${issue.maximum}` },
   documentation: 'docs/reference/rules.md',
 };
+
+/** Reads the text of a policy file, which may be larger than other files. Throws `FILE` if that fails. */
+export const readPolicyText = (path: string): string =>
+  savedText(
+    readBytes(
+      path,
+      { hint: 'check the name and the permissions; a policy has at most 2 MiB' },
+      MAX_SAVED_POLICY_BYTES,
+    ),
+  );
 
 /**
  * Parses an approval policy, and also verifies its address checksums. `shown` is the name of the file in
@@ -135,7 +149,8 @@ function paymentHashOf(json: Readonly<Record<string, PlainData>>): string {
  */
 function readJson(content: string, shown: string): unknown {
   const refuse = (what: string, hint: string) => invalidFileError(shown, { what, hint });
-  if (Buffer.byteLength(content) > MAX_POLICY_BYTES)
+  const bytes = Buffer.byteLength(content);
+  if (bytes > MAX_POLICY_BYTES)
     throw refuse(`the file is longer than ${MAX_POLICY_BYTES} bytes`, 'shorten its lists');
   const { 0: strange, index } = /[^\t\n -~]/u.exec(withoutNames(content)) ?? { index: 0 };
   if (strange !== undefined)
@@ -150,5 +165,33 @@ function readJson(content: string, shown: string): unknown {
     if (!(error instanceof MpcError)) throw error;
     throw withFileName(shown, error);
   }
+  if (bytes > MAX_BYTES_BESIDE_LISTS)
+    for (const problem of sizeProblems(json)) throw invalidFileError(shown, problem);
   return json;
+}
+
+const MAX_BYTES_BESIDE_LISTS = 128 * 1024;
+
+/**
+ * Limits what a large file may consist of, before the slower checks begin. Only list entries may make it
+ * large, because each approver, rule or contract costs far more time, and a peer can propose any file.
+ */
+function* sizeProblems(json: unknown): Generator<ConfigProblem> {
+  let entries = 0;
+  const { lists } = Object(json) as { readonly lists?: unknown };
+  const rest = JSON.stringify(json, function (this: unknown, _, value: unknown) {
+    if (this !== lists || !Array.isArray(value)) return value;
+    entries += value.length;
+    return [];
+  });
+  if (entries > MAX_LIST_ENTRIES)
+    yield {
+      what: `the lists have ${entries} entries, and at most ${MAX_LIST_ENTRIES} fit`,
+      hint: 'remove the payees that you no longer pay',
+    };
+  if (Buffer.byteLength(rest) > MAX_BYTES_BESIDE_LISTS)
+    yield {
+      what: `the file has more than ${MAX_BYTES_BESIDE_LISTS} bytes beside the entries of its lists`,
+      hint: 'move addresses from rules into lists, or remove unused contracts and tests',
+    };
 }

@@ -42,7 +42,8 @@ import {
 import { pathPattern } from './rules/paths.js';
 
 export const APPROVALS_FILE = 'approvals.json';
-export const MAX_POLICY_BYTES = 128 * 1024;
+/** The maximum number of entries in one list, and in all lists of a large policy together. */
+export const MAX_LIST_ENTRIES = 10_000;
 /**
  * The maximum number of rules, of budgets, and of tests (sample requests) in a policy. Each test is evaluated
  * against all rules. Without a limit, a peer could overload this party by proposing a huge policy.
@@ -221,7 +222,7 @@ export const approvalPolicySchema = z.strictObject({
     .default({})
     .describe('named groups of approvers; rules refer to a group as `@name`'),
   lists: z
-    .record(approverName, z.array(listItem).max(5000))
+    .record(approverName, z.array(listItem).max(MAX_LIST_ENTRIES))
     .default({})
     .describe(
       'named allowlists of addresses or other values; rules refer to a list as `@name`. An address can have a ' +

@@ -27,6 +27,7 @@ import {
 } from '../core/codec.js';
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
+import { MAX_POLICY_BYTES } from '../core/policy-size.js';
 import { timeField } from '../core/time-fields.js';
 import { legible } from '../core/untrusted.js';
 import { isPartyName } from '../crypto/access/policy.js';
@@ -99,11 +100,15 @@ export const MAX_ATTEMPTS = 64;
 
 export const MAX_REASON = 300;
 
-/**
- * The maximum size of a request to change the approval policy. It allows for a file of 128 KiB and the names
- * of all parties.
- */
-const MAX_POLICY_REQUEST_BYTES = 144 * 1024;
+/** The maximum size of a request to change the approval policy. It allows for the names of all parties. */
+const MAX_POLICY_REQUEST_BYTES = MAX_POLICY_BYTES + 16 * 1024;
+
+/** The limits of the messages with an approval policy. A change also has approvals and gate records. */
+const MAX_BYTES_WITH_POLICY: Partial<Record<string, number>> = {
+  request: MAX_POLICY_REQUEST_BYTES,
+  'policy-offer': MAX_POLICY_REQUEST_BYTES,
+  'policy-change': MAX_POLICY_REQUEST_BYTES + MAX_CONTROL_BYTES,
+};
 
 /** The maximum number of passkey approvals for one request. Each approver can give one at each console. */
 export const MAX_APPROVALS = 64;
@@ -225,10 +230,7 @@ export const CONTROL_SCHEMAS = {
   'no-policy-change': z.strictObject({ after: bytesField(32) }),
   /** Offers a first approval policy, which the receiver's operator may adopt. `null` withdraws the offer. */
   'policy-offer': z.strictObject({
-    text: z
-      .string()
-      .max(128 * 1024)
-      .nullable(),
+    text: z.string().max(MAX_POLICY_BYTES).nullable(),
   }),
   /**
    * An approver has used a new passkey at the sender's console. `invited` is true if the approver came with
@@ -436,10 +438,14 @@ export function decodeControl(subject: string, bytes: Uint8Array): ControlMessag
   const body = decodeAs<z.ZodType>(
     compiled(CONTROL_SCHEMAS[subject as ControlSubject]),
     bytes,
-    MAX_CONTROL_BYTES,
+    MAX_BYTES_WITH_POLICY[subject] ?? MAX_CONTROL_BYTES,
     subject === 'request' ? MAX_REQUEST_VALUES : undefined,
   );
-  return { subject, body } as ControlMessage;
+  const message = { subject, body } as ControlMessage;
+  const isOtherRequest = message.subject === 'request' && message.body.content.operation !== 'approvals';
+  if (isOtherRequest && bytes.length > MAX_CONTROL_BYTES)
+    throw new UndecodableError(`${bytes.length} bytes, at most ${MAX_CONTROL_BYTES} allowed`);
+  return message;
 }
 
 export const encodeRequest = (content: OperationRequest): Uint8Array =>

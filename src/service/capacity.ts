@@ -3,10 +3,11 @@
  * some of the daemon's work stops. `docs/operate/monitoring.md` lists the resources.
  */
 import { totalmem } from 'node:os';
-import { APPROVALS_FILE, MAX_POLICY_BYTES, MAX_RULES } from '../approvals/policy.js';
+import { APPROVALS_FILE, MAX_RULES } from '../approvals/policy.js';
 import { limitOf, totalKeysOf } from '../approvals/spending/spend-entries.js';
 import { MAX_BYTES as MAX_SPENDING_BYTES, SPENDING_FILE } from '../approvals/spending/spending-file.js';
 import { decimal, MAX_DECIMALS } from '../content/amount.js';
+import { MAX_POLICY_BYTES } from '../core/policy-size.js';
 import type { ResourceUsage } from '../core/usage.js';
 import { FREEZE_LIMITS, freezesOf } from '../party/freezes/freezes.js';
 import { MAX_INTERRUPTED_REFRESHES } from '../party/operations/refresh.js';

@@ -78,7 +78,7 @@ test('rejects text that is ambiguous or could hide something', () => {
   );
   refusedText(sound.replace('"amount"', '"аmount"'), 'line 1 has the character \\u{430}', /ASCII/);
   refusedText(`\n${sound}\r\n`, 'line 2 has the character \\u{d}', /line ends of Unix/);
-  refusedText(`${sound}${' '.repeat(131_072)}`, 'the file is longer than 131072 bytes', /shorten/);
+  refusedText(`${sound}${' '.repeat(2 ** 21)}`, 'the file is longer than 2097152 bytes', /shorten/);
   refusedText(sound.replace('"approvals":2', '"approvals":2e0'), /number 2e0/, /write the number as 2/);
 });
 

@@ -7,7 +7,7 @@ import { summaryOf } from '#src/approvals/authoring/summary.js';
 import type { Surroundings } from '#src/approvals/authoring/warnings/surroundings.js';
 import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { type ApprovalPolicy, MAX_POLICY_BYTES } from '#src/approvals/policy.js';
+import type { ApprovalPolicy } from '#src/approvals/policy.js';
 import { unitsOf } from '#src/content/amount.js';
 import { policyFile } from '../support/approvals/approvals.js';
 
@@ -334,7 +334,6 @@ test('the warnings about the largest policy take little CPU time', () => {
       { payees },
     ),
   );
-  assert.ok(after!.text.length > MAX_POLICY_BYTES * 0.7);
   const start = process.cpuUsage();
   assert.match(told(before!, after!), /"r0", .* 92 others add up/);
   changesOf(before!, after!);

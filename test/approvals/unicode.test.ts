@@ -169,8 +169,8 @@ test('one name cannot be listed in two spellings', () => {
 });
 
 test('the size of a policy is limited in bytes', () => {
-  const lists = { payees: Array(600).fill({ address: PAYEE, name: '語'.repeat(60) }) };
-  assert.throws(() => read({ lists }), /longer than 131072 bytes/);
+  const lists = { payees: Array(9000).fill({ address: PAYEE, name: '語'.repeat(60) }) };
+  assert.throws(() => read({ lists }), /longer than 2097152 bytes/);
 });
 
 test('the validity and normal form of names do not depend on the Unicode version', () => {

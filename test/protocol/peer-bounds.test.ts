@@ -41,7 +41,7 @@ const COUNTERS =
   /\.(attempt|turn|epoch|received|terms\.nonce)$|^(limits|report|reports-held)\..*(number|base|asked|answered)$|^claim(s|-call|-votes)\..*\b(block|call|chain|completeAt|decimals|nonce|number|reserved|revision|stops)$|^frame\.(broadcast|direct|descriptor)$/;
 
 const BOUNDED_NAMES: readonly unknown[] = [isPartyName, isKeyName, isMessageTypeName];
-const HUGE = new Uint8Array(2 ** 21).fill(1);
+const HUGE = new Uint8Array(2 ** 22).fill(1);
 
 /** Whether a pattern is anchored, and has no open-ended repetition. */
 function isFinitePattern({ source, multiline }: RegExp): boolean {

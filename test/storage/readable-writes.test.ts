@@ -6,8 +6,8 @@ import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { MAX_POLICY_BYTES } from '#src/approvals/policy.js';
 import { Secret } from '#src/core/bytes.js';
+import { MAX_POLICY_BYTES } from '#src/core/policy-size.js';
 import { PolicyFile } from '#src/daemon/approvals/policy-file.js';
 import { encodeRequest, MAX_APPROVALS } from '#src/daemon/control-messages.js';
 import { contentOf } from '#src/daemon/requests/durable/store.js';
@@ -44,7 +44,7 @@ import { contents, openKeystore, testKey } from '../support/storage/stored-keys.
 
 const newFolder = stateFolders();
 const NOW = '2026-11-01T00:00:00.000Z';
-const LONG_DATE = `2999-01-01T00:00:00.${'0'.repeat(2 ** 21)}Z`;
+const LONG_DATE = `2999-01-01T00:00:00.${'0'.repeat(2 ** 23)}Z`;
 const HASH = 'f'.repeat(64);
 
 /** The largest assertion and approval that the schemas allow. */

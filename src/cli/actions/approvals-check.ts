@@ -8,10 +8,10 @@ import { changeWarnings } from '../../approvals/authoring/changes.js';
 import { readApprovalPolicy } from '../../approvals/authoring/flaws.js';
 import { summaryOf } from '../../approvals/authoring/summary.js';
 import { NO_APPROVERS, warningsOf } from '../../approvals/authoring/warnings/warnings.js';
+import { readPolicyText } from '../../approvals/parse.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { MpcError } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
-import { readText } from '../../storage/files/files.js';
 import { reportDryRun } from '../dry-run.js';
 import { chainIn } from '../listed-chains.js';
 import type { CommandContext } from '../options.js';
@@ -84,7 +84,7 @@ function hasMessages(options: TryOptions): boolean {
 
 /** Reads the approval policy in `file`. Throws if the policy is invalid or one of its tests fails. */
 export function readPolicyFile(file: string): ApprovalPolicy {
-  return readApprovalPolicy(readText(file), file);
+  return readApprovalPolicy(readPolicyText(file), file);
 }
 
 /**

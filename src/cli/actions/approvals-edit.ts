@@ -7,7 +7,7 @@ import { checkChosen, passkeysOf } from '../../approvals/authoring/adoption.js';
 import { changesOf, describeChange, newWarnings } from '../../approvals/authoring/changes.js';
 import * as edits from '../../approvals/authoring/edits.js';
 import { cancelMove, finishMove, startMove } from '../../approvals/authoring/move.js';
-import { parseAcceptedPolicy } from '../../approvals/parse.js';
+import { parseAcceptedPolicy, readPolicyText } from '../../approvals/parse.js';
 import { type Role, userOf, usersOf } from '../../approvals/people/users.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
 import { loadCluster, partiesOf } from '../../config/cluster.js';
@@ -17,7 +17,7 @@ import type { Token } from '../../content/catalog.js';
 import { describe } from '../../content/content.js';
 import { MpcError } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
-import { displayPath, exists, PUBLIC, putInPlace, readText } from '../../storage/files/files.js';
+import { displayPath, exists, PUBLIC, putInPlace } from '../../storage/files/files.js';
 import { warn } from '../backup-warnings.js';
 import { askDaemon, noDaemon } from '../daemon.js';
 import { chainIn } from '../listed-chains.js';
@@ -61,7 +61,7 @@ async function change(options: EditOptions, context: CommandContext, apply: Draf
       hint: `leave ${flag} out`,
     });
   const before = parseAcceptedPolicy(
-    draftExists ? readText(file) : newDraft(options, report),
+    draftExists ? readPolicyText(file) : newDraft(options, report),
     file ?? APPROVALS_FILE,
   );
   const after = parseAcceptedPolicy(await apply(before.text, report), APPROVALS_FILE);

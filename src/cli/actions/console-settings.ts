@@ -6,13 +6,13 @@ import { resolve } from 'node:path';
 import { consoleOrigin } from '../../approvals/authoring/console-addresses.js';
 import { removeAt, setAt } from '../../approvals/authoring/json-edits.js';
 import { checkConsole, consoleAt } from '../../approvals/authoring/own-console.js';
-import { parseAcceptedPolicy } from '../../approvals/parse.js';
+import { parseAcceptedPolicy, readPolicyText } from '../../approvals/parse.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
 import { type ClusterConfig, partiesOf } from '../../config/cluster.js';
 import { consoleSchema } from '../../config/endpoint-settings.js';
 import { type ConsoleAddress, defaultConsole, SETTINGS_FILE } from '../../config/settings.js';
 import { MpcError } from '../../core/errors.js';
-import { exists, readText } from '../../storage/files/files.js';
+import { exists } from '../../storage/files/files.js';
 import type { SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { readFiles } from '../party-files.js';
@@ -79,7 +79,7 @@ export function setup(url: string | undefined, options: ConsoleOptions): void {
   const { cluster, settings } = readFiles(options, self);
   const planned = planConsole(url, options, cluster);
   const file = inStateFolder(options, APPROVALS_FILE);
-  const policy = exists(file) ? parseAcceptedPolicy(readText(file), file) : undefined;
+  const policy = exists(file) ? parseAcceptedPolicy(readPolicyText(file), file) : undefined;
   // Approvers may still use the console's old URL, which is in the approval policy. If the URL changes, keep
   // the old one as the setting `formerConsole`, so that the daemon serves both.
   const inUse = policy?.people.size ? consoleAt(settings, self, policy) : undefined;

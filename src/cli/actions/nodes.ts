@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { addAbortSignal } from 'node:stream';
 import type { NodeHealth } from '../../api/setup-schemas.js';
 import { appendAt, removeAt } from '../../approvals/authoring/json-edits.js';
-import { parseAcceptedPolicy } from '../../approvals/parse.js';
+import { parseAcceptedPolicy, readPolicyText } from '../../approvals/parse.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
 import { loadCluster } from '../../config/cluster.js';
 import { type NodeAddress, nodesOf } from '../../config/node-list.js';
@@ -27,7 +27,7 @@ import { readProxy } from '../../endpoints/configured-proxy.js';
 import { runCommand } from '../../endpoints/control/client.js';
 import { shownUrl } from '../../endpoints/http/ethereum/node.js';
 import { findChain, Nodes } from '../../endpoints/http/ethereum/nodes.js';
-import { displayPath, exists, fileError, readText } from '../../storage/files/files.js';
+import { displayPath, exists, fileError } from '../../storage/files/files.js';
 import { isOpenToOthers } from '../../storage/files/private.js';
 import { warn } from '../backup-warnings.js';
 import { findDaemonOf } from '../daemon.js';
@@ -201,7 +201,7 @@ function catalogOf(
   try {
     const { chains, tokens } =
       approval.by === 'policy' && exists(file)
-        ? parseAcceptedPolicy(readText(file), file)
+        ? parseAcceptedPolicy(readPolicyText(file), file)
         : loadCluster(config);
     return { chains, tokens };
   } catch {

@@ -12,9 +12,10 @@
 import { checkFlawless, flawsOf, readApprovalPolicy } from '../../approvals/authoring/flaws.js';
 import { startWarningsOf } from '../../approvals/authoring/warnings/start-warnings.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
-import { APPROVALS_FILE, type ApprovalPolicy, MAX_POLICY_BYTES } from '../../approvals/policy.js';
+import { APPROVALS_FILE, type ApprovalPolicy } from '../../approvals/policy.js';
 import { encodeAs } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { MAX_SAVED_POLICY_BYTES } from '../../core/policy-size.js';
 import { savedText } from '../../core/saved-text.js';
 import { legible } from '../../core/untrusted.js';
 import type { EventSink } from '../../party/events.js';
@@ -47,8 +48,7 @@ export interface PolicyFileContext extends Pick<Recording, 'audit' | 'record' | 
 }
 
 function policyTextIn(folder: Pick<SecretFolder, 'read'>): string | undefined {
-  // The file may be saved as UTF-16 with CRLF line endings, so one character can take up to four bytes.
-  const bytes = folder.read(APPROVALS_FILE, 4 * MAX_POLICY_BYTES, 'see docs/approvals/approvers.md');
+  const bytes = folder.read(APPROVALS_FILE, MAX_SAVED_POLICY_BYTES, 'see docs/approvals/approvers.md');
   return bytes && savedText(bytes);
 }
 

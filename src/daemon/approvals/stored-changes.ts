@@ -8,6 +8,7 @@ import { passkeyApprovalSchema } from '../../approvals/people/assertion.js';
 import { parseJson } from '../../config/json-file.js';
 import { decodeAs, UndecodableError } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';
+import { MAX_POLICY_BYTES } from '../../core/policy-size.js';
 import type { ApprovalsRequest } from '../../party/operations/approvals.js';
 import { requestSchema } from '../../party/operations/table.js';
 import { digest } from '../../storage/audit/fields.js';
@@ -15,7 +16,7 @@ import type { SecretFolder } from '../../storage/files/folder.js';
 import { CONTROL_SCHEMAS, type ControlBody, MAX_APPROVALS } from '../control-messages.js';
 import { describeRequest } from '../validate-request.js';
 
-const MAX_CHANGE_BYTES = 2 * 1024 * 1024;
+const MAX_CHANGE_BYTES = MAX_POLICY_BYTES + 2 * 1024 * 1024;
 export const MAX_APPLIED = 256;
 const REMOVE_HINT = 'remove the file: the other parties have a copy';
 

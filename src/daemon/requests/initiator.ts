@@ -159,7 +159,8 @@ export class Initiator {
     if (this.#stopping) throw this.#stopping;
     const { self, audit, policyApprovals } = this.#context;
     const asked = describeRequest(self, content);
-    if (asked.bytes > MAX_REQUEST_BYTES) throw tooLargeForDaemon();
+    // An approval policy may be larger. Its parser has the limit.
+    if (asked.bytes > MAX_REQUEST_BYTES && content.operation !== 'approvals') throw tooLargeForDaemon();
     const party = audit.unfinished().has(asked.id) ? { ...this.#context, isOpen: true } : this.#context;
 
     const request = await validateRequest(party, asked, policyApprovals.decides(content.operation));

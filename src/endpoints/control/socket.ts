@@ -9,6 +9,7 @@
 import { connect, type Server } from 'node:net';
 import { dirname } from 'node:path';
 import { MpcError } from '../../core/errors.js';
+import { MAX_QUOTED_POLICY_BYTES } from '../../core/policy-size.js';
 import { displayPath, exists, fileError } from '../../storage/files/files.js';
 import {
   checkPrivateFolder,
@@ -20,9 +21,9 @@ import {
 } from '../../storage/files/private.js';
 
 /**
- * The maximum size of a request. It is large enough for a message to sign, in base64, plus the other fields.
+ * The maximum size of a request. The largest is a dry run, with a draft policy and a message in base64.
  */
-export const MAX_REQUEST_BYTES = 3 * 1024 * 1024;
+export const MAX_REQUEST_BYTES = MAX_QUOTED_POLICY_BYTES + 2 * 1024 * 1024;
 
 /**
  * The maximum length of a socket path. `sockaddr_un` holds 108 bytes on Linux and 104 elsewhere, including

@@ -8,6 +8,7 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { MpcError } from '../../core/errors.js';
+import { MAX_POLICY_BYTES } from '../../core/policy-size.js';
 import { allOf } from '../../crypto/access/policy.js';
 import { curveByName } from '../../crypto/curve/curve.js';
 import { gated } from '../gate.js';
@@ -22,7 +23,7 @@ import {
 } from './majority.js';
 import { resultOf } from './results.js';
 
-const textField = z.string().max(128 * 1024);
+const textField = z.string().max(MAX_POLICY_BYTES);
 
 const params = z.strictObject({
   /** The text of the new approval policy. */

@@ -17,6 +17,7 @@ import { compiled } from '../../core/codec.js';
 import { invariant, type PartyName } from '../../core/errors.js';
 import { fieldName, findDuplicateField } from '../../core/json.js';
 import { PAYMENT_STATES } from '../../core/payment.js';
+import { MAX_POLICY_BYTES, MAX_QUOTED_POLICY_BYTES } from '../../core/policy-size.js';
 import { hash } from '../../core/transcript.js';
 import { asciiJson } from '../../core/untrusted.js';
 import {
@@ -79,10 +80,10 @@ export { FAILED_STATES, passkeyApproval, passkeyDecision, request } from './fiel
 export const FORMAT_VERSION = 8;
 
 /**
- * The maximum length of a line. The longest possible record has the decoded fields and the notes of a payment
- * request with 1,000 rows.
+ * The maximum length of a line. The longest possible record has an approval policy, with the approvals and
+ * gate records of its change.
  */
-export const MAX_RECORD_BYTES = 2 * 1024 * 1024;
+export const MAX_RECORD_BYTES = MAX_QUOTED_POLICY_BYTES + 2 * 1024 * 1024;
 
 /** The number of rejections by approvers that are kept for each initiator. */
 export const MAX_REJECTIONS = 128;
@@ -193,7 +194,7 @@ export const recordSchema = z.discriminatedUnion('event', [
     policy: digest,
     text: z
       .string()
-      .max(128 * 1024)
+      .max(MAX_POLICY_BYTES)
       .regex(/^[\t\n\r -~\xa0-\uffff]*$/, 'not printable'),
     request: digest.optional(),
     /** The initiator of the request. */

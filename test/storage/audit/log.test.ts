@@ -378,7 +378,7 @@ test("refuses another party's log, and a file that is not a log", () => {
   for (const [lines, message] of [
     [['x'], /line 1 is no record: not JSON/],
     [['{}'], /line 1 is no record: event/],
-    [['x'.repeat(MAX_RECORD_BYTES + 1)], /line 1 is longer than 2097152 bytes/],
+    [['x'.repeat(MAX_RECORD_BYTES + 1)], /line 1 is longer than 6291456 bytes/],
     [forgedLines('alice', [asksToSign(1)]), /line 1 is not the start of a daemon/],
     [forgedLines('alice', [opened('bob')]), /line 1 is of the log of bob/],
     [forgedLines('bob', [opened('alice')]), /line 1 does not follow/],
