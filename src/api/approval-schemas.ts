@@ -29,8 +29,8 @@ const enrolments = z.array(
     offeredAt: party,
     confirmedAt: parties,
     /**
-     * True if the operators of all parties in `offeredAt` and `confirmedAt` have invited the approver to
-     * enrol the passkey. It becomes false if a proposed policy that adds the passkey is rejected.
+     * True if the passkey came with an invitation at all parties in `offeredAt` and `confirmedAt`. It becomes
+     * false if a proposed policy that adds the passkey is rejected.
      */
     invited: z.boolean().optional(),
   }),

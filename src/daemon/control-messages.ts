@@ -234,9 +234,13 @@ export const CONTROL_SCHEMAS = {
   }),
   /**
    * An approver has used a new passkey at the sender's console. `invited` is true if the approver came with
-   * an invitation from the sender's operator, and that invitation has not been withdrawn.
+   * an invitation that has not been withdrawn. It is from `inviter`, or else from the sender's operator.
    */
-  enrolment: firstUse.extend({ proof: receivedApprovalSchema, invited: z.boolean().optional() }),
+  enrolment: firstUse.extend({
+    proof: receivedApprovalSchema,
+    invited: z.boolean().optional(),
+    inviter: firstUse.shape.person.optional(),
+  }),
   /**
    * Starts an attempt. All parties have approved the listed requests, which run together in one session. If
    * `exclusive` is true, no other operation may use the key at the same time.

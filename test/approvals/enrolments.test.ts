@@ -118,3 +118,72 @@ test('a setup that starts over does not inherit invitations from another policy'
   people.applyPolicy(empty);
   assert.deepEqual(invitedOf(people), [false]);
 });
+
+function withInviters(suspended = new Set<string>(), folder = folderInMemory()): Enrolments {
+  const people = new Enrolments({ self: 'bob', isSuspended: (name) => suspended.has(name) }, folder);
+  const cleo = { ...policy.people.get('cleo')!, asks: ['bob'] };
+  people.applyPolicy({ ...policy, people: new Map(policy.people).set('cleo', cleo) });
+  return people;
+}
+
+function invite(people: Enrolments, phone: Authenticator, party: 'alice' | 'bob', inviter?: string): void {
+  people.addUse(policy, party, { ...invitedUse('dora', phone, CONSOLES[party]), inviter });
+}
+const seenOf = (people: Enrolments): string =>
+  people
+    .enrolments()
+    .flatMap(({ seenAt }) => seenAt)
+    .join();
+
+test('the invitations of approvers confirm a passkey only for two different people', () => {
+  for (const [first, second, seen] of [
+    ['ann', 'bea', 'alice,bob'],
+    ['ann', undefined, 'alice,bob'],
+    ['ann', 'ann', 'alice'],
+    ['cleo', undefined, 'bob'],
+    ['ann', 'nobody', 'alice'],
+  ] as const) {
+    const [folder, phone] = [folderInMemory(), new Authenticator()];
+    invite(withInviters(undefined, folder), phone, 'alice', first);
+    invite(withInviters(undefined, folder), phone, 'bob', second);
+    assert.equal(seenOf(withInviters(undefined, folder)), seen, `${first} and ${second}`);
+  }
+});
+
+test('an inviter ceases to count once suspended, or once the name is taken, and can be replaced', () => {
+  const [suspended, phone] = [new Set<string>(), new Authenticator()];
+  const people = withInviters(suspended);
+  invite(people, phone, 'alice', 'ann');
+  invite(people, phone, 'bob', 'bea');
+  suspended.add('bea');
+  assert.equal(seenOf(people), 'alice');
+  invite(people, phone, 'bob', 'cleo');
+  assert.deepEqual([people.enrolments()[0]?.inviters, invitedOf(people)], [['ann', 'cleo'], [true]]);
+  people.withdrawInvitations(new Set([enrolmentId('dora', phone.passkey)]));
+  invite(people, phone, 'alice');
+  invite(people, phone, 'bob', 'ann');
+  assert.deepEqual(invitedOf(people), [false]);
+  people.applyPolicy({ ...policy, people: new Map(policy.people).set('dora', policy.people.get('ann')!) });
+  assert.deepEqual(people.enrolments()[0]?.inviters, []);
+});
+
+test('the invitations of one approver push out no others', () => {
+  const people = withInviters();
+  for (const inviter of [undefined, 'bea', ...Array(100).fill('ann')])
+    invite(people, new Authenticator(), 'alice', inviter);
+  assert.deepEqual(
+    people
+      .enrolments()
+      .slice(0, 3)
+      .map(({ inviters }) => inviters),
+    [[], ['bea'], ['ann']],
+  );
+});
+
+test('keeps the invitations in a file of version 3', () => {
+  const folder = folderInMemory();
+  const file = { version: 3, uses: { alice: [invitedUse('dora')] }, suspensions: [] };
+  folder.replace(PEOPLE_FILE, Buffer.from(JSON.stringify(file)));
+  withInviters(undefined, folder).addUse(policy, 'alice', useAtAlice('erik'));
+  assert.deepEqual(invitedOf(withInviters(undefined, folder)), [true, false]);
+});

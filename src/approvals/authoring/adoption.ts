@@ -5,7 +5,7 @@
  * Two parties must vouch for each passkey, so that no single party can enrol its own passkey under an
  * approver's name. The approver creates the passkey at the console of one party (`offeredAt`). The passkey is
  * *confirmed* once the approver has also used it at the console of another party (`confirmedAt`). It is
- * *invited* if the operators of these parties have invited the approver to enrol it.
+ * *invited* if it came with an invitation at each of these parties.
  */
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { enrolmentId } from '../people/enrolments.js';

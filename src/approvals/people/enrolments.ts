@@ -9,9 +9,13 @@
  * Anyone who enrols can claim any name. So each report also says whether that party's operator has *invited*
  * the approver to enrol the passkey. An uninvited passkey gets into the policy only if an operator gives its
  * fingerprint. Once its invitation is withdrawn, a passkey stays uninvited.
+ *
+ * For a new name, an approver can take the place of the operator. The report then names this *inviter*, so
+ * that one person who invites at two consoles counts once.
  */
 import { z } from 'zod';
 import { toHex } from '../../core/bytes.js';
+import { groupBy } from '../../core/collections.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';
 import { hash } from '../../core/transcript.js';
@@ -68,9 +72,10 @@ export const shortFingerprint = (person: string, passkey: Passkey): string =>
 
 /**
  * A first use as it is stored. `invited` is missing in files from versions up to 0.4. Those versions let
- * every signed-in approver enrol under any name, so a missing value counts as false.
+ * every signed-in approver enrol under any name, so a missing value counts as false. `inviter` is
+ * missing unless an approver has issued the invitation.
  */
-const storedUse = firstUse.extend({ invited: z.boolean().optional() });
+const storedUse = firstUse.extend({ invited: z.boolean().optional(), inviter: approverField.optional() });
 export type FirstUse = z.output<typeof storedUse>;
 
 /** The first uses of passkeys, grouped by the party at whose console they took place. */
@@ -78,15 +83,16 @@ const usesField = z.record(z.string(), z.array(storedUse));
 
 /** The schema of `people.json` in the state folder. */
 export const peopleSchema = z.strictObject({
-  version: z.literal(3),
+  version: z.literal(4),
   uses: usesField,
   suspensions: z.array(suspensionSchema),
 });
 type PeopleFile = z.output<typeof peopleSchema>;
 
-const secondVersion = peopleSchema
-  .extend({ version: z.literal(2) })
-  .transform((file): PeopleFile => ({ ...file, version: 3 }));
+/** Version 2 lacks `invited`, and version 3 lacks `inviter`. */
+const earlierVersion = peopleSchema
+  .extend({ version: z.literal([2, 3]) })
+  .transform((file): PeopleFile => ({ ...file, version: 4 }));
 
 /**
  * Converts a file of version 1. In that version, `suspended` lists the approvers that each party has
@@ -101,7 +107,7 @@ const firstVersion = z
   })
   .transform(
     ({ uses, suspended, trusted }): PeopleFile => ({
-      version: 3,
+      version: 4,
       uses,
       suspensions: Object.entries(suspended).flatMap(([by, people]) =>
         people.map((person) => ({
@@ -116,7 +122,11 @@ const firstVersion = z
 
 interface EnrolmentsContext {
   readonly self: PartyName;
+  /** Without it, no approver counts as an inviter. */
+  readonly isSuspended?: (person: string) => boolean;
 }
+
+type UseAt = FirstUse & { readonly party: PartyName };
 
 export interface Enrolment {
   readonly person: string;
@@ -126,10 +136,12 @@ export interface Enrolment {
   /** The parties at whose consoles the approver has used the passkey, starting with the first. */
   readonly seenAt: readonly PartyName[];
   /**
-   * Whether the operators of all parties in `seenAt` have invited the passkey. It becomes false if a proposed
+   * Whether the passkey came with an invitation at all parties in `seenAt`. It becomes false if a proposed
    * policy that contains the passkey is rejected.
    */
   readonly invited: boolean;
+  /** The approvers who have invited in place of an operator. */
+  readonly inviters: readonly string[];
 }
 
 /** The stored enrolments of new passkeys at one party. */
@@ -138,7 +150,7 @@ export class Enrolments {
   readonly #folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>;
   #suspensions: PeopleFile['suspensions'];
   #uses: Map<PartyName, readonly FirstUse[]>;
-  #hasApprovers = false;
+  #policy: ApprovalPolicy | undefined;
 
   /** Throws `FILE` when the file in the state folder cannot be read. */
   constructor(context: EnrolmentsContext, folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>) {
@@ -155,16 +167,47 @@ export class Enrolments {
    * that domain are returned.
    */
   enrolments(rpId?: string): readonly Enrolment[] {
-    const all = new Map<string, Enrolment>();
-    for (const [party, uses] of this.#uses)
-      for (const { person, passkey, proof, invited = false } of uses) {
-        if (rpId !== undefined && !isForDomain(proof, rpId)) continue;
-        const fingerprint = enrolmentId(person, passkey);
-        const earlier = all.get(fingerprint) ?? { seenAt: [], invited: true };
-        const seenAt = [...earlier.seenAt, party];
-        all.set(fingerprint, { person, passkey, fingerprint, seenAt, invited: invited && earlier.invited });
-      }
-    return [...all.values()];
+    const all = [...this.#uses]
+      .flatMap(([party, uses]) => uses.map((use): UseAt => ({ ...use, party })))
+      .filter(({ proof }) => rpId === undefined || isForDomain(proof, rpId));
+    const byFingerprint = groupBy(all, ({ person, passkey }) => enrolmentId(person, passkey));
+    return [...byFingerprint].flatMap(([fingerprint, uses]) => {
+      const counted = uses.filter((use) => this.#counts(use, uses));
+      if (counted.length === 0) return [];
+      const { person, passkey } = counted[0]!;
+      return {
+        person,
+        passkey,
+        fingerprint,
+        seenAt: counted.map(({ party }) => party),
+        invited: uses.every(({ invited = false }) => invited),
+        inviters: counted.flatMap(({ inviter }) => inviter ?? []),
+      };
+    });
+  }
+
+  /** Whether `inviter` is an approver who is not suspended, and `person` is not the name of a user. */
+  mayInvite(inviter: string, person: string): boolean {
+    return (
+      this.#policy?.people.has(inviter) === true &&
+      this.#context.isSuspended?.(inviter) === false &&
+      userOf(this.#policy, person) === undefined
+    );
+  }
+
+  /**
+   * Whether a first use counts among all `uses` of its passkey. An approver counts once, and not beside the
+   * operator of a party that they operate, who may be the same person.
+   */
+  #counts(use: UseAt, uses: readonly UseAt[]): boolean {
+    const { inviter, person } = use;
+    if (inviter === undefined) return true;
+    const operated = this.#policy?.people.get(inviter)?.asks ?? [];
+    return (
+      this.mayInvite(inviter, person) &&
+      uses.find((each) => each.inviter === inviter) === use &&
+      !uses.some((each) => each.inviter === undefined && operated.includes(each.party))
+    );
   }
 
   /** The first uses at this party's console, to be sent to a peer that may have missed them. */
@@ -180,7 +223,9 @@ export class Enrolments {
     const { person, passkey, proof } = use;
     const fingerprint = enrolmentId(person, passkey);
     const before = this.#uses.get(party) ?? [];
-    if (before.some((each) => enrolmentId(each.person, each.passkey) === fingerprint)) {
+    const known = before.find((each) => enrolmentId(each.person, each.passkey) === fingerprint);
+    // An approver's invitation may have ceased to count, so another one can replace it.
+    if (known !== undefined && (known.inviter === undefined || known.inviter === use.inviter)) {
       // The first use is already known, but `party` may have withdrawn the invitation since. It does that
       // when a proposed policy with this passkey is rejected. Withdraw the invitation here too, in case this
       // party has missed the rejection.
@@ -198,7 +243,9 @@ export class Enrolments {
     const console = checkPasskeyApproval({ ...policy, ...site, people }, fingerprint, proof);
     if (console !== party)
       throw new MpcError('FORBIDDEN', `${person} has used the new passkey at ${console}, not at ${party}`);
-    this.#write(new Map(this.#uses).set(party, withUse(before, use)));
+    const others = before.filter((each) => each !== known);
+    const stored = known?.invited === false ? { ...use, invited: false } : use;
+    this.#write(new Map(this.#uses).set(party, withUse(others, stored)));
     return fingerprint;
   }
 
@@ -245,16 +292,16 @@ export class Enrolments {
     // All approvers have been removed, so the setup is starting over. The next policy draft will then include
     // all invited passkeys automatically. To keep old passkeys out of that draft, withdraw the invitations
     // that were given under other policies.
-    if (this.#hasApprovers && people.size === 0) {
+    if (this.#policy?.people.size && people.size === 0) {
       const stale = [...this.#uses.values()].flat().filter(({ proof }) => proof.policy !== hash);
       this.withdrawInvitations(new Set(stale.map(({ person, passkey }) => enrolmentId(person, passkey))));
     }
-    this.#hasApprovers = people.size > 0;
+    this.#policy = policy;
   }
 
   #write(all = this.#uses): void {
     const file: PeopleFile = {
-      version: 3,
+      version: 4,
       uses: Object.fromEntries(Array.from(all, ([party, uses]) => [party, [...uses]])),
       suspensions: this.#suspensions,
     };
@@ -264,15 +311,17 @@ export class Enrolments {
 }
 
 /**
- * Appends a first use, and drops the oldest uses if a limit is exceeded. Uninvited uses are dropped first.
- * Otherwise a signed-in approver could enrol many uninvited passkeys, and so push out the invited passkeys of
- * others.
+ * Appends a first use, and drops the oldest uses if a limit is exceeded. Uninvited uses are dropped first,
+ * then those of the same inviter, and those of the operator last. Otherwise a signed-in approver could enrol
+ * many passkeys, and so push out the invited passkeys of others.
  */
 function withUse(before: readonly FirstUse[], use: FirstUse): readonly FirstUse[] {
   const kept = [...before];
+  const worthOf = ({ invited, inviter }: FirstUse): number =>
+    !invited ? 0 : inviter === undefined ? 3 : inviter === use.inviter ? 1 : 2;
   while (kept.length >= MAX_USES || JSON.stringify([...kept, use]).length > MAX_USES_BYTES) {
-    const uninvited = kept.findIndex(({ invited }) => !invited);
-    kept.splice(Math.max(uninvited, 0), 1);
+    const worths = kept.map(worthOf);
+    kept.splice(worths.indexOf(Math.min(...worths)), 1);
   }
   return [...kept, use];
 }
@@ -283,8 +332,8 @@ const HINT =
 function readFile(text: string, folder: string): PeopleFile {
   const path = `${folder}/${PEOPLE_FILE}`;
   const json = jsonIn(text, path);
-  const file = z.union([peopleSchema, secondVersion, firstVersion]).safeParse(json);
+  const file = z.union([peopleSchema, earlierVersion, firstVersion]).safeParse(json);
   if (file.success) return file.data;
-  if (Number((json as { version?: unknown } | undefined)?.version) > 3) throw newerVersion(path);
+  if (Number((json as { version?: unknown } | undefined)?.version) > 4) throw newerVersion(path);
   throw new MpcError('FILE', `${path} is damaged`, { hint: HINT });
 }

@@ -59,7 +59,7 @@ const passkeyOption = (): Option =>
   new Option(
     '--passkey <fingerprint>',
     'at least 16 digits of the fingerprint that the approver gave you; optional if their only new ' +
-      "passkey came by an operator's invitation, and nobody has rejected it",
+      'passkey came by invitation, and nobody has rejected it',
   ).argParser((text, earlier: string[] = []) => [...earlier, ...text.split(',').map(hexOption(16))]);
 
 /**

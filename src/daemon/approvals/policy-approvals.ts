@@ -68,7 +68,8 @@ export class PolicyApprovals {
     this.#context = context;
     this.file = new PolicyFile(context, folder);
     this.warnings = new ClusterWarnings(context, this.file);
-    this.people = new Enrolments(context, folder);
+    const isSuspended = (person: string): boolean => context.statements().suspended.has(person);
+    this.people = new Enrolments({ self: context.self, isSuspended }, folder);
     // The policy file may have been changed while the daemon was not running.
     if (this.file.policy !== undefined) this.people.applyPolicy(this.file.policy);
     if (this.file.policy !== undefined) this.paymentHashes.add(this.file.policy.paymentHash);

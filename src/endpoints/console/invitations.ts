@@ -4,21 +4,25 @@
  *
  * An invitation works only at the console of the party that issued it. Otherwise one party could issue both
  * invitations, and so enrol a passkey under any name.
+ *
+ * An operator can invite any name. An approver can invite only a new one, because two approvers could
+ * otherwise add a passkey to a third, and so have three approvals.
  */
 import { z } from 'zod';
 import { APPROVAL_COMMANDS } from '../../api/approval-schemas.js';
 import type { CommandResult } from '../../api/schemas.js';
 import { consoleAt, consoleMismatch } from '../../approvals/authoring/own-console.js';
-import { enrolmentId, firstUse } from '../../approvals/people/enrolments.js';
+import { approverField, enrolmentId, firstUse } from '../../approvals/people/enrolments.js';
 import { usersOf } from '../../approvals/people/users.js';
 import type { ApprovalPolicy, PasskeySite } from '../../approvals/policy.js';
 import type { Settings } from '../../config/settings.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { enrol, type PersonsPasskeys, passkeysOf } from '../../service/approvals/approvals.js';
+import { forbidden } from '../../service/approvers/call.js';
 import { challengeFor, checkOwnName, policyOf } from '../../service/approvers/challenge.js';
 import { parse } from '../../service/parse.js';
 import type { Service } from '../../service/service.js';
-import type { ConsoleSessions, Invitation } from './sessions.js';
+import type { ConsoleSessions, Invitation, SignedInApprover } from './sessions.js';
 
 /**
  * Returns the domain and the consoles at which new passkeys are created. While the consoles are moving to
@@ -51,7 +55,30 @@ export function consoleLink(
   );
 }
 
-export interface InvitationView extends Invitation, PersonsPasskeys {
+/** Creates an invitation from a signed-in approver, at the console with the address `origin`. */
+export function inviteColleague(
+  { context: { self, policyApprovals } }: Service,
+  sessions: ConsoleSessions,
+  origin: string,
+  inviter: SignedInApprover,
+  input: unknown,
+): { readonly link: string } {
+  const { person } = parse(z.strictObject({ person: approverField }), input);
+  if (!policyApprovals.people.mayInvite(inviter.person, person))
+    throw forbidden(
+      `${person} is in the approval policy already`,
+      'choose another name. A user adds a spare passkey while signed in; after a loss, two operators invite them',
+    );
+  const expected = enrolmentSite(policyOf(policyApprovals)).consoles.get(self);
+  if (expected !== origin)
+    throw new MpcError('USAGE', `the approval policy takes no new passkeys at ${origin}`, {
+      hint: `ask an operator to run: ecdsa-mpc console --invite ${person}`,
+    });
+  return { link: `${origin}/#/invitation/${sessions.invite(person, inviter)}` };
+}
+
+export interface InvitationView extends Omit<Invitation, 'inviter'>, PersonsPasskeys {
+  readonly inviter: string | undefined;
   readonly party: PartyName;
   readonly otherParties: readonly PartyName[];
   readonly rpId: string;
@@ -91,19 +118,29 @@ export function followInvitation(service: Service, sessions: ConsoleSessions, in
   const { secret, passkey, proof } = parse(stepSchema, input);
   const invitation = sessions.invitation(secret);
   const { person } = invitation;
+  const inviter = invitation.inviter?.person;
   const { self, policyApprovals } = service.context;
   const { rpId, consoles } = enrolmentSite(policyOf(policyApprovals));
   if (passkey !== undefined) {
     if (invitation.used !== undefined)
       throw new MpcError('FORBIDDEN', 'this invitation has been used', {
-        hint: 'ask an operator for a new one',
+        hint: 'ask for a new one',
       });
+    const earlier = passkeysOf(service, person, rpId).enrolments.find(
+      ({ fingerprint }) => fingerprint === enrolmentId(person, passkey),
+    );
+    if (inviter !== undefined && earlier?.inviters.includes(inviter))
+      throw forbidden(
+        `${inviter} has also sent your first invitation`,
+        'ask another approver for the second one',
+      );
     if (proof === undefined) return { ...challengeFor(service.context, { person, passkey }), rpId };
-    invitation.used = enrol(service, { person, passkey, proof }, true).fingerprint;
+    invitation.used = enrol(service, { person, passkey, proof }, true, inviter).fingerprint;
   }
   const { passkeys, enrolments } = passkeysOf(service, person, rpId);
   return {
     ...invitation,
+    inviter,
     party: self,
     otherParties: [...consoles.keys()].filter((party) => party !== self),
     rpId,

@@ -30,7 +30,7 @@ import { HttpServer, type TlsIdentity } from '../http/http-server.js';
 import { streamOf } from '../http/text-stream.js';
 import { DOCUMENT, ICON } from './document.js';
 import { shownJson } from './escapes.js';
-import { enrolInSession, followInvitation } from './invitations.js';
+import { enrolInSession, followInvitation, inviteColleague } from './invitations.js';
 import { listQuerySchema } from './paging.js';
 import { SECTIONS } from './sections/all.js';
 import { DECIDERS, Download, EVERYBODY, type RouteName, type SessionRole } from './sections/section.js';
@@ -76,8 +76,8 @@ export function serveConsole(options: ConsoleOptions): Promise<HttpServer> {
 type HttpContext = Context<{ Bindings: HttpBindings }>;
 
 /**
- * Sets up sign-in by passkey, if the settings enable it. An approver's sessions end as soon as the approver
- * is suspended or removed.
+ * Sets up sign-in by passkey, if the settings enable it. An approver's sessions and invitations end as soon
+ * as the approver is suspended or removed.
  */
 function signInOf({ address, sessions, service }: ConsoleOptions): SignIn | undefined {
   if (!address.signIn) return undefined;
@@ -91,7 +91,13 @@ function signInOf({ address, sessions, service }: ConsoleOptions): SignIn | unde
     isSuspended: (person) => statements.suspended.has(person),
   });
   for (const { watchers } of [policyApprovals, statements])
-    watchers.add(() => sessions.keepOnly((holder) => signIn.mayStay(holder)));
+    watchers.add(() => {
+      sessions.keepOnly((holder) => signIn.mayStay(holder));
+      sessions.keepOnlyInvitations(
+        (inviter, person) =>
+          signIn.mayStay(inviter) && policyApprovals.people.mayInvite(inviter.person, person),
+      );
+    });
   return signIn;
 }
 
@@ -247,6 +253,13 @@ export function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedC
   addRoute('POST /enrol', DECIDERS, async (call) =>
     answer(call, enrolInSession(service, await inputIn(call), checkSession(call))),
   );
+  addRoute('POST /invitations', ['approver'], async (call) => {
+    const input = await inputIn(call);
+    // The session may have ended while the body arrived.
+    checkSession(call);
+    const inviter = sessions.find(secretOf(call))!.holder!;
+    return answer(call, inviteColleague(service, sessions, origin, inviter, input));
+  });
   addRoute('POST /freeze-challenge', DECIDERS, async (call) =>
     answer(call, freezeChallengeFor(service.context, await inputIn(call))),
   );

@@ -18,8 +18,8 @@ const LINK_MILLIS = 10 * 60_000;
 const INVITATION_MILLIS = 24 * 60 * 60_000;
 const SESSION_MILLIS = 12 * 60 * 60_000;
 /**
- * The maximum number of sign-in links. The same limit applies to invitations, and to the sessions that were
- * opened by sign-in links.
+ * The maximum number of sign-in links. The same limit applies to the invitations of each inviter, and to the
+ * sessions that were opened by sign-in links.
  */
 const MAX_LINKS = 256;
 const MAX_SESSIONS_PER_APPROVER = 16;
@@ -41,6 +41,8 @@ export interface ConsoleSession {
 /** An invitation allows its recipient to enrol one passkey for the approver `person`. It opens no session. */
 export interface Invitation {
   readonly person: string;
+  /** The approver who has issued it. Undefined if the operator has. */
+  readonly inviter?: SignedInApprover | undefined;
   /**
    * The fingerprint of the passkey that was enrolled with this invitation. Once it is set, the invitation
    * cannot be used again.
@@ -104,15 +106,28 @@ export class ConsoleSessions {
   }
 
   /** Creates an invitation, and returns its secret. */
-  invite(person: string): string {
-    return this.#invitations.add({ person }, MAX_LINKS);
+  invite(person: string, inviter?: SignedInApprover): string {
+    return this.#invitations.add(
+      { person, inviter },
+      MAX_LINKS,
+      (other) => other.inviter?.person === inviter?.person,
+    );
+  }
+
+  /** Ends the unused invitations of approvers for which `mayStay` returns false. */
+  keepOnlyInvitations(mayStay: (inviter: SignedInApprover, person: string) => boolean): void {
+    this.#invitations.removeAll(
+      ({ person, inviter, used }) => inviter !== undefined && used === undefined && !mayStay(inviter, person),
+    );
   }
 
   /** Returns the invitation with this secret. Throws `FORBIDDEN` if it is unknown or has expired. */
   invitation(secret: string): Invitation {
     const found = this.#invitations.find(secret);
     if (found !== undefined) return found;
-    throw new MpcError('FORBIDDEN', 'this invitation has expired', { hint: 'ask an operator for a new one' });
+    throw new MpcError('FORBIDDEN', 'this invitation has expired or was withdrawn', {
+      hint: 'ask for a new one',
+    });
   }
 
   /** Creates a sign-in link, and returns its secret. */

@@ -178,13 +178,17 @@ export function giveApproval(
   return { event: 'approval-given', party: self, id, decision };
 }
 
-/** Records the use of a new passkey at this console. With `invited`, the operator vouches for its owner. */
+/**
+ * Records the use of a new passkey at this console. With `invited`, the approver `inviter` or else the
+ * operator vouches for its owner.
+ */
 export function enrol(
   { context: { self }, daemon }: DaemonView,
   params: CommandParams<'enrol'>,
   invited: boolean,
+  inviter?: string,
 ): CommandResult<'enrol'> {
-  const fingerprint = daemon.exchange.enrol({ ...params, invited });
+  const fingerprint = daemon.exchange.enrol(Object.assign({ ...params, invited }, inviter && { inviter }));
   return { event: 'enrolled', party: self, person: params.person, fingerprint };
 }
 

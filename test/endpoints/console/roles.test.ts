@@ -113,7 +113,7 @@ const ALLOWED = {
     ...['POST /challenge', 'POST /enrol', 'POST /freeze-challenge', 'POST /:command'],
     ...['POST /people/:name/suspension-challenge', 'POST /people/:name/suspension'],
   ],
-  approver: ['POST /proposals/preview', 'POST /proposals', 'POST /proposals/lifting'],
+  approver: ['POST /proposals/preview', 'POST /proposals', 'POST /proposals/lifting', 'POST /invitations'],
 };
 
 test('each route of the server refuses each role that may not use it', async () => {

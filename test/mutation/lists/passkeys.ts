@@ -154,7 +154,10 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a first use counts twice',
     file: 'approvals/people/enrolments',
-    edits: [['if (before.some(', 'if (false && before.some(']],
+    edits: [
+      ['known !== undefined && (known.inviter', 'false && (known.inviter'],
+      ['each !== known', 'true'],
+    ],
     test: 'approvals/enrolments',
     named: 'counts once',
   },

@@ -14,7 +14,7 @@ import { ask } from './client.js';
 import { address, badge, button, card, empty, head, notice, quiet, rows, section } from './components.js';
 import { confirm } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
-import { askToConfirm, askToEnrol, enrolments } from './enrolments.js';
+import { askToConfirm, askToEnrol, enrolments, invite } from './enrolments.js';
 import { limitNotices } from './limits.js';
 import { type ConsolePage, mayDecide, type PageContext, userIn } from './page.js';
 import { signAsPerson } from './passkeys.js';
@@ -68,7 +68,7 @@ export const PEOPLE: ConsolePage<ApproversView> = {
       isLarge ? [budgets(policy), rules(policy)] : undefined,
       titled('Approvers', buttons.add('Add a person', 'add-person'), people(policy, pageContext, buttons)),
       viewers(policy, pageContext, buttons),
-      mayDecide(state) ? enrolments(state, noProposals === undefined) : undefined,
+      mayDecide(state) ? enrolments(state, data) : undefined,
       isLarge ? undefined : [budgets(policy), rules(policy)],
       lists(policy, buttons, opened),
       tokens(policy, buttons),
@@ -91,7 +91,10 @@ export const PEOPLE: ConsolePage<ApproversView> = {
       refresh();
     },
   },
-  forms: { enrol: (form, { state }) => askToEnrol(form, state) },
+  forms: {
+    enrol: (form, { state }) => askToEnrol(form, state),
+    invite: (form, { state }) => invite(form, state),
+  },
 };
 
 function agreement({ approvals: { hash = '', peers } }: ConsoleState): DomContent {

@@ -1,10 +1,11 @@
 /**
- * Renders the form that creates a passkey, and the list of new passkeys that are not in the approval policy
- * yet.
+ * Renders the forms that create a passkey and invite a colleague, and the list of new passkeys that are not
+ * in the approval policy yet.
  */
+import type { ApproversView } from '../sections/approvers.js';
 import type { ConsoleState } from '../state.js';
-import { session } from './client.js';
-import { address, badge, button, card, rows, section } from './components.js';
+import { ask, session } from './client.js';
+import { address, badge, button, card, field, PLAIN, rows, section } from './components.js';
 import { confirm } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
 import { userIn } from './page.js';
@@ -12,18 +13,20 @@ import { createPasskey, type Enrolment, prepareFirstUse } from './passkeys.js';
 import { line } from './rules.js';
 import { list } from './words.js';
 
-export function enrolments({ status, approvals }: ConsoleState, canPropose: boolean): DomContent {
+const NAME = {
+  ...PLAIN,
+  name: 'person',
+  required: '',
+  pattern: '[a-z][a-z0-9\\-]{0,39}',
+  title: 'lower-case letters, digits and hyphens',
+};
+
+export function enrolments({ status, approvals }: ConsoleState, view: ApproversView): DomContent {
   const known = new Set(approvals.people.flatMap(({ passkeys }) => passkeys.map((each) => each.id)));
   const waiting = approvals.enrolments.filter(({ passkey }) => !known.has(passkey.id));
   const person = element('input', {
     id: 'person',
-    name: 'person',
-    required: '',
-    pattern: '[a-z][a-z0-9\\-]{0,39}',
-    title: 'lower-case letters, digits and hyphens',
-    autocomplete: 'off',
-    autocapitalize: 'none',
-    spellcheck: 'false',
+    ...NAME,
     placeholder: 'ann',
     // An approver who has signed in can enrol only under their own name.
     value: session.person,
@@ -39,16 +42,68 @@ export function enrolments({ status, approvals }: ConsoleState, canPropose: bool
     'New passkeys',
     card(
       rows(
-        waiting.map((each) => enrolment(each, status.party, canPropose)),
+        waiting.map((each) => enrolment(each, status.party, view)),
+        session.person === undefined ? undefined : element('li', { id: 'invite' }, invitationForm()),
         element('li', { id: 'enrol' }, form),
       ),
     ),
   );
 }
 
-function enrolment(each: Enrolment, self: string, canPropose: boolean): HTMLElement {
+const invitationForm = (): HTMLElement =>
+  element(
+    'form',
+    { class: 'inline', 'data-do': 'invite' },
+    field('Name of a new colleague', element('input', { ...NAME, id: 'colleague', placeholder: 'dora' })),
+    element('button', {}, 'Invite'),
+  );
+
+export async function invite(form: HTMLFormElement, { approvals, status }: ConsoleState): Promise<void> {
+  const person = String(new FormData(form).get('person'));
+  const { link } = await ask<{ readonly link: string }>('/invitations', { person });
+  form.reset();
+  const shown = element('input', { readonly: '', value: link });
+  const others = Object.keys(approvals.consoles).filter((party) => party !== status.party);
+  const isSecond = approvals.enrolments.some(
+    (each) => each.person === person && each.offeredAt !== status.party,
+  );
+  const copied = element('p', { role: 'status' });
+  await confirm({
+    title: `Invitation for ${person}`,
+    content: [
+      element(
+        'p',
+        {},
+        `Send this link to ${person} yourself, and to nobody else. It works once, within 24 hours.`,
+      ),
+      field('Link', shown),
+      element(
+        'p',
+        {},
+        isSecond
+          ? `With it, ${person} confirms their new passkey, unless you have sent the first invitation too.`
+          : `Then another approver invites ${person} at the console of ${others.join(' or ')}.`,
+      ),
+      copied,
+    ],
+    verb: 'Copy the link',
+    dismissal: 'Close',
+    async act() {
+      shown.select();
+      copied.textContent = await navigator.clipboard.writeText(link).then(
+        () => 'Copied.',
+        () => 'The browser did not allow copying. Copy the selected link yourself.',
+      );
+      return 'stay' as const;
+    },
+  });
+}
+
+function enrolment(each: Enrolment, self: string, view: ApproversView): HTMLElement {
   const { person, fingerprint, offeredAt, confirmedAt, invited } = each;
   const isReady = confirmedAt.length > 0;
+  const canPropose = view.noProposals === undefined;
+  const inviters = view.invited.find((other) => other.fingerprint === fingerprint)?.inviters ?? [];
   const where = isReady
     ? `used at the consoles of ${list([offeredAt, ...confirmedAt])}. Ask ${person} for its fingerprint before you add it.`
     : `created at the console of ${offeredAt}.`;
@@ -62,10 +117,19 @@ function enrolment(each: Enrolment, self: string, canPropose: boolean): HTMLElem
       [
         element('p', {}, element('strong', {}, person), ` has a new passkey, ${where}`),
         element('p', { class: 'quiet small' }, 'Fingerprint ', address(fingerprint)),
+        inviters.length === 0
+          ? undefined
+          : element('p', { class: 'quiet small' }, `Invited by ${list(inviters)}`),
         invited ? undefined : element('p', {}, badge('not invited, or rejected', 'caution')),
         isReady || canConfirmHere
           ? undefined
-          : element('p', {}, 'Now confirm the passkey at the console of another party.'),
+          : element(
+              'p',
+              {},
+              inviters.length === 0
+                ? 'Now confirm the passkey at the console of another party.'
+                : `Now another approver invites ${person}, at another console than that of ${offeredAt}.`,
+            ),
       ],
       canConfirmHere ? button(`Confirm as ${person}`, 'confirm', fingerprint, { class: 'first' }) : undefined,
       isReady && canPropose ? button(`Add ${person}…`, 'add-person', fingerprint) : undefined,

@@ -60,7 +60,7 @@ function unused(view: InvitationView): DomContent {
 }
 
 function steps(view: InvitationView, isUnfinished: boolean): DomContent {
-  const { used, enrolments, otherParties, isActive } = view;
+  const { used, enrolments, otherParties, isActive, inviter } = view;
   if (used === undefined) return [browserNotice(), isUnfinished ? unfinished() : unused(view)];
   // Show the passkey's fingerprint (`used`) only in the browser that enrolled it. Otherwise a thief could use
   // the invitation first. The approver would then read the thief's fingerprint to the operators, and they
@@ -68,7 +68,7 @@ function steps(view: InvitationView, isUnfinished: boolean): DomContent {
   if (localStorage.getItem(used) === null)
     return notice(
       'caution',
-      'This invitation was used in another browser. If that was not you, tell an operator now.',
+      'This invitation was used in another browser. If that was not you, tell its sender now.',
     );
   if (isActive)
     return [step('Your passkey is ready', 'It works at the consoles of all parties.'), signInLink()];
@@ -76,11 +76,11 @@ function steps(view: InvitationView, isUnfinished: boolean): DomContent {
     enrolments.some(({ fingerprint, seenAt }) => fingerprint === used && seenAt.length > 1)
       ? step(
           'Your passkey is confirmed',
-          'Read this fingerprint to the operators. You can sign in once they have added your passkey.',
+          'Read this fingerprint to those who have invited you. You can sign in once they have added your passkey.',
         )
       : step(
           'Next: open your second invitation',
-          `Your passkey is created. The operator of ${otherParties.join(' or ')} sends you the link for step 2. Open it on this device.`,
+          `Your passkey is created. ${inviter === undefined ? `The operator of ${otherParties.join(' or ')}` : `An approver other than ${inviter}`} sends you the link for step 2. Open it on this device.`,
         ),
     notice('plain', 'Your fingerprint', element('br'), address(used)),
   ];

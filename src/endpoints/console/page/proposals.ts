@@ -152,7 +152,7 @@ export function addApprover(wanted: string, pageContext: PageContext, { groups }
   const ready = enrolments.filter(({ confirmedAt }) => confirmedAt.length > 0);
   if (ready.length === 0)
     throw new Error(
-      'no new passkey is ready: the operators of two parties must first send the approver an invitation',
+      'no new passkey is ready: first, two approvers each invite the person, at two consoles, under New passkeys',
     );
   const options = ready.map(
     ({ person, fingerprint }) => [fingerprint, `${person}, ${fingerprint.slice(0, 16)}`] as const,

@@ -53,7 +53,7 @@ export async function askToSignIn(root: HTMLElement, why: string | undefined): P
     element('div', { class: 'buttons' }, submit, freeze),
   );
   const link = signIn
-    ? 'No passkey yet? Ask an operator for an invitation.'
+    ? 'No passkey yet? Ask an approver or an operator for an invitation.'
     : ['Run ', element('code', {}, COMMAND), ' on the daemon’s machine, and open the link that it prints.'];
   document.title = `${title} – ecdsa-mpc`;
   root.replaceChildren(

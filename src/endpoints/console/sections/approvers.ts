@@ -1,4 +1,5 @@
 /** The routes and CSS of the "Approvers and rules" page. */
+import type { Enrolment } from '../../../approvals/people/enrolments.js';
 import { MpcError } from '../../../core/errors.js';
 import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { preview, proposeChange, proposeLifting, proposerOf } from '../../../service/approvers/proposals.js';
@@ -15,6 +16,8 @@ export interface ApproversView {
   readonly isInForce: boolean;
   /** Why the signed-in user cannot propose changes to the policy. Undefined if the user can. */
   readonly noProposals: string | undefined;
+  /** The new passkeys, with the approvers who have invited them. */
+  readonly invited: readonly Pick<Enrolment, 'fingerprint' | 'inviters'>[];
 }
 
 export function whyNoProposals(asked: ConsoleCall): string | undefined {
@@ -28,11 +31,12 @@ export function whyNoProposals(asked: ConsoleCall): string | undefined {
 }
 
 function describe(asked: ConsoleCall): ApproversView {
-  const { file, isInForce } = asked.service.context.policyApprovals;
+  const { file, isInForce, people } = asked.service.context.policyApprovals;
   return {
     policy: file.policy && viewOf(file.policy, asked.service),
     isInForce,
     noProposals: whyNoProposals(asked),
+    invited: people.enrolments().map(({ fingerprint, inviters }) => ({ fingerprint, inviters })),
   };
 }
 
