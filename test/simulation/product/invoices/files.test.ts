@@ -137,6 +137,9 @@ for (const [name, { setup, steps, reaches, paid }] of Object.entries(STORIES))
 
 test('a holder that was cut off lists a withdrawn row as the others do', () => assertNothingNew(4_450_415));
 
+test('the retry of an automatic payment that an approver has rejected needs people', () =>
+  assertNothingNew(4_600_603));
+
 test('a payment that is interrupted until the next day says that it has expired', () =>
   assertNothingNew(4_450_798));
 

@@ -2,7 +2,7 @@
  * Checks limits in both directions: nothing beyond a limit is signed (G7), and a payment that fits is neither
  * denied nor stuck (G8).
  */
-import { attemptsUpTo, questionsAbout, requestsFor } from './decision-state.js';
+import { attemptsUpTo, questionsAbout, rejectionsOf, requestsFor } from './decision-state.js';
 import type { Check } from './guarantees.js';
 import {
   accountsAt,
@@ -101,17 +101,19 @@ function* unfairVerdicts(trace: Trace): Iterable<readonly [Fact<'denied' | 'show
     const onlyBudgets = fact.type === 'denied' && /Over \S+( month's)? budget/.test(fact.reason);
     // Once people were asked, the room of an automatic rule no longer matters (G5).
     // The holders store that for a file before its request exists, so it can outlive the leader's crash.
-    const wasAsked = request.ids
-      ?.flatMap(attemptsUpTo)
-      .some(
-        (id) =>
-          questionsAbout(trace, id, request.n).length > 0 ||
-          trace
-            .all('invoiced', { id }, request.n)
-            .some(
-              ({ sum, amount }) => sum > amount && requestsFor(trace, id, 'signing', request.n).length === 0,
-            ),
-      );
+    const wasAsked = request.ids?.flatMap(attemptsUpTo).some(
+      (id) =>
+        questionsAbout(trace, id, request.n).length > 0 ||
+        // An approver can also reject a payment that was about to be signed automatically.
+        requestsFor(trace, id, 'signing', request.n).some(
+          (each) => rejectionsOf(trace, each, request.n)[0],
+        ) ||
+        trace
+          .all('invoiced', { id }, request.n)
+          .some(
+            ({ sum, amount }) => sum > amount && requestsFor(trace, id, 'signing', request.n).length === 0,
+          ),
+    );
     // A payment may have been found to need people long before it gets its request.
     const [call] = fact.type === 'shown' ? trace.all('invoiced', { id: request.ids?.[0] ?? '' }) : [];
     if ((wasAsked && !onlyBudgets) || !fits(trace, request, fact, { onlyBudgets, since: call })) continue;
