@@ -17,6 +17,7 @@ import { catalogOf } from '../content/catalog.js';
 import { parseStrictObject } from '../content/json.js';
 import { toHex } from '../core/bytes.js';
 import { encode, type PlainData } from '../core/codec.js';
+import { parsePeriod } from '../core/duration.js';
 import { MpcError } from '../core/errors.js';
 import { MAX_POLICY_BYTES, MAX_SAVED_POLICY_BYTES } from '../core/policy-size.js';
 import { savedText } from '../core/saved-text.js';
@@ -115,6 +116,7 @@ export function parseAcceptedPolicy(content: string, shown: string): ApprovalPol
     viewers: new Map(Object.entries(file.viewers)),
     groups: new Map(Object.entries(file.groups)),
     lists,
+    holdNewPayeesMillis: file.holdNewPayees === undefined ? undefined : parsePeriod(file.holdNewPayees),
     names: namesIn(file.lists),
     payees: new Set(file.rules.flatMap(({ to = [] }) => to.filter(normalizedAddress))),
     ...catalogOf(file),

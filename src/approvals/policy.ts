@@ -13,6 +13,7 @@ import { RULE_OPERATIONS } from '../config/operations.js';
 import { chainId } from '../config/token-list.js';
 import type { Catalog } from '../content/catalog.js';
 import type { Listing } from '../content/message-type.js';
+import { parsePeriod } from '../core/duration.js';
 import type { PartyName } from '../core/errors.js';
 import { isKeyName } from '../storage/keystore/attributes.js';
 import {
@@ -228,6 +229,13 @@ export const approvalPolicySchema = z.strictObject({
       'named allowlists of addresses or other values; rules refer to a list as `@name`. An address can have a ' +
         'label for approvers, and a [hold](rules.md#hold-a-new-payee): `{"address": "0x…", "name": "Acme Ltd", "notBefore": "2026-03-02T09:30:00Z"}`',
     ),
+  holdNewPayees: textField(
+    (period) => parsePeriod(period) !== undefined,
+    'is not a duration',
+    'write for example "24h" or "3d"',
+  )
+    .optional()
+    .describe('least hold that commands and forms give a new address, such as `24h`'),
   ...catalogShape('; those of cluster.json do not count'),
   rules: z.array(ruleSchema).max(MAX_RULES).describe('permissions'),
   budgets: z
@@ -281,6 +289,8 @@ export interface ApprovalPolicy extends Catalog {
   readonly viewers: ReadonlyMap<string, Viewer>;
   readonly groups: ReadonlyMap<string, readonly string[]>;
   readonly lists: NamedLists;
+  /** The field `holdNewPayees`. No rule reads it: it decides the `notBefore` that edits write. */
+  readonly holdNewPayeesMillis?: number | undefined;
   /** Has each address in `lists`, normalised by `normalizedAddress`. */
   readonly names: ReadonlyMap<string, Listing>;
   /** The recipient addresses that are written directly in rules, and not in `lists`. */

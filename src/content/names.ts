@@ -54,7 +54,7 @@ export const catalogFile = ({ names }: Pick<DecoderContext, 'names'>): string =>
 
 /**
  * Says how to list a token. Under an approval policy, nobody can spend a token without a rule, so the hint
- * leads through one draft that has both.
+ * names the command that adds both.
  */
 export const addTokenHint = (
   context: Pick<DecoderContext, 'names'>,
@@ -64,4 +64,4 @@ export const addTokenHint = (
 ): string =>
   context.names === undefined
     ? `add { "chain": ${JSON.stringify(chain)}, "address": "${address}", "symbol": "${symbol}", "decimals": DIGITS } to tokens in ${catalogFile(context)}`
-    : `run \`ecdsa-mpc approvals add-token ${symbol} --chain ${chain} --address ${address} --decimals DIGITS --file FILE\`, add a rule with "asset": "${symbol}" to FILE, and run \`ecdsa-mpc approvals propose FILE\``;
+    : `run \`ecdsa-mpc approvals add-token ${symbol} --chain ${chain} --address ${address} --decimals DIGITS --per-day AMOUNT\`, which also adds a rule for it`;

@@ -1,5 +1,6 @@
 /** Builds the layers between a daemon and its endpoints. It opens no port, so tests use the same wiring. */
 import { Payments, type PaymentsOptions } from '../payments/payments.js';
+import { proposerOf, scopeOf } from '../service/approvers/proposer.js';
 import { Announcements, ClientRequests } from '../service/clients/requests.js';
 import type { ClientsContext } from '../service/clients/session.js';
 import type { ServiceParts } from '../service/parts.js';
@@ -13,7 +14,7 @@ export interface AssembledService extends ClientsContext {
 export function assembleService(parts: ServiceParts): AssembledService {
   const { clock } = parts.context;
   const context: ClientsContext = {
-    service: new Service(parts),
+    service: new Service(parts, (person, edits) => proposerOf({ service: parts, person }, scopeOf(edits))),
     requests: new ClientRequests(clock),
     announcements: new Announcements(clock),
   };

@@ -19,6 +19,7 @@ import type { RequesterContext } from '../party/operation.js';
 import { sign } from '../party/operations/sign.js';
 import type { OperationName } from '../party/operations/table.js';
 import type { Sharing } from '../protocol/key-share.js';
+import { OvertakenEdits, type ProposerCheck } from './approvals/overtaken-edits.js';
 import { runCommand } from './commands.js';
 import { dryRunOf } from './dry-run/dry-run.js';
 import { noDurableRequestError, rethrowAsUndecided } from './durable.js';
@@ -44,19 +45,25 @@ import type {
  */
 export class Service implements PublicParts {
   #parts: ServiceParts;
+  readonly #overtakenEdits: OvertakenEdits;
   readonly context: PublicParts['context'];
   readonly daemon: ServiceParts['daemon'];
   readonly approvals: ServiceParts['approvals'];
   readonly clients: ServiceParts['clients'];
   readonly status: ServiceParts['status'];
 
-  constructor(parts: ServiceParts) {
+  constructor(parts: ServiceParts, checkProposer: ProposerCheck) {
     this.#parts = parts;
     this.context = parts.context;
     this.daemon = parts.daemon;
     this.approvals = parts.approvals;
     this.clients = parts.clients;
     this.status = parts.status;
+    this.#overtakenEdits = new OvertakenEdits({
+      parts,
+      submit: (params, requester) => this.ask('approvals', params, requester),
+      checkProposer,
+    });
     parts.context.policyApprovals.warnings.clients = () => [
       SSH_AGENT,
       ...parts.clients.all.map(({ name }) => name),
@@ -89,6 +96,8 @@ export class Service implements PublicParts {
    * submitted. For later errors, await the field `outcome` of the result.
    */
   ask<N extends OperationName>(name: N, params: object, requester: Requester): Promise<SubmittedRequest<N>> {
+    if (name === 'approvals' && 'edits' in params)
+      return this.#overtakenEdits.ask(params, requester) as Promise<SubmittedRequest<N>>;
     if (!wantsDurableRequest(params)) return this.#ask(name, params, requester);
     return askDurable(this.#parts, name, params, requester, (durable) =>
       this.#ask(name, params, durable),

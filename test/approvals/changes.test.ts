@@ -79,7 +79,7 @@ test('reports recipient names, changes of order, and changes that affect only th
   assert.deepEqual(
     linesOf((file) => Object.assign(file.lists, { payees: [{ address: OTHER, name: 'Acme Ltd' }] })),
     [
-      `lists: Adds ${OTHER} (Acme Ltd) to the list payees\n- this counts for the rule "payments to known payees"`,
+      `lists: Adds "Acme Ltd" to the list payees\n- "Acme Ltd" at ${OTHER}\n- this counts for the rule "payments to known payees"`,
       `lists: Removes ${PAYEE} from the list payees`,
     ],
   );

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { firstDraft, nextDraft } from '#src/approvals/authoring/draft.js';
-import { addApprover, addPayee } from '#src/approvals/authoring/edits.js';
+import { addApprover } from '#src/approvals/authoring/edits.js';
 import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
 import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { Authenticator, CONSOLES, PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
+import { addPayee } from '../support/approvals/payee-edits.js';
 
 const BITCOIN_PAYEE = 'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4';
 

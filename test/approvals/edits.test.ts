@@ -4,8 +4,10 @@ import fc from 'fast-check';
 import * as edits from '#src/approvals/authoring/edits.js';
 import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
 import { appendAt, removeAt, setAt } from '#src/approvals/authoring/json-edits.js';
+import * as limits from '#src/approvals/authoring/limit-edits.js';
 import { enrolmentId } from '#src/approvals/people/enrolments.js';
 import { Authenticator, CONSOLES, PAYEE } from '../support/approvals/approvals.js';
+import { addPayee, removePayee } from '../support/approvals/payee-edits.js';
 
 const read = (text: string) => readApprovalPolicy(text, 'approvals.json');
 const person = () => ({ passkeys: [new Authenticator().passkey] });
@@ -53,10 +55,10 @@ test('a change followed by its reverse restores the text, including its layout',
     assert.notEqual(next, same);
     assert.equal(remove(next, { name }, 'draft'), same);
   }
-  const paid = edits.addPayee(text, { address: PAYEE, name: 'Acme Ltd' });
+  const paid = addPayee(text, { address: PAYEE, name: 'Acme Ltd' });
   assert.equal(read(paid).names.get(PAYEE.toLowerCase())?.name, 'Acme Ltd');
   for (const payee of ['Acme Ltd', PAYEE.toLowerCase()])
-    assert.equal(edits.removePayee(paid, { payee }, 'draft'), same);
+    assert.equal(removePayee(paid, { payee }, 'draft'), same);
 });
 
 test('one passkey is removed by its fingerprint or id, unless it is the last', () => {
@@ -142,11 +144,11 @@ test("removing an approver substitutes an approver with the same permissions in 
 });
 
 test('a new recipient needs a valid address, an unambiguous list and a unique name', () => {
-  const text = edits.addPayee(fileWith(), { address: PAYEE, name: 'Acme' });
+  const text = addPayee(fileWith(), { address: PAYEE, name: 'Acme' });
   const add =
     (payee: edits.NewPayee, base = text) =>
     () =>
-      edits.addPayee(base, payee);
+      addPayee(base, payee);
   assert.throws(add({ address: PAYEE.toLowerCase() }), /is in the list payees already/);
   assert.throws(add({ address: OTHER.replace('F', 'f') }), /^MpcError: "0x83f.*" has a wrong checksum/);
   assert.throws(add({ address: 'Acme' }), /"Acme" is not an Ethereum/);
@@ -157,14 +159,14 @@ test('a new recipient needs a valid address, an unambiguous list and a unique na
   assert.deepEqual(read(add({ address: OTHER, list: 'staff' }, several)()).lists.get('staff'), [OTHER]);
   const bare = fileWith({ lists: undefined, rules: [CHANGES] });
   assert.deepEqual(read(add({ address: OTHER }, bare)()).lists.get('payees'), [OTHER]);
-  assert.throws(() => edits.removePayee(text, { payee: OTHER }), /is in no allowlist/);
+  assert.throws(() => removePayee(text, { payee: OTHER }), /is in no allowlist/);
 });
 
 test('removing an address with a wrong checksum fixes a policy in force', () => {
   const wrong = OTHER.replace('F', 'f');
   const text = fileWith({ lists: { payees: [wrong] } });
-  assert.throws(() => edits.addPayee(text, { address: PAYEE }), /wrong checksum/);
-  assert.deepEqual(read(edits.removePayee(text, { payee: wrong })).lists.get('payees'), []);
+  assert.throws(() => addPayee(text, { address: PAYEE }), /wrong checksum/);
+  assert.deepEqual(read(removePayee(text, { payee: wrong })).lists.get('payees'), []);
 });
 
 test('tokens, contracts and parties cannot be listed twice', () => {
@@ -181,8 +183,8 @@ const BUDGETED = {
   lists: { payees: [{ address: OTHER, name: 'Müller GmbH' }] },
   tokens: [USDC, { ...USDC, chain: 8453 }, { ...USDC, address: OTHER, symbol: 'USDT' }],
 };
-const addBudget = (more: Partial<edits.NewBudget>, text = fileWith(BUDGETED)): string =>
-  edits.addBudget(text, { name: 'Büro', symbols: ['USDT'], chains: [], perMonth: '5', ...more });
+const addBudget = (more: Partial<limits.NewBudget>, text = fileWith(BUDGETED)): string =>
+  limits.addBudget(text, { name: 'Büro', symbols: ['USDT'], chains: [], perMonth: '5', ...more });
 
 test('a new budget has each asset on the given chains, or on the only chain that has it', () => {
   for (const [symbols, chains, expected] of [
@@ -216,18 +218,18 @@ test('a new budget needs a new name, and assets and payees that the policy has',
 test('a payee or token stays while a budget or rule names it, and other edits keep the budget', () => {
   const text = addBudget({ to: ['Müller GmbH'] });
   for (const payee of ['Müller GmbH', OTHER])
-    assert.throws(() => edits.removePayee(text, { payee }), {
+    assert.throws(() => removePayee(text, { payee }), {
       message: 'the budget "Büro" names "Müller GmbH"',
     });
   assert.throws(() => edits.removeToken(text, { name: 'USDT' }), { message: 'the budget "Büro" names USDT' });
   const named = fileWith({ ...BUDGETED, rules: [{ ...PAY, to: 'Müller GmbH' }, CHANGES] });
-  assert.throws(() => edits.removePayee(named, { payee: OTHER }), {
+  assert.throws(() => removePayee(named, { payee: OTHER }), {
     message: /never be met: "pay" names "Müller/,
   });
   const twice = setAt(text, ['lists', 'more'], BUDGETED.lists.payees);
   for (const next of [
     edits.removeToken(text, { name: 'USDC', chain: 1 }),
-    edits.removePayee(twice, { payee: OTHER, list: 'more' }),
+    removePayee(twice, { payee: OTHER, list: 'more' }),
   ])
     assert.deepEqual(read(next).budgets, read(text).budgets);
 });

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { changesOf, newWarnings } from '#src/approvals/authoring/changes.js';
-import { addPayee } from '#src/approvals/authoring/edits.js';
 import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
 import { listingsAt } from '#src/approvals/authoring/holds.js';
 import { summaryOf } from '#src/approvals/authoring/summary.js';
@@ -12,12 +11,13 @@ import { evaluatePolicy } from '#src/approvals/rules/rules.js';
 import type { DecodedFields } from '#src/content/message-type.js';
 import { listingText } from '#src/content/names.js';
 import { PAYEE, policyFile } from '../support/approvals/approvals.js';
+import { addPayee } from '../support/approvals/payee-edits.js';
 
 const END = '2099-03-02T10:30:00+01:00';
 const [END_TEXT, ENDS] = ['2099-03-02 09:30:00 UTC', Date.parse(END)];
 const ACME = { address: PAYEE, name: 'Acme Ltd' };
 const HELD = { ...ACME, notBefore: END };
-const ENTRY = `${PAYEE} (Acme Ltd) in the list payees`;
+const ENTRY = '"Acme Ltd" in the list payees';
 
 function policyWith(
   lists: object,
@@ -138,7 +138,7 @@ const told = (before: ApprovalPolicy, after: ApprovalPolicy): string[] => [
 test('the diff names a new hold, and warns if little or nothing is left of it', () => {
   const empty = policyWith({ payees: [] });
   assert.deepEqual(told(empty, POLICY), [
-    `adds ${PAYEE} (Acme Ltd) to the list payees`,
+    'adds "Acme Ltd" to the list payees',
     `holds ${ENTRY} until ${END_TEXT}`,
   ]);
   const soon = until(new Date(Date.now() + 30 * 60_000).toISOString());

@@ -240,7 +240,9 @@ test('warns about a payee that gets another address', () => {
   for (const payees of [[moved], [acme, moved]])
     assert.match(
       after(...payees),
-      new RegExp(`^the payee "Acme Ltd" gets another address, ${OTHER}, which the rules that name`),
+      new RegExp(
+        `^the payee "Acme Ltd" gets another address, ${OTHER}, (in place of \\w+, )?and the rules that name`,
+      ),
     );
   assert.match(
     after(acme, { ...moved, name: 'ACME Ltd' }),
@@ -317,9 +319,13 @@ test('describes budgets, their changes, and the lists and payees that they count
     'new: counts spending with any key',
   ]);
   assert.deepEqual(detailsAfter({}, { payees: [acme, ann, { ...acme, address: OTHER }] }), [
+    `"Acme Ltd" at ${OTHER}`,
     'this counts for the budget "b"',
   ]);
-  assert.deepEqual(detailsAfter({}, { staff: [] }), ['this has counted for the budget "b"']);
+  assert.deepEqual(detailsAfter({}, { staff: [] }), [
+    `"Ann" at ${ann.address}`,
+    'this has counted for the budget "b"',
+  ]);
   assert.deepEqual(detailsAfter({}, { payees: [acme, ann, OTHER] }), []);
 });
 

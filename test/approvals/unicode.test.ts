@@ -4,7 +4,6 @@ import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { changesOf, describeChange } from '#src/approvals/authoring/changes.js';
-import { addPayee, removePayee } from '#src/approvals/authoring/edits.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { escapeHidden, isDisplayName, normalName } from '#src/core/display-name.js';
 import { searchForm } from '#src/core/search.js';
@@ -13,6 +12,7 @@ import { shownJson } from '#src/endpoints/console/escapes.js';
 import { reason, rule } from '#src/storage/audit/fields.js';
 import { textCell } from '#src/storage/history/csv.js';
 import { PAYEE, policyFile } from '../support/approvals/approvals.js';
+import { addPayee, removePayee } from '../support/approvals/payee-edits.js';
 import { either } from '../support/torture.js';
 
 const TEXTS = [

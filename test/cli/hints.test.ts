@@ -131,12 +131,7 @@ test('a missing private recovery key does not lead to a new one', () =>
 
 test('the hint for an unlisted token leads to a draft that lists it and allows it', async () => {
   const hint = addTokenHint({ names: new Map() }, 1, `0x${'11'.repeat(20)}`, 'USDT');
-  const [add, propose] = commandsIn(hint.replace('DIGITS', '6').replaceAll('FILE', 'next.json'));
-  await succeeds(add!);
-  const draft = JSON.parse(readFileSync(join(cwd, 'next.json'), 'utf8'));
-  const condition = JSON.parse(`{${/a rule with (.*) to FILE/.exec(hint)![1]}}`);
-  draft.rules.push({ name: 'tether', operation: 'sign', chain: 1, approvals: 2, ...condition });
-  writeFileSync(join(cwd, 'next.json'), JSON.stringify(draft));
+  const [add] = commandsIn(hint.replace('DIGITS', '6').replace('AMOUNT', '500'));
+  await succeeds(`${add} --file next.json`);
   assert.match(await succeeds('approvals check next.json'), /Spending USDT on Ethereum/);
-  assert.equal(propose, 'approvals propose next.json');
 });

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
-import { addPayee, addToken } from '#src/approvals/authoring/edits.js';
+import { addToken } from '#src/approvals/authoring/edits.js';
 import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
 import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
@@ -16,6 +16,7 @@ import { addressOf } from '#src/content/solana/address.js';
 import { associatedAccount } from '#src/content/solana/token-accounts.js';
 import { fieldSegments } from '#src/endpoints/console/page/segments.js';
 import { policyFile } from '../support/approvals/approvals.js';
+import { addPayee } from '../support/approvals/payee-edits.js';
 import { keyOn, refused } from '../support/input/content.js';
 import { cutInList } from '../support/input/cut-summary.js';
 import {

@@ -5,10 +5,11 @@
 
 import { normalizedAddress } from '../../content/addresses.js';
 import type { Contract, ListedFunction } from '../../content/catalog.js';
+import { durationText } from '../../content/duration.js';
 import { chainText } from '../../content/ethereum/assets.js';
 import type { DecodedMessage } from '../../content/message-type.js';
 import { countOf } from '../../content/message-type.js';
-import { shownName } from '../../content/names.js';
+import { getOrInsert, groupBy } from '../../core/collections.js';
 import { consolesOf, listedOf } from '../checks.js';
 import type { ListItem } from '../lists.js';
 import { enrolmentId } from '../people/enrolments.js';
@@ -29,6 +30,7 @@ import { phrasesOfBudget, phrasesOfRule, textOfBudget, textOfRule } from './sent
 import { rulesOf } from './summary.js';
 import { lostSeatWarnings } from './warnings/including-warnings.js';
 import { wideningWarnings } from './warnings/overlaps.js';
+import { lostSpareWarnings } from './warnings/spare-approvers.js';
 import { type Surroundings, untriedConsoleWarnings } from './warnings/surroundings.js';
 import { warningsOf } from './warnings/warnings.js';
 
@@ -73,13 +75,58 @@ function* listDifferences(before: ApprovalPolicy, after: ApprovalPolicy): Genera
   );
   const rules = usersAmong('rule', after.rules, (rule) => listedOf(rule).flatMap(([, texts]) => texts));
   const budgets = usersAmong('budget', after.budgets, ({ to = [] }) => to);
-  yield* setDifferences('list', listsIn(before), listsIn(after), (name, items, is) => {
-    const texts = [`@${name}`, ...items.flatMap((item) => payeeOf.get(item) ?? [])];
-    return is === 'adds'
-      ? [...rules(texts), ...budgets(texts)].map(countsFor)
-      : budgets(texts).map((users) => `this has counted for ${users}`);
-  });
+  const [old, next] = [listsIn(before), listsIn(after)];
+  const moves = addressChangesOf(old, next, payeeOf);
+  for (const [was, { now, lists }] of moves) {
+    const texts = [...lists.map((list) => `@${list}`), payeeOf.get(was)!];
+    yield {
+      headline: `changes the address of ${titled(payeeOf.get(was)!)}`,
+      details: [
+        `old: ${was}`,
+        `new: ${now}`,
+        `in the list ${joined(lists)}`,
+        ...[...rules(texts), ...budgets(texts)].map(countsFor),
+      ],
+    };
+  }
+  const moved = (list: string, item: string): string =>
+    moves.get(item)?.lists.includes(list) ? moves.get(item)!.now : item;
+  yield* setDifferences(
+    'list',
+    new Map(Array.from(old, ([list, items]) => [list, items.map((item) => moved(list, item))])),
+    next,
+    (name, items, is) => {
+      const texts = [`@${name}`, ...items.flatMap((item) => payeeOf.get(item) ?? [])];
+      return is === 'adds'
+        ? [...rules(texts), ...budgets(texts)].map(countsFor)
+        : budgets(texts).map((users) => `this has counted for ${users}`);
+    },
+    (item) => payeeOf.get(item) && titled(payeeOf.get(item)!),
+  );
   yield* holdDifferences(before, after);
+}
+
+/**
+ * Finds the items that leave a list while another with the same name enters it. Returns the new item for each
+ * old one, with the lists in which that happens. `payeeOf` has the name of each item.
+ */
+function addressChangesOf(
+  before: NamedSets,
+  after: NamedSets,
+  payeeOf: ReadonlyMap<string, string | undefined>,
+): ReadonlyMap<string, { readonly now: string; readonly lists: string[] }> {
+  const moves = new Map<string, { readonly now: string; readonly lists: string[] }>();
+  for (const [list, old] of before) {
+    const next = after.get(list) ?? old;
+    const added = groupBy(without(next, old), (item) => payeeOf.get(item));
+    for (const [name, [was, ...more]] of groupBy(without(old, next), (item) => payeeOf.get(item))) {
+      const [now, ...others] = added.get(name) ?? [];
+      if (now === undefined || more.length + others.length > 0) continue;
+      const move = getOrInsert(moves, was!, () => ({ now, lists: [] }));
+      if (move.now === now) move.lists.push(list);
+    }
+  }
+  return moves;
 }
 
 /** Returns the lists as they are written in the file, including the display name of each item. */
@@ -91,7 +138,9 @@ export function namedLists({ text }: ApprovalPolicy): ReadonlyMap<string, readon
 const itemWords = (item: ListItem): string =>
   typeof item === 'string'
     ? word(item)
-    : item.address + (item.name === undefined ? '' : ` (${shownName(item.name)})`);
+    : item.name === undefined
+      ? item.address
+      : `${titled(item.name)} at ${item.address}`;
 
 const listsIn = (policy: ApprovalPolicy): NamedSets =>
   new Map(Array.from(namedLists(policy), ([name, items]) => [name, items.map(itemWords)]));
@@ -203,6 +252,14 @@ const SECTIONS = {
     );
   },
   lists: listDifferences,
+  holdNewPayees: ofItems('holds', ({ holdNewPayeesMillis: millis }) =>
+    (millis === undefined ? [] : [millis]).map((value) => ({
+      key: '',
+      title: 'the hold on new payees',
+      value,
+      phrases: () => [`commands and forms hold a new address for at least ${durationText(value / 1000)}`],
+    })),
+  ),
   tokens: ofItems('tokens', (policy) =>
     policy.tokens.map((token) => ({
       key: `${token.chain} ${token.symbol}`,
@@ -318,6 +375,7 @@ export const changeWarnings = (
     ...loosenedBudgetWarnings(before, after),
     ...totalsWarnings(before, after, known),
     ...untriedConsoleWarnings(before, after, known),
+    ...lostSpareWarnings(before, after, known),
   ]),
 ];
 
@@ -352,6 +410,8 @@ function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<st
       yield `${titled(rule.name)} needs fewer ${fewerIn(rule, old)} than ${same ? 'before' : `${titled(old.name)}, which is removed`}`;
     yield* new Set(olds.flatMap((each) => [...lostSeatWarnings(each, before, rule, after)]));
   }
+  if ((after.holdNewPayeesMillis ?? 0) < (before.holdNewPayeesMillis ?? 0))
+    yield `new addresses are ${after.holdNewPayeesMillis === undefined ? 'no longer held' : 'held for less time'}, so a forged invoice can be paid sooner`;
   const now = new Date();
   yield* shortenedHoldWarnings(before, after, now);
   yield* lateHoldWarnings(before, after, now);

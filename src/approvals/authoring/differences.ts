@@ -4,7 +4,7 @@
  */
 
 import { countOf } from '../../content/message-type.js';
-import { inQuotes } from '../wording.js';
+import { inQuotes, joinedAbridged } from '../wording.js';
 
 /** One difference between two policies. */
 export interface ItemDifference {
@@ -124,6 +124,8 @@ export function* setDifferences(
   before: NamedSets,
   after: NamedSets,
   effects: (name: string, members: readonly string[], is: 'adds' | 'removes') => readonly string[],
+  /** Returns the name by which a headline calls a member, whose full text is then in the details. */
+  nameOf: (member: string) => string | undefined = () => undefined,
 ): Generator<ItemDifference> {
   const items = (sets: NamedSets): PolicyItem[] =>
     Array.from(sets, ([key, members]) => ({
@@ -133,9 +135,13 @@ export function* setDifferences(
       phrases: () => (members.length === 0 ? [`the ${noun} is empty`] : members),
       effects: () => effects(key, members, 'adds'),
     }));
-  const many = (members: readonly string[]): string =>
-    members.length === 1 ? members[0]! : countOf(members.length, noun === 'list' ? 'item' : 'member');
-  const each = (members: readonly string[]): readonly string[] => (members.length === 1 ? [] : members);
+  const many = (members: readonly string[]): string => {
+    const names = members.flatMap((member) => nameOf(member) ?? []);
+    if (names.length === members.length) return joinedAbridged(names, 3);
+    return members.length === 1 ? members[0]! : countOf(members.length, noun === 'list' ? 'item' : 'member');
+  };
+  const each = (members: readonly string[]): readonly string[] =>
+    members.length === 1 && nameOf(members[0]!) === undefined ? [] : members;
   for (const [name, next] of after) {
     const old = before.get(name) ?? next;
     const [added, removed, title] = [without(next, old), without(old, next), `the ${noun} ${name}`];

@@ -14,7 +14,7 @@ export interface NewPasskey {
   readonly passkey: Passkey;
 }
 
-const DEFAULT_APPROVALS = 2;
+export const DEFAULT_APPROVALS = 2;
 
 /**
  * The conditions that both payment rules below have. They allow the recipients in the list `payees`, and the
@@ -22,6 +22,9 @@ const DEFAULT_APPROVALS = 2;
  * oneself.
  */
 const PAYMENT = { operation: 'sign', to: ['@payees', '@own'] };
+
+/** The limits on fees that a new rule for payments starts with, in the chain's coin. */
+export const DEFAULT_FEES = { fee: '0.01', feesPerFile: '0.1', feesPerDay: '0.1' };
 
 /**
  * The default rules for signing. There is deliberately no rule that allows every message, because such a rule
@@ -33,7 +36,7 @@ const SIGN_RULES = [
   {
     name: 'ether to known payees',
     ...{ ...PAYMENT, kind: 'ethereum', chain: 1, asset: 'ETH', function: 'transfer' },
-    ...{ amount: '1', perDay: '5', fee: '0.01', feesPerFile: '0.1', feesPerDay: '0.1' },
+    ...{ amount: '1', perDay: '5', ...DEFAULT_FEES },
   },
   {
     name: 'bitcoin to known payees',

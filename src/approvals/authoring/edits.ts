@@ -14,18 +14,17 @@ import { show } from '../../config/json-file.js';
 import { normalizedAddress } from '../../content/addresses.js';
 import type { ChainId, Token } from '../../content/catalog.js';
 import type { PartyName } from '../../core/errors.js';
-import { approversOf, consolesOf, listedOf } from '../checks.js';
+import { approversOf, consolesOf } from '../checks.js';
 import { parseAcceptedPolicy } from '../parse.js';
 import { enrolmentId, SHORT_FINGERPRINT, shortFingerprint } from '../people/enrolments.js';
 import { type ConsoleUser, fieldOfRole, type Role, userOf } from '../people/users.js';
-import type { ApprovalPolicy, Budget, Passkey, Rule } from '../policy.js';
+import type { ApprovalPolicy, Passkey, Rule } from '../policy.js';
 import { itemsOf } from '../rules/comparisons.js';
 import { seatsAmong, seatsOf, unfillableText } from '../rules/including.js';
 import { titled } from '../wording.js';
-import { namedLists } from './changes.js';
-import { readApprovalPolicy } from './flaws.js';
+import { checkFlawless } from './flaws.js';
 import { appendAt, type JsonEditPath, removeAt, setAt } from './json-edits.js';
-import { assetsNamed, checkAddress, isSameName, recipientNamed, refusal } from './lookups.js';
+import { checkAddress, refusal } from './lookups.js';
 
 /**
  * Whether the text to edit is the policy in force or a draft. A new policy must have the hash of the policy
@@ -35,9 +34,13 @@ import { assetsNamed, checkAddress, isSameName, recipientNamed, refusal } from '
  */
 export type EditBase = 'in force' | 'draft';
 
-export type PolicyTextEdit<Change> = (text: string, change: Change, base?: EditBase) => string;
+export interface PolicyTextEdit<Change> {
+  (text: string, change: Change, base?: EditBase): string;
+  /** Makes the same edit of a parsed draft. In a series of edits, this saves parsing each text twice. */
+  readonly ofDraft: (draft: ApprovalPolicy, change: Change) => ApprovalPolicy;
+}
 
-function listing(what: string, names: Iterable<string>): string {
+export function listing(what: string, names: Iterable<string>): string {
   const text = [...names].join(', ');
   return `the approval policy has ${text === '' ? `no ${what}` : `these ${what}: ${text}`}`;
 }
@@ -46,15 +49,23 @@ function listing(what: string, names: Iterable<string>): string {
  * Turns `apply` into a {@link PolicyTextEdit}. `apply` only changes the text. This wrapper sets the field
  * `previous` (see {@link EditBase}) and validates the new policy.
  */
-export const edit =
-  <Change>(apply: (policy: ApprovalPolicy, change: Change) => string): PolicyTextEdit<Change> =>
-  (text, change, base = 'in force') => {
-    const before = parseAcceptedPolicy(text, 'the approval policy');
+export function edit<Change>(
+  apply: (policy: ApprovalPolicy, change: Change) => string,
+): PolicyTextEdit<Change> {
+  const edited = (before: ApprovalPolicy, change: Change, base: EditBase): ApprovalPolicy => {
     const changed = apply(before, change);
     const next = base === 'draft' ? changed : setAt(changed, ['previous'], before.hash);
-    checkPossible(before, parseAcceptedPolicy(next, NEXT));
-    return readApprovalPolicy(next, NEXT).text;
+    const after = parseAcceptedPolicy(next, NEXT);
+    checkPossible(before, after);
+    checkFlawless(after, NEXT);
+    return after;
   };
+  const ofText = (text: string, change: Change, base: EditBase = 'in force'): string =>
+    edited(parseAcceptedPolicy(text, 'the approval policy'), change, base).text;
+  return Object.assign(ofText, {
+    ofDraft: (draft: ApprovalPolicy, change: Change) => edited(draft, change, 'draft'),
+  });
+}
 
 const NEXT = 'the next approval policy';
 
@@ -83,8 +94,11 @@ function unsatisfiableReason(rule: Rule, policy: ApprovalPolicy): string | undef
 }
 
 function checkPossible(before: ApprovalPolicy, after: ApprovalPolicy): void {
-  const broken = after.rules.filter(
-    (rule, index) => unsatisfiableReason(rule, after) && !unsatisfiableReason(before.rules[index]!, before),
+  const wasPossible = (rule: Rule | undefined): boolean => !(rule && unsatisfiableReason(rule, before));
+  // A first draft gets its rules before its approvers.
+  const compared = before.people.size === 0 ? after.rules.slice(0, before.rules.length) : after.rules;
+  const broken = compared.filter(
+    (rule, index) => unsatisfiableReason(rule, after) && wasPossible(before.rules[index]),
   );
   const rule = broken.find(({ operation }) => operation === 'approvals') ?? broken[0];
   if (rule === undefined) return;
@@ -120,6 +134,11 @@ export interface NewApprover {
    * The parties that the approver operates. The approver cannot approve requests that start at these parties.
    */
   readonly asks?: readonly PartyName[] | undefined;
+  /**
+   * Whether the author of the edit has meant a new user or a known one. Without it, an edit that is proposed
+   * again could bring back a user who was removed meanwhile.
+   */
+  readonly isNew?: boolean | undefined;
 }
 
 /**
@@ -127,8 +146,10 @@ export interface NewApprover {
  * added to the existing ones, and `role` replaces the role.
  */
 export const addApprover: PolicyTextEdit<NewApprover> = edit(
-  (policy, { name, passkeys, role: wanted, groups = [], asks = [] }) => {
-    const known = userOf(policy, name);
+  (policy, { name, passkeys, role: wanted, groups = [], asks = [], isNew }) => {
+    const known = isNew === false ? userNamed(policy, name) : userOf(policy, name);
+    if (isNew && known !== undefined)
+      throw refusal(`${name} is in the approval policy already`, 'add the passkey to that person');
     const role = wanted ?? known?.role ?? 'approver';
     if (role !== 'approver' && groups.length + asks.length > 0)
       throw refusal(
@@ -247,34 +268,9 @@ export const removePasskey: PolicyTextEdit<PasskeyName> = edit((policy, { name, 
   return removeAt(policy.text, [fieldOfRole(role), name, 'passkeys', index]);
 });
 
-// Recipients
+// Lists
 
-export interface NewPayee {
-  readonly address: string;
-  /** The name that approvers see next to the address. */
-  readonly name?: string | undefined;
-  /**
-   * The list to which the recipient is added. It may be omitted if {@link payeeLists} returns at most one
-   * list.
-   */
-  readonly list?: string | undefined;
-  /** The end of the recipient's hold, as an ISO 8601 time. */
-  readonly notBefore?: string | undefined;
-}
-
-/**
- * Returns the names of the policy's lists that can hold recipients. A list qualifies if a rule refers to it
- * in `to`, as in `"to": ["@payees"]`. A list that no rule uses also qualifies.
- */
-export function payeeLists({ lists, rules }: ApprovalPolicy): readonly string[] {
-  const uses = rules.flatMap(listedOf);
-  return [...lists.keys()].filter((list) => {
-    const fields = uses.filter(([, texts]) => texts.includes(`@${list}`)).map(([field]) => field);
-    return fields.length === 0 || fields.includes('to');
-  });
-}
-
-function listNamed({ lists }: ApprovalPolicy, text: string): string {
+export function listNamed({ lists }: ApprovalPolicy, text: string): string {
   const list = text.replace(/^@/, '');
   if (lists.has(list) || (list === 'payees' && lists.size === 0)) return list;
   throw refusal(`there is no list ${show(list)}`, listing('lists', lists.keys()));
@@ -282,65 +278,6 @@ function listNamed({ lists }: ApprovalPolicy, text: string): string {
 
 const isSameAddress = (one: string, other: string): boolean =>
   (normalizedAddress(one) ?? one) === (normalizedAddress(other) ?? other);
-
-export const addPayee: PolicyTextEdit<NewPayee> = edit(
-  (policy, { address, name, list: named, notBefore }) => {
-    checkAddress(address);
-    const lists = named === undefined ? payeeLists(policy) : [listNamed(policy, named)];
-    if (lists.length > 1)
-      throw refusal(
-        `the approval policy has several lists: ${lists.join(', ')}`,
-        'name the allowlist for the recipient',
-      );
-    const list = lists[0] ?? listNamed(policy, 'payees');
-    if (policy.lists.get(list)?.some((item) => isSameAddress(item, address)))
-      throw refusal(
-        `${address} is in the list ${list} already`,
-        'for another name or hold, remove the recipient first',
-      );
-    // A name must belong to one address only. Approvers recognise a recipient by its name, and `removePayee`
-    // also finds a recipient by its name.
-    const namesake = [...policy.names].find(
-      ([other, its]) => isSameName(its.name, name) && !isSameAddress(other, address),
-    );
-    if (namesake !== undefined)
-      throw refusal(
-        `${show(name)} is the name of ${namesake[0]} already`,
-        'remove that recipient first, or choose a name that tells the two apart',
-      );
-    return appendAt(
-      policy.text,
-      ['lists', list],
-      (name ?? notBefore) === undefined ? address : { address, name, notBefore },
-    );
-  },
-);
-
-/**
- * Removes a recipient, which is given by its address or name. If `list` is omitted, the recipient is removed
- * from all {@link payeeLists}.
- */
-export const removePayee: PolicyTextEdit<{ readonly payee: string; readonly list?: string | undefined }> =
-  edit((policy, { payee, list: named }) => {
-    const shouldRemove = (item: string): boolean =>
-      isSameAddress(item, payee) || isSameName(policy.names.get(normalizedAddress(item) ?? '')?.name, payee);
-    const lists = named === undefined ? payeeLists(policy) : [listNamed(policy, named)];
-    let { text } = policy;
-    for (const list of lists)
-      text = without(text, ['lists', list], policy.lists.get(list) ?? [], shouldRemove);
-    const kept = [...namedLists(policy)].flatMap(([list, items]) =>
-      items.flatMap((item) =>
-        typeof item === 'string' || (lists.includes(list) && shouldRemove(item.address)) ? [] : item.name,
-      ),
-    );
-    for (const name of policy.lists.payees?.keys() ?? [])
-      if (!kept.includes(name)) checkUnused(policy, titled(name), ({ to }) => to?.includes(name) === true);
-    if (text !== policy.text) return text;
-    throw refusal(
-      `${show(payee)} is ${named === undefined ? 'in no allowlist' : `not in the list ${lists[0]}`}`,
-      'write the address or the name as `ecdsa-mpc approvals show` prints it',
-    );
-  });
 
 // Tokens and contracts
 
@@ -398,7 +335,7 @@ function indexIn(entries: readonly CatalogEntry[], what: string, { name, chain }
 }
 
 /** `uses` sees a budget once for each of its assets, in the form of a rule. */
-function checkUnused(
+export function checkUnused(
   { rules, budgets }: ApprovalPolicy,
   name: string,
   uses: (rule: Partial<Rule>) => boolean,
@@ -407,7 +344,7 @@ function checkUnused(
   if (budget !== undefined)
     throw refusal(
       `the budget ${titled(budget.name)} names ${name}`,
-      'change or remove the budget first, in a draft from `ecdsa-mpc approvals init FILE`',
+      'change or remove the budget first, at the console or with `ecdsa-mpc approvals remove-budget`',
     );
   const rule = rules.find(uses);
   if (rule !== undefined)
@@ -443,29 +380,6 @@ export const removeContract: PolicyTextEdit<CatalogEntryName> = edit((policy, na
     return allow !== undefined && chain === gone.chain && isOnly;
   });
   return removeAt(policy.text, ['contracts', index]);
-});
-
-// Budgets
-
-/** `symbols` and `chains` are those of {@link assetsNamed}. */
-export interface NewBudget extends Omit<Budget, 'assets' | 'totals'> {
-  readonly symbols: readonly string[];
-  readonly chains: readonly ChainId[];
-}
-
-export const addBudget: PolicyTextEdit<NewBudget> = edit((policy, budget) => {
-  const { name, symbols, chains, key, perDay, perMonth, monthZone } = budget;
-  const old = policy.budgets.find((each) => isSameName(each.name, name));
-  if (old !== undefined)
-    throw refusal(
-      `there is a budget ${titled(old.name)} already`,
-      'choose another name, or change the budget in a draft from `ecdsa-mpc approvals init FILE`',
-    );
-  const assets = assetsNamed(policy, symbols, chains);
-  const to = budget.to?.map((text) =>
-    text.startsWith('@') ? `@${listNamed(policy, text)}` : recipientNamed(policy, text),
-  );
-  return appendAt(policy.text, ['budgets'], { name, assets, to, key, perDay, perMonth, monthZone });
 });
 
 // Parties

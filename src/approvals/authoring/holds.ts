@@ -8,12 +8,15 @@
  */
 import { normalizedAddress } from '../../content/addresses.js';
 import { durationText } from '../../content/duration.js';
-import { holdEndText, shownName } from '../../content/names.js';
+import { countOf } from '../../content/message-type.js';
+import { holdEndText } from '../../content/names.js';
+import { groupBy } from '../../core/collections.js';
 import { memoized } from '../../core/memoized.js';
 import { listedOf } from '../checks.js';
 import type { ApprovalPolicy } from '../policy.js';
-import { titled } from '../wording.js';
+import { joinedAbridged, titled } from '../wording.js';
 import type { ItemDifference } from './differences.js';
+import { payeeLists } from './lookups.js';
 
 /** The end of the hold of a list entry that has none. */
 const NO_HOLD = Number.NEGATIVE_INFINITY;
@@ -60,8 +63,7 @@ function* heldIn(policy: ApprovalPolicy): Generator<readonly [string, ListEntry]
 
 function payeeText(address: string, { text, list }: ListEntry, { names }: ApprovalPolicy): string {
   const name = names.get(address)?.name;
-  const label = name === undefined ? '' : ` (${shownName(name)})`;
-  return `${text}${label} in the list ${list}`;
+  return `${name === undefined ? text : titled(name)} in the list ${list}`;
 }
 
 const holdText = (address: string, entry: ListEntry, policy: ApprovalPolicy): string =>
@@ -99,39 +101,93 @@ export function listingsAt(policy: ApprovalPolicy, now: Date): ApprovalPolicy['n
   return names;
 }
 
+/** Returns the time from which each payee can be paid, by normalised address. */
+const payableFromOf = memoized((policy: ApprovalPolicy): ReadonlyMap<string, number> => {
+  const lists = new Set(payeeLists(policy));
+  const times = new Map<string, number>();
+  for (const [address, entries] of entriesOf(policy))
+    for (const { list, until } of entries.values())
+      if (lists.has(list)) times.set(address, Math.min(until, times.get(address) ?? until));
+  for (const text of policy.payees) times.set(normalizedAddress(text)!, NO_HOLD);
+  return times;
+});
+
+/**
+ * Returns the earliest time at which an edit may let a new entry for `address` be paid, or undefined if it
+ * needs no hold. A known address keeps the hold that it has, so that a second list is no way around it.
+ */
+export function leastHoldEndOf(address: string, policy: ApprovalPolicy, now: Date): number | undefined {
+  if (policy.holdNewPayeesMillis === undefined) return undefined;
+  const end = payableFromOf(policy).get(address) ?? now.getTime() + policy.holdNewPayeesMillis;
+  return end > now.getTime() ? end : undefined;
+}
+
 /** Yields the holds that a change adds, moves or removes. A removed entry is reported with its list. */
 export function* holdDifferences(before: ApprovalPolicy, after: ApprovalPolicy): Generator<ItemDifference> {
   if (!before.lists.holds?.size && !after.lists.holds?.size) return;
-  for (const [address, entries] of entriesOf(after))
-    for (const entry of entries.values()) {
-      const [was, { until }] = [entriesOf(before).get(address)?.get(entry.list)?.until ?? NO_HOLD, entry];
-      if (until === was) continue;
-      const payee = payeeText(address, entry, after);
-      const earlier = was === NO_HOLD ? [] : [`no longer: on hold until ${holdEndText(was)}`];
-      if (until === NO_HOLD) yield { headline: `removes the hold on ${payee}`, details: earlier };
-      else
-        yield {
-          headline: `${was === NO_HOLD ? 'holds' : `${until < was ? 'shortens' : 'extends'} the hold on`} ${payee} until ${holdEndText(until)}`,
-          details: [...earlier, 'the hold ends at this time, however late this change is approved'],
-        };
-    }
+  const changed = [...entriesOf(after)].flatMap(([address, entries]) =>
+    [...entries.values()].flatMap((entry) => {
+      const was = entriesOf(before).get(address)?.get(entry.list)?.until ?? NO_HOLD;
+      return entry.until === was ? [] : { payee: payeeText(address, entry, after), was, until: entry.until };
+    }),
+  );
+  for (const alike of groupBy(changed, ({ was, until }) => `${was} ${until}`).values()) {
+    const { was, until, payee } = alike[0]!;
+    const [payees, each] =
+      alike.length === 1 ? [payee, []] : [countOf(alike.length, 'payee'), alike.map((one) => one.payee)];
+    const earlier = was === NO_HOLD ? [] : [`no longer: on hold until ${holdEndText(was)}`];
+    if (until === NO_HOLD)
+      yield { headline: `removes the hold on ${payees}`, details: [...earlier, ...each] };
+    else
+      yield {
+        headline: `${was === NO_HOLD ? 'holds' : `${until < was ? 'shortens' : 'extends'} the hold on`} ${payees} until ${holdEndText(until)}`,
+        details: [...earlier, 'the hold ends at this time, however late this change is approved', ...each],
+      };
+  }
 }
 
-/** Warns about the holds that a change sets, if they have ended or nearly ended at the time `now`. */
+/**
+ * Warns about the new addresses of a change that have less than `holdNewPayees` left at the time `now`, and
+ * about the other holds that it sets, if they have ended or nearly ended.
+ */
 export function* lateHoldWarnings(
   before: ApprovalPolicy,
   after: ApprovalPolicy,
   now: Date,
 ): Generator<string> {
-  for (const [address, entry] of heldIn(after)) {
-    const left = entry.until - now.getTime();
-    if (left >= SHORT_HOLD_MILLIS || before.lists.holds?.get(address)?.get(entry.list) === entry.until)
-      continue;
-    const hold = `the hold on ${payeeText(address, entry, after)}`;
-    yield left > 0
-      ? `${hold} ends in less than ${durationText(SHORT_HOLD_MILLIS / 1000)}`
-      : `${hold} has already ended, so the address can be paid as soon as this change is approved`;
+  const short = shortOfHold(before, after, now);
+  for (const [until, addresses] of groupBy(short, (address) => payableFromOf(after).get(address)!)) {
+    const names = addresses.map((each) => nameOrAddress(each, after));
+    const from = until <= now.getTime() ? 'as soon as this change is approved' : `from ${holdEndText(until)}`;
+    yield `${joinedAbridged(names)} can be paid ${from}, although the policy holds a new address for ${durationText(before.holdNewPayeesMillis! / 1000)}`;
   }
+  const late = [...heldIn(after)].filter(
+    ([address, { list, until }]) =>
+      until - now.getTime() < SHORT_HOLD_MILLIS &&
+      before.lists.holds?.get(address)?.get(list) !== until &&
+      (before.holdNewPayeesMillis === undefined || payableFromOf(before).has(address)),
+  );
+  for (const [hasEnded, entries] of groupBy(late, ([, { until }]) => until <= now.getTime())) {
+    const hold = `the hold on ${joinedAbridged(entries.map(([address, entry]) => payeeText(address, entry, after)))}`;
+    yield hasEnded
+      ? `${hold} has already ended, so the address can be paid as soon as this change is approved`
+      : `${hold} ends in less than ${durationText(SHORT_HOLD_MILLIS / 1000)}`;
+  }
+}
+
+function nameOrAddress(address: string, { names }: ApprovalPolicy): string {
+  const name = names.get(address)?.name;
+  return name === undefined ? address : titled(name);
+}
+
+function shortOfHold(before: ApprovalPolicy, after: ApprovalPolicy, now: Date): readonly string[] {
+  const hold = before.holdNewPayeesMillis;
+  if (hold === undefined) return [];
+  // A hold runs from the proposal. Without some slack, every proposal would get the warning at once.
+  const least = now.getTime() + hold - Math.min(SHORT_HOLD_MILLIS, hold / 24);
+  return [...payableFromOf(after)].flatMap(([address, until]) =>
+    until < least && !payableFromOf(before).has(address) ? address : [],
+  );
 }
 
 /** Warns if a change lets an address that is on hold be paid sooner, also by moving it to another list. */

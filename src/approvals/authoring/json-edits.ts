@@ -100,21 +100,30 @@ export function textOf(value: unknown, step = '', indent = ''): string {
 }
 
 /**
- * Appends a member or item to an object or array, in the same layout as the previous one. `label` is the text
- * before the value: `"key": ` for a member, and empty for an array item.
+ * Appends members or items to an object or array, in the same layout as the previous one. `label` is the text
+ * before a value: `"key": ` for a member, and empty for an array item.
  */
-function appendChild(text: string, { start, end }: JsonSpan, label: string, value: unknown): string {
+function appendChildren(
+  text: string,
+  { start, end }: JsonSpan,
+  label: string,
+  values: readonly unknown[],
+): string {
   const last = childrenOf(text, start).at(-1);
   const step = indentUnitOf(text);
   if (last === undefined) {
     const outer = indentAt(text, start);
-    const item = label + textOf(value, step, outer + step);
-    return spliced(text, start + 1, end - 1, step === '' ? item : `\n${outer}${step}${item}\n${outer}`);
+    const space = step && `\n${outer}${step}`;
+    const items = values.map((value) => space + label + textOf(value, step, outer + step));
+    return spliced(text, start + 1, end - 1, items.join(',') + (step && `\n${outer}`));
   }
   const space = text.slice(text.slice(0, last.from).trimEnd().length, last.from);
-  const isLong = space.includes('\n') && JSON.stringify(value).length > 100;
-  const item = textOf(value, isLong ? step : '', indentAt(text, last.from));
-  return spliced(text, last.end, last.end, `,${space || (step && ' ')}${label}${item}`);
+  const indent = indentAt(text, last.from);
+  const items = values.map((value) => {
+    const isLong = space.includes('\n') && JSON.stringify(value).length > 100;
+    return `,${space || (step && ' ')}${label}${textOf(value, isLong ? step : '', indent)}`;
+  });
+  return spliced(text, last.end, last.end, items.join(''));
 }
 
 /** Sets the value at `path`. Missing parent objects are created. */
@@ -124,13 +133,51 @@ export function setAt(text: string, path: JsonEditPath, value: unknown): string 
   const [above, name] = [path.slice(0, -1), String(path.at(-1))];
   const parent = spanOf(text, above);
   if (parent === undefined) return setAt(text, above, { [name]: value });
-  return appendChild(text, parent, `${textOf(name)}: `, value);
+  return appendChildren(text, parent, `${textOf(name)}: `, [value]);
 }
 
-/** Appends `value` to the array at `path`. The array is created if it is missing. */
-export function appendAt(text: string, path: JsonEditPath, value: unknown): string {
+/** Appends `values` to the array at `path`. The array is created if it is missing. */
+export function appendAll(text: string, path: JsonEditPath, values: readonly unknown[]): string {
+  if (values.length === 0) return text;
   const place = spanOf(text, path);
-  return place === undefined ? setAt(text, path, [value]) : appendChild(text, place, '', value);
+  return place === undefined ? setAt(text, path, values) : appendChildren(text, place, '', values);
+}
+
+export const appendAt = (text: string, path: JsonEditPath, value: unknown): string =>
+  appendAll(text, path, [value]);
+
+/**
+ * Replaces items of the array at `path` in one pass. `values` has the new value by index, or undefined to
+ * remove the item.
+ */
+export function replaceItems(text: string, path: JsonEditPath, values: ReadonlyMap<number, unknown>): string {
+  if (values.size === 0) return text;
+  const array = spanOf(text, path);
+  invariant(array !== undefined, 'the array to change is not in the text');
+  const children = childrenOf(text, array.start);
+  const kept = children.flatMap(({ start, end }, index) => {
+    if (values.has(index) && values.get(index) === undefined) return [];
+    const item = values.has(index) ? textOf(values.get(index)) : text.slice(start, end);
+    return { item, separator: text.slice(end, children[index + 1]?.start ?? end) };
+  });
+  if (kept.length === 0) return spliced(text, array.start + 1, array.end - 1);
+  const items = kept.map(({ item, separator }, at) => (at === kept.length - 1 ? item : item + separator));
+  return spliced(text, children[0]!.start, children.at(-1)!.end, items.join(''));
+}
+
+/** Replaces each string within the value at `path`, if that exists, for which `replacementOf` has another. */
+export function replaceStrings(
+  text: string,
+  path: JsonEditPath,
+  replacementOf: (value: string) => string | undefined,
+): string {
+  const place = spanOf(text, path);
+  if (place === undefined) return text;
+  const replaced = text.slice(place.start, place.end).replace(new RegExp(STRING, 'g'), (token) => {
+    const value = replacementOf(String(jsonOf(token, 'a string', 'CONFIG')));
+    return value === undefined ? token : textOf(value);
+  });
+  return spliced(text, place.start, place.end, replaced);
 }
 
 /** Removes the member or item at `path`, which must exist. */

@@ -107,7 +107,20 @@ function* lossesOf(
     if (!kept.has(assetIdOf(before, each, 'budget'))) yield textOfAsset(each, before);
   if (!isSubset(old.key, next.key)) yield 'some keys';
   const paid = ({ to }: Budget, policy: ApprovalPolicy) => to?.flatMap((text) => addressesOf(policy, text));
-  if (!isSubset(paid(old, before), paid(next, after))) yield 'some recipients';
+  // A payee that has moved to another address is still counted.
+  const counted = paid(next, after);
+  const names = new Set(counted?.map((address) => after.names.get(address)?.name));
+  const hasMoved = (address: string): boolean => {
+    const name = before.names.get(address)?.name;
+    return name !== undefined && names.has(name) && !after.names.has(address);
+  };
+  if (
+    !isSubset(
+      paid(old, before)?.filter((address) => !hasMoved(address)),
+      counted,
+    )
+  )
+    yield 'some recipients';
 }
 
 /** Warns about each budget that is removed, raised or narrowed. */
@@ -137,7 +150,9 @@ export function* payeeWarnings(before: ApprovalPolicy, after: ApprovalPolicy): G
   for (const [name, addresses] of after.lists.payees ?? []) {
     const old = new Set(before.lists.payees?.get(name) ?? alike.get(seenAs(name)) ?? addresses);
     const added = [...new Set(addresses)].filter((address) => !old.has(address));
+    const gone = [...old].filter((address) => !after.names.has(address));
+    const instead = gone.length === 0 ? '' : `, in place of ${joinedAbridged(gone)}`;
     if (added.length > 0)
-      yield `the payee ${titled(name)} gets another address, ${joinedAbridged(added)}${named.has(name) ? ', which the rules that name the payee then pay' : ''}: confirm it with the payee, by a channel that you already trust`;
+      yield `the payee ${titled(name)} gets another address, ${joinedAbridged(added)}${instead}${named.has(name) ? ', and the rules that name the payee then pay it' : ''}: confirm it with the payee, by a channel that you already trust`;
   }
 }

@@ -7,6 +7,7 @@ import { chainsWithCoin, chainText, coinOf } from '../../content/ethereum/assets
 import { normalName } from '../../core/display-name.js';
 import { MpcError } from '../../core/errors.js';
 import { didYouMean } from '../../core/similar.js';
+import { listedOf } from '../checks.js';
 import type { ApprovalPolicy, Budget } from '../policy.js';
 import { joined } from '../wording.js';
 
@@ -108,4 +109,16 @@ export function recipientNamed({ lists }: ApprovalPolicy, text: string): string 
     `there is no payee ${show(text)}`,
     `${didYouMean(text, names)}give an address, or list the payee: ecdsa-mpc approvals add-payee ADDRESS NAME`,
   );
+}
+
+/**
+ * Returns the names of the policy's lists that can hold recipients. A list qualifies if a rule refers to it
+ * in `to`, as in `"to": ["@payees"]`. A list that no rule uses also qualifies.
+ */
+export function payeeLists({ lists, rules }: ApprovalPolicy): readonly string[] {
+  const uses = rules.flatMap(listedOf);
+  return [...lists.keys()].filter((list) => {
+    const fields = uses.filter(([, texts]) => texts.includes(`@${list}`)).map(([field]) => field);
+    return fields.length === 0 || fields.includes('to');
+  });
 }

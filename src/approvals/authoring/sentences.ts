@@ -95,7 +95,7 @@ const payerOf = ({ rule }: RuleInPolicy): string =>
 
 /**
  * Describes a list of alternatives. Each may be a value, a reference to a named list (`@name`), or `@own`. If
- * the policy has a label for an address, the label is shown after the address.
+ * the policy has a name for an address, the name comes first.
  */
 const listed = (
   texts: readonly string[],
@@ -109,8 +109,9 @@ const listed = (
       if (text.startsWith('@') && policy.lists.has(text.slice(1)))
         return `${item} in the list ${text.slice(1)}${heldListsOf(policy).has(text) ? ' (once its hold, if any, has ended)' : ''}`;
       if (policy.lists.payees?.has(text) && item === 'an address') return `the payee ${titled(text)}`;
-      const name = listingText(policy.names.get(normalizedAddress(text) ?? ''));
-      return name === undefined ? word(text) : `${text} (${shownName(name)})`;
+      const listing = policy.names.get(normalizedAddress(text) ?? '');
+      if (listing?.name !== undefined) return `${titled(listing.name)} at ${text}`;
+      return listing === undefined ? word(text) : `${text} (${shownName(listingText(listing))})`;
     }),
     'or',
   );

@@ -6,6 +6,7 @@
 import { firstApprovers } from '../../approvals/authoring/adoption.js';
 import { newWarnings, stillSuspended } from '../../approvals/authoring/changes.js';
 import { withPasskeys } from '../../approvals/authoring/draft.js';
+import type { Edit } from '../../approvals/authoring/edit-list.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
 import { exists, PUBLIC, writeNewFile } from '../../storage/files/files.js';
@@ -99,14 +100,22 @@ export async function warnOfVoided(
 
 /**
  * Proposes `text` to all parties as the next approval policy. Waits for the result, unless an option such as
- * --detach says not to wait.
+ * --detach says not to wait. With `edits`, the daemon proposes them again if another change overtakes them.
  */
-export async function propose(text: string, options: SharedOptions, context: CommandContext): Promise<void> {
+export async function propose(
+  text: string,
+  options: SharedOptions,
+  context: CommandContext,
+  edits?: readonly Edit[],
+): Promise<void> {
   const self = requireSelf(options);
   await warnOfVoided(text, options, context);
   await warnOfLockOut(options, context);
   await asParty(self, options, async (emit) => {
-    const result = await runOperation('approvals', { text }, { self, options, context, emit });
+    const result = await withParam('edits', (param) => {
+      const params = param.edits && edits ? { text, edits: [...edits] } : { text };
+      return runOperation('approvals', params, { self, options, context, emit });
+    });
     if (result !== undefined) printResult(result, ['✓ The new approval policy is in force'], options);
   });
 }

@@ -5,19 +5,23 @@
 
 import { checkChosen, passkeysOf } from '../../approvals/authoring/adoption.js';
 import { changesOf, describeChange, newWarnings } from '../../approvals/authoring/changes.js';
-import * as edits from '../../approvals/authoring/edits.js';
+import { DEFAULT_APPROVALS } from '../../approvals/authoring/draft.js';
+import { applyEdits, type Edit } from '../../approvals/authoring/edit-list.js';
 import { cancelMove, finishMove, startMove } from '../../approvals/authoring/move.js';
+import { replacedAddressOf } from '../../approvals/authoring/payee-edits.js';
+import { type ImportOptions, importOf } from '../../approvals/authoring/payee-import.js';
 import { parseAcceptedPolicy, readPolicyText } from '../../approvals/parse.js';
 import { type Role, userOf, usersOf } from '../../approvals/people/users.js';
-import { APPROVALS_FILE } from '../../approvals/policy.js';
+import { APPROVALS_FILE, type ApprovalPolicy } from '../../approvals/policy.js';
 import { loadCluster, partiesOf } from '../../config/cluster.js';
 import { show } from '../../config/json-file.js';
 import { defaultConsole } from '../../config/settings.js';
 import type { Token } from '../../content/catalog.js';
 import { describe } from '../../content/content.js';
+import { countOf } from '../../content/message-type.js';
 import { MpcError } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
-import { displayPath, exists, PUBLIC, putInPlace } from '../../storage/files/files.js';
+import { displayPath, exists, PUBLIC, putInPlace, readBytes } from '../../storage/files/files.js';
 import { warn } from '../backup-warnings.js';
 import { askDaemon, noDaemon } from '../daemon.js';
 import { chainIn } from '../listed-chains.js';
@@ -42,8 +46,16 @@ export interface EditOptions extends SharedOptions {
   readonly dryRun?: boolean;
 }
 
-/** Applies one edit to the text of a draft, and returns the new text. */
-type DraftEdit = (text: string, report: ApprovalPolicyReport | undefined) => string | Promise<string>;
+type EditOf<Name extends Edit['edit']> = Extract<Edit, { edit: Name }>;
+
+/**
+ * Returns the edits to make in a draft. A change that cannot be repeated on another policy returns the new
+ * text instead.
+ */
+type DraftEdit = (
+  draft: ApprovalPolicy,
+  report: ApprovalPolicyReport | undefined,
+) => readonly Edit[] | string | Promise<readonly Edit[] | string>;
 
 async function change(options: EditOptions, context: CommandContext, apply: DraftEdit): Promise<void> {
   const report = await fetchPolicyReport(options, context);
@@ -64,7 +76,16 @@ async function change(options: EditOptions, context: CommandContext, apply: Draf
     draftExists ? readPolicyText(file) : newDraft(options, report),
     file ?? APPROVALS_FILE,
   );
-  const after = parseAcceptedPolicy(await apply(before.text, report), APPROVALS_FILE);
+  const wanted = await apply(before, report);
+  const edits = typeof wanted === 'string' ? undefined : wanted;
+  const after =
+    typeof wanted === 'string'
+      ? parseAcceptedPolicy(wanted, APPROVALS_FILE)
+      : applyEdits(before, wanted, new Date());
+  if (after === before)
+    return options.json
+      ? printJson({ event: 'approvals-draft', hash: report?.hash ?? before.hash, warnings: [] })
+      : printLine('nothing was changed');
   const changes = changesOf(before, after);
   const warnings = newWarnings(
     before,
@@ -75,7 +96,7 @@ async function change(options: EditOptions, context: CommandContext, apply: Draf
   // With --json or --detach, standard output is reserved for machine-readable output.
   const output = options.json || options.detach ? process.stderr : process.stdout;
   for (const line of describe(describeChange(changes, warnings))) output.write(`${terminalSafe(line)}\n`);
-  if (file === undefined && !options.dryRun) return await propose(after.text, options, context);
+  if (file === undefined && !options.dryRun) return await propose(after.text, options, context, edits);
   if (file === undefined) await warnOfVoided(after.text, options, context);
   const written = options.dryRun ? undefined : file;
   if (written !== undefined) putInPlace(written, after.text, PUBLIC);
@@ -93,45 +114,83 @@ async function change(options: EditOptions, context: CommandContext, apply: Draf
 const hasPolicy = (options: SharedOptions): boolean =>
   options.self !== undefined && exists(inStateFolder(options, APPROVALS_FILE));
 
-/** Turns `edit` into a command handler. Use it for edits that need no data from the daemon. */
-const commandOf =
-  <C>(edit: edits.PolicyTextEdit<C>) =>
-  (what: C, options: EditOptions, context: CommandContext): Promise<void> =>
-    change(options, context, (text) => edit(text, what, 'draft'));
+/** Handles a command whose edit needs no further data. */
+export const makeEdit = (edit: Edit, options: EditOptions, context: CommandContext): Promise<void> =>
+  change(options, context, () => [edit]);
 
-export const removeApprover = commandOf(edits.removeApprover);
-export const removePasskey = commandOf(edits.removePasskey);
-export const addPayee = commandOf(edits.addPayee);
-export const removePayee = commandOf(edits.removePayee);
-export const removeParty = commandOf(edits.removeParty);
+/** The edit names the old address, so that it is not repeated after somebody else has changed that. */
+export const replacePayee = (
+  edit: EditOf<'replace-payee'>,
+  options: EditOptions,
+  context: CommandContext,
+): Promise<void> => change(options, context, (draft) => [{ ...edit, payee: replacedAddressOf(draft, edit) }]);
+
+const MAX_PROBLEMS = 20;
+
+export async function importPayees(
+  path: string,
+  how: ImportOptions,
+  options: EditOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { MAX_PAYEE_FILE_BYTES, readPayeeFile } = await import('../../service/payment-file/payee-file.js');
+  const file = readPayeeFile(readBytes(path, {}, MAX_PAYEE_FILE_BYTES), displayPath(path));
+  await change(options, context, (draft) => {
+    const { edits, unchanged, ...found } = importOf(draft, file.rows, how);
+    const problems = [...file.problems, ...found.problems];
+    for (const problem of problems.slice(0, MAX_PROBLEMS)) process.stderr.write(`${terminalSafe(problem)}\n`);
+    if (problems.length > 0)
+      throw new MpcError('USAGE', `${displayPath(path)} has ${countOf(problems.length, 'problem')}`, {
+        hint: 'nothing was imported: correct the file. With --replace, known names get their new addresses',
+      });
+    if (unchanged > 0) process.stderr.write(`already listed: ${countOf(unchanged, 'payee')}\n`);
+    return edits;
+  });
+}
+
+export interface TokenOptions extends EditOptions {
+  readonly chain: string;
+  readonly perDay?: string;
+  readonly amount?: string;
+  readonly approvals?: number;
+}
 
 export const addToken = (
   token: Omit<Token, 'chain'>,
-  options: EditOptions & { readonly chain: string },
+  options: TokenOptions,
   context: CommandContext,
 ): Promise<void> =>
-  change(options, context, (text) =>
-    edits.addToken(text, { ...token, chain: chainIn(options, text, options.chain) }, 'draft'),
-  );
+  change(options, context, ({ text, rules }) => {
+    const { perDay, amount, approvals = DEFAULT_APPROVALS } = options;
+    const [chain, asset] = [chainIn(options, text, options.chain), token.symbol];
+    const add: Edit = { edit: 'add-token', ...token, chain };
+    if (perDay !== undefined)
+      return [add, { edit: 'add-payment-rule', chain, asset, amount, perDay, approvals }];
+    if (!rules.some((rule) => rule.chain === chain && rule.asset === asset))
+      process.stderr.write(
+        `note: no rule lets ${terminalSafe(asset)} be paid. To add one with the token, add --per-day AMOUNT\n`,
+      );
+    return [add];
+  });
 
 export const removeToken = (
   name: string,
   options: EditOptions & { readonly chain?: string },
   context: CommandContext,
 ): Promise<void> =>
-  change(options, context, (text) => {
+  change(options, context, ({ text }) => {
     const chain = options.chain === undefined ? undefined : chainIn(options, text, options.chain);
-    return edits.removeToken(text, { name, chain }, 'draft');
+    return [{ edit: 'remove-token', name, chain }];
   });
 
 export const addBudget = (
-  budget: Omit<edits.NewBudget, 'chains'>,
+  budget: Omit<EditOf<'add-budget'>, 'edit' | 'chains'>,
   options: EditOptions & { readonly chain?: readonly string[] },
   context: CommandContext,
 ): Promise<void> =>
-  change(options, context, (text) => {
+  change(options, context, ({ text }) => {
     const chains = (options.chain ?? []).map((each) => chainIn(options, text, each));
-    return edits.addBudget(text, { ...budget, chains }, 'draft');
+    return [{ edit: 'add-budget', ...budget, chains }];
   });
 
 export interface ApproverOptions extends EditOptions {
@@ -143,10 +202,10 @@ export interface ApproverOptions extends EditOptions {
 }
 
 export const addApprover = (name: string, options: ApproverOptions, context: CommandContext): Promise<void> =>
-  change(options, context, (text, report) => {
+  change(options, context, (draft, report) => {
     const { role, group: groups, asks, passkey: chosen = [] } = options;
     if (report === undefined) throw noDaemon(requireSelf(options));
-    const present = userOf(parseAcceptedPolicy(text, APPROVALS_FILE), name)?.role;
+    const present = userOf(draft, name)?.role;
     const isKnown = present !== undefined;
     const changesRole = role !== undefined && role !== present;
     // Do not look for a new passkey if the operator only changes --role, --group or --asks of a known name.
@@ -155,7 +214,7 @@ export const addApprover = (name: string, options: ApproverOptions, context: Com
     checkChosen(chosen, enrolled);
     if (wantsPasskey && enrolled.length === 0) throw notEnrolled(name, report, isKnown);
     const passkeys = enrolled.map(({ passkey }) => passkey);
-    return edits.addApprover(text, { name, passkeys, role, groups, asks }, 'draft');
+    return [{ edit: 'add-person', name, isNew: !isKnown, passkeys, role, groups, asks }];
   });
 
 function notEnrolled(
@@ -193,11 +252,10 @@ export const addParty = (
   options: EditOptions,
   context: CommandContext,
 ): Promise<void> =>
-  change(options, context, async (text, report) => {
+  change(options, context, async ({ consoles }, report) => {
     const reportedOrigin =
       report && (await askDaemon('offered-approvals', { peer: name }, options, context)).console;
     const parties = partiesOf(loadCluster(options.config));
-    const { consoles } = parseAcceptedPolicy(text, APPROVALS_FILE);
     const defaultOrigin = parties.includes(name) ? defaultConsole(parties, name).origin : undefined;
     const knownOrigin = given ?? consoles.get(name) ?? reportedOrigin;
     const origin = knownOrigin ?? defaultOrigin;
@@ -205,7 +263,7 @@ export const addParty = (
       warn(
         `${name} has not reported its console, so ${origin} is assumed; if that is wrong, add --console URL`,
       );
-    if (origin !== undefined) return edits.addParty(text, { name, console: origin }, 'draft');
+    if (origin !== undefined) return [{ edit: 'add-party', name, console: origin }];
     throw new MpcError(
       'USAGE',
       `the console of ${show(name)} is not known: the party is not in the cluster file`,
@@ -220,7 +278,8 @@ export const moveConsoles = (
   options: ApproverOptions & { readonly finish?: boolean; readonly cancel?: boolean },
   context: CommandContext,
 ): Promise<void> =>
-  change(options, context, async (text, report) => {
+  change(options, context, async (draft, report) => {
+    const { text } = draft;
     const { finish, cancel, passkey: chosen = [] } = options;
     const urls = new Map(addresses.map((each) => each.split('=', 2) as [string, string]));
     const isValid = [...urls.values()].filter(Boolean).length === addresses.length;
@@ -233,7 +292,7 @@ export const moveConsoles = (
         hint: 'run `ecdsa-mpc console setup URL` at each party, restart, and run `ecdsa-mpc approvals setup`',
       });
     if (!finish) return cancel ? cancelMove(text, undefined, 'draft') : startMove(text, urls, 'draft');
-    const passkeys = [...usersOf(parseAcceptedPolicy(text, APPROVALS_FILE)).keys()].flatMap((name) =>
+    const passkeys = [...usersOf(draft).keys()].flatMap((name) =>
       passkeysOf(name, report.nextEnrolments ?? [], chosen),
     );
     checkChosen(chosen, passkeys);

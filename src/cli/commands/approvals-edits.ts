@@ -6,6 +6,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { parsePeriod } from '../../core/duration.js';
 import { MpcError } from '../../core/errors.js';
+import type { EditOptions } from '../actions/approvals-edit.js';
 import type { CommandContext } from '../options.js';
 import { withSubmitFlags } from '../submit-flags.js';
 
@@ -31,6 +32,15 @@ function amountOption(text: string, before: unknown): string {
   if (/^(0|[1-9]\d*)(\.\d+)?$/.test(text)) return text;
   throw new InvalidArgumentError('write digits with a decimal point and nothing else, such as 20000 or 0.5');
 }
+
+const repeated = (text: string, earlier: string[] = []): string[] => [...earlier, text];
+
+const NONE = 'none';
+
+const orNone =
+  (option: typeof amountOption): typeof amountOption =>
+  (text, before) =>
+    text === NONE ? text : option(text, before);
 
 const hexOption = (minDigits: number) => (text: string) => {
   const digits = text.replace(/\s/g, '').toLowerCase();
@@ -147,8 +157,8 @@ function approverCommands(context: CommandContext): Command[] {
     .argument('[name]', "the approver's name")
     .addOption(nameFlag())
     .action(async (name: string | undefined, flags, self: Command) =>
-      (await actions()).removeApprover(
-        { name: either(name, flags.name, 'the name') },
+      (await actions()).makeEdit(
+        { edit: 'remove-person', name: either(name, flags.name, 'the name') },
         self.optsWithGlobals(),
         context,
       ),
@@ -165,33 +175,44 @@ function approverCommands(context: CommandContext): Command[] {
     .action(async (name: string | undefined, given: string | undefined, flags, self: Command) => {
       const passkey = (given ?? flags.passkey) && either(given, flags.passkey, 'the fingerprint');
       const named = { name: either(name, flags.name, 'the name'), passkey };
-      await (await actions()).removePasskey(named, self.optsWithGlobals(), context);
+      await (await actions()).makeEdit({ edit: 'remove-passkey', ...named }, self.optsWithGlobals(), context);
     });
   return [add, remove, removePasskey];
 }
+
+const holdFlag = (): Option =>
+  new Option(
+    '--hold <duration>',
+    'wait this long before rules accept the address, such as 24h or 7d; counts from now, not from ' +
+      "the approval, and is at least the policy's holdNewPayees",
+  ).argParser(holdOption);
 
 function payeeCommands(context: CommandContext): Command[] {
   const add = editing(
     'add-payee',
     'add an address to an allowlist of recipients',
-    'Add an address to an allowlist of recipients.',
+    'Add an address to an allowlist of recipients. With --replace, change the address of a payee, ' +
+      'everywhere in the policy.',
   )
     .argument('[address]', 'an Ethereum, Bitcoin or Solana address')
     .argument('[name]', 'label shown to approvers next to the address')
     .addOption(new Option('--address <address>').hideHelp())
     .option('--name <name>', 'alternative to the positional argument')
     .option('--list <list>', 'name of the allowlist; required if the policy has several')
-    .option(
-      '--hold <duration>',
-      'wait this long before rules accept the address, such as 24h or 7d; counts from now, not from ' +
-        'the approval',
-      holdOption,
+    .addOption(holdFlag())
+    .addOption(
+      new Option(
+        '--replace',
+        'give the payee with this name, or this old address, the new address; its budgets and totals stay',
+      ).conflicts('list'),
     )
     .action(async (first: string | undefined, second: string | undefined, flags, self: Command) => {
       const { normalizedAddress } = await import('../../content/addresses.js');
       // The user may give the name and the address in either order. Take the first argument as the address,
-      // unless --address is given or the second argument is an address.
-      const isAddressFirst = flags.address === undefined && normalizedAddress(second ?? '') === undefined;
+      // unless --address is given or the second argument is an address. With --replace, both can be.
+      const isAddress = (text = ''): boolean => normalizedAddress(text) !== undefined;
+      const isAddressFirst =
+        flags.address === undefined && (!isAddress(second) || (flags.replace && isAddress(first)));
       const [address, name] = isAddressFirst ? [first, second] : [second, first];
       const payee = {
         address: either(address, flags.address, 'the address'),
@@ -199,8 +220,29 @@ function payeeCommands(context: CommandContext): Command[] {
         list: flags.list,
         notBefore: flags.hold,
       };
-      await (await actions()).addPayee(payee, self.optsWithGlobals(), context);
+      const { makeEdit, replacePayee } = await actions();
+      const options = self.optsWithGlobals<EditOptions>();
+      if (!flags.replace) return await makeEdit({ edit: 'add-payee', ...payee }, options, context);
+      const moved = {
+        payee: either(name, flags.name, 'the name'),
+        address: payee.address,
+        notBefore: flags.hold,
+      };
+      await replacePayee({ edit: 'replace-payee', ...moved }, options, context);
     });
+  const importFile = editing(
+    'import-payees',
+    'add the payees of a CSV file, in one change',
+    'Add the payees of a CSV file with the columns name and address, and optionally list. Payees that ' +
+      'are listed already are skipped, and none is removed.',
+  )
+    .argument('<csv>', 'the file')
+    .option('--list <list>', 'the allowlist for rows that name none; required if the policy has several')
+    .addOption(holdFlag())
+    .option('--replace', 'give known names the addresses of the file, instead of refusing it')
+    .action(async (path: string, { list, hold: notBefore, replace }, self: Command) =>
+      (await actions()).importPayees(path, { list, notBefore, replace }, self.optsWithGlobals(), context),
+    );
   const remove = editing(
     'remove-payee',
     'remove an address from the allowlists of recipients',
@@ -212,16 +254,21 @@ function payeeCommands(context: CommandContext): Command[] {
     .option('--list <list>', 'remove it from this allowlist only')
     .action(async (given: string | undefined, flags, self: Command) => {
       const payee = either(given, flags.address ?? flags.name, 'the payee');
-      await (await actions()).removePayee({ payee, list: flags.list }, self.optsWithGlobals(), context);
+      await (await actions()).makeEdit(
+        { edit: 'remove-payee', payee, list: flags.list },
+        self.optsWithGlobals(),
+        context,
+      );
     });
-  return [add, remove];
+  return [add, importFile, remove];
 }
 
 function tokenCommands(context: CommandContext): Command[] {
   const add = editing(
     'add-token',
     'register an Ethereum or Solana token',
-    'Register an ERC-20 or Solana token so that its transfers can be decoded. Transfers still need a rule that allows them.',
+    'Register an ERC-20 or Solana token so that its transfers can be decoded. Transfers ' +
+      'need a rule that allows them: --per-day adds one for the listed payees.',
   )
     .argument('<symbol>', 'token symbol, shown to approvers and used in rules')
     .option('--chain <chain>', 'name or id of the chain, such as base, 1 or solana')
@@ -232,7 +279,12 @@ function tokenCommands(context: CommandContext): Command[] {
         .implies({ chain: 'solana' }),
     )
     .requiredOption('--decimals <number>', 'number of decimal places', numberOption)
-    .action(async (symbol: string, { chain, mint, address = mint, decimals }, self: Command) => {
+    .option('--per-day <amount>', 'add a rule that allows this much in any 24 hours', amountOption)
+    .option('--amount <amount>', "the rule's maximum for one request", amountOption)
+    .option('--approvals <number>', 'the approvers that the rule needs (default: 2)', numberOption)
+    .action(async (symbol: string, { chain, mint, address = mint, decimals, ...rule }, self: Command) => {
+      if (rule.perDay === undefined && (rule.amount ?? rule.approvals) !== undefined)
+        throw new MpcError('USAGE', 'the rule for the token has no daily limit', { hint: 'add --per-day' });
       if (chain === undefined || address === undefined)
         throw new MpcError('USAGE', `the token has no ${address === undefined ? 'address' : 'chain'}`, {
           hint: 'give --chain and --address, or --mint for a token of Solana',
@@ -274,11 +326,7 @@ function budgetCommands(context: CommandContext): Command[] {
     .option('--per-day <amount>', 'maximum amount in any 24 hours', amountOption)
     .option('--per-month <amount>', 'maximum amount in each calendar month', amountOption)
     .option('--month-zone <zone>', 'time zone of the months, such as Europe/Berlin (default: UTC)')
-    .option(
-      '--to <payee>',
-      'count only amounts for this payee, address or @list; may be repeated',
-      (text: string, earlier: string[] = []) => [...earlier, text],
-    )
+    .option('--to <payee>', 'count only amounts for this payee, address or @list; may be repeated', repeated)
     .option('--key <keys>', 'count only amounts that these keys sign, separated by commas', listOption)
     .action(async (name: string, { asset: symbols, to, key, perDay, perMonth, monthZone }, self: Command) => {
       if (perMonth === undefined && (perDay === undefined || monthZone !== undefined))
@@ -294,7 +342,37 @@ function budgetCommands(context: CommandContext): Command[] {
       const budget = { name, symbols, to, key, perDay, perMonth, monthZone };
       await (await actions()).addBudget(budget, self.optsWithGlobals(), context);
     });
-  return [add];
+  const change = editing(
+    'change-budget',
+    'change the limits, payees or name of a budget',
+    'Change a budget. What it has used keeps counting. An option with the value `none` removes that ' +
+      'limit or restriction.',
+  )
+    .argument('<name>', 'name of the budget')
+    .option('--per-day <amount>', 'maximum amount in any 24 hours', orNone(amountOption))
+    .option('--per-month <amount>', 'maximum amount in each calendar month', orNone(amountOption))
+    .option('--month-zone <zone>', 'time zone of the months')
+    .option(
+      '--to <payee>',
+      'the payees, addresses or @lists that count from now on; may be repeated',
+      repeated,
+    )
+    .option('--key <keys>', 'the keys that count from now on, separated by commas', listOption)
+    .option('--rename <name>', 'new name of the budget')
+    .action(
+      async (name: string, { rename: newName, to, key, perDay, perMonth, monthZone }, self: Command) => {
+        const given = Object.entries({ to, key, perDay, perMonth, monthZone });
+        const fields = given.map(([field, value]) => [field, String(value) === NONE ? null : value]);
+        const edit = { edit: 'change-budget', name, newName, ...Object.fromEntries(fields) };
+        await (await actions()).makeEdit(edit, self.optsWithGlobals(), context);
+      },
+    );
+  const remove = editing('remove-budget', 'remove a budget', 'Remove a budget. The limits of the rules stay.')
+    .argument('<name>', 'name of the budget')
+    .action(async (name: string, _own, self: Command) =>
+      (await actions()).makeEdit({ edit: 'remove-budget', name }, self.optsWithGlobals(), context),
+    );
+  return [add, change, remove];
 }
 
 function partyCommands(context: CommandContext): Command[] {
@@ -321,8 +399,8 @@ function partyCommands(context: CommandContext): Command[] {
     .argument('[name]', "the party's name")
     .addOption(nameFlag())
     .action(async (name: string | undefined, flags, self: Command) =>
-      (await actions()).removeParty(
-        { name: either(name, flags.name, 'the name') },
+      (await actions()).makeEdit(
+        { edit: 'remove-party', name: either(name, flags.name, 'the name') },
         self.optsWithGlobals(),
         context,
       ),

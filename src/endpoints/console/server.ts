@@ -43,9 +43,9 @@ import { STYLE } from './style.js';
 const MAX_BODY_BYTES = 16 * 1024;
 /**
  * Proposals to change the approval policy have a higher size limit, because they may contain the ABI of a
- * contract.
+ * contract, or thousands of payees.
  */
-const MAX_PROPOSAL_BYTES = 1024 * 1024;
+const MAX_PROPOSAL_BYTES = 4 * 1024 * 1024;
 /**
  * The maximum number of unauthenticated connections. At the limit, a new connection closes an older one. A
  * connection counts as authenticated only during a call that has a valid session.

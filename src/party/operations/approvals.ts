@@ -28,6 +28,8 @@ const textField = z.string().max(MAX_POLICY_BYTES);
 const params = z.strictObject({
   /** The text of the new approval policy. */
   text: textField,
+  /** The edits that lead to `text`. Only the requester's daemon reads them, if the proposal is overtaken. */
+  edits: z.array(z.unknown()).optional(),
 });
 
 const request = z.strictObject({

@@ -57,7 +57,8 @@ function effectOn(
   const { decisions } = context.statements;
   const named = (): string =>
     `${id.slice(0, 16)} (${legible((valid?.messages.length === 1 ? valid.messages[0]! : facts).summary, MAX_SUMMARY)})`;
-  if (operation.name === 'approvals') return `this change voids the open proposal ${named()}`;
+  if (operation.name === 'approvals')
+    return `this change voids the open proposal ${named()}; one from a form or an editing command is made again, if it still applies`;
   const isPaymentRequest = paymentRequestOf(content) !== undefined;
   if (isPaymentRequest && valid && next) {
     const { failing, others } = unsignedRowsOf(context, valid, next);

@@ -1,20 +1,27 @@
 /**
- * Handles the proposals that an approver makes at the console. An approver can propose one of the common
- * changes of the approval policy, or propose to lift a freeze.
+ * Handles the proposals that an approver makes at the console. An approver can propose the common
+ * changes of the approval policy, or propose to lift a freeze. A clerk can propose changes of payees.
  *
  * A proposal changes nothing by itself. This party turns it into a durable request, and that request needs
  * approvals under the rules. The request's note names the approver who made the proposal.
  */
 
 import { z } from 'zod';
-import * as edits from '../../approvals/authoring/edits.js';
+import {
+  type Edit,
+  MAX_EDITS,
+  plainEditSchemas,
+  roleField,
+  successorText,
+} from '../../approvals/authoring/edit-list.js';
+import { importOf, type PayeeImport } from '../../approvals/authoring/payee-import.js';
+import { userOf } from '../../approvals/people/users.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { declarationsIn } from '../../config/abi-file.js';
 import { parseJson } from '../../config/json-file.js';
 import type { DecodedMessage, DisplayField } from '../../content/message-type.js';
 import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
-import { whyNot } from '../../daemon/approvals/refusal.js';
 import type { PublicContext } from '../../daemon/context.js';
 import { proposalNote } from '../../storage/audit/proposal.js';
 import { hashOfContent } from '../../storage/audit/request-id.js';
@@ -22,7 +29,7 @@ import { voidedByChange } from '../approvals/voided-by-change.js';
 import { parse } from '../parse.js';
 import type { Service } from '../service.js';
 import { type ConsoleCall, forbidden } from './call.js';
-import type { Sender } from './sender.js';
+import { proposerOf, scopeOf } from './proposer.js';
 
 /**
  * The limits for one approver at one console. `MAX_OPEN` limits the proposals that have not ended yet, and
@@ -34,40 +41,31 @@ const HOUR_MILLIS = 3_600_000;
 
 const text = z.string().max(200);
 const texts = z.array(text).max(1000);
-const chain = z.int().min(1);
-const tokenChain = z.union([chain, z.literal('solana')]);
 
-const role = z.enum(['approver', 'clerk', 'viewer']);
-
-const editSchema = z.discriminatedUnion('edit', [
+const oneEditSchemas = [
+  ...plainEditSchemas,
   z.strictObject({
     edit: z.literal('add-person'),
     fingerprint: text,
-    role: role.optional(),
+    role: roleField.optional(),
     groups: texts,
     asks: texts,
   }),
-  z.strictObject({ edit: z.literal('change-role'), name: text, role }),
-  z.strictObject({ edit: z.literal('remove-person'), name: text }),
-  z.strictObject({ edit: z.literal('remove-passkey'), name: text, passkey: text }),
+  z.strictObject({ edit: z.literal('change-role'), name: text, role: roleField }),
   z.strictObject({
-    edit: z.literal('add-payee'),
+    edit: z.literal('add-contract'),
+    chain: z.int().min(1),
     address: text,
-    name: text.optional(),
-    list: text.optional(),
-    notBefore: text.optional(),
+    name: text,
+    abi: z.string(),
   }),
-  z.strictObject({ edit: z.literal('remove-payee'), payee: text, list: text }),
-  z.strictObject({
-    edit: z.literal('add-token'),
-    chain: tokenChain,
-    address: text,
-    symbol: text,
-    decimals: z.int(),
-  }),
-  z.strictObject({ edit: z.literal('remove-token'), chain: tokenChain, name: text }),
-  z.strictObject({ edit: z.literal('add-contract'), chain, address: text, name: text, abi: z.string() }),
-  z.strictObject({ edit: z.literal('remove-contract'), chain, name: text }),
+] as const;
+const oneEditSchema = z.discriminatedUnion('edit', oneEditSchemas);
+export type OneEdit = z.output<typeof oneEditSchema>;
+
+const editSchema = z.discriminatedUnion('edit', [
+  ...oneEditSchemas,
+  z.strictObject({ edit: z.literal('several'), edits: z.array(oneEditSchema).min(1).max(MAX_EDITS) }),
 ]);
 export type PolicyEdit = z.output<typeof editSchema>;
 
@@ -77,6 +75,8 @@ export interface ProposalPreview {
    * exactly the change that they previewed.
    */
   readonly hash: string;
+  /** The time from which holds count, in milliseconds since 1970. The proposal repeats it, too. */
+  readonly at: number;
   readonly fields: readonly DisplayField[];
   readonly marks: DecodedMessage['marks'];
   /**
@@ -86,128 +86,99 @@ export interface ProposalPreview {
   readonly remarks: readonly string[];
 }
 
-/**
- * Checks that the session's approver may make proposals at this console, and returns the approver and the
- * policy in force. Throws `FORBIDDEN` otherwise.
- */
-export function proposerOf({ service, person }: Pick<ConsoleCall, 'service' | 'person'>): Sender {
-  const { self, policyApprovals, statements } = service.context;
-  const { policy } = policyApprovals.file;
-  const askOperator = 'ask an operator to propose the change at the command line';
-  // Refuse unless this party enforces the approval policy for policy changes (the operation `approvals`).
-  // Otherwise this party would approve the proposal automatically. Its peers might do the same, and then no
-  // approver would be asked.
-  if (policy === undefined || !policyApprovals.decides('approvals'))
-    throw forbidden(`the approval policy is not enforced at ${self}`, askOperator);
-  const viewer = person === undefined ? undefined : policy.viewers.get(person);
-  if (viewer !== undefined) throw forbidden(`a ${viewer.role} cannot propose changes`, 'ask an approver');
-  if (person === undefined)
-    throw forbidden('only a signed-in approver can propose changes', 'sign in with your passkey');
-  const known = policy.people.get(person);
-  if (known === undefined || statements.suspended.has(person))
-    throw forbidden(`${person} is suspended or removed`, askOperator);
-  const verdict = policyApprovals.verdictOn({
-    id: '',
-    from: self,
-    operation: 'approvals',
-    summary: '',
-    messages: [],
-  });
-  if (verdict.is !== 'wait' || verdict.until !== 'approved')
-    throw forbidden(
-      `no rule lets approvers accept a change proposed by ${self}: ${whyNot(verdict)}`,
-      'ask an operator',
+/** Replaces what a form refers to, such as a passkey's fingerprint, by the thing itself. */
+function resolved(policy: ApprovalPolicy, edit: OneEdit, context: PublicContext, remarks: string[]): Edit {
+  if (edit.edit === 'change-role') return { ...edit, edit: 'add-person', isNew: false, passkeys: [] };
+  if (edit.edit === 'add-contract') {
+    const { abi, ...contract } = edit;
+    const read = abi.trim() === '' ? undefined : declarationsIn(parseJson(abi, 'the ABI'), 'the ABI');
+    remarks.push(...(read?.remarks ?? []));
+    return { ...contract, functions: read && [...read.functions] };
+  }
+  if (edit.edit !== 'add-person') return edit;
+  const { fingerprint, ...rest } = edit;
+  const found = context.policyApprovals.people
+    .enrolments(policy.rpId)
+    .find((each) => each.fingerprint === fingerprint);
+  if (found === undefined)
+    throw new MpcError('USAGE', `${context.self} knows no new passkey with that fingerprint`, {
+      hint: 'have the approver create a passkey at one console, and confirm it at another',
+    });
+  if (!found.invited)
+    remarks.push(
+      `this passkey has no invitation on record, or a proposal with it was rejected: ask ${found.person} for the fingerprint before you propose it`,
     );
-  // Nobody may approve their own proposal. `asks` lists the parties that the approver operates, and the
-  // approver cannot approve their requests. A proposal here becomes a request of this party, so its operators
-  // may safely propose here.
-  if (known.asks.includes(self)) return { person, policy };
-  // Refuse an approver who operates only other parties. For example, if ann operates alice and proposes at
-  // bob's console, the proposal is a request of bob. She could then approve her own proposal.
-  if (known.asks.length > 0)
-    throw forbidden(
-      `${person} operates ${known.asks.join(', ')}, and must not approve their own proposals`,
-      `propose at the console of ${known.asks[0]}`,
-    );
-  const reserved = policy.rules.find(
-    ({ operation, from, client }) =>
-      operation === 'approvals' && client === undefined && from?.includes(self),
-  );
-  if (reserved !== undefined)
-    throw forbidden(`the rule "${reserved.name}" leaves proposals to the operators of ${self}`, askOperator);
-  return { person, policy };
+  return { ...rest, name: found.person, isNew: !userOf(policy, found.person), passkeys: [found.passkey] };
 }
 
-function edited(
-  { text, rpId }: ApprovalPolicy,
-  edit: PolicyEdit,
-  context: PublicContext,
-  remarks: string[],
-): string {
-  switch (edit.edit) {
-    case 'add-person': {
-      const found = context.policyApprovals.people
-        .enrolments(rpId)
-        .find((each) => each.fingerprint === edit.fingerprint);
-      if (found === undefined)
-        throw new MpcError('USAGE', `${context.self} knows no new passkey with that fingerprint`, {
-          hint: 'have the approver create a passkey at one console, and confirm it at another',
-        });
-      if (!found.invited)
-        remarks.push(
-          `this passkey has no invitation on record, or a proposal with it was rejected: ask ${found.person} for the fingerprint before you propose it`,
-        );
-      return edits.addApprover(text, { ...edit, name: found.person, passkeys: [found.passkey] });
-    }
-    case 'change-role':
-      return edits.addApprover(text, { ...edit, passkeys: [] });
-    case 'remove-person':
-      return edits.removeApprover(text, edit);
-    case 'remove-passkey':
-      return edits.removePasskey(text, edit);
-    case 'add-payee':
-      return edits.addPayee(text, edit);
-    case 'remove-payee':
-      return edits.removePayee(text, edit);
-    case 'add-token':
-      return edits.addToken(text, edit);
-    case 'remove-token':
-      return edits.removeToken(text, edit);
-    case 'add-contract': {
-      const read =
-        edit.abi.trim() === '' ? undefined : declarationsIn(parseJson(edit.abi, 'the ABI'), 'the ABI');
-      remarks.push(...(read?.remarks ?? []));
-      return edits.addContract(text, { ...edit, functions: read?.functions });
-    }
-    case 'remove-contract':
-      return edits.removeContract(text, edit);
-  }
+function changeOf(call: ConsoleCall, input: unknown, at: number) {
+  // Whoever may propose nothing learns that first, and not what is wrong with the input.
+  proposerOf(call, 'payees');
+  const edit = parse(editSchema, input);
+  const given = edit.edit === 'several' ? edit.edits : [edit];
+  const { person, policy } = proposerOf(call, scopeOf(given));
+  const remarks: string[] = [];
+  const edits = given.map((each) => resolved(policy, each, call.service.context, remarks));
+  return { person, edits, remarks, text: successorText(policy, edits, new Date(at)) };
 }
 
 /** Describes the proposed change in the words that the approvers will see. */
 export function preview(call: ConsoleCall): ProposalPreview {
-  const { context } = call.service;
-  const remarks: string[] = [];
-  const next = edited(proposerOf(call).policy, parse(editSchema, call.input), context, remarks);
-  context.policyApprovals.checkNext(next);
-  const { fields, marks } = context.policyApprovals.describeChange(next);
+  const { policyApprovals, clock } = call.service.context;
+  const at = clock.now().getTime();
+  const { text, remarks } = changeOf(call, call.input, at);
+  policyApprovals.checkNext(text);
+  const { fields, marks } = policyApprovals.describeChange(text);
   return {
-    hash: hashOfContent(next),
+    hash: hashOfContent(text),
+    at,
     fields,
     marks,
-    remarks: [...remarks, ...voidedByChange(call.service, { text: next })],
+    remarks: [...remarks, ...voidedByChange(call.service, { text })],
   };
 }
 
+const timeSchema = z.strictObject({
+  at: z
+    .int()
+    .min(0)
+    .max(2 ** 47)
+    .optional(),
+});
+
 export function proposeChange(call: ConsoleCall): Promise<{ readonly id: string }> {
-  const { person, policy } = proposerOf(call);
-  const { hash, ...edit } = call.input;
-  const text = edited(policy, parse(editSchema, edit), call.service.context, []);
+  const { hash, at, ...edit } = call.input;
+  const now = call.service.context.clock.now().getTime();
+  const previewedAt = parse(timeSchema, { at }).at ?? now;
+  const { person, text, edits } = changeOf(call, edit, previewedAt);
   if (hashOfContent(text) !== hash)
     throw new MpcError('USAGE', 'the approval policy has changed since you previewed this change', {
       hint: 'fill in the form again',
     });
-  return propose(call, person, 'approvals', { text });
+  // Holds count from the proposal, however long the preview was open.
+  const { policy } = proposerOf(call, 'payees');
+  const current =
+    policy.holdNewPayeesMillis === undefined ? text : successorText(policy, edits, new Date(now));
+  return propose(call, person, 'approvals', { text: current, edits });
+}
+
+const payeeFileSchema = z.strictObject({
+  name: z.string().max(255),
+  /** The file, in base64. */
+  content: z.string(),
+  list: text.optional(),
+  replace: z.boolean().optional(),
+});
+
+/** Returns the edits that importing a file of payees needs. Proposes nothing. */
+export async function readPayees(call: ConsoleCall): Promise<PayeeImport> {
+  proposerOf(call, 'payees');
+  const { name, content, ...options } = parse(payeeFileSchema, call.input);
+  // Most daemons never get a file, and need not load the reader's package.
+  const { readPayeeFile } = await import('../payment-file/payee-file.js');
+  const { rows, problems } = readPayeeFile(Buffer.from(content, 'base64'), name);
+  const found = importOf(proposerOf(call, 'payees').policy, rows, options);
+  return { ...found, problems: [...problems, ...found.problems] };
 }
 
 export function proposeLifting(call: ConsoleCall): Promise<{ readonly id: string }> {

@@ -91,7 +91,8 @@ function relayTo(sink: EventSink): { readonly emit: EventSink; readonly close: (
   };
 }
 
-async function outcomeOf(
+/** Waits for the result of a durable request, but no longer than `millis`. */
+export async function outcomeOf(
   parts: ServiceParts,
   id: string,
   requester: Requester,

@@ -1,7 +1,8 @@
 // Tests changes of the approval policy. The rules in force must allow a change, and each new passkey must
 // have been used at two parties.
-import { addPayee } from '#src/approvals/authoring/edits.js';
+
 import { describeWholeRequest } from '#src/service/describe/describe.js';
+import { addPayee } from '../../support/approvals/payee-edits.js';
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';

@@ -164,8 +164,11 @@ test('a recipient that was added through the form can be paid', { skip: NO_BROWS
   await ann.page.keyboard.press('Enter');
   await ann.page.getByRole('dialog', { name: 'Propose this change?' }).waitFor();
   await assertUsable(ann.page);
-  const read = await carryThrough(/Bolt <b>Ltd\) to the list payees/, (text) => text.includes(BOLT));
-  assert.match(read, /\(Bolt <b>Ltd\) to the list payees\n+this counts for the rule "small payments"/);
+  const read = await carryThrough(/"Bolt <b>Ltd" to the list payees/, (text) => text.includes(BOLT));
+  assert.match(
+    read,
+    /"Bolt <b>Ltd" to the list payees\n+"Bolt <b>Ltd" at [\s\S]+?this counts for the rule "small payments"/,
+  );
   await pay(1, BOLT);
 });
 

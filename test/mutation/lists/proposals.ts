@@ -10,26 +10,26 @@ const of =
     test: 'endpoints/console/sections',
     named,
   });
-const [proposal, suspension] = [of('proposals'), of('suspending')];
+const [proposal, proposer, suspension] = [of('proposals'), of('proposer'), of('suspending')];
 
 const WHO = 'only a signed-in, unsuspended approver';
 const FRESH = 'a suspension needs a fresh signature';
 
 export const mutants: readonly Mutant[] = [
-  proposal(
+  proposer(
     'a proposal is accepted although approvers do not decide on policy changes',
     "|| !policyApprovals.decides('approvals')",
     '',
     WHO,
   ),
-  proposal('a suspended approver can make a proposal', '|| statements.suspended.has(person)', '', WHO),
-  proposal(
+  proposer('a suspended approver can make a proposal', '|| statements.suspended.has(person)', '', WHO),
+  proposer(
     'an operator can approve their own proposal',
     'known.asks.length > 0',
     'false',
     'a proposal cannot bypass `asks` or `from`',
   ),
-  proposal(
+  proposer(
     "a proposal can be mistaken for an operator's",
     'reserved !== undefined',
     'false',

@@ -6,7 +6,7 @@ import { ask, backUpAll, type Call, newMessage } from './callers.js';
 import { chainHandlers } from './chain/actions.js';
 import type { Cluster } from './cluster.js';
 import { falseTotals } from './false-totals.js';
-import { editPolicy, PAYEES } from './fixtures.js';
+import { editPolicy, editsOf, PAYEES } from './fixtures.js';
 import type { INVOICE_DRAWS } from './invoices/draws.js';
 import type { FILE_DRAWS } from './invoices/file-draws.js';
 import { Files } from './invoices/files.js';
@@ -217,10 +217,10 @@ export class Actions {
     'change-policy': async (step, site) => {
       const { text, hash } = await site.command('approval-policy');
       if (text === undefined) return false;
-      return await this.#ask(step, {
-        operation: 'approvals',
-        fields: { text: editPolicy(text, hash!, step.edit, this.#cluster.plan) },
-      });
+      const next = editPolicy(text, hash!, step.edit, this.#cluster.plan);
+      // The model ties a caller's answer to one request, and only a detached caller's answer is about one.
+      const edits = step.isDurable ? editsOf(next, step.edit) : undefined;
+      return await this.#ask(step, { operation: 'approvals', fields: { text: next, edits } });
     },
     'change-attributes': (step) =>
       this.#ask(step, { operation: 'terms', key: step.key, fields: { ...step.change } }),

@@ -185,6 +185,13 @@ export function editPolicy(
   return JSON.stringify({ ...file, ...changes[edit], previous });
 }
 
+/** Returns the edits with which a command would have made the policy `next`, if there is such a command. */
+export function editsOf(next: string, edit: Step<'change-policy'>['edit']): object[] | undefined {
+  const { lists, tokens }: ApprovalPolicy & { tokens: object[] } = JSON.parse(next);
+  if (edit === 'add a supplier') return [{ edit: 'add-payee', address: lists.payees.at(-1) }];
+  return edit === 'list a token' ? [{ edit: 'add-token', ...tokens.at(-1) }] : undefined;
+}
+
 /**
  * Returns the next version of an approval policy, with the approver added if `isNamed` is true, and otherwise
  * removed.

@@ -163,3 +163,48 @@ test('the backup folders alone bring back the newest rules, the freezes and the 
   );
   assert.deepEqual(trace.last('status', { party: 'alice' })!.unrestricted, ['bea', 'cleo']);
 });
+
+const OUTAGES: Readonly<Record<string, (seconds: number) => Step[]>> = {
+  'no outage': () => [],
+  'the proposer is away when the other change takes effect': () => [
+    at(1, 'bob', { action: 'kill', millis: 30 * SECOND }),
+  ],
+  'the proposer is killed as its proposal ends': (seconds) => [
+    at(seconds, 'bob', { action: 'kill', millis: 5 * SECOND }),
+  ],
+  'the peers are killed as the proposal ends': (seconds) => [
+    at(seconds, 'alice', { action: 'kill', millis: 40 * SECOND }),
+    at(seconds, 'carol', { action: 'kill', millis: 40 * SECOND }),
+  ],
+};
+
+for (const [outage, stepsAt] of Object.entries(OUTAGES))
+  test(`an overtaken edit is proposed again, once: ${outage}`, async () => {
+    for (const seconds of stepsAt(0)[0]?.at === 0 ? [3.02, 3.05, 3.08, 3.11, 3.2] : [0]) {
+      const trace = await traceOf(
+        at(0, 'bob', {
+          action: 'change-policy',
+          edit: 'add a supplier',
+          ...APPROVED,
+          approveAfter: undefined,
+        }),
+        at(0.5, 'alice', { action: 'change-policy', edit: 'list a token', ...APPROVED, approveAfter: 2_500 }),
+        ...stepsAt(seconds),
+      );
+      const [first, last] = [trace.all('policy')[0]!.file, trace.last('policy', { party: 'bob' })!.file];
+      assert.equal(last.lists.payees.length, first.lists.payees.length + 1, `at ${seconds} s`);
+      assert.ok(trace.all('requested', { party: 'bob', operation: 'approvals' }).length <= 2);
+    }
+  });
+
+test('an edit that was rejected before it was overtaken is not proposed again', async () => {
+  const trace = await traceOf(
+    at(0, 'bob', { action: 'change-policy', edit: 'add a supplier', ...APPROVED, approveAfter: undefined }),
+    at(1, 'bob', { action: 'kill', millis: 30 * SECOND }),
+    at(2, 'alice', { action: 'reject', approver: 'ann', choice: 0 }),
+    at(4, 'alice', { action: 'change-policy', edit: 'list a token', ...APPROVED }),
+  );
+  const [first, last] = [trace.all('policy')[0]!.file, trace.last('policy', { party: 'bob' })!.file];
+  assert.notDeepEqual(last, first);
+  assert.deepEqual(last.lists, first.lists);
+});

@@ -19,6 +19,7 @@ import { undeliveredSchema } from '#src/endpoints/webhooks/webhooks.js';
 import { prohibitionEntrySchema as prohibitionEntry } from '#src/party/freezes/prohibition-entry.js';
 import { jobSchema } from '#src/payments/jobs.js';
 import { replacementSchema } from '#src/payments/replacements.js';
+import { proposedEditsSchema } from '#src/service/approvals/overtaken-edits.js';
 import { labelsSchema } from '#src/service/clients/key-labels.js';
 import { storedSchema } from '#src/service/ethereum/transaction-store.js';
 import { transactionField } from '#src/storage/audit/fields.js';
@@ -48,6 +49,7 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'payment jobs': jobSchema,
   'payment replacements': replacementSchema,
   prohibitions: prohibitionEntry,
+  'proposed edits': proposedEditsSchema,
   'rejected messages': earlierRejectionSchema,
   rejections: relayedRejection,
   replacements: storedGroupSchema,

@@ -82,6 +82,11 @@ export class DurableRequests {
    */
   readonly #endedAt = new WeakMap<CatalogueEntry, number>();
   #resuming: RequestResumer | undefined;
+  #onResumed: () => void = () => {};
+  /** Resolves when {@link resume} does. From then on, new durable requests may be opened. */
+  readonly resumed = new Promise<void>((resolve) => {
+    this.#onResumed = resolve;
+  });
 
   /** Loads the index of all stored requests. The requests themselves continue only after {@link resume}. */
   constructor(context: DaemonContext, daemon: RequestRunner, limits?: CatalogueLimits) {
@@ -127,7 +132,9 @@ export class DurableRequests {
       for (const owner of new Set(open.flatMap(({ owner }) => owner ?? [])))
         if (clientOf(owner) === undefined) this.#endAllOf(owner);
     }
-    return this.#resuming.begin(open);
+    const begun = this.#resuming.begin(open);
+    void begun.then(this.#onResumed);
+    return begun;
   }
 
   /**

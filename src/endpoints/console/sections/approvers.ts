@@ -2,10 +2,11 @@
 import type { Enrolment } from '../../../approvals/people/enrolments.js';
 import { MpcError } from '../../../core/errors.js';
 import type { ConsoleCall } from '../../../service/approvers/call.js';
-import { preview, proposeChange, proposeLifting, proposerOf } from '../../../service/approvers/proposals.js';
+import { preview, proposeChange, proposeLifting, readPayees } from '../../../service/approvers/proposals.js';
+import { proposerOf } from '../../../service/approvers/proposer.js';
 import { suspend, suspensionChallenge } from '../../../service/approvers/suspending.js';
 import { type PolicyView, viewOf } from './policy-view.js';
-import { type ConsoleSection, DECIDERS, EVERYBODY, PROPOSERS } from './section.js';
+import { type ConsoleSection, DECIDERS, EVERYBODY, PROPOSERS, SENDERS } from './section.js';
 
 export interface ApproversView {
   readonly policy: PolicyView | undefined;
@@ -45,8 +46,9 @@ export const PEOPLE: ConsoleSection = {
     'GET /people': [EVERYBODY, describe],
     'POST /people/:name/suspension-challenge': [DECIDERS, suspensionChallenge],
     'POST /people/:name/suspension': [DECIDERS, suspend],
-    'POST /proposals/preview': [PROPOSERS, preview],
-    'POST /proposals': [PROPOSERS, proposeChange],
+    'POST /proposals/preview': [SENDERS, preview],
+    'POST /proposals': [SENDERS, proposeChange],
+    'POST /proposals/payee-file': [SENDERS, readPayees],
     'POST /proposals/lifting': [PROPOSERS, proposeLifting],
   },
   style: `

@@ -1,7 +1,7 @@
 /** The routes and CSS of the Payments page, which shows the Ethereum account of one key. */
 import { z } from 'zod';
 import { ledgerFilterSchema, type PaymentParams, type PaymentResult } from '../../../api/payment-schemas.js';
-import { payeeLists } from '../../../approvals/authoring/edits.js';
+import { payeeLists } from '../../../approvals/authoring/lookups.js';
 import { mayChangePayment } from '../../../approvals/people/users.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { chainName } from '../../../content/ethereum/assets.js';

@@ -2,7 +2,7 @@
 
 import type { LimitFigure, TotalFigure } from '../../../api/limit-schemas.js';
 import { namedLists } from '../../../approvals/authoring/changes.js';
-import { payeeLists } from '../../../approvals/authoring/edits.js';
+import { payeeLists } from '../../../approvals/authoring/lookups.js';
 import { type RuleDescription, textOfBudget, wordsOfRule } from '../../../approvals/authoring/sentences.js';
 import { rulesOf } from '../../../approvals/authoring/summary.js';
 import { clusterWarningsOf } from '../../../approvals/authoring/warnings/surroundings.js';

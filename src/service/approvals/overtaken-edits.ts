@@ -1,0 +1,217 @@
+/**
+ * A proposal names the policy that it replaces, so it is *overtaken* when another change takes effect first.
+ * If the proposal came with its edits, this party applies them to the new policy, and proposes the result.
+ * That is a new request, which needs approvals of its own.
+ */
+import { z } from 'zod';
+import type { OperationResult } from '../../api/schemas.js';
+import { type Edit, editListSchema, successorText } from '../../approvals/authoring/edit-list.js';
+import { pause } from '../../core/clock.js';
+import { asMpcError, MpcError } from '../../core/errors.js';
+import { jsonOf } from '../../core/json.js';
+import { previousOf } from '../../daemon/approvals/stored-changes.js';
+import { errorOf } from '../../daemon/requests/durable/store.js';
+import { isOutdatedProposal, proposerIn } from '../../storage/audit/proposal.js';
+import { unlessFileFails } from '../../storage/files/files.js';
+import type { JournalTable } from '../../storage/journal/journal.js';
+import { outcomeOf } from '../operations/ask-durable.js';
+import { parse } from '../parse.js';
+import type { PublicParts, Requester, ServiceParts, SubmittedRequest } from '../parts.js';
+import { successorIdempotencyKey } from '../successors.js';
+
+/** How long this party tries again while its peers are away, or it has yet to get the new policy. */
+const PATIENCE_MILLIS = 24 * 3_600_000;
+const RETRY_MILLIS = 2_000;
+
+/** What is kept of a durable proposal, by its request id, until it has ended or has a successor. */
+export const proposedEditsSchema = z.strictObject({
+  /** The list of edits, as JSON. */
+  edits: z.string(),
+  /** The hash of the policy that the proposal would replace. */
+  previous: z.string().optional(),
+});
+
+interface Proposal {
+  readonly id: string;
+  readonly edits: readonly Edit[];
+  readonly previous: string | undefined;
+  readonly note: string | undefined;
+}
+
+type Submitted = SubmittedRequest<'approvals'>;
+type Outcome = OperationResult<'approvals'>;
+
+/** Throws unless the user of a console may propose these edits at present. */
+export type ProposerCheck = (person: string, edits: readonly Edit[]) => void;
+
+export interface OvertakenEditsOptions {
+  readonly parts: ServiceParts;
+  readonly submit: (params: object, requester: Requester) => Promise<Submitted>;
+  readonly checkProposer: ProposerCheck;
+}
+
+const callSchema = z.strictObject({ text: z.string(), edits: editListSchema, note: z.string().optional() });
+
+export class OvertakenEdits {
+  readonly #options: OvertakenEditsOptions;
+  readonly #context: PublicParts['context'];
+  readonly #table: JournalTable<z.output<typeof proposedEditsSchema>>;
+  /** For each durable proposal that is being followed: its successor, once that is known. */
+  readonly #successors = new Map<string, Promise<string | undefined>>();
+
+  constructor(options: OvertakenEditsOptions) {
+    const { context, daemon } = options.parts;
+    this.#options = options;
+    this.#context = context;
+    this.#table = context.journal.table('proposed edits', proposedEditsSchema);
+    void daemon.durable.resumed.then(() => {
+      for (const id of this.#table.keys()) this.#follow(id);
+    });
+  }
+
+  /** Submits a proposal whose parameters include `edits`. Its outcome is that of its last successor. */
+  async ask(sent: object, requester: Requester): Promise<Submitted> {
+    const { edits: list, ...params }: Readonly<Record<string, unknown>> = { ...sent };
+    const { text, edits, note } = parse(callSchema, { text: params.text, edits: list, note: params.note });
+    const first = await this.#options.submit(params, requester);
+    const proposal = { id: first.id, edits, previous: previousOf(text), note };
+    if (first.open !== undefined) {
+      const outcome = this.#outcomeOfOpen(proposal, first, params, requester);
+      // As with any request, the caller need not ask for the outcome.
+      outcome.catch(() => {});
+      return { ...first, outcome };
+    }
+    if (this.#options.parts.daemon.durable.isOpen(first.id)) this.#keep(proposal);
+    const follow = (): Promise<Outcome> => this.#outcomeOfDurable(first, requester);
+    let outcome: Promise<Outcome> | undefined;
+    return {
+      id: first.id,
+      get outcome(): Promise<Outcome> {
+        outcome ??= follow();
+        return outcome;
+      },
+    };
+  }
+
+  /** A request that is not durable ends with its caller, and so does its successor. */
+  async #outcomeOfOpen(
+    proposal: Proposal,
+    { outcome }: Submitted,
+    params: object,
+    requester: Requester,
+  ): Promise<Outcome> {
+    try {
+      return await outcome;
+    } catch (cause) {
+      if (!isOvertaken(asMpcError(cause))) throw cause;
+      const endedAt = this.#context.clock.now().getTime();
+      const next = await this.#proposeAgain(proposal, endedAt, params, requester).catch((error) => {
+        requester.signal.throwIfAborted();
+        throw notProposedAgain(asMpcError(cause), asMpcError(error));
+      });
+      return await next.outcome;
+    }
+  }
+
+  async #outcomeOfDurable(
+    { id, outcome }: Pick<Submitted, 'id' | 'outcome'>,
+    requester: Requester,
+  ): Promise<Outcome> {
+    const { parts } = this.#options;
+    try {
+      return await outcome;
+    } catch (cause) {
+      if (!isOvertaken(asMpcError(cause))) throw cause;
+      const next = (await this.#successors.get(id)) ?? this.#successorOf(id);
+      if (next === undefined) throw cause;
+      requester.emit({ event: 'lasting', party: this.#context.self, id: next });
+      const following = outcomeOf(parts, next, requester, undefined) as Promise<Outcome>;
+      return await this.#outcomeOfDurable({ id: next, outcome: following }, requester);
+    }
+  }
+
+  #keep({ id, edits, previous }: Proposal): void {
+    if (!this.#table.has(id)) this.#table.put(id, { edits: JSON.stringify(edits), previous });
+    this.#follow(id);
+  }
+
+  #follow(id: string): void {
+    if (this.#successors.has(id)) return;
+    const { self, signal, emit } = this.#context;
+    const successor = this.#replace(id)
+      .catch((cause: unknown) => {
+        const reason = `the overtaken proposal ${id} is not made again: ${asMpcError(cause).message}`;
+        const { hash } = this.#context.policyApprovals.file.policy!;
+        if (!signal.aborted) emit({ event: 'approval-policy-warning', party: self, hash, reason });
+        return undefined;
+      })
+      .finally(() => {
+        this.#successors.delete(id);
+        if (!signal.aborted) unlessFileFails(() => this.#table.delete(id));
+      });
+    this.#successors.set(id, successor);
+  }
+
+  /** Waits for the end of a durable proposal. If it was overtaken, returns the id of its successor. */
+  async #replace(id: string): Promise<string | undefined> {
+    const { end, facts } = (await this.#options.parts.daemon.durable.wait(id)) ?? {};
+    const error = end && errorOf(end);
+    const kept = error && isOvertaken(error) ? this.#table.getIfIntact(id) : undefined;
+    if (kept === undefined) return undefined;
+    const edits = editListSchema.parse(jsonOf(kept.edits, 'the stored edits', 'FILE'));
+    const proposal = { id, edits, previous: kept.previous, note: facts!.note };
+    // The daemon may have crashed after it made the successor.
+    const made = this.#successorOf(id);
+    if (made !== undefined) {
+      this.#keep({ ...proposal, id: made });
+      return made;
+    }
+    const params = { note: facts!.note, detach: true, idempotencyKey: successorIdempotencyKey(id) };
+    const requester: Requester = { emit: () => {}, signal: this.#context.signal, authorise: (all) => all };
+    return (await this.#proposeAgain(proposal, end!.at, params, requester)).id;
+  }
+
+  #successorOf(id: string): string | undefined {
+    return this.#options.parts.daemon.durable.idOf(undefined, {
+      idempotencyKey: successorIdempotencyKey(id),
+    });
+  }
+
+  /** Throws if the edits no longer apply, or if somebody has objected to them. */
+  async #proposeAgain(
+    { id, edits, previous, note }: Proposal,
+    endedAt: number,
+    params: object,
+    requester: Requester,
+  ): Promise<Submitted> {
+    const { self, clock, policyApprovals, statements } = this.#context;
+    const proposer = proposerIn({ operation: 'approvals', from: self, note });
+    for (;;) {
+      const policy = policyApprovals.file.policy!;
+      const rejection = statements.decisions.rejectionOf(id);
+      if (rejection !== undefined)
+        throw new MpcError('REJECTED', `${rejection.approval.person} has rejected it`);
+      if (proposer !== undefined) this.#options.checkProposer(proposer, edits);
+      if (clock.now().getTime() - endedAt > PATIENCE_MILLIS)
+        throw new MpcError('TIMEOUT', 'that was not possible within a day');
+      // A peer that has the new policy can refuse the proposal before this party has it.
+      if (policy.hash !== previous) {
+        try {
+          const text = successorText(policy, edits, clock.now());
+          return await this.ask({ ...params, text, edits }, requester);
+        } catch (cause) {
+          const isPassing =
+            asMpcError(cause).code === 'UNREACHABLE' || policy !== policyApprovals.file.policy;
+          if (!isPassing) throw cause;
+        }
+      }
+      await pause(clock, RETRY_MILLIS, requester.signal);
+    }
+  }
+}
+
+const isOvertaken = ({ message }: MpcError): boolean =>
+  isOutdatedProposal({ operation: 'approvals', reason: message });
+
+const notProposedAgain = ({ code, message, culprits }: MpcError, why: MpcError): MpcError =>
+  new MpcError(code, message, { culprits, hint: `it is not proposed again, because ${why.message}` });
