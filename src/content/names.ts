@@ -6,7 +6,7 @@
 import { legible } from '../core/untrusted.js';
 import { normalizedAddress } from './addresses.js';
 import { marked } from './marks.js';
-import { type DecoderContext, type Listing, timeText } from './message-type.js';
+import { type DecodedMessage, type DecoderContext, type Listing, timeText } from './message-type.js';
 
 /** Escapes a display name from the configuration for use in summaries and display fields. */
 export const shownName = <T extends string | undefined>(name: T): string | T =>
@@ -44,6 +44,17 @@ export function withName(address: string, context: DecoderContext): string {
     ? labelled(address, 'not in any list', 'unlisted')
     : labelled(address, name);
 }
+
+/** Returns a summary in which each address that has a label is replaced by that label. */
+export const withNamesOnly = ({ summary, marks = [] }: Pick<DecodedMessage, 'summary' | 'marks'>): string =>
+  marks
+    .filter(({ is, field }) => is === 'listed' && field === undefined)
+    .reduceRight((text, { from, to }) => {
+      const start = text.lastIndexOf(' ', from - 1) + 1;
+      return normalizedAddress(text.slice(start, from)) === undefined
+        ? text
+        : text.slice(0, start) + text.slice(from + ' ('.length, to - ')'.length) + text.slice(to);
+    }, summary);
 
 /**
  * Returns the name of the file in which this party's tokens, contracts and chains are configured. Error hints

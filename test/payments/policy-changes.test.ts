@@ -153,6 +153,10 @@ test('a change says which approvals it voids, and which waiting payments it fail
   assert.equal(await said(NEW_SUPPLIER), '');
   assert.match(await said(), /^this change may void the approval of ann for/);
   assert.match(await said({ rules: [RULES[2], CHANGES] }), /^this change voids the approval of ann for/);
+  assert.match(
+    await said({ rules: [CHANGES] }),
+    /^after this change, no rule allows the request \w+ \(3 payments, beginning with "row-0"\) as it is/,
+  );
   const held = { address: INK, notBefore: '2999-01-01T00:00:00Z' };
   assert.match(await said(payees(ACME, held)), /^after this change, no rule allows the request/);
   assert.match(await said(payees(PAPER)), /payments "row-0", "row-1" and "row-2" .* their addresses$/);
@@ -163,5 +167,26 @@ test('a change says which approvals it voids, and which waiting payments it fail
     [
       `this change fails the waiting payment "row-1" of the request ${id.slice(0, 16)}, because it removes its address; approvers are asked again for 2 other payments`,
     ],
+  );
+});
+
+test('a change calls the payees of the affected payments by their names', async () => {
+  const cluster = await start();
+  const named = payees({ address: ACME, name: 'Acme Ltd' }, INK);
+  for (const self of ['alice', 'bob', 'charlie'] as const)
+    await cluster.run(self, 'install-approvals', { text: textWith(cluster, { ...named, previous: null }) });
+  const payments = [{ id: 'rent', amount: '2', asset: 'ETH', to: ACME }];
+  await decide(
+    cluster,
+    'alice',
+    'ann',
+    (await cluster.run('alice', 'pay', { payments })).payments[0]!.request!,
+  );
+  const said = async (next?: string): Promise<string> =>
+    (await cluster.run('bob', 'approval-policy', { limits: true, next })).voids!.join();
+  assert.match(await said(), /\([^()]*2 ETH to Acme Ltd/);
+  assert.match(
+    await said(textWith(cluster, payees(INK))),
+    /fails the waiting payment "rent" to "Acme Ltd" of/,
   );
 });

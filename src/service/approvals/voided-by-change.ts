@@ -5,9 +5,10 @@
  */
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import { joinedAbridged } from '../../approvals/wording.js';
+import { joinedAbridged, titled } from '../../approvals/wording.js';
 import { normalizedAddress } from '../../content/addresses.js';
 import { countOf } from '../../content/message-type.js';
+import { withNamesOnly } from '../../content/names.js';
 import { memoized } from '../../core/memoized.js';
 import { legible, quoted } from '../../core/untrusted.js';
 import type { PublicContext } from '../../daemon/context.js';
@@ -48,29 +49,40 @@ export function voidedByChange(
     : [...sentences.slice(0, MAX_LISTED), `this change also affects ${countOf(more, 'more request')}`];
 }
 
+/** Describes a request in a few words. Approvers know payments by their ids and payees. */
+function titleOf({ facts, content }: ListedRequest['request'], valid: ValidRequest | undefined): string {
+  const [first, ...more] = valid?.messages ?? [];
+  if (first === undefined) return facts.summary;
+  if (more.length === 0) return withNamesOnly(first);
+  return paymentRequestOf(content) === undefined
+    ? facts.summary
+    : `${countOf(more.length + 1, 'payment')}, beginning with ${quoted(first.payment!.id, 128)}`;
+}
+
 function effectOn(
   context: PublicContext,
   { request, valid }: ListedRequest,
   next: ApprovalPolicy | undefined,
 ): string | undefined {
-  const { id, operation, facts, content } = request;
+  const { id, operation, content } = request;
   const { decisions } = context.statements;
-  const named = (): string =>
-    `${id.slice(0, 16)} (${legible((valid?.messages.length === 1 ? valid.messages[0]! : facts).summary, MAX_SUMMARY)})`;
+  const named = (): string => `${id.slice(0, 16)} (${legible(titleOf(request, valid), MAX_SUMMARY)})`;
   if (operation.name === 'approvals')
     return `this change voids the open proposal ${named()}; one from a form or an editing command is made again, if it still applies`;
   const isPaymentRequest = paymentRequestOf(content) !== undefined;
   if (isPaymentRequest && valid && next) {
     const { failing, others } = unsignedRowsOf(context, valid, next);
     if (failing.length > 0) {
-      const ids = joinedAbridged(failing.map((each) => quoted(each, 128)));
+      const ids = joinedAbridged(failing);
       const rest = others === 0 ? '' : `; approvers are asked again for ${countOf(others, 'other payment')}`;
       const [payments, addresses] =
         failing.length === 1 ? ['payment', 'its address'] : ['payments', 'their addresses'];
       return `this change fails the waiting ${payments} ${ids} of the request ${id.slice(0, 16)}, because it removes ${addresses}${rest}`;
     }
+    // Under other rules the payments are planned anew, and may then fit in another way.
+    const isPlannedAnew = next.paymentHash !== context.policyApprovals.file.policy?.paymentHash;
     if (wouldBeDenied(context, valid, next))
-      return `after this change, no rule allows the request ${named()}`;
+      return `after this change, no rule allows the request ${named()}${isPlannedAnew ? ' as it is, so its payments may fail' : ''}`;
   }
   const voided = decisions
     .approvalsOf(id)
@@ -81,7 +93,7 @@ function effectOn(
   return `this change ${verb} the ${people.length === 1 ? 'approval' : 'approvals'} of ${joinedAbridged(people)} for the request ${named()}`;
 }
 
-/** Returns the ids of the unsigned rows whose address would leave the lists, and counts the other ones. */
+/** Describes the unsigned rows whose address would leave the lists, and counts the other ones. */
 function unsignedRowsOf(
   context: PublicContext,
   { id, messages }: ValidRequest,
@@ -95,18 +107,20 @@ function unsignedRowsOf(
   // The state of a row may have to be read from the disk, and most changes remove no address.
   const states = messages.some(isRemoved) ? rowStatesOf(context, id) : [];
   const unsigned = messages.filter((_, at) => (states[at]?.is ?? 'unsigned') === 'unsigned');
-  const failing = unsigned.filter(isRemoved).map(({ payment }) => payment!.id);
+  const failing = unsigned.filter(isRemoved).map(({ payment, facts: { to: [to = ''] = [] } }) => {
+    const name = policy?.names.get(normalizedAddress(to) ?? to)?.name;
+    return quoted(payment!.id, 128) + (name === undefined ? '' : ` to ${titled(name)}`);
+  });
   return { failing, others: unsigned.length - failing.length };
 }
 
-/** A change that keeps the approvals can still put a payee on hold, or take it off the list of its rule. */
+/** Even a change that keeps the approvals can put a payee on hold, or take it off the list of its rule. */
 const wouldBeDenied = (
   { policyApprovals }: PublicContext,
   valid: ValidRequest,
   next: ApprovalPolicy,
 ): boolean =>
   policyApprovals.isInForce &&
-  next.paymentHash === policyApprovals.file.policy?.paymentHash &&
   unlessFileFails(() => policyApprovals.verdictOn(approvalRequest(valid), next))?.is === 'deny';
 
 /** Returns the last approval of each approver who has approved the request, but does not count any more. */
