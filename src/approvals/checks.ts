@@ -15,7 +15,7 @@ import { seenAs } from './lists.js';
 import { fieldOfRole, usersOf } from './people/users.js';
 import type { ApprovalPolicy, Budget, Passkey, PasskeySite, Rule } from './policy.js';
 import { ANY, BASIC_FUNCTIONS } from './rules/call-conditions.js';
-import { expand, itemsOf, meansOwn } from './rules/comparisons.js';
+import { expand, itemsOf, meansOwn, type NamedLists } from './rules/comparisons.js';
 import { CONTENT_ROWS, type ConditionName } from './rules/conditions.js';
 import { hasLimit } from './spending/limits.js';
 
@@ -118,13 +118,21 @@ function* budgetProblems(
   yield* recipientProblems(to, `${field}.to`, policy);
 }
 
+/** The result is cached, because many rules can refer to one long list. */
+const nonAddressesIn = memoized((items: readonly string[]) =>
+  items.filter((text) => normalizedAddress(text) === undefined),
+);
+
+const nonAddressAmong = (texts: readonly string[], lists: NamedLists): string | undefined =>
+  texts.flatMap((text) => nonAddressesIn(expand(text, lists))[0] ?? [])[0];
+
 function* recipientProblems(
   texts: readonly string[],
   field: string,
   { lists }: ApprovalPolicy,
 ): Generator<ConfigProblem> {
   const unnamed = texts.filter((text) => !lists.payees?.has(text));
-  const other = itemsOf(unnamed, lists).find((text) => normalizedAddress(text) === undefined);
+  const other = nonAddressAmong(unnamed, lists);
   if (other === undefined) return;
   const alike = [...(lists.payees?.keys() ?? [])].find((name) => seenAs(name).startsWith(seenAs(other)));
   yield {
@@ -135,10 +143,10 @@ function* recipientProblems(
 
 /**
  * The maximum number of values and approvers in all rules together, after each reference (`@name`) is
- * replaced by the items of its list or group. This is enough for a list of 3,000 addresses in every rule.
+ * replaced by the items of its list or group. This is enough for a list of 5,000 addresses in every rule.
  * Without a limit, a peer could propose a short file that expands to a hundred million values.
  */
-const MAX_EXPANDED_VALUES = 300_000;
+const MAX_EXPANDED_VALUES = 600_000;
 
 function* sizeProblems({ rules, budgets, lists, groups }: ApprovalPolicy): Generator<ConfigProblem> {
   const count = (texts: readonly string[] = [], named = lists): number =>
@@ -441,7 +449,7 @@ function* referenceProblems(rule: Rule, field: string, policy: ApprovalPolicy): 
   yield* recipientProblems(rule.to ?? [], `${field}.to`, policy);
   for (const name of ADDRESSES.filter((each) => each !== 'to')) {
     const texts = textsOf(rule, name).filter((text) => name !== 'account' || text !== ANY);
-    const other = itemsOf(texts, lists).find((text) => normalizedAddress(text) === undefined);
+    const other = nonAddressAmong(texts, lists);
     if (other !== undefined)
       yield {
         what: `${field}.${name} has ${show(other)}, which is not an address`,

@@ -13,6 +13,7 @@ import { normalizedAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import type { Listing } from '../content/message-type.js';
 import { hasPairedBrackets, isDisplayName, skeleton } from '../core/display-name.js';
+import { memoized } from '../core/memoized.js';
 import { text, textField } from './fields.js';
 import type { NamedLists } from './rules/comparisons.js';
 
@@ -38,6 +39,8 @@ const itemName = textField(
   )
   .refine(hasPairedBrackets, rule('has a bracket without its partner', 'use brackets in pairs, or none'));
 
+const timeWithZone = z.iso.datetime({ offset: true });
+
 export const namedItemSchema = z.strictObject({
   address: textField(
     (address) => normalizedAddress(address) !== undefined,
@@ -46,7 +49,7 @@ export const namedItemSchema = z.strictObject({
   ).describe('an Ethereum, Bitcoin or Solana address'),
   name: itemName.optional().describe('label shown to approvers next to the address'),
   notBefore: textField(
-    (time) => z.iso.datetime({ offset: true }).safeParse(time).success && !Number.isNaN(Date.parse(time)),
+    (time) => timeWithZone.safeParse(time).success && !Number.isNaN(Date.parse(time)),
     'is not a time with a zone',
     'write for example "2026-03-02T09:30:00Z"',
   )
@@ -90,18 +93,19 @@ export function textsIn(lists: ListsWithNames): NamedLists {
 }
 
 /**
- * Yields the list items that are addresses. Each address is normalised by `normalizedAddress`. `field` is the
- * item's position in the file.
+ * Returns the list items that are addresses. Each address is normalised by `normalizedAddress`. `field` is
+ * the item's position in the file.
  */
-function* addressesIn(lists: ListsWithNames) {
-  for (const [list, items] of Object.entries(lists))
-    for (const [index, item] of items.entries()) {
+const addressesIn = memoized((lists: ListsWithNames) =>
+  Object.entries(lists).flatMap(([list, items]) =>
+    items.flatMap((item, index) => {
       const address = normalizedAddress(textOf(item));
       const { name, notBefore } = typeof item === 'string' ? {} : item;
-      if (address !== undefined)
-        yield { address, written: textOf(item), name, notBefore, list, field: `lists.${list}[${index}]` };
-    }
-}
+      if (address === undefined) return [];
+      return { address, written: textOf(item), name, notBefore, list, field: `lists.${list}[${index}]` };
+    }),
+  ),
+);
 
 /** Returns the first list of each address, and its name if any list gives one. */
 export function namesIn(lists: ListsWithNames): ReadonlyMap<string, Listing> {

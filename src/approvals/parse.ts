@@ -5,7 +5,6 @@
 
 import { catalogFieldsAt } from '../config/catalog.js';
 import {
-  type ConfigProblem,
   type FileErrorTexts,
   invalidFileError,
   parseFields,
@@ -27,6 +26,7 @@ import { readBytes } from '../storage/files/files.js';
 import { withoutNames } from './authoring/json-edits.js';
 import { checksumProblems, problemsOf } from './checks.js';
 import { hoursSchema } from './fields.js';
+import { SMALL_POLICY_BYTES, sizeProblems } from './large-policies.js';
 import { listProblems, namedItemSchema, namesIn, textsIn } from './lists.js';
 import {
   type ApprovalPolicy,
@@ -34,7 +34,6 @@ import {
   approverSchema,
   budgetAssetSchema,
   budgetSchema,
-  MAX_LIST_ENTRIES,
   type PolicyTest,
   passkeySchema,
   ruleSchema,
@@ -97,6 +96,17 @@ export function parseApprovalPolicy(content: string, shown: string): ApprovalPol
  * ecdsa-mpc may have accepted wrong ones.
  */
 export function parseAcceptedPolicy(content: string, shown: string): ApprovalPolicy {
+  if (content.length <= SMALL_POLICY_BYTES) return parsePolicyText(content, shown);
+  const policy = recentPolicies.find(({ text }) => text === content) ?? parsePolicyText(content, shown);
+  recentPolicies = [policy, ...recentPolicies.filter((each) => each !== policy)].slice(0, MAX_RECENT);
+  return policy;
+}
+
+/** A large policy is slow to parse, and one change needs the old and the new one in many places. */
+let recentPolicies: readonly ApprovalPolicy[] = [];
+const MAX_RECENT = 3;
+
+function parsePolicyText(content: string, shown: string): ApprovalPolicy {
   const json = readJson(content, shown);
   const file = parseFields(approvalPolicySchema, json, shown, words);
   const lists = textsIn(file.lists);
@@ -167,33 +177,7 @@ function readJson(content: string, shown: string): unknown {
     if (!(error instanceof MpcError)) throw error;
     throw withFileName(shown, error);
   }
-  if (bytes > MAX_BYTES_BESIDE_LISTS)
-    for (const problem of sizeProblems(json)) throw invalidFileError(shown, problem);
+  if (bytes > SMALL_POLICY_BYTES)
+    for (const problem of sizeProblems(json as object)) throw invalidFileError(shown, problem);
   return json;
-}
-
-const MAX_BYTES_BESIDE_LISTS = 128 * 1024;
-
-/**
- * Limits what a large file may consist of, before the slower checks begin. Only list entries may make it
- * large, because each approver, rule or contract costs far more time, and a peer can propose any file.
- */
-function* sizeProblems(json: unknown): Generator<ConfigProblem> {
-  let entries = 0;
-  const { lists } = Object(json) as { readonly lists?: unknown };
-  const rest = JSON.stringify(json, function (this: unknown, _, value: unknown) {
-    if (this !== lists || !Array.isArray(value)) return value;
-    entries += value.length;
-    return [];
-  });
-  if (entries > MAX_LIST_ENTRIES)
-    yield {
-      what: `the lists have ${entries} entries, and at most ${MAX_LIST_ENTRIES} fit`,
-      hint: 'remove the payees that you no longer pay',
-    };
-  if (Buffer.byteLength(rest) > MAX_BYTES_BESIDE_LISTS)
-    yield {
-      what: `the file has more than ${MAX_BYTES_BESIDE_LISTS} bytes beside the entries of its lists`,
-      hint: 'move addresses from rules into lists, or remove unused contracts and tests',
-    };
 }

@@ -8,6 +8,7 @@
 
 import { keccak_256 } from '@noble/hashes/sha3.js';
 import { bigintToBytes, bytesToBigint, toHex } from '../core/bytes.js';
+import { getOrInsert } from '../core/collections.js';
 import { isSegwit, normalizedAddress } from './addresses.js';
 import { sha256 } from './message-type.js';
 import { isSolanaAddress } from './solana/address.js';
@@ -35,11 +36,18 @@ const hasOneCase = (text: string): boolean => text === text.toLowerCase() || tex
 function isEip55(digits: string): boolean {
   if (hasOneCase(digits)) return true;
   const lower = digits.toLowerCase();
-  const hash = toHex(keccak_256(new TextEncoder().encode(lower)));
-  return (
-    digits === lower.replace(/[a-f]/g, (letter, at) => (hash[at]! >= '8' ? letter.toUpperCase() : letter))
-  );
+  if (checksummed.size >= MAX_CHECKSUMMED) checksummed.clear();
+  return digits === getOrInsert(checksummed, lower, () => withEip55(lower));
 }
+
+function withEip55(lower: string): string {
+  const hash = toHex(keccak_256(new TextEncoder().encode(lower)));
+  return lower.replace(/[a-f]/g, (letter, at) => (hash[at]! >= '8' ? letter.toUpperCase() : letter));
+}
+
+/** Hashing takes long, and each version of an approval policy repeats thousands of addresses. */
+const checksummed = new Map<string, string>();
+const MAX_CHECKSUMMED = 20_000;
 
 const BECH32_DIGITS = 'qpzry9x8gf2tvdw0s3jn54khce6mua7l';
 const BECH32_GENERATOR = [0x3b6a57b2, 0x26508e6d, 0x1ea119fa, 0x3d4233dd, 0x2a1462b3];

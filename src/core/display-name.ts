@@ -72,6 +72,10 @@ const LOOK_ALIKES: readonly string[] =
   `(❨❪❲⟮⦅⦗⸨〔﴾ )❩❫❳⟯⦆⦘⸩〕﴿ aаАαΑɑ bВΒЬ cсСᴄ dԁ eеЕΕ gɡԌց hһНΗհ iіІιΙıɩ kкКκΚ lӏӀǀ
   mМΜ nΝո oоОοΟօᴏ pрРρΡ rг sѕЅꜱ tтТτΤ uսՍ vνѵᴠ wԝԜᴡ xхХΧ× yуУүγΥ`.split(/\s+/);
 
+const RESEMBLED: ReadonlyMap<string, string> = new Map(
+  LOOK_ALIKES.flatMap((group) => Array.from(group, (each) => [each, group[0]!] as const)),
+);
+
 /**
  * Reduces a name to what a hasty reader would see, so that it can be compared with ASCII text. Converts the
  * name to lower case, removes accents, and replaces look-alike characters with their ASCII counterparts.
@@ -80,7 +84,7 @@ export const skeleton = (name: string): string =>
   normalName(name)
     .replace(/[A-Z]/g, (letter) => letter.toLowerCase())
     .replace(/[\u0300-\u036f]/g, '')
-    .replace(/[^ -~]/g, (other) => LOOK_ALIKES.find((group) => group.includes(other))?.[0] ?? other);
+    .replace(/[^ -~]/g, (other) => RESEMBLED.get(other) ?? other);
 
 /**
  * Whether all round brackets in the name come in matching pairs that are not nested. Characters that look

@@ -470,7 +470,7 @@ test('rejects a short policy whose lists and groups expand to too many values or
     });
   for (const [field, name] of Object.entries({ user: '@l', of: '@g' })) {
     naming({ [field]: Array(300).fill(name) });
-    assert.throws(() => naming({ [field]: Array(301).fill(name) }), /more than 300000 values and approvers/);
+    assert.throws(() => naming({ [field]: Array(601).fill(name) }), /more than 600000 values and approvers/);
   }
 });
 

@@ -24,6 +24,7 @@ import {
   type PasskeyApproval,
 } from '../people/assertion.js';
 import type { ApprovalPolicy, Rule } from '../policy.js';
+import { NO_LISTS } from '../rules/comparisons.js';
 import { guardedNames } from '../rules/key-names.js';
 import { forReplacement } from '../rules/payment-rules.js';
 import { evaluateApprovals, type RuleEvaluation, withNames } from '../rules/rules.js';
@@ -374,7 +375,9 @@ export class RecordedApprovals {
     const before = this.#policy;
     const policy = parseAcceptedPolicy(text, 'the approval policy');
     this.#policy = policy;
-    this.#policies.set(policy.hash, policy).set(policy.paymentHash, policy);
+    // Only its passkeys are needed later, and a log can have hundreds of policies with thousands of payees.
+    const kept = { ...policy, text: '', lists: NO_LISTS, names: new Map() };
+    this.#policies.set(policy.hash, kept).set(policy.paymentHash, kept);
     if (policy.hash !== hash) return `has an approval policy whose hash is not ${hash}`;
     if (request === undefined || before === undefined) return undefined;
     if (policy.previous !== before.hash)

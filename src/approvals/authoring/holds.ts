@@ -10,7 +10,7 @@ import { normalizedAddress } from '../../content/addresses.js';
 import { durationText } from '../../content/duration.js';
 import { countOf } from '../../content/message-type.js';
 import { holdEndText } from '../../content/names.js';
-import { groupBy } from '../../core/collections.js';
+import { bisect, groupBy } from '../../core/collections.js';
 import { memoized } from '../../core/memoized.js';
 import { listedOf } from '../checks.js';
 import type { ApprovalPolicy } from '../policy.js';
@@ -50,10 +50,12 @@ const entriesOf = memoized(
 );
 
 /** Returns the entry of an address whose hold ends first, or undefined if no list has the address. */
-const earliestOf = (address: string, policy: ApprovalPolicy): ListEntry | undefined =>
-  [...(entriesOf(policy).get(address)?.values() ?? [])].sort(
-    (a, b) => Number(a.until > b.until) - Number(a.until < b.until),
-  )[0];
+const earliestOf = memoized(
+  (policy: ApprovalPolicy, address: string): ListEntry | undefined =>
+    [...(entriesOf(policy).get(address)?.values() ?? [])].sort(
+      (a, b) => Number(a.until > b.until) - Number(a.until < b.until),
+    )[0],
+);
 
 /** Yields the entries that have a hold, each with its normalised address. */
 function* heldIn(policy: ApprovalPolicy): Generator<readonly [string, ListEntry]> {
@@ -78,12 +80,15 @@ export const holdLinesOf = (policy: ApprovalPolicy, now: Date): readonly string[
 
 const listingCache = new WeakMap<
   ApprovalPolicy,
-  { readonly held: number; readonly names: ApprovalPolicy['names'] }
+  { readonly ended: number; readonly names: ApprovalPolicy['names'] }
 >();
 
-/** Returns each address that has a hold, with the time from which some list allows it. */
+/** Returns each address that has a hold, with the time from which some list allows it, earliest first. */
 const firstEndsOf = memoized((policy: ApprovalPolicy): readonly (readonly [string, number])[] =>
-  Array.from(policy.lists.holds?.keys() ?? [], (address) => [address, earliestOf(address, policy)!.until]),
+  [...(policy.lists.holds?.keys() ?? [])]
+    .map((address) => [address, earliestOf(policy, address)!.until] as const)
+    .filter(([, until]) => until !== NO_HOLD)
+    .sort(([, a], [, b]) => a - b),
 );
 
 /**
@@ -91,13 +96,15 @@ const firstEndsOf = memoized((policy: ApprovalPolicy): readonly (readonly [strin
  * so its approvers must not take it for an established payee.
  */
 export function listingsAt(policy: ApprovalPolicy, now: Date): ApprovalPolicy['names'] {
-  const held = firstEndsOf(policy).filter(([, until]) => now.getTime() < until);
-  if (held.length === 0) return policy.names;
+  const ends = firstEndsOf(policy);
+  const ended = bisect(ends, ([, until]) => now.getTime() < until);
+  if (ended === ends.length) return policy.names;
   const cached = listingCache.get(policy);
-  if (cached?.held === held.length) return cached.names;
+  if (cached?.ended === ended) return cached.names;
   const names = new Map(policy.names);
-  for (const [address, until] of held) names.set(address, { ...names.get(address)!, heldUntil: until });
-  listingCache.set(policy, { held: held.length, names });
+  for (const [address, until] of ends.slice(ended))
+    names.set(address, { ...names.get(address)!, heldUntil: until });
+  listingCache.set(policy, { ended, names });
   return names;
 }
 
@@ -198,7 +205,7 @@ export function* shortenedHoldWarnings(
 ): Generator<string> {
   const named = new Set(after.rules.flatMap(({ to = [] }) => to));
   for (const [address, old] of heldIn(before)) {
-    const entry = entriesOf(after).get(address)?.get(old.list) ?? earliestOf(address, after);
+    const entry = entriesOf(after).get(address)?.get(old.list) ?? earliestOf(after, address);
     if (entry === undefined || old.until <= Math.max(entry.until, now.getTime())) continue;
     // If the address has only left this list, its other entries allow no more than they did. But a rule that
     // names the payee has waited for all its holds.

@@ -52,8 +52,8 @@ export const itemsOf = (texts: readonly string[], named: NamedLists): readonly s
 
 /** Whether `all` allows every value that `some` allows. An undefined condition allows every value. */
 export function isSubset(some: readonly string[] | undefined, all: readonly string[] | undefined): boolean {
-  if (all === undefined) return true;
-  const texts = new Set(all);
+  if (all === undefined || some === all) return true;
+  const texts = distinct(all);
   return some?.every((text) => texts.has(text)) ?? false;
 }
 
@@ -148,6 +148,25 @@ const allowedValuesCache = memoized(
   (_: ValueComparison) => new WeakMap<readonly string[], ReadonlySet<string>>(),
 );
 
+/** The values of each list are computed once, because a hundred rules can refer to the same long list. */
+const listValuesCache = memoized((_: ValueComparison) => new WeakMap<readonly string[], readonly string[]>());
+
+/** Returns the normalised values that a condition allows. Conditions of one list get the same array. */
+export function valuesOf(
+  condition: readonly string[],
+  lists: NamedLists,
+  comparison: ValueComparison,
+): readonly string[] {
+  const known = listValuesCache(comparison);
+  const parts = condition.map((text) => {
+    const items = expand(text, lists);
+    const values = known.get(items) ?? items.flatMap((item) => comparison.allowed(item, lists));
+    if (text.startsWith('@')) known.set(items, values);
+    return values;
+  });
+  return parts.length === 1 ? parts[0]! : ([] as string[]).concat(...parts);
+}
+
 function allowedBy(
   condition: readonly string[],
   lists: NamedLists,
@@ -156,7 +175,7 @@ function allowedBy(
   const known = allowedValuesCache(comparison);
   const before = known.get(condition);
   if (before !== undefined) return before;
-  const texts = new Set(itemsOf(condition, lists).flatMap((text) => comparison.allowed(text, lists)));
+  const texts = distinct(valuesOf(condition, lists, comparison));
   known.set(condition, texts);
   return texts;
 }

@@ -1,13 +1,14 @@
 /** Chooses the rule that is charged if several allow a request. Their order in the file must not matter. */
-import { normalizedAddress } from '../../content/addresses.js';
 import { memoized } from '../../core/memoized.js';
 import type { Rule } from '../policy.js';
 import { LIMIT_FIELDS } from '../spending/limits.js';
-import { asAddress, expand, meansOwn, type NamedLists } from './comparisons.js';
+import { asAddress, meansOwn, type NamedLists, OWN, type ValueComparison, valuesOf } from './comparisons.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
 
 const ROWS = [...REQUEST_ROWS, ...CONTENT_ROWS].filter(({ field }) => !LIMIT_FIELDS.includes(field));
 const SUBJECT_ROWS = ROWS.filter(({ field }) => !['amount', 'fee', 'feesPerFile', 'value'].includes(field));
+
+const asText: ValueComparison = { ...asAddress, allowed: asAddress.forms };
 
 /** Two rules can write the same recipient as a list, as a payee's name and as an address. */
 const expanded = memoized((lists: NamedLists) =>
@@ -15,11 +16,8 @@ const expanded = memoized((lists: NamedLists) =>
     const fields = CONTENT_ROWS.flatMap(({ field, lists: holds }) => {
       const texts = rule[field];
       if (holds === undefined || !Array.isArray(texts)) return [];
-      const items = (texts as string[]).flatMap((text) =>
-        meansOwn(text, lists) ? text : expand(text, lists),
-      );
-      const values = holds === 'texts' ? items : items.flatMap((text) => asAddress.allowed(text, lists));
-      return [[field, values.map((text) => normalizedAddress(text) ?? text)]];
+      const values = valuesOf(texts, lists, holds === 'texts' ? asText : asAddress);
+      return [[field, texts.some((text) => meansOwn(text, lists)) ? [OWN, ...values] : values]];
     });
     return { ...rule, ...Object.fromEntries(fields) };
   }),

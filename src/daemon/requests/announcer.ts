@@ -36,8 +36,12 @@ const RESERVE: RequestLoad = { count: 1_000, bytes: 2 * 1024 * 1024 };
  */
 type RequesterKey = string;
 
-const requesterOf = ({ request, quorumTracker }: OwnRequest, isToAll = quorumTracker.isToAll): RequesterKey =>
-  `${request.facts.client ?? ''} ${isToAll}`;
+const requesterOf = (own: OwnRequest, isToAll = own.quorumTracker.isToAll): RequesterKey =>
+  `${clientOf(own) ?? ''} ${isToAll}`;
+
+/** Policy changes count as a client of their own. A few large ones must not keep payments from the peers. */
+const clientOf = ({ request: { facts, operation } }: OwnRequest): string | undefined =>
+  operation.name === 'approvals' ? '(policy changes)' : facts.client;
 
 /** Tracks how much of its quota this party uses at one peer, and which requests are held back. */
 class PeerQuota {
@@ -62,14 +66,14 @@ class PeerQuota {
    *   or its client has too many open requests.
    */
   take(request: OwnRequest): 'taken' | 'full' | 'share' {
-    const { id, bytes, facts } = request.request;
+    const { id, bytes } = request.request;
     if (this.#open.has(id)) return 'taken';
     const requester = requesterOf(request);
     const own = this.#requesters.get(requester) ?? { count: 0, bytes: 0 };
     const reserved = { count: this.#all.count + RESERVE.count, bytes: this.#all.bytes + RESERVE.bytes };
     if (request.quorumTracker.isToAll && !fitsQuota(reserved, bytes)) return 'share';
     if (!fitsQuota(this.#all, bytes)) return 'full';
-    if (facts.client !== undefined && !fitsClientQuota(own, this.#all, bytes)) return 'share';
+    if (clientOf(request) !== undefined && !fitsClientQuota(own, this.#all, bytes)) return 'share';
     this.#open.set(id, { requester, bytes });
     this.#requesters.set(requester, own);
     this.#count(own, 1, bytes);

@@ -24,6 +24,7 @@ import { signingKeyOf } from '../../content/signing-key.js';
 import { solanaAddressOf } from '../../content/solana/address.js';
 import { equalBytes, toHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
+import { memoized } from '../../core/memoized.js';
 import { legible } from '../../core/untrusted.js';
 import { withHint } from '../../core/with-hint.js';
 import { deriveKey, parsePath } from '../../crypto/curve/derivation.js';
@@ -331,6 +332,10 @@ export function describeWholeRequest(
   };
 }
 
+const proposedIn = memoized(({ message }: DecodedItem) =>
+  parseAcceptedPolicy(new TextDecoder().decode(message), APPROVALS_FILE),
+);
+
 /**
  * Adds warnings to a policy change about the holds that have ended, or nearly ended, while it has waited for
  * approvers. Its other fields were written when it arrived. Returns any other message unchanged.
@@ -338,9 +343,10 @@ export function describeWholeRequest(
 function withLateHolds(read: DecodedItem, { policyApprovals, clock }: PublicContext): DecodedItem {
   const { policy } = policyApprovals.file;
   if (read.kind !== 'approvals' || policy === undefined) return read;
-  const next = parseAcceptedPolicy(new TextDecoder().decode(read.message), APPROVALS_FILE);
   const known = new Set(read.fields.map(({ value }) => value));
-  const late = [...lateHoldWarnings(policy, next, clock.now())].filter((value) => !known.has(value));
+  const late = [...lateHoldWarnings(policy, proposedIn(read), clock.now())].filter(
+    (value) => !known.has(value),
+  );
   return {
     ...read,
     fields: [...late.map((value) => ({ name: 'warning', value })), ...read.fields],

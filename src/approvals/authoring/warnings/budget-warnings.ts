@@ -1,6 +1,7 @@
 /** Warns about budgets that count less than they seem to. budgets.ts says what a budget sees. */
 import { coinOf } from '../../../content/ethereum/assets.js';
 import type { RiskFlag } from '../../../content/risk-flags.js';
+import { groupBy } from '../../../core/collections.js';
 import { memoized } from '../../../core/memoized.js';
 import { seenAs } from '../../lists.js';
 import type { ApprovalPolicy, Budget, Rule } from '../../policy.js';
@@ -30,12 +31,7 @@ export function* warningsOfBudgets(policy: ApprovalPolicy): Generator<string> {
   }
 }
 
-const namesByLook = memoized(({ lists }: ApprovalPolicy) => {
-  const names = new Map<string, string[]>();
-  for (const name of lists.payees?.keys() ?? [])
-    names.set(seenAs(name), [...(names.get(seenAs(name)) ?? []), name]);
-  return names;
-});
+const namesByLook = memoized(({ lists }: ApprovalPolicy) => groupBy(lists.payees?.keys() ?? [], seenAs));
 
 function* recipientWarnings({ to, assets }: Budget, policy: ApprovalPolicy): Generator<string> {
   if (to === undefined) return;
@@ -44,10 +40,11 @@ function* recipientWarnings({ to, assets }: Budget, policy: ApprovalPolicy): Gen
     addresses.some((address) => address.startsWith('0x') === (typeof chain === 'number'));
   if (addresses.length === 0) yield `counts nothing: ${to.join(', ')} is empty`;
   else if (!assets.some(fits)) yield 'counts nothing: none of its recipients has an address on its chains';
-  const alike = to.flatMap(
-    (text) => (policy.lists.payees?.has(text) && namesByLook(policy).get(seenAs(text))) || [],
-  );
-  const missed = [...new Set(alike)].filter((name) => !to.includes(name));
+  const looks = new Set(to.filter((text) => policy.lists.payees?.has(text)).map(seenAs));
+  const named = new Set(to);
+  const missed = [...looks]
+    .flatMap((look) => namesByLook(policy).get(look)!)
+    .filter((name) => !named.has(name));
   if (missed.length > 0)
     yield `does not count ${joinedAbridged(missed.map(titled))}, which looks like its payee: spell the names alike`;
 }
