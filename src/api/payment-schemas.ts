@@ -47,8 +47,13 @@ export const orderSchema = z.strictObject({
     .string('must be a string, such as "250.5", because a JSON number can lose digits')
     .max(160)
     .describe('an exact decimal number, such as "250.5"'),
-  asset: z.string().min(1).max(64).describe("symbol of the chain's coin, or of a listed token"),
+  asset: z
+    .string()
+    .min(1)
+    .max(64)
+    .describe("symbol of the chain's coin, or symbol or address of a listed token"),
   to: z.string().min(1).max(200).describe("an address, or a name in the approval policy's lists"),
+  payee: z.string().min(1).max(200).optional().describe('a name under which the lists must have `to`'),
   chain: chain.optional().describe('chain id; needed if the asset is on several chains that have a node'),
   note: noteField.optional(),
   ...feesSchema.shape,

@@ -1,4 +1,5 @@
 /** Suggests the name that a user probably meant when they mistyped it. */
+import { skeleton } from './display-name.js';
 
 /** Longer words get no suggestion, so that a comparison is always quick. */
 const MAX_LENGTH = 80;
@@ -41,7 +42,44 @@ export function similarNames(typed: string, names: readonly string[]): string[] 
 /**
  * Returns the beginning of a hint, such as "did you mean sign? ", or an empty string if no name is similar.
  */
-export function didYouMean(typed: string, names: readonly string[]): string {
-  const similar = similarNames(typed, names);
+export function didYouMean(typed: string, names: readonly string[], find = similarNames): string {
+  const similar = find(typed, names);
   return similar.length === 0 ? '' : `did you mean ${similar.join(' or ')}? `;
+}
+
+/** Ignores what keyboards and programs change in a name: case, spaces, and the style of quotes and dashes. */
+export const looseName = (name: string): string =>
+  name
+    .normalize()
+    .toLowerCase()
+    .replace(/[‘’‚‛ʼʻ`´′]/g, "'")
+    .replace(/[“”„]/g, '"')
+    .replace(/[\u2010-\u2015\u2212]/g, '-')
+    .replace(/\s+/g, ' ')
+    .trim();
+
+const LEGAL_FORM = /^(the|and|ltd|limited|inc|llc|llp|plc|corp|corporation|company|gmbh|sarl)$/;
+
+const wordsIn = (name: string): string[] =>
+  (
+    skeleton(looseName(name))
+      .replace(/['.]/g, '')
+      .match(/[\p{L}\p{N}]+/gu) ?? []
+  ).filter((word) => !LEGAL_FORM.test(word));
+
+/**
+ * Like {@link similarNames}, for the names of people and companies. Accents, punctuation and legal forms do
+ * not count. If no name is similar as a whole, returns the few that share the most words with `typed`.
+ */
+export function nearestNames(typed: string, names: readonly string[]): string[] {
+  const wanted = wordsIn(typed);
+  const words = names.map(wordsIn);
+  const [whole, wholes] = [wanted.join(' '), words.map((each) => each.join(' '))];
+  const similar = wholes.includes(whole) ? [whole] : similarNames(whole, wholes);
+  if (similar.length > 0)
+    return names.filter((_, at) => similar.includes(wholes[at]!)).slice(0, MAX_SUGGESTIONS);
+  const shared = words.map((each) => each.filter((word) => word.length > 2 && wanted.includes(word)).length);
+  const most = shared.reduce((a, b) => Math.max(a, b), 1);
+  const near = names.filter((_, at) => shared[at] === most);
+  return near.length > MAX_SUGGESTIONS ? [] : near;
 }

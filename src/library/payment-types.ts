@@ -18,10 +18,12 @@ export interface PaymentOrder extends PaymentFees {
   readonly id: string;
   /** An exact decimal number as a string, such as `'250.5'`. */
   readonly amount: string;
-  /** The symbol of the chain's coin, or of a listed token. */
+  /** The symbol of the chain's coin, or the symbol or address of a listed token. */
   readonly asset: string;
   /** An address, or a name in the approval policy's lists. */
   readonly to: string;
+  /** A name under which the lists must have `to`. */
+  readonly payee?: string | undefined;
   /** The chain id. It is needed if the asset is on several chains that have a node. */
   readonly chain?: number | undefined;
   /** A note for the approvers, of at most 500 characters. */

@@ -3,12 +3,18 @@
 import type { OrderParams } from '../api/payment-schemas.js';
 import { decimal } from '../content/amount.js';
 import type { Catalog } from '../content/catalog.js';
-import { COIN_DECIMALS, chainText, payableCoinOf, unlistedChainHint } from '../content/ethereum/assets.js';
+import {
+  COIN_ADDRESS,
+  COIN_DECIMALS,
+  chainText,
+  payableCoinOf,
+  unlistedChainHint,
+} from '../content/ethereum/assets.js';
 import { addTokenHint } from '../content/names.js';
 import { loadEthSigner } from '../content/packages.js';
 import { MpcError } from '../core/errors.js';
-import { didYouMean } from '../core/similar.js';
-import { legible, quoted } from '../core/untrusted.js';
+import { didYouMean, looseName, nearestNames } from '../core/similar.js';
+import { legible, quoted, quotedText } from '../core/untrusted.js';
 import type { Order } from '../daemon/claims/claim.js';
 import { unitsOfAmount } from '../service/dry-run/sample-payment.js';
 import { type Account, ADD_NODE_HINT, idText, nodeOf, type PaymentParts } from './parts.js';
@@ -17,14 +23,20 @@ import type { Payer } from './payer.js';
 export type Asset = Pick<Order, 'chain' | 'token' | 'asset' | 'decimals'>;
 
 const usage = (message: string, hint: string): MpcError => new MpcError('USAGE', message, { hint });
-const isAlike = (a: string, b: string): boolean =>
-  a.normalize().toLowerCase() === b.normalize().toLowerCase();
+const isAlike = (a: string, b: string): boolean => looseName(a) === looseName(b);
 
-/** Returns the exact matches, or else those that differ only in case. */
+/** Returns the exact matches, or else those in another case, or else those of {@link looseName}. */
 function matching<T>(all: readonly T[], wanted: string, textOf: (each: T) => string): T[] {
-  const exact = all.filter((each) => textOf(each) === wanted);
-  return exact.length > 0 ? exact : all.filter((each) => isAlike(textOf(each), wanted));
+  for (const formOf of [String, (text: string) => text.normalize().toLowerCase(), looseName]) {
+    const form = formOf(wanted);
+    const found = all.filter((each) => formOf(textOf(each)) === form);
+    if (found.length > 0) return found;
+  }
+  return [];
 }
+
+const hasAddress = ({ token }: Pick<Asset, 'token'>, text: string): boolean =>
+  token === undefined ? COIN_ADDRESS.test(text) : token === text.toLowerCase();
 
 /** Returns the coin of a chain, if it is known, and its listed tokens. */
 export function assetsOf(chain: number, catalog: Partial<Catalog>): Asset[] {
@@ -46,12 +58,13 @@ function assetOf(parts: PaymentParts, { asset, chain }: OrderParams): Asset {
   const chains = chain === undefined ? parts.nodes.chains : [nodeOf(parts, chain).chain];
   if (chains.length === 0) throw usage(`${self} has no node for any chain`, ADD_NODE_HINT);
   const all = chains.flatMap((each) => assetsOf(each, cluster));
-  const found = matching(all, asset, (each) => each.asset);
+  const byAddress = all.filter((each) => hasAddress(each, asset));
+  const found = byAddress.length > 0 ? byAddress : matching(all, asset, (each) => each.asset);
   const where = (list: readonly number[]): string => list.map((each) => chainText(each, cluster)).join(', ');
   if (found.length === 1) return found[0]!;
   if (found.length > 1)
     throw usage(
-      `${quoted(asset, 64)} is on several chains: ${where(found.map((each) => each.chain))}`,
+      `${COIN_ADDRESS.test(asset) ? 'the coin' : quoted(asset, 64)} is on several chains: ${where(found.map((each) => each.chain))}`,
       'name the chain with --chain or `chain`',
     );
   const unlisted = chains.find((each) => payableCoinOf(each, cluster) === undefined);
@@ -62,7 +75,7 @@ function assetOf(parts: PaymentParts, { asset, chain }: OrderParams): Asset {
     `${quoted(asset, 64)} is neither the coin nor a listed token of ${where(chains)}`,
     unlisted !== undefined
       ? unlistedChainHint(unlisted)
-      : `${didYouMean(asset, symbols)}pay in ${symbols.slice(0, 10).join(', ')}, or ${addTokenHint(cluster, chains.length === 1 ? chains[0]! : 'CHAIN', 'ADDRESS', symbol)}`,
+      : `${didYouMean(asset, symbols)}pay in ${symbols.slice(0, 10).join(', ')}, or ${addTokenHint(cluster, chains.length === 1 ? chains[0]! : 'CHAIN', /^0x[0-9a-f]{40}$/i.test(asset) ? asset : 'ADDRESS', symbol)}`,
   );
 }
 
@@ -94,19 +107,49 @@ async function recipientOf(
   }
   const [first, second] = matching(payees, to, ([, name]) => name);
   if (second !== undefined)
-    throw usage(`several listed addresses have the name ${quoted(to, 60)}`, 'give the address');
+    throw usage(`several listed addresses have the name ${quotedText(to, 60)}`, 'give the address');
   if (first !== undefined) return { to: first[0], payee: first[1] };
-  // A client must not learn the names of payees by guessing.
-  const meant =
-    client === undefined
-      ? didYouMean(
-          to,
-          payees.map(([, name]) => name),
-        )
-      : '';
   throw usage(
-    `no listed address has the name ${quoted(to, 60)}`,
-    `${meant}give an address, or list the payee: ecdsa-mpc approvals add-payee ADDRESS NAME`,
+    `no listed address has the name ${quotedText(to, 60)}`,
+    `${nearestPayee(to, payees, client)}give an address, or list the payee: ecdsa-mpc approvals add-payee ADDRESS NAME`,
+  );
+}
+
+/** A client must not learn the names of payees by guessing. */
+const nearestPayee = (typed: string, payees: ReturnType<typeof payeesOf>, client: Payer['client']): string =>
+  client === undefined
+    ? didYouMean(
+        typed,
+        payees.map(([, name]) => name),
+        nearestNames,
+      )
+    : '';
+
+/** Throws `USAGE` unless the policy lists the recipient under `name`, or names no payee at all. */
+function checkPayee(
+  parts: PaymentParts,
+  { to, payee }: Pick<Order, 'to' | 'payee'>,
+  name: string,
+  { client }: Payer,
+): void {
+  if (payee === name) return;
+  const payees = payeesOf(parts);
+  const named = matching(payees, name, ([, each]) => each);
+  if (payees.length === 0 || named.some(([address]) => address === to)) return;
+  const shown = quotedText(name, 60);
+  if (named.length > 0)
+    throw usage(
+      `${shown} is listed with the address ${named[0]![0]}, not ${to}${payee === undefined ? '' : `, which is that of ${quotedText(payee, 60)}`}`,
+      'the address may be forged: ask the payee by a route that you already know. If it has changed, change it in the list first',
+    );
+  if (payee !== undefined)
+    throw usage(
+      `${to} is listed as ${quotedText(payee, 60)}, not as ${shown}`,
+      'correct the name or the address',
+    );
+  throw usage(
+    `neither the name ${shown} nor the address ${to} is that of a listed payee`,
+    `${nearestPayee(name, payees, client)}list the payee first, or leave out the name to pay an address that has none`,
   );
 }
 
@@ -121,6 +164,7 @@ export async function orderOf(
   const asset = assetOf(parts, params);
   const units = String(unitsOfAmount(params.amount, asset));
   const recipient = await recipientOf(parts, params.to, payer);
+  if (params.payee !== undefined) checkPayee(parts, recipient, params.payee, payer);
   if (BigInt(recipient.to) === 0n || recipient.to === asset.token)
     throw usage(
       `what is sent to ${recipient.to} is lost: it is ${BigInt(recipient.to) === 0n ? 'the zero address' : "the token's own contract"}`,
@@ -147,7 +191,7 @@ export function repeats(params: OrderParams, order: Order): boolean {
   return (
     isRecipient &&
     amount === amountOf(order) &&
-    isAlike(params.asset, order.asset) &&
+    (isAlike(params.asset, order.asset) || hasAddress(order, params.asset)) &&
     (params.chain ?? order.chain) === order.chain
   );
 }

@@ -246,3 +246,64 @@ test('totals are exact', () => {
   assert.equal(sumOf(['99.50', '0.5']), '100');
   assert.equal(sumOf(['100', '900']), '1000');
 });
+
+const [ANN, BEA, USDC] = ['11', '22', 'a0'].map((byte) => `0x${byte.repeat(20)}`);
+const ordersOf = (text: string): string[] => {
+  const { rows, problems } = read(text);
+  assert.deepEqual(problems, []);
+  return rows.map(({ order: { id, to, payee, asset, chain } }) =>
+    [id, to, payee, asset, chain].filter(Boolean).join(' '),
+  );
+};
+
+test('a name beside an address is kept for the check against the list', () => {
+  for (const titles of [
+    'Name,Address',
+    'Payee,Wallet address',
+    'Supplier,to',
+    'to,Receiver',
+    'Payee name,Payee',
+  ])
+    assert.deepEqual(
+      ordersOf(`id,${titles},amount,asset\na,Ann ,${ANN},1,ETH\nb,Bea,,1,ETH\nc,,${BEA},1,ETH`),
+      [`a ${ANN} Ann ETH`, 'b Bea ETH', `c ${BEA} ETH`],
+      titles,
+    );
+  for (const columns of [
+    'Employee\na,1,ETH,Ann',
+    'Name,Address\na,1,ETH,Ann,',
+    'to,Employee\na,1,ETH,Ann,Bea',
+  ])
+    assert.deepEqual(ordersOf(`id,amount,asset,${columns}`), ['a Ann ETH'], columns);
+  for (const cells of [`${ANN},${BEA}`, `${ANN},1 Main St`])
+    assert.throws(() => read(`id,amount,asset,to,Address\na,1,ETH,${cells}`), {
+      message: /two columns for to/,
+    });
+});
+
+test("the columns of Safe's CSV Airdrop are read, and the number of an NFT is no payment id", () => {
+  const header = 'token_type,token_address,receiver,amount,id';
+  const expected = [`a ${ANN} ${USDC}`, `b ${BEA} 0x${'00'.repeat(20)} 100`];
+  for (const text of [
+    `${header},payment id\nerc20,${USDC},${ANN},2.5,7,a\nnative,,gno:${BEA},1,,b`,
+    `${header}\nERC20,${USDC},${ANN},2,a\n,,gno:${BEA},1,b`,
+    `invoice,token_address,receiver,value\na,${USDC},${ANN},2\nb,,gno:${BEA},1`,
+  ])
+    assert.deepEqual(ordersOf(text), expected, text);
+  for (const text of [
+    `${header}\nnative,,${ANN},1,`,
+    `${header}\nnative,,${ANN},1,7`,
+    `token_address,receiver,amount\n,${ANN},1`,
+  ])
+    assert.throws(() => read(text), {
+      message: /no payment ids|column id$/,
+      hint: /acme-2041.*not use row numbers/,
+    });
+  for (const [cells, problem] of [
+    [`nft,${USDC},${ANN}`, /type "nft" cannot be paid/],
+    [`erc20,,${ANN}`, /erc20, but the row has no address/],
+    [`native,${USDC},${ANN}`, /native, but the row has the address/],
+    [`native,,gno:${ANN}`, /means chain 100, but the row is for chain 1/],
+  ] as const)
+    assert.match(problemsOf(`${header},invoice,chain\n${cells},1,,a,1`).join(), problem);
+});

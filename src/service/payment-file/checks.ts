@@ -10,7 +10,9 @@ import { MpcError } from '../../core/errors.js';
 import type { Payment } from '../../core/payment.js';
 import { duplicateText, quotedId } from '../../core/payment-error.js';
 import { searchForm } from '../../core/search.js';
+import { looseName } from '../../core/similar.js';
 import { legible } from '../../core/untrusted.js';
+import { withHint } from '../../core/with-hint.js';
 import { attemptsOf, findPayment, retriedText, transferText } from '../payment-attempts.js';
 import type { PaymentFile, RowProblem } from './reader.js';
 
@@ -133,8 +135,14 @@ export function checkNotPaidElsewhere(dryRun: DryRun): void {
 
 /** An order with another recipient and another amount is taken for another payment that reuses the id. */
 const mayCorrect = (order: OrderParams, { to, payee = to, amount, asset }: Payment): boolean =>
-  [to, payee].some((each) => searchForm(each) === searchForm(order.to)) ||
-  (Number(order.amount) === Number(amount) && searchForm(order.asset) === searchForm(asset));
+  [to, payee].some((each) =>
+    [order.to, order.payee].some(
+      (given) => given !== undefined && looseName(searchForm(each)) === looseName(searchForm(given)),
+    ),
+  ) ||
+  // Only the daemon knows which symbol the address of a token stands for.
+  (Number(order.amount) === Number(amount) &&
+    (order.asset.startsWith('0x') || searchForm(order.asset) === searchForm(asset)));
 
 /** Whether the daemon takes an order for a repeat of the payment. Only it knows what the names stand for. */
 async function repeats({ dryRun }: AccountCommands, order: OrderParams, { id }: Payment): Promise<boolean> {
@@ -152,6 +160,7 @@ async function checkRows(commands: AccountCommands, file: PaymentFile, retry: bo
   let { rows } = file;
   let refusal: Refusal | undefined;
   let hasTakenId = false;
+  const hints = new Map<RowProblem, string | undefined>();
   for (let runs = 0; runs < MAX_DRY_RUNS && rows.length > 0; runs += 1)
     try {
       const dryRun = await commands.dryRun(rows.map(({ order }) => order));
@@ -170,10 +179,16 @@ async function checkRows(commands: AccountCommands, file: PaymentFile, retry: bo
       refusal ??= error as MpcError;
       hasTakenId ||= (error as MpcError).code === 'DISAGREEMENT';
       problems.push(problem);
+      if ((error as MpcError).code === 'USAGE') hints.set(problem, (error as MpcError).hint);
       rows = rows.filter(({ row }) => row !== problem.row);
     }
+  // The refusal has the hint of one row. Several rows each need their own, such as the nearest name.
+  const explained = (problem: RowProblem): RowProblem => ({
+    ...problem,
+    message: withHint({ ...problem, hint: hints.get(problem) }),
+  });
   return {
-    problems: problems.sort((a, b) => a.row - b.row),
+    problems: (problems.length > 1 ? problems.map(explained) : problems).sort((a, b) => a.row - b.row),
     refusal: file.problems.length === 0 ? refusal : undefined,
     hasTakenId,
   };

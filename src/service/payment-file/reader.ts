@@ -4,52 +4,48 @@
  */
 import { MAX_PAYMENTS, type OrderParams, orderSchema } from '../../api/payment-schemas.js';
 import type { Catalog } from '../../content/catalog.js';
-import { evmChainNamed } from '../../content/ethereum/assets.js';
+import { COIN_ADDRESS, evmChainNamed } from '../../content/ethereum/assets.js';
 import type { MpcError } from '../../core/errors.js';
-import { similarNames } from '../../core/similar.js';
-import { quoted, quotedText } from '../../core/untrusted.js';
+import { quoted } from '../../core/untrusted.js';
 import { withHint } from '../../core/with-hint.js';
 import { parse } from '../parse.js';
 import { amountReader } from './amounts.js';
+import { findHeader, isAirdrop, type Positions, positionsOf, REQUIRED } from './columns.js';
 import {
   type Cells,
   DAMAGE_HINT,
   isDamaged,
   openSheet,
   plain,
-  type Refuse,
   type RowKind,
-  type Sheet,
+  type SheetRow,
+  tidyName,
 } from './sheet.js';
-
-/** The headers of each column, in lower case and without spaces or marks, besides its own name. */
-const HEADERS = {
-  id: ['paymentid', 'invoice', 'invoiceid', 'invoiceno', 'invoicenumber'],
-  to: ['recipient', 'payee', 'address', 'recipientaddress', 'toaddress'],
-  amount: [],
-  asset: ['token', 'currency', 'symbol'],
-  chain: ['chainid', 'network', 'networkid', 'blockchain'],
-  note: ['notes', 'memo', 'description', 'comment'],
-} as const;
-type Column = keyof typeof HEADERS;
-const COLUMNS = Object.keys(HEADERS) as Column[];
-const REQUIRED: readonly Column[] = ['id', 'to', 'amount', 'asset'];
-/** These headers are not read, but may mean a column. Beside that column, nobody knows which one is meant. */
-const SIMILAR_HEADERS: Readonly<Partial<Record<Column, RegExp>>> = {
-  id: /^(payment|payout|transfer|transaction|invoice)(id|no|nr|number|ref|reference)$|^ref(erence)?$/,
-  to: /^(?!.*name$).*((?<!mail)address|wallet|recipient|payee|beneficiary)/,
-  amount: /amount|^(value|sum|total|net|netpay|quantity)$/,
-  asset: /asset|token|currency|^coin$/,
-  chain: /chain|network/,
-};
-/** Below a header such as `Amount (€)`, the numbers may be in another unit than the row's asset. */
-const UNIT_SIGN = /[\p{Sc}%‰]/u;
-/** These headers would choose the account that pays, so they must not be ignored like other columns. */
-const ACCOUNT_HEADERS = ['key', 'path', 'from'];
 
 const FORM_HINT =
   'begin the file with the header id,to,amount,asset; the columns chain and note are optional';
+const ID_HINT =
+  'add a column named payment id, and give each row an id that no other payment will ever have: the payee and ' +
+  'its invoice number (acme-2041), or the month and the person (2027-01-ann). An id is paid only once, so do ' +
+  'not use row numbers, random values or formulas, and keep the ids if you send the file again';
 const AMOUNT_HINT = 'name the column amount, without a unit, and give each amount in the asset of its row';
+
+/** Stands for the chain's coin, whose symbol only the daemon knows. */
+const ZERO_ADDRESS = `0x${'0'.repeat(40)}`;
+/** The prefixes with which Safe writes the chain before an address (EIP-3770). */
+const CHAIN_PREFIXES: ReadonlyMap<string, number> = new Map(
+  Object.entries({
+    eth: 1,
+    oeth: 10,
+    bnb: 56,
+    gno: 100,
+    matic: 137,
+    base: 8453,
+    arb1: 42161,
+    avax: 43114,
+    sep: 11155111,
+  }),
+);
 
 export interface RowProblem {
   readonly row: number;
@@ -84,6 +80,7 @@ export function readPaymentFile(
 ): PaymentFile {
   const { refuse, beginnings, rowsOf } = openSheet(bytes, name);
   const { delimiter, headerAt, lacks } = findHeader(beginnings);
+  if (lacks.join() === 'id') refuse('has no header with the column id', ID_HINT);
   if (lacks.length > 0)
     refuse(
       `has no header with the column ${lacks.join(', ')}`,
@@ -92,12 +89,21 @@ export function readPaymentFile(
 
   const filled = rowsOf(delimiter, PAYMENTS);
   const header = filled.find(({ row }) => row === headerAt + 1)?.cells ?? [];
-  const at = positionsOf(header, refuse);
-  const cell = (cells: Cells, column: Column): string => cells[at[column]] ?? '';
   const body = filled.filter(({ row }) => row > headerAt + 1);
+  const at = positionsOf(header, body, refuse);
+  const cell = (cells: Cells, column: keyof Positions): string => cells[at[column]] ?? '';
   if (body.length === 0) refuse('has no payments', 'write one in each row below the header');
   if (body.length > MAX_PAYMENTS)
     refuse(`has ${body.length} payments, and the limit is ${MAX_PAYMENTS}`, 'split the file');
+  const isForSafe = isAirdrop(header);
+  if (!body.some(({ cells }) => cell(cells, 'id'))) refuse('has no payment ids', ID_HINT);
+  // Only a text cannot be the number of an NFT.
+  if (
+    isForSafe &&
+    plain(header[at.id]!) === 'id' &&
+    body.some(({ cells }) => /^(\d+|0x[0-9a-f]+)$/i.test(cell(cells, 'id')))
+  )
+    refuse("has no payment ids: in Safe's format, the column id has the number of an NFT", ID_HINT);
 
   const readAmount = amountReader(body.map(({ cells }) => cell(cells, 'amount').slice(0, 200)));
   const isSplit = splitAmountTest(header, at, body);
@@ -108,18 +114,22 @@ export function readPaymentFile(
   const problems: RowProblem[] = filled
     .filter(
       ({ row, cells }) =>
-        row <= headerAt && cell(cells, 'to') && /^\d[\d.,\s'’]*$/.test(cell(cells, 'amount')),
+        row <= headerAt &&
+        (cell(cells, 'to') || cell(cells, 'payee')) &&
+        /^\d[\d.,\s'’]*$/.test(cell(cells, 'amount')),
     )
     .map(({ row }) => ({ row, message: 'a payment is above the header: move the header to the top' }));
   const rowOfId = new Map<string, number>();
 
   for (const { row, cells } of body) {
-    const [id = '', payee = '', amount = '', asset, chain, note] = COLUMNS.map((column) =>
-      cell(cells, column),
-    );
-    // Web pages and macOS write spaces and accents in a name differently, though they look the same.
-    const to = payee.normalize().replaceAll('\u00a0', ' ');
-    const found = [...cellProblems((column) => cell(cells, column))];
+    const given = (column: keyof Positions): string => cell(cells, column);
+    const [id, amount, chain, note] = [given('id'), given('amount'), given('chain'), given('note')];
+    const { to, payee, prefixed } = recipientOf(given('to'), given('payee'));
+    const asset = given('asset') || (isForSafe ? ZERO_ADDRESS : '');
+    const found = [
+      ...cellProblems({ id, to, amount, asset }),
+      ...typeProblems(given('tokenType'), given('asset')),
+    ];
     if (rowOfId.has(id)) found.push(`the id ${quoted(id, 128)} is also in row ${rowOfId.get(id)}`);
     else if (id !== '') rowOfId.set(id, row);
     const read = readAmount(amount.slice(0, 200));
@@ -141,9 +151,11 @@ export function readPaymentFile(
     } catch (error) {
       found.push(withHint(error as MpcError));
     }
+    if (prefixed !== undefined && (chainId ?? prefixed) !== prefixed)
+      found.push(`the prefix of the address means chain ${prefixed}, but the row is for chain ${chainId}`);
     if (found.length === 0 && 'amount' in read)
       try {
-        const fields = { chain: chainId, note: note || defaults.note };
+        const fields = { payee, chain: chainId ?? prefixed, note: note || defaults.note };
         rows.push({ row, order: parse(orderSchema, { id, to, asset, ...read, ...fields }) });
       } catch (error) {
         found.push((error as MpcError).message.replace(/^the field /, 'the column '));
@@ -160,83 +172,42 @@ export function readPaymentFile(
   };
 }
 
-/** Returns the positions of the cells that name `column`. */
-function candidatesFor(header: Cells, column: Column): number[] {
-  const among = (names: readonly string[]): number[] =>
-    header.flatMap((title, index) =>
-      names.includes(plain(title)) && !(column === 'amount' && UNIT_SIGN.test(title)) ? [index] : [],
-    );
-  const exact = among([column]);
-  // A note moves no money, so its own name may win over the others.
-  return column === 'note' && exact.length > 0 ? exact : among([column, ...HEADERS[column]]);
+/** A row without an address pays the address that the list has for its name. */
+function recipientOf(
+  address: string,
+  name: string,
+): Pick<OrderParams, 'to' | 'payee'> & { readonly prefixed: number | undefined } {
+  const [to, payee] = [tidyName(address), tidyName(name)];
+  const prefixed = CHAIN_PREFIXES.get(/^(\w+):0x/.exec(to)?.[1] ?? '');
+  if (to === '') return { to: payee, prefixed };
+  return { to: prefixed === undefined ? to : to.replace(/^\w+:/, ''), payee: payee || undefined, prefixed };
 }
 
-/** Returns the delimiter and the row that lack the fewest required columns. */
-function findHeader(beginnings: Sheet['beginnings']): {
-  readonly delimiter: string;
-  readonly headerAt: number;
-  readonly lacks: readonly Column[];
-} {
-  let best = { delimiter: ',', headerAt: 0, lacks: REQUIRED };
-  for (const { delimiter, first } of beginnings) {
-    for (const [headerAt, cells] of first.entries()) {
-      const lacks = REQUIRED.filter((column) => candidatesFor(cells, column).length === 0);
-      if (lacks.length < best.lacks.length) best = { delimiter, headerAt, lacks };
-    }
-  }
-  return best;
-}
-
-/** Ignoring a column with such a header could pay its rows on another chain. */
-const mayNameChain = (title: string): boolean =>
-  SIMILAR_HEADERS.chain!.test(title) || similarNames(title, ['chain']).length > 0;
-
-/** Returns the position of each column, or -1 if the file lacks it. */
-function positionsOf(header: Cells, refuse: Refuse): Readonly<Record<Column, number>> {
-  const positions = COLUMNS.map((column) => {
-    const [first = -1, other] = candidatesFor(header, column);
-    const second =
-      other ??
-      header.findIndex((title, index) => index !== first && SIMILAR_HEADERS[column]?.test(plain(title)));
-    if (first >= 0 && second >= 0)
-      refuse(
-        `has two columns for ${column}: ${quotedText(header[first]!, 40)} and ${quotedText(header[second]!, 40)}`,
-        `name the right one ${column}, and remove the other or give it an unrelated name`,
-      );
-    return [column, first] as const;
-  });
-  const at = Object.fromEntries(positions) as Record<Column, number>;
-  for (const title of header) {
-    const column = `has the column ${quotedText(title, 40)}`;
-    if (ACCOUNT_HEADERS.includes(plain(title)))
-      refuse(`${column}, but one account pays all its rows`, 'remove the column, and use --key and --path');
-    if (at.chain < 0 && mayNameChain(plain(title)))
-      refuse(
-        column,
-        'name it chain if it has the name or id of the chain, and otherwise something less similar',
-      );
-  }
-  return at;
-}
-
-function* cellProblems(cell: (column: Column) => string): Generator<string> {
-  const empty = REQUIRED.filter((column) => cell(column) === '');
+function* cellProblems(cells: Readonly<Record<string, string>>): Generator<string> {
+  const empty = REQUIRED.filter((column) => cells[column] === '');
   if (empty.length > 0) yield `there is nothing in the column ${empty.join(', ')}`;
   // A changed id would pay again, because it is no longer the id of the earlier payment.
-  for (const column of ['id', 'to'] as const)
-    if (isDamaged(cell(column)))
-      yield `the spreadsheet has damaged ${quoted(cell(column), 40)} in the column ${column}: ${DAMAGE_HINT}`;
+  for (const column of ['id', 'to'])
+    if (isDamaged(cells[column]!))
+      yield `the spreadsheet has damaged ${quoted(cells[column]!, 40)} in the column ${column}: ${DAMAGE_HINT}`;
+}
+
+/** Safe pays the coin if a token lacks its address, which would be a large mistake with the same amount. */
+function* typeProblems(tokenType: string, asset: string): Generator<string> {
+  const type = plain(tokenType);
+  const isCoin = asset === '' || COIN_ADDRESS.test(asset);
+  if (!['', 'erc20', 'native'].includes(type))
+    yield `the token type ${quoted(tokenType, 40)} cannot be paid: only erc20 and native can`;
+  else if (type === 'native' && !isCoin && /^0x/i.test(asset))
+    yield 'the token type is native, but the row has the address of a token';
+  else if (type === 'erc20' && isCoin) yield 'the token type is erc20, but the row has no address of a token';
 }
 
 /**
  * Returns a test for an amount whose comma has no quotes around it. `1,250` then is the amount 1, and a
  * number in a cell where none belongs: beyond the header's end, in the note, or in another column of text.
  */
-function splitAmountTest(
-  header: Cells,
-  at: Readonly<Record<Column, number>>,
-  body: readonly { readonly cells: Cells }[],
-): (cells: Cells) => boolean {
+function splitAmountTest(header: Cells, at: Positions, body: readonly SheetRow[]): (cells: Cells) => boolean {
   const next = at.amount + 1;
   const isTail = (text = ''): boolean => /^\d+(\.\d+)?$/.test(text);
   const takesNumbers =

@@ -172,15 +172,19 @@ test('a payroll is uploaded, approved on a phone, listed and exported', { skip: 
   await ann.goTo('Payments');
   await file.waitFor();
   const csv = await exported();
+  assert.equal(csv[0], '\ufeff');
   assert.deepEqual([csv.match(/,paid,/g)!.length, csv.includes(`"'=Contractor, December"`)], [21, true]);
   for (const self of parties)
-    await until(async () => (await run(self, 'payments', '--csv')) === csv, `${self} exports the same`);
+    await until(
+      async () => (await run(self, 'payments', '--csv')) === csv.slice(1),
+      `${self} exports the same`,
+    );
   await page.getByRole('searchbox').fill('müller');
   await tap('Search');
   await file.waitFor({ state: 'detached' });
   await page.getByText('nov-2', { exact: true }).waitFor();
   assert.equal(
-    await exported(),
+    (await exported()).slice(1),
     await run('bob', 'payments', '--csv', '--to', 'Ben Müller', '--since', '1d'),
   );
   await check('search');

@@ -264,7 +264,10 @@ test('the CSV download of a search equals the output of `history --csv`', BROWSE
     page.getByRole('button', { name: 'Download CSV' }).click(),
   ]);
   const csv = readFileSync(await download.path(), 'utf8');
-  assert.equal(csv, (await team.daemons.run('alice', 'history', '--csv', '--person', 'ben')).stdout);
+  assert.equal(
+    csv,
+    `\ufeff${(await team.daemons.run('alice', 'history', '--csv', '--person', 'ben')).stdout}`,
+  );
   assert.ok(csv.includes(`"'=SUM(A1) für Müller`));
   assert.deepEqual(faults, []);
 });

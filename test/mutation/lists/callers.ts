@@ -74,6 +74,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'one of two columns with the same meaning is guessed',
     ...FILE,
+    file: 'service/payment-file/columns',
     edits: [['first >= 0 && second >= 0', 'false']],
     named: 'two columns that may mean the same',
   },
@@ -83,6 +84,13 @@ export const mutants: readonly Mutant[] = [
     file: 'service/payment-file/sheet',
     edits: [['hiding >= 0', 'false']],
     named: 'stray quotes do not hide a row',
+  },
+  {
+    name: 'the name beside an address is not checked',
+    file: 'payments/orders',
+    edits: [['params.payee !== undefined', 'false']],
+    test: 'payments/payee-names',
+    named: 'must fit the address beside them',
   },
   {
     name: 'the listed decimals of a token are believed',

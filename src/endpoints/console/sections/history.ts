@@ -7,7 +7,7 @@ import { CSV_HEAD, csvRows } from '../../../storage/history/csv.js';
 import type { StoredHistoryEntry } from '../../../storage/history/entry.js';
 import { entriesOf, searchSchema } from './history-search.js';
 import { type HistoryDetails, type HistoryRow, historyDetailsOf, rowOf } from './history-story.js';
-import { type ConsoleSection, DECIDERS, Download, EVERYBODY } from './section.js';
+import { type ConsoleSection, csvDownload, DECIDERS, type Download, EVERYBODY } from './section.js';
 
 const PAGE_SIZE = 25;
 const CSV_CHUNK_CHARS = 64 * 1024;
@@ -67,7 +67,7 @@ function csv(call: ConsoleCall): Download {
     }
     yield piece;
   }
-  return new Download('text/csv; charset=utf-8', pieces());
+  return csvDownload(pieces());
 }
 
 export const HISTORY: ConsoleSection = {

@@ -20,7 +20,7 @@ import type { Service } from '../../../service/service.js';
 import { nameOf } from '../../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../../storage/keystore/keystore.js';
 import { addressesIn, BY_NAME } from './keys.js';
-import { type ConsoleSection, Download, EVERYBODY, SENDERS } from './section.js';
+import { type ConsoleSection, csvDownload, type Download, EVERYBODY, SENDERS } from './section.js';
 import { paymentChallenge, perform, review, withLabel } from './sending.js';
 import { preview } from './uploads.js';
 
@@ -236,7 +236,7 @@ function csv({ service, input, user, check }: ConsoleCall): Download {
     check();
     return await service.run('payments', { ...filter, ...page }, user);
   });
-  return new Download('text/csv; charset=utf-8', pieces);
+  return csvDownload(pieces);
 }
 
 /** A failure is cached too, so that open windows add no load to a node that has trouble. */

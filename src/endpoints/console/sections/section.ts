@@ -20,6 +20,19 @@ export class Download {
   ) {}
 }
 
+/** The file begins with a byte order mark, without which Excel reads it in the local code page. */
+export function csvDownload(pieces: AsyncGenerator<string>): Download {
+  // The mark waits for the first piece, so that an early error still gets its own status.
+  async function* marked(): AsyncGenerator<string> {
+    let mark = '\ufeff';
+    for await (const piece of pieces) {
+      yield mark + piece;
+      mark = '';
+    }
+  }
+  return new Download('text/csv; charset=utf-8', marked());
+}
+
 /**
  * Handles a call, and returns an object to send as JSON, or a {@link Download}. If it throws an `MpcError`,
  * the page gets the error's message and hint.
