@@ -3,6 +3,7 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import type { PayeeImport } from '#src/approvals/authoring/payee-import.js';
 import { systemClock } from '#src/core/clock.js';
 import { SECTIONS } from '#src/endpoints/console/sections/all.js';
 import { chartOf } from '#src/endpoints/console/sections/cluster.js';
@@ -56,8 +57,8 @@ async function start(change: (file: PolicyFile) => unknown = () => {}, settings:
       check() {},
     })) as T;
   const propose = async (person: string | undefined, edit: object): Promise<{ id: string }> => {
-    const { hash } = await call<ProposalPreview>('POST /proposals/preview', person, edit);
-    return await call('POST /proposals', person, { ...edit, hash });
+    const { hash, at } = await call<ProposalPreview>('POST /proposals/preview', person, edit);
+    return await call('POST /proposals', person, { ...edit, hash, at });
   };
   const signedSuspension = async (person: Approver, name: string, origin = CONSOLES.alice) => {
     const route = 'POST /people/:name/suspension-challenge';
@@ -130,6 +131,41 @@ test('the console names the author of a proposal, what it would void, and a refu
   assert.deepEqual(rowAt(bob, { code: 'PEER_ABORTED', client: 'shop' }), [undefined, false, false]);
   assert.deepEqual(rowAt(bob, { from: 'charlie' }), [undefined, true, false]);
   assert.deepEqual(rowAt(alice, { reason: `the proposal is ${OUTDATED}` }), ['bea', false, true]);
+});
+
+test('a clerk can propose changes of payees, and nothing else', async () => {
+  const viewerOf = (role: string) => ({ role, passkeys: [new Authenticator().passkey] });
+  const viewers = { kim: viewerOf('clerk'), val: viewerOf('viewer') };
+  const { propose, call } = await start((file) => Object.assign(file, { viewers, holdNewPayees: '24h' }));
+  const content = Buffer.from(`name,address\nInk,${payee(2).address}\n`).toString('base64');
+  const read = (person: string) =>
+    call<PayeeImport>('POST /proposals/payee-file', person, { name: 'a.csv', content });
+  const { edits } = await read('kim');
+  await propose('kim', { edit: 'several', edits: [payee(1), ...edits] });
+  const leaver = { edit: 'remove-person', name: 'cleo' };
+  for (const edit of [leaver, { edit: 'several', edits: [payee(1), leaver] }])
+    await assert.rejects(
+      propose('kim', edit),
+      forbidden(/a clerk cannot propose changes other than of payees/),
+    );
+  await assert.rejects(propose('val', payee(1)), forbidden(/a viewer cannot propose/));
+  await assert.rejects(read('val'), forbidden(/a viewer cannot propose/));
+});
+
+test('an overtaken proposal is made again in the name of its author, unless that person has left', async () => {
+  const { alice, bob, propose } = await start();
+  const waiting = () => alice.daemon.initiator.list().map(({ request }) => request);
+  const first = [await propose('ann', { edit: 'remove-person', name: 'cleo' })];
+  first.push(await propose('cleo', payee(1)), await propose('bea', payee(2)));
+  await until(() => bob.context.policyApprovals.waiting.length === 3, 'the proposals wait at bob');
+  alice.context.statements.decide(first[0]!.id, decisionAt(alice, 'ann', first[0]!.id));
+  bob.context.statements.decide(first[0]!.id, decisionAt(bob, 'bea', first[0]!.id));
+  const isNew = (id: string): boolean => first.every((each) => each.id !== id);
+  await until(() => bob.context.policyApprovals.waiting.some(isNew), 'a new proposal waits at bob');
+  assert.deepEqual(
+    waiting().map(({ facts }) => facts.note),
+    ['Proposed by bea at the console of alice'],
+  );
 });
 
 test('only a signed-in, unsuspended approver can propose, and only where the approval policy is enforced', async () => {

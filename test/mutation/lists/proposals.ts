@@ -15,7 +15,56 @@ const [proposal, proposer, suspension] = [of('proposals'), of('proposer'), of('s
 const WHO = 'only a signed-in, unsuspended approver';
 const FRESH = 'a suspension needs a fresh signature';
 
+const edit = (name: string, file: string, from: string, to: string, named: string): Mutant => ({
+  name,
+  file: `approvals/authoring/${file}`,
+  edits: [[from, to]],
+  test: 'approvals/payee-edits',
+  named,
+});
+
 export const mutants: readonly Mutant[] = [
+  proposer(
+    'a clerk can propose any change',
+    "&& scope === 'payees'",
+    '',
+    'a clerk can propose changes of payees',
+  ),
+  {
+    name: 'the proposal of somebody who has left is made again',
+    file: 'service/approvals/overtaken-edits',
+    edits: [['proposer !== undefined', 'false']],
+    test: 'endpoints/console/sections',
+    named: 'an overtaken proposal is made again',
+  },
+  edit(
+    'a removed person returns with a new passkey',
+    'edits',
+    'isNew === false',
+    'false',
+    'an edit of a person',
+  ),
+  edit(
+    'a short hold is kept',
+    'payee-edits',
+    'Date.parse(wanted) < least',
+    'false',
+    'holdNewPayees is the least',
+  ),
+  edit(
+    'two payees get one address',
+    'payee-edits',
+    'taken !== undefined',
+    'false',
+    'refuses a change of address',
+  ),
+  edit(
+    'an import changes addresses unasked',
+    'payee-import',
+    '(!replace)',
+    '(false)',
+    'an import adds new payees',
+  ),
   proposer(
     'a proposal is accepted although approvers do not decide on policy changes',
     "|| !policyApprovals.decides('approvals')",
