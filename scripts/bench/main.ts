@@ -10,7 +10,7 @@ import { benchHardening } from './hardening.js';
 import { benchHistory } from './history.js';
 import { benchKeys } from './keys.js';
 import { benchLibrary } from './library.js';
-import { benchLedger, benchPayments } from './payments.js';
+import { benchLedger, benchPayees, benchPayments } from './payments.js';
 import { benchPeers } from './peers.js';
 import { benchScaling } from './scaling.js';
 import { benchSchemes } from './schemes.js';
@@ -24,6 +24,7 @@ const TABLES: Benches = {
   service: benchService,
   everyday: benchEveryday,
   payments: benchPayments,
+  payees: benchPayees,
   ledger: benchLedger,
   library: benchLibrary,
   scaling: benchScaling,

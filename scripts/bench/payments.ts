@@ -9,6 +9,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { MAX_POOL_SIZE } from '#src/daemon/presignatures/demand.js';
 import { CONSOLES, PEOPLE } from '#test/support/approvals/approvals.js';
+import { manyPayees, payeeAt } from '#test/support/approvals/many-payees.js';
 import { StandInNode } from '#test/support/network/stand-in-node.js';
 import { Daemons, type HttpsClient } from './daemons.js';
 import { LIMITED, PAYEE, unsignedPayment } from './everyday.js';
@@ -115,6 +116,40 @@ export async function comparePayments(roots: Both<string>): Promise<void> {
       if (turn >= 0) samples.add(`1 ETH, ${atATime} at a time`, cpus);
     }
   samples.print('CPU of a payment, until it is paid: a ratio below 1 is a gain');
+}
+
+/** Starts a cluster whose rule pays a list of `count` payees, each with a hold that has ended. */
+function startWithPayees(count: number, { address }: StandInNode): Promise<Daemons> {
+  const policy = { ...JSON.parse(LIMITED.policy!), lists: { payees: manyPayees(count) } };
+  policy.rules[1].to = '@payees';
+  const presignatures = MAX_POOL_SIZE.ot;
+  return Daemons.start({ ...LIMITED, policy: JSON.stringify(policy), presignatures, nodes: [address] });
+}
+
+/** Compares the CPU time of a payment with 100 listed payees and with 5,000. The two clusters take turns. */
+export async function benchPayees(): Promise<void> {
+  using shortNode = await StandInNode.start();
+  using longNode = await StandInNode.start();
+  await using short = await startWithPayees(100, shortNode);
+  await using long = await startWithPayees(5_000, longNode);
+  const measurerOf = async (daemons: Daemons, node: StandInNode, count: number) => {
+    await daemons.keygen(WALLET.curve, ['ethereum']);
+    const { key } = await daemons.clientOverHttps();
+    // Each cluster pays 100 payees from all over its list, so that only the length of the list differs.
+    const names = Array.from({ length: 100 }, (_, at) => payeeAt((at * count) / 100).name);
+    let sent = 0;
+    const send = () => key.pay({ id: randomUUID(), amount: '0.1', asset: 'ETH', to: names[sent++ % 100]! });
+    return async (atATime: number): Promise<number> =>
+      (await costOf(daemons, node, { name: 'by name', send }, atATime)).cpu;
+  };
+  const both = [await measurerOf(short, shortNode, 100), await measurerOf(long, longNode, 5_000)] as const;
+  const samples = new Samples();
+  for (const atATime of [loadAt(), 1])
+    for (let turn = atATime === 1 ? -1 : -WARM_UP_TURNS; turn < TURNS; turn += 1) {
+      const cpus = await inTurns(turn, (which) => both[which](atATime));
+      if (turn >= 0) samples.add(`0.1 ETH, ${atATime} at a time`, cpus);
+    }
+  samples.print('CPU of a payment by name, until it is paid', duration, ['100 payees', '5,000 payees']);
 }
 
 /** Measures the time from the last approval of a payment until the node has its transaction. */

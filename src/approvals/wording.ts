@@ -1,4 +1,6 @@
 /** Formatting helpers for the sentences that describe an approval policy. */
+
+import { getOrInsert } from '../core/collections.js';
 import { asciiJson, isPrintable, quotedText, visible } from '../core/untrusted.js';
 
 /**
@@ -9,8 +11,15 @@ export const word = (text: string): string => (/^[\w.:/*+=$-]+$/.test(text) ? te
 
 export const inQuotes = (value: unknown): string => visible(asciiJson(value));
 
-export const titled = (name: string): string =>
-  isPrintable(name) ? inQuotes(name) : quotedText(name, Number.POSITIVE_INFINITY);
+/** Names in other scripts are slow to escape, and a change can mention thousands of them several times. */
+const titles = new Map<string, string>();
+const MAX_TITLES = 20_000;
+
+export function titled(name: string): string {
+  if (isPrintable(name)) return inQuotes(name);
+  if (titles.size >= MAX_TITLES) titles.clear();
+  return getOrInsert(titles, name, () => quotedText(name, Number.POSITIVE_INFINITY));
+}
 
 /** Joins strings as in `ann, bea and cleo`. */
 export const joined = (texts: readonly string[], last: 'and' | 'or' = 'and'): string =>

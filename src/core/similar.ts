@@ -1,26 +1,22 @@
 /** Suggests the name that a user probably meant when they mistyped it. */
 import { skeleton } from './display-name.js';
+import { memoized } from './memoized.js';
 
 /** Longer words get no suggestion, so that a comparison is always quick. */
 const MAX_LENGTH = 80;
 const MAX_SUGGESTIONS = 3;
 
 /**
- * Returns the edit distance: the number of letters that must be inserted, deleted, changed or swapped to turn
- * `a` into `b`.
+ * Whether at most `typos` letters must be inserted, deleted, changed or swapped to turn `a` from the index
+ * `i` into `b` from the index `j`. It gives up early, because a name is compared with thousands of payees.
  */
-function distance(a: string, b: string): number {
-  const rows = [Array.from({ length: b.length + 1 }, (_, at) => at)];
-  for (let i = 1; i <= a.length; i++) {
-    const [row, above] = [[i], rows[i - 1]!];
-    for (let j = 1; j <= b.length; j++) {
-      const isSwap = i > 1 && j > 1 && a[i - 1] === b[j - 2] && a[i - 2] === b[j - 1];
-      const changed = isSwap ? rows[i - 2]![j - 2]! + 1 : above[j - 1]! + Number(a[i - 1] !== b[j - 1]);
-      row.push(Math.min(changed, above[j]! + 1, row[j - 1]! + 1));
-    }
-    rows.push(row);
-  }
-  return rows[a.length]![b.length]!;
+function isWithin(typos: number, a: string, b: string, i = 0, j = 0): boolean {
+  if (Math.abs(a.length - i - (b.length - j)) > typos) return false;
+  while (i < a.length && a[i] === b[j]) [i, j] = [i + 1, j + 1];
+  if (i >= a.length || j >= b.length) return true;
+  if (typos === 0) return false;
+  const after = (inA: number, inB: number): boolean => isWithin(typos - 1, a, b, i + inA, j + inB);
+  return after(1, 1) || after(1, 0) || after(0, 1) || (a[i] === b[j + 1] && a[i + 1] === b[j] && after(2, 2));
 }
 
 /**
@@ -30,12 +26,12 @@ function distance(a: string, b: string): number {
 export function similarNames(typed: string, names: readonly string[]): string[] {
   const word = typed.toLowerCase();
   if (word.length > MAX_LENGTH || names.includes(typed)) return [];
-  const distances = names.map((name) => distance(word, name.toLowerCase()));
-  // The smallest distance, but at most the number of typos that are tolerated: 0, 1 or 2, depending on the
-  // word's length.
-  const least = distances.reduce((a, b) => Math.min(a, b), word.length < 3 ? 0 : word.length < 6 ? 1 : 2);
-  const near = names.filter((_, at) => distances[at] === least);
-  const prefixMatches = names.filter((name) => word.length > 1 && name.toLowerCase().startsWith(word));
+  const tolerated = word.length < 3 ? 0 : word.length < 6 ? 1 : 2;
+  const lowered = names.map((name) => name.toLowerCase());
+  let near: string[] = [];
+  for (let typos = 0; typos <= tolerated && near.length === 0; typos += 1)
+    near = names.filter((_, at) => isWithin(typos, word, lowered[at]!));
+  const prefixMatches = names.filter((_, at) => word.length > 1 && lowered[at]!.startsWith(word));
   return [...new Set(near.length > 0 ? near : prefixMatches)].slice(0, MAX_SUGGESTIONS);
 }
 
@@ -67,14 +63,20 @@ const wordsIn = (name: string): string[] =>
       .match(/[\p{L}\p{N}]+/gu) ?? []
   ).filter((word) => !LEGAL_FORM.test(word));
 
+/** The result is cached, because each row of a file may be compared with the same names. */
+const wordsOfAll = memoized((names: readonly string[]) => {
+  const words = names.map(wordsIn);
+  return { words, wholes: words.map((each) => each.join(' ')) };
+});
+
 /**
  * Like {@link similarNames}, for the names of people and companies. Accents, punctuation and legal forms do
  * not count. If no name is similar as a whole, returns the few that share the most words with `typed`.
  */
 export function nearestNames(typed: string, names: readonly string[]): string[] {
   const wanted = wordsIn(typed);
-  const words = names.map(wordsIn);
-  const [whole, wholes] = [wanted.join(' '), words.map((each) => each.join(' '))];
+  const whole = wanted.join(' ');
+  const { words, wholes } = wordsOfAll(names);
   const similar = wholes.includes(whole) ? [whole] : similarNames(whole, wholes);
   if (similar.length > 0)
     return names.filter((_, at) => similar.includes(wholes[at]!)).slice(0, MAX_SUGGESTIONS);

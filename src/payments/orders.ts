@@ -1,6 +1,7 @@
 /** Turns what a caller has written into an order: an asset on a chain, an address, and an exact amount. */
 
 import type { OrderParams } from '../api/payment-schemas.js';
+import type { ApprovalPolicy } from '../approvals/policy.js';
 import { decimal } from '../content/amount.js';
 import type { Catalog } from '../content/catalog.js';
 import {
@@ -12,7 +13,9 @@ import {
 } from '../content/ethereum/assets.js';
 import { addTokenHint } from '../content/names.js';
 import { loadEthSigner } from '../content/packages.js';
+import { groupBy } from '../core/collections.js';
 import { MpcError } from '../core/errors.js';
+import { memoized } from '../core/memoized.js';
 import { didYouMean, looseName, nearestNames } from '../core/similar.js';
 import { legible, quoted, quotedText } from '../core/untrusted.js';
 import type { Order } from '../daemon/claims/claim.js';
@@ -79,13 +82,25 @@ function assetOf(parts: PaymentParts, { asset, chain }: OrderParams): Asset {
   );
 }
 
-/** Returns the address and name of each Ethereum payee that the approval policy names. */
-function payeesOf({ service }: PaymentParts): (readonly [address: string, name: string])[] {
-  const names = service.context.policyApprovals.file.policy?.names ?? [];
-  return [...names].flatMap(([address, { name }]) =>
-    address.startsWith('0x') && name !== undefined ? [[address, name] as const] : [],
+type Payee = readonly [address: string, name: string];
+
+/** Indexes the Ethereum payees that an approval policy names, so that no payment looks at all of them. */
+const payeesIn = memoized((listed: ApprovalPolicy['names']) => {
+  const all = [...listed].flatMap(([address, { name }]): Payee[] =>
+    address.startsWith('0x') && name !== undefined ? [[address, name]] : [],
   );
-}
+  const alike = groupBy(all, ([, name]) => looseName(name));
+  return {
+    names: all.map(([, name]) => name),
+    nameAt: (address: string): string | undefined => listed.get(address)?.name,
+    named: (name: string): Payee[] => matching(alike.get(looseName(name)) ?? [], name, ([, each]) => each),
+  };
+});
+
+const NO_NAMES: ApprovalPolicy['names'] = new Map();
+
+const payeesOf = ({ service }: PaymentParts): ReturnType<typeof payeesIn> =>
+  payeesIn(service.context.policyApprovals.file.policy?.names ?? NO_NAMES);
 
 async function recipientOf(
   parts: PaymentParts,
@@ -103,9 +118,9 @@ async function recipientOf(
         `the checksum of ${to} is wrong, so the address may have a typing error`,
         'copy the address again',
       );
-    return { to: address, payee: payees.find(([each]) => each === address)?.[1] };
+    return { to: address, payee: payees.nameAt(address) };
   }
-  const [first, second] = matching(payees, to, ([, name]) => name);
+  const [first, second] = payees.named(to);
   if (second !== undefined)
     throw usage(`several listed addresses have the name ${quotedText(to, 60)}`, 'give the address');
   if (first !== undefined) return { to: first[0], payee: first[1] };
@@ -117,13 +132,7 @@ async function recipientOf(
 
 /** A client must not learn the names of payees by guessing. */
 const nearestPayee = (typed: string, payees: ReturnType<typeof payeesOf>, client: Payer['client']): string =>
-  client === undefined
-    ? didYouMean(
-        typed,
-        payees.map(([, name]) => name),
-        nearestNames,
-      )
-    : '';
+  client === undefined ? didYouMean(typed, payees.names, nearestNames) : '';
 
 /** Throws `USAGE` unless the policy lists the recipient under `name`, or names no payee at all. */
 function checkPayee(
@@ -134,8 +143,8 @@ function checkPayee(
 ): void {
   if (payee === name) return;
   const payees = payeesOf(parts);
-  const named = matching(payees, name, ([, each]) => each);
-  if (payees.length === 0 || named.some(([address]) => address === to)) return;
+  const named = payees.named(name);
+  if (payees.names.length === 0 || named.some(([address]) => address === to)) return;
   const shown = quotedText(name, 60);
   if (named.length > 0)
     throw usage(

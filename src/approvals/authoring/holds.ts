@@ -234,8 +234,8 @@ export function* warningsOfHolds(policy: ApprovalPolicy, now: Date): Generator<s
     const other = [...entriesOf(policy).get(address)!.values()].find(
       ({ list, until }) => until < entry.until && used.has(`@${list}`),
     );
-    const hold = holdText(address, entry, policy);
-    if (rule !== undefined) yield `${hold}, but ${titled(rule)} names the address itself`;
-    else if (other !== undefined) yield `${hold}, but the list ${other.list} allows it sooner`;
+    const hold = (): string => holdText(address, entry, policy);
+    if (rule !== undefined) yield `${hold()}, but ${titled(rule)} names the address itself`;
+    else if (other !== undefined) yield `${hold()}, but the list ${other.list} allows it sooner`;
   }
 }

@@ -4,7 +4,7 @@ import { memoized } from '../../core/memoized.js';
 import { seenAs } from '../lists.js';
 import type { TotalKind } from '../parts.js';
 import type { ApprovalPolicy, Budget } from '../policy.js';
-import { isSubset } from '../rules/comparisons.js';
+import { distinct, isSubset } from '../rules/comparisons.js';
 import type { Period } from '../spending/limits.js';
 import {
   accountOf,
@@ -147,10 +147,12 @@ export function* loosenedBudgetWarnings(before: ApprovalPolicy, after: ApprovalP
 export function* payeeWarnings(before: ApprovalPolicy, after: ApprovalPolicy): Generator<string> {
   const alike = new Map(Array.from(before.lists.payees ?? [], ([name, all]) => [seenAs(name), all]));
   const named = new Set(after.rules.flatMap(({ to = [] }) => to));
+  // Thousands of names can look like one that has thousands of addresses.
+  const goneOf = memoized((old: ReadonlySet<string>) => [...old].filter((each) => !after.names.has(each)));
   for (const [name, addresses] of after.lists.payees ?? []) {
-    const old = new Set(before.lists.payees?.get(name) ?? alike.get(seenAs(name)) ?? addresses);
+    const old = distinct(before.lists.payees?.get(name) ?? alike.get(seenAs(name)) ?? addresses);
     const added = [...new Set(addresses)].filter((address) => !old.has(address));
-    const gone = [...old].filter((address) => !after.names.has(address));
+    const gone = goneOf(old);
     const instead = gone.length === 0 ? '' : `, in place of ${joinedAbridged(gone)}`;
     if (added.length > 0)
       yield `the payee ${titled(name)} gets another address, ${joinedAbridged(added)}${instead}${named.has(name) ? ', and the rules that name the payee then pay it' : ''}: confirm it with the payee, by a channel that you already trust`;

@@ -16,6 +16,7 @@ import { encodeControl, encodeRequest } from '#src/daemon/control-messages.js';
 import { describeRequest } from '#src/daemon/validate-request.js';
 import type { OperationOutcome } from '#src/party/operation.js';
 import { approvals } from '#src/party/operations/approvals.js';
+import { keygen } from '#src/party/operations/keygen.js';
 import { type OperationRequest, requestSchema } from '#src/party/operations/table.js';
 import { Authenticator, policyFile } from '../../support/approvals/approvals.js';
 import {
@@ -406,4 +407,20 @@ test('drops changes without a valid proof, and logs a warning', async () => {
   await bob.daemon.receive('alice', 'policy-change', rubbish);
   assert.equal(warnings.length, 1);
   assert.deepEqual([policyOf(bob).text, bob.faults], [FIRST, []]);
+});
+
+test('large proposals leave room at a peer for other requests that wait for approvers', async () => {
+  const { daemons } = await shared.make();
+  await daemons.startAll({
+    policy: policyWith(CHANGES, { name: 'keys', operation: 'keygen', approvals: 2 }),
+  });
+  const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
+  const text = nextAt(alice).padEnd(1_900_000);
+  for (let n = 0; n < 8; n += 1) propose(alice, text).catch(() => {});
+  await until(() => alice.daemon.initiator.list().length === 8, 'the proposals');
+  alice.daemon.ask(keygen.requestOf({ curve: 'P-256' }, alice.context), nobody()).catch(() => {});
+  const operations = (): string[] =>
+    bob.daemon.participant.list().map(({ request }) => request.operation.name);
+  await until(() => operations().includes('keygen'), 'the other request');
+  assert.deepEqual(operations(), [...Array(4).fill('approvals'), 'keygen']);
 });
