@@ -32,6 +32,8 @@ export const DRY_RUN_COMMANDS = {
           text: z.string(),
           from: z.string().optional(),
           client: approverField.optional(),
+          /** The approver or clerk who would send the payment at a console. */
+          sender: z.string().max(100).optional(),
           payment: triedPayment.optional(),
         })
         .optional(),

@@ -167,7 +167,13 @@ export const PAYMENT_COMMANDS = {
       isRepeatable: true,
     },
     waitsFor: 'nothing',
-    params: orders,
+    params: orders.extend({
+      sender: z
+        .string()
+        .max(100)
+        .optional()
+        .describe('only for the operator: the approver or clerk who would send them at a console'),
+    }),
     result: z.strictObject({
       event: z.literal('pay-dry-run'),
       party,

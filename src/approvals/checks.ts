@@ -326,6 +326,16 @@ function* fieldCombinationProblems(rule: Rule, field: string): Generator<ConfigP
       what: `${field} names ${of === undefined ? 'consoles' : 'approvers'}, and approvals is 0`,
       hint: 'say how many must approve, or remove what nobody needs',
     };
+  if (rule.excludeSender && operation !== 'sign')
+    yield {
+      what: `${field}.excludeSender is for payments, and ${operation} has no sender`,
+      hint: 'remove the field; to exclude an approver who operates a party, use asks',
+    };
+  if (rule.excludeSender && approvals === 0)
+    yield {
+      what: `${field} has excludeSender, and approvals is 0`,
+      hint: 'say how many others must approve, or remove the field',
+    };
   if (including.length > approvals)
     yield {
       what: `${field}.including has more entries than approvals, which is ${approvals}`,
@@ -464,7 +474,15 @@ function* referenceProblems(rule: Rule, field: string, policy: ApprovalPolicy): 
  */
 const RENAMING_OPERATIONS = OPERATION_NAMES.filter((name) => OPERATION_ROWS[name].keyName === 'set');
 
-function* testProblems({ people, consoles, tests }: ApprovalPolicy): Generator<ConfigProblem> {
+function* testProblems({ people, viewers, consoles, tests }: ApprovalPolicy): Generator<ConfigProblem> {
+  for (const [index, { request }] of tests.entries()) {
+    const field = `tests[${index}].request.sender`;
+    const unknown = request.sender?.find((name) => !people.has(name) && !viewers.has(name));
+    if (unknown !== undefined)
+      yield { what: `${field} ${show(unknown)} is not in people or viewers`, hint: 'correct the name' };
+    if (request.sender !== undefined && request.operation !== 'sign')
+      yield { what: `${field} is for payments`, hint: 'use the field only in tests of sign' };
+  }
   for (const [index, { request, at }] of tests.entries())
     if (typeof request.minutes === 'number' && at === undefined)
       yield {

@@ -84,7 +84,15 @@ const { hours, ...requesterShape } = ruleShapeOf(REQUEST_CONDITIONS);
  * The fields of a rule that are not conditions. Do not add a new condition here: it needs a row in
  * conditions.ts, or it would never be evaluated.
  */
-type NonConditionField = 'name' | 'totals' | 'operation' | 'approvals' | 'of' | 'including' | 'consoles';
+type NonConditionField =
+  | 'name'
+  | 'totals'
+  | 'operation'
+  | 'approvals'
+  | 'of'
+  | 'including'
+  | 'excludeSender'
+  | 'consoles';
 
 const totals = title
   .optional()
@@ -104,6 +112,10 @@ export const ruleSchema = z.strictObject({
     .describe(
       'approvers and `@groups` who [must be among the approvals](#required-approvers): a different approver for each entry',
     ),
+  excludeSender: z
+    .boolean()
+    .optional()
+    .describe("`true`: the approval of [a payment's sender](#senders) does not count"),
   consoles: count(1)
     .optional()
     .describe(
@@ -142,6 +154,8 @@ export const testRequestSchema = z.strictObject({
   operation: z.enum(RULE_OPERATIONS),
   from: partyName,
   client: approverName.optional(),
+  /** The approvers or clerks who have sent the payment. */
+  sender: oneOf(approverName).optional(),
   key: keyName.optional(),
   /** The new name that the request gives the key. */
   name: textField(
@@ -168,7 +182,7 @@ export const testRequestSchema = z.strictObject({
 export const testSchema = z.strictObject({
   name: title.describe('test name, shown in errors'),
   request: testRequestSchema.describe(
-    'the sample request: `operation`, `from` and other fields named as in rules, plus `grave` (risk flags) and `signer` (the key’s address)',
+    'the sample request: `operation`, `from` and other fields named as in rules, plus `sender` (who sent the payment), `grave` (risk flags) and `signer` (the key’s address)',
   ),
   approvals: z
     .record(approverName, oneOf(partyName))

@@ -2,9 +2,11 @@
  * Computes the id of a request, decodes its messages, and checks whether this party can take part in it.
  * Every participant does this for itself.
  */
+import { sendersOf } from '../approvals/rules/senders.js';
 import { totalOf } from '../content/total.js';
 import { toHex } from '../core/bytes.js';
 import type { PartyName } from '../core/errors.js';
+import { memoized } from '../core/memoized.js';
 import { formatPolicy } from '../crypto/access/policy.js';
 import { checkNotOnHold, recoveryStateOf } from '../party/backups/losses.js';
 import type { PartyEvent } from '../party/events.js';
@@ -99,14 +101,21 @@ export const inBatchOperation = <R extends ReceivedRequest>(
 export const paymentRequestOf = (content: OperationRequest): PaymentRequestField | undefined =>
   content.operation === 'sign' ? content.paymentRequest : undefined;
 
+export const sendersIn = memoized((content: OperationRequest): readonly string[] | undefined =>
+  content.operation === 'sign' && content.items.some(({ payment }) => payment?.by ?? payment?.alsoBy)
+    ? sendersOf(...content.items.map(({ payment }) => payment))
+    : undefined,
+);
+
 /** Returns the payments of a signing request as the audit log records them, or undefined if it has none. */
 export function paymentTagsOf(content: OperationRequest): RecordedPaymentTag[] | undefined {
   if (content.operation !== 'sign' || content.items[0]?.payment === undefined) return undefined;
   return content.items
     .flatMap(({ payment }) => payment ?? [])
-    .map(({ id, by, note, replaces, request, terms, isAutomatic }) => ({
+    .map(({ id, by, alsoBy, note, replaces, request, terms, isAutomatic }) => ({
       id,
       by,
+      alsoBy,
       noteHash: note ? hashOfContent(note) : undefined,
       replaces: replaces && hashOfContent(replaces),
       request,
@@ -351,6 +360,7 @@ export function approvalRequest(request: ValidRequest): ApprovalRequest {
     receivers,
     messages,
     paymentRequest: paymentRequestOf(content),
+    senders: sendersIn(content),
   };
 }
 

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { cancellationOf, isSameContent, type TransactionContent } from '../content/ethereum/transfer.js';
 import { PAYMENT_CAUSES } from '../core/payment.js';
-import { type PaymentTerms, paymentTermsField } from '../storage/audit/fields.js';
+import { otherSendersField, type PaymentTerms, paymentTermsField } from '../storage/audit/fields.js';
 import { hashOfContent } from '../storage/audit/request-id.js';
 
 /** An id is compared exactly, so it must not contain anything that is invisible or has two spellings. */
@@ -15,7 +15,7 @@ export const paymentIdField = z
 
 export const causeField = z.enum(PAYMENT_CAUSES);
 
-/** Marks a message as the transaction of a payment. `id`, `by` and `note` are the initiator's word. */
+/** Marks a message as the transaction of a payment. Its id, senders and note are the initiator's word. */
 export const paymentTagSchema = z.strictObject({
   id: paymentIdField,
   /** The person who has asked for the transaction on a console. */
@@ -23,6 +23,8 @@ export const paymentTagSchema = z.strictObject({
     .string()
     .regex(/^[ -~]{1,64}$/, 'is not a name')
     .exactOptional(),
+  /** Its other senders, such as the first (approvals/rules/senders.ts). */
+  alsoBy: otherSendersField.exactOptional(),
   /** The payment's own note, if the request has several payments. */
   note: z.string().max(500).exactOptional(),
   /** For a speed-up or a cancellation: the signed transaction that this one replaces. */

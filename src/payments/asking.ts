@@ -195,7 +195,9 @@ export class Asking {
         this.#jobs.change(job, { gas: String(gas) });
       }
       const gas = BigInt(job.stored.gas ?? UNKNOWN_GAS);
-      rows.push({ job, order, maxFee, tip, usual, gas, earlierCeiling });
+      // A row that a peer leads adds to the sum, but will be in no request of this party.
+      const sentBy = state.is === 'watching' ? {} : tagOf(job);
+      rows.push({ job, order, maxFee, tip, usual, gas, earlierCeiling, sentBy });
     }
     return rows;
   }

@@ -15,6 +15,7 @@ import {
   type PlanTerms,
   planPieces,
   type Row,
+  sendersOfRows,
 } from './plan.js';
 import { hasPeerIn } from './signers.js';
 
@@ -65,6 +66,13 @@ function withRows<R extends Row>(piece: Piece<R>, isKept: (row: R) => boolean): 
   return ceilings.size === 0 ? [] : [{ ...piece, rows: [...ceilings.keys()], ceilings }];
 }
 
+/** Whether the rule of `other` would exclude more approvers in one request with `piece`. */
+function addsSenders(piece: Piece<Row>, other: Piece<Row>): boolean {
+  if (!other.rule?.excludeSender) return false;
+  const known = sendersOfRows(other.rows);
+  return sendersOfRows(piece.rows).some((name) => !known.includes(name));
+}
+
 /**
  * Puts pieces into as few requests as possible. A request has at most one piece of each asset. If a quorum
  * `signsUnasked`, the pieces that need nobody are `free`, and get no request.
@@ -82,6 +90,8 @@ export function requestsFor<R extends Row>(
     const fits = (other: Piece<R>): boolean =>
       !isDenied(other) &&
       needsApprovers(other) === needsApprovers(piece) &&
+      !addsSenders(piece, other) &&
+      !addsSenders(other, piece) &&
       assetKeyOf(other.rows[0]!) !== assetKeyOf(row) &&
       !((piece.isPart || other.isPart) && other.rows[0]!.order.asset === row.order.asset);
     const request = isDenied(piece) ? undefined : requests.find((others) => others.every(fits));

@@ -15,7 +15,7 @@ import type { JournalTable } from '../storage/journal/journal.js';
 import { withAsked } from './asked.js';
 import type { Funds } from './funds.js';
 import { type PaymentParts, TICK_MILLIS } from './parts.js';
-import { type Draft, withdraw } from './requests.js';
+import { type Draft, sentBy, withdraw } from './requests.js';
 import {
   type Change,
   grantOf,
@@ -258,8 +258,8 @@ export class Jobs {
   }
 
   /**
-   * Takes `asked` and `sum` from the job's claim, and returns whether that has changed anything. A job that
-   * was planned without people must then be planned again.
+   * Takes `asked`, `sum` and the senders from the job's claim, and returns whether that has changed anything.
+   * A job that was planned without people must be planned again if approval was asked for elsewhere.
    */
   learn(job: Job): boolean {
     const claim = this.#parts.claims.store.get(job.name);
@@ -268,7 +268,8 @@ export class Jobs {
       withDecisionsOf(job.order, claim && withAsked(this.#parts, claim.order)),
     ];
     if (order === before || claim!.isChosen) return false;
-    if (!before.asked) this.move(job, { is: 'void' }, 'another party has asked people about it');
+    const isDecided = order.asked !== before.asked || order.sum !== before.sum;
+    if (!before.asked && isDecided) this.move(job, { is: 'void' }, 'another party has asked people about it');
     this.change(job, { order });
     this.wake(job);
     return true;
@@ -373,5 +374,5 @@ export function pause(job: Job, obstacle: Explanation | undefined, until: number
 }
 
 export function tagOf({ stored, order }: Job, request?: string): Draft['tag'] {
-  return { by: stored.by ?? order.by, request };
+  return { ...sentBy(order, stored.by ?? order.by), request };
 }

@@ -5,7 +5,14 @@
 
 import { bytesToBigint } from '../core/bytes.js';
 import type { PartyName } from '../core/errors.js';
-import { type Binding, type Claim, compareBallots, isSameOrder, type Order } from '../daemon/claims/claim.js';
+import {
+  type Binding,
+  type Claim,
+  compareBallots,
+  isSameOrder,
+  type Order,
+  withDecisionsOf,
+} from '../daemon/claims/claim.js';
 import { bindsOrder } from '../daemon/claims/votes.js';
 import { type Job, type Jobs, pause } from './jobs.js';
 import { otherOrderError } from './orders.js';
@@ -163,7 +170,11 @@ export class Leading {
   /** Tries to have these bindings chosen. */
   async decide(wishes: ReadonlyMap<Job, Binding>): Promise<void> {
     const { claims } = this.#parts;
-    const missing = await claims.decide(Array.from(wishes, ([{ order }, binding]) => ({ order, binding })));
+    // Whoever has had the transaction signed is also a sender of its replacements.
+    const orderOf = ({ order, stored: { by } }: Job): Order => withDecisionsOf(order, { ...order, by });
+    const missing = await claims.decide(
+      Array.from(wishes, ([job, binding]) => ({ order: orderOf(job), binding })),
+    );
     for (const job of wishes.keys()) if (!claims.store.get(job.name)?.isChosen) this.retry(job, missing);
   }
 

@@ -1,6 +1,6 @@
 /** Finds the account that a caller means, within the permissions of a client. */
 
-import { mayChangePayment } from '../approvals/people/users.js';
+import { checkSender, mayChangePayment } from '../approvals/people/users.js';
 import { MpcError } from '../core/errors.js';
 import type { Payment } from '../core/payment.js';
 import { parsePath } from '../crypto/curve/derivation.js';
@@ -32,12 +32,19 @@ export class Payer {
   readonly by: string | undefined;
   readonly #service: Service;
 
-  constructor(service: Service, { client: name, by }: User) {
+  constructor(service: Service, { client: name, by }: Pick<User, 'client' | 'by'>) {
     this.#service = service;
     this.by = by;
     this.client = service.clients.all.find((each) => each.name === name);
     if (name !== undefined && this.client === undefined)
       throw new MpcError('FORBIDDEN', 'the client was removed');
+  }
+
+  /** Returns the person in whose place the operator makes a dry run. A client must not learn who can send. */
+  asSender(by: string): Payer {
+    if (this.client !== undefined) throw forbidden(this.client, 'name a sender');
+    checkSender(this.#service.context.policyApprovals.file.policy, by);
+    return new Payer(this.#service, { by });
   }
 
   /** The access key id of the client, or '' for the operator and the console. */

@@ -173,7 +173,8 @@ export class Payments {
         ]),
       };
     },
-    'pay-dry-run': async (params, payer, user) => {
+    'pay-dry-run': async ({ sender, ...params }, caller, user) => {
+      const payer = sender === undefined ? caller : caller.asSender(sender);
       const submission = await this.#submissionOf(params, payer);
       await submission.check(() => {}, true);
       const known = await this.#lookup.describeAll(submission.known.map(nameOf), user.signal);

@@ -10,6 +10,7 @@
 import type { ApprovalPolicy, Rule } from '../approvals/policy.js';
 import { withoutLimits } from '../approvals/rules/payment-rules.js';
 import { expectedRuleOf } from '../approvals/rules/rules.js';
+import { type SentBy, sendersOf } from '../approvals/rules/senders.js';
 import type { SpendCount } from '../approvals/spending/spend-entries.js';
 import { decimal, larger, unitsOf } from '../content/amount.js';
 import { COIN_DECIMALS } from '../content/ethereum/assets.js';
@@ -55,6 +56,8 @@ export interface Row extends FeeWishes {
   readonly usual: Fees;
   /** Set if the payment is planned again. */
   readonly earlierCeiling?: string | undefined;
+  /** The senders that its request will name, if those are not the order's. */
+  readonly sentBy?: SentBy | undefined;
 }
 
 export interface Piece<R extends Row> {
@@ -91,6 +94,9 @@ export interface PlanTerms {
 }
 
 export const assetKeyOf = ({ order }: { readonly order: Order }): string => `${order.chain} ${order.token}`;
+
+export const sendersOfRows = (rows: readonly Row[]): string[] =>
+  sendersOf(...rows.map(({ sentBy, order }) => sentBy ?? order));
 
 export const isDenied = ({ verdict }: Piece<Row>): boolean => verdict?.is === 'deny';
 
@@ -327,7 +333,7 @@ async function judgeFor<R extends Row>(
   return (some, ahead, policy = parts.service.context.policyApprovals.file.policy) =>
     verdictOn(
       parts,
-      { ...whole, messages: some.map((row) => messages.get(row)!) },
+      { ...whole, messages: some.map((row) => messages.get(row)!), senders: sendersOfRows(some) },
       ahead,
       policy && eligibleFor(some, policy, isForApprovers),
     );

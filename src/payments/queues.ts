@@ -58,6 +58,8 @@ export class Queues {
       jobs.get(nameOf(order)) ??
       jobs.add({ order, owner, by, since, call, gas: gas?.toString(), maxFee, tip });
     if (job.stored.isForPeer) jobs.change(job, { owner, isForPeer: undefined });
+    // If this party takes the payment over, it does so for this caller.
+    if (by !== undefined && job.state.is === 'watching') jobs.change(job, { by });
 
     // A caller that repeats a payment does not wait for an absent peer to come back.
     [job.pausedUntil, job.followedAt, job.quote] = [0, undefined, quote];

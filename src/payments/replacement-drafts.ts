@@ -13,7 +13,7 @@ import type { ChainNode } from '../service/ethereum/chain-node.js';
 import { estimateGas, feesAt, feesLike, ifFailing, priceOf, weiOf, within } from './fees.js';
 import { type CostedOrder, type Funds, lackOf } from './funds.js';
 import type { PaymentParts } from './parts.js';
-import type { Draft } from './requests.js';
+import { type Draft, sentBy } from './requests.js';
 
 export const kindField = z.enum(['speed-up', 'cancel']);
 export type ReplacementKind = z.output<typeof kindField>;
@@ -135,7 +135,7 @@ export async function draftOf(
   const tag = {
     request: originOf(binding),
     replaces: fromHex(binding.transaction.slice(2))!,
-    by,
+    ...sentBy(order, by),
   };
   return {
     order,

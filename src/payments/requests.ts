@@ -3,6 +3,7 @@
 import type { OperationResult } from '../api/operation-result.js';
 import type { ApprovalPolicy } from '../approvals/policy.js';
 import { expectedCounts } from '../approvals/rules/rules.js';
+import { sendersOf } from '../approvals/rules/senders.js';
 import type { SpendCount } from '../approvals/spending/spend-entries.js';
 import { sumOf } from '../content/amount.js';
 import { capOf, contentOf, type TransactionContent } from '../content/ethereum/transfer.js';
@@ -18,7 +19,7 @@ import { withHint } from '../core/with-hint.js';
 import { signatureOf } from '../crypto/signatures/described.js';
 import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
 import type { Verdict } from '../daemon/approvals/verdict.js';
-import type { Order } from '../daemon/claims/claim.js';
+import { type Order, othersThan } from '../daemon/claims/claim.js';
 import { errorOf } from '../daemon/requests/durable/store.js';
 import { byCaller } from '../daemon/requests/states.js';
 import type { ValidRequest } from '../daemon/validate-request.js';
@@ -39,8 +40,16 @@ export interface Draft {
   readonly nonce: number;
   readonly gas: bigint;
   readonly fees: Fees;
-  readonly tag: { readonly [K in 'by' | 'request' | 'replaces' | 'isAutomatic']?: PaymentTag[K] | undefined };
+  readonly tag: {
+    readonly [K in 'by' | 'alsoBy' | 'request' | 'replaces' | 'isAutomatic']?: PaymentTag[K] | undefined;
+  };
 }
+
+/** Returns the fields of a tag that name the order's senders, and the person `by` who asks for it now. */
+export const sentBy = (order: Order, by: string | undefined): Pick<Draft['tag'], 'by' | 'alsoBy'> => ({
+  by,
+  alsoBy: othersThan(by, sendersOf(order)),
+});
 
 export interface RequestFields {
   readonly client: string | undefined;

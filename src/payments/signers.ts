@@ -1,15 +1,18 @@
 /** Chooses the signers of payments, by what the peers have said about themselves when they connected. */
 
+import { excludedSenders } from '../approvals/rules/senders.js';
 import { fromHex } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import type { Explanation } from '../core/payment.js';
 import { isSatisfied, reduceQuorum } from '../crypto/access/policy.js';
 import type { Greeting } from '../daemon/approvals/exchange.js';
 import { MAX_APPROVERS } from '../daemon/claims/claim.js';
+import { approvalRequest } from '../daemon/validate-request.js';
 import { frozenLast } from '../party/freezes/check.js';
 import { freezesOf } from '../party/freezes/freezes.js';
 import { chooseQuorum } from '../party/quorum.js';
 import { newestOf } from '../party/sharings.js';
+import { findRequest } from '../service/open-requests.js';
 import type { PaymentParts } from './parts.js';
 import type { Grant } from './state.js';
 
@@ -156,14 +159,31 @@ export const tooFewSigners = (): MpcError =>
   });
 
 /** Returns the people who have approved a payment request, or undefined if no person has had to. */
-export function approversOf(parts: PaymentParts, { request, signers }: Asked): string[] | undefined {
+export function approversOf(
+  parts: PaymentParts,
+  { request, signers }: Asked,
+  excluded: readonly string[] = [],
+): string[] | undefined {
   const { self, statements } = parts.service.context;
   const people = statements.decisions.approvalsOf(request).map(({ approval }) => approval.person);
   const operators = signers
     .filter((name) => name !== self && (signerOf(parts, name)?.mode ?? 'manual') === 'manual')
     .map((name) => `operator of ${name}`);
-  const all = [...new Set(people), ...operators].sort().slice(0, MAX_APPROVERS);
+  const all = [...new Set(people), ...operators]
+    .filter((name) => !excluded.includes(name))
+    .sort()
+    .slice(0, MAX_APPROVERS);
   return all.length === 0 ? undefined : all;
+}
+
+/** Returns the senders whose approvals do not count for a payment request. */
+export function sendersExcludedFrom({ service }: PaymentParts, { request: id }: Asked): readonly string[] {
+  const { policyApprovals, self } = service.context;
+  const { policy } = policyApprovals.file;
+  if (!policy?.rules.some(({ excludeSender }) => excludeSender)) return [];
+  const valid = findRequest(service.daemon, self, id)?.valid;
+  const request = valid && approvalRequest(valid);
+  return request ? excludedSenders(policy, request, policyApprovals.judge(request)) : [];
 }
 
 /** Only a row that a person has had to approve waits for a used-up limit. */

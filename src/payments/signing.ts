@@ -22,7 +22,15 @@ import type { OpenRequests } from './open-requests.js';
 import { type ChainAccount, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import { type Prepared, Readiness, recentQuoteOf, signingKeyOf } from './ready.js';
 import { type Failure, failureOf, signedOf, signingsOf, submit } from './requests.js';
-import { absenceOf, approversOf, hasHook, hasRulesOnlyAtPeers, isByPeople, slowSignerOf } from './signers.js';
+import {
+  absenceOf,
+  approversOf,
+  hasHook,
+  hasRulesOnlyAtPeers,
+  isByPeople,
+  sendersExcludedFrom,
+  slowSignerOf,
+} from './signers.js';
 import { grantOf, requestOf, type State } from './state.js';
 
 /** The maximum number of an account's payments that are signed, but not mined. */
@@ -369,7 +377,7 @@ export class Signer {
       if (jobs.some((job, at) => job.state !== states[at] || !this.#jobs.has(job))) return;
       const [{ state, stored }] = jobs as [Job];
       const { asked } = grantOf(state)!;
-      const approvers = asked && approversOf(this.#parts, asked);
+      const approvers = asked && approversOf(this.#parts, asked, sendersExcludedFrom(this.#parts, asked));
       for (const [at, signing] of signingsOf(request).entries()) {
         this.#jobs.move(jobs[at]!, { is: 'begun', nonce: nonce + at, signing, approvers });
         jobs[at]!.isPlaced = true;

@@ -42,6 +42,7 @@ import { orderOf, otherOrderError, repeats } from './orders.js';
 import { type Account, idText, nodeOf, type PaymentParts, waitsForText } from './parts.js';
 import type { Payer } from './payer.js';
 import { isDenied, needsApprovers, type Piece, type Row, trialFor } from './plan.js';
+import { sentBy } from './requests.js';
 import { signsUnasked } from './signers.js';
 
 /** How many estimates of one call the node gets at a time. */
@@ -191,7 +192,7 @@ export class Submission {
         Array.from(ceilings, ([row, fees]) => {
           const nonce = nonces.get(row.order.chain)!;
           nonces.set(row.order.chain, nonce + 1);
-          return { ...row, fees, nonce, tag: {} };
+          return { ...row, fees, nonce, tag: sentBy(row.order, row.order.by) };
         }),
       );
       const request = await trialFor(parts, drafts, user.client, rulesLeftOut(parts, pieces, false));

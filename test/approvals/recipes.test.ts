@@ -238,6 +238,18 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
     ],
     denies: [...each(BITCOIN, { amount: '0.06' }, { to: BITCOIN_STRANGER }), [LARGE, { spentInMonth: '1' }]],
   },
+  [`${RULES}: Keep senders from approving`]: {
+    allows: [
+      [INVOICE, WITH_CFO],
+      [{ ...INVOICE, sender: 'bea' }, WITH_CFO],
+      [{ ...INVOICE, sender: 'cleo' }, WITH_DEPUTY],
+    ],
+    waits: [
+      ...[ETHER, INVOICE].map((request) => [{ ...request, sender: 'ann' }, WITH_CFO] as const),
+      [{ ...LARGE, sender: 'ann' }, ALL],
+    ],
+    denies: [[{ ...INVOICE, sender: ['cleo', 'dora'] }]],
+  },
   [`${RULES}: Hold a new payee`]: {
     edit: ({ lists }, text) =>
       lists.payees!.push({ address: NEW_PAYEE, ...JSON.parse(`{${/`("notBefore".*?)`/.exec(text)![1]}}`) }),

@@ -28,6 +28,7 @@ import { NO_LISTS } from '../rules/comparisons.js';
 import { guardedNames } from '../rules/key-names.js';
 import { forReplacement } from '../rules/payment-rules.js';
 import { evaluateApprovals, type RuleEvaluation, withNames } from '../rules/rules.js';
+import { sendersOf } from '../rules/senders.js';
 import { titled } from '../wording.js';
 import { type RecordedRequest, unmetConditions } from './recorded-conditions.js';
 import { problemOfFreeze } from './recorded-freezes.js';
@@ -353,8 +354,9 @@ export class RecordedApprovals {
     const counted = given
       .filter((each) => isGivenUnder(policy, each, true) && each.until > Date.parse(time))
       .filter(({ person }) => approvers?.includes(person) ?? true);
+    const senders = sendersOf(...((whole ?? open)?.request.payments ?? []));
     const judgeBy = (each: Rule): RuleEvaluation =>
-      evaluateApprovals(each, { policy, request: { from }, given: counted });
+      evaluateApprovals(each, { policy, request: { from, senders }, given: counted });
     for (const rule of rules) {
       const own = judgeBy(rule);
       const guarded = guardedNames(policy, rule, names);

@@ -408,6 +408,9 @@ function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<st
     const old = olds.find((each) => fewerIn(rule, each) !== undefined);
     if (old !== undefined)
       yield `${titled(rule.name)} needs fewer ${fewerIn(rule, old)} than ${same ? 'before' : `${titled(old.name)}, which is removed`}`;
+    const excluding = rule.excludeSender ? undefined : olds.find((each) => each.excludeSender);
+    if (excluding !== undefined)
+      yield `${titled(rule.name)} lets senders approve their own payments, unlike ${same ? 'before' : `${titled(excluding.name)}, which is removed`}: it lacks excludeSender`;
     yield* new Set(olds.flatMap((each) => [...lostSeatWarnings(each, before, rule, after)]));
   }
   if ((after.holdNewPayeesMillis ?? 0) < (before.holdNewPayeesMillis ?? 0))

@@ -186,7 +186,8 @@ export const addApprover: PolicyTextEdit<NewApprover> = edit(
 
 /**
  * Removes a user from the policy, including its groups and rules. If a test of the policy names the approver,
- * another approver with the same permissions takes that place. If there is none, the test is removed.
+ * another approver with the same permissions takes that place. If there is none, or if the user is the
+ * test's sender, the test is removed.
  */
 export const removeApprover: PolicyTextEdit<{ readonly name: string }> = edit((policy, { name }) =>
   withoutUser(policy, name),
@@ -226,9 +227,15 @@ function withoutUser(policy: ApprovalPolicy, name: string): string {
   const equivalentApprovers = [...policy.people.keys()].filter(
     (person) => permissionsOf(person) === permissionsOf(name),
   );
-  for (const [index, { approvals }] of [...policy.tests.entries()].reverse()) {
+  for (const [index, { approvals, request }] of [...policy.tests.entries()].reverse()) {
+    if (request.sender?.includes(name)) {
+      text = removeAt(text, ['tests', index]);
+      continue;
+    }
     if (!Object.hasOwn(approvals, name)) continue;
-    const other = equivalentApprovers.find((person) => !Object.hasOwn(approvals, person));
+    const other = equivalentApprovers.find(
+      (person) => !Object.hasOwn(approvals, person) && !request.sender?.includes(person),
+    );
     const path = ['tests', index, 'approvals'];
     text =
       other === undefined

@@ -40,7 +40,8 @@ interface TestCase extends EvaluationInputs {
 }
 
 function caseOf({ request, approvals, at, spent, spentInMonth = spent, feesSpent }: PolicyTest): TestCase {
-  const { operation, from, client, key, name, kind, path, grave, signer = OWN, minutes, ...stated } = request;
+  const { operation, from, client, sender: senders, key, name, ...message } = request;
+  const { kind, path, grave, signer = OWN, minutes, ...stated } = message;
   const now = at === undefined ? undefined : new Date(at);
   const facts: DecodedFields = {
     ...Object.fromEntries(Object.entries(stated).filter(([, value]) => value !== null)),
@@ -54,6 +55,7 @@ function caseOf({ request, approvals, at, spent, spentInMonth = spent, feesSpent
       operation,
       from,
       client,
+      senders,
       key,
       ...namesOf(stored, operation, OPERATION_ROWS[operation].keyName === 'freed' ? null : name),
       messages: kind === undefined ? [] : [{ kind, facts, riskFlags: grave, signer, digests }],

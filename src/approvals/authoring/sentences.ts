@@ -249,7 +249,8 @@ function peopleOf({ rule, policy }: RuleInPolicy, hasMembers: boolean): string {
   const groupText = (entry: string): string =>
     `the group ${word(entry.slice(1))}${membersText(seatsOf(rule, policy).find((seat) => seat.entry === entry)!.people)}`;
   const required = including === undefined ? '' : `, including ${entriesText(including, groupText)}`;
-  return `the approval of ${many}${members}${required}, ${consolesText}`;
+  const sender = rule.excludeSender ? ', not counting whoever sent the payment (excludeSender)' : '';
+  return `the approval of ${many}${members}${required}, ${consolesText}${sender}`;
 }
 
 const actionOf = ({ operation, asset }: Rule): string =>

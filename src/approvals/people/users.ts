@@ -2,8 +2,11 @@
  * The users of the console: the approvers in `people`, and the viewers and clerks in `viewers`. Whatever
  * decides on requests, freezes or suspensions looks only at `people`, so viewers and clerks never count.
  */
+import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import type { Payment } from '../../core/payment.js';
+import { didYouMean } from '../../core/similar.js';
+import { quoted } from '../../core/untrusted.js';
 import type { ApprovalPolicy, Passkey, Viewer } from '../policy.js';
 
 export type Role = 'approver' | Viewer['role'];
@@ -31,6 +34,17 @@ export const ABILITIES: Readonly<Record<Viewer['role'], string>> = {
   viewer: 'can read and export at the consoles, and cannot send or approve',
   clerk: 'can read, export and send payments at the consoles, and cannot approve',
 };
+
+/** Throws `USAGE` unless `name` can send payments at a console. */
+export function checkSender(policy: ApprovalPolicy | undefined, name: string): void {
+  const senders = [...(policy ? usersOf(policy) : [])].flatMap(([each, { role }]) =>
+    role === 'viewer' ? [] : each,
+  );
+  if (!senders.includes(name))
+    throw new MpcError('USAGE', `the sender ${quoted(name, 40)} is neither an approver nor a clerk`, {
+      hint: `${didYouMean(name, senders)}see who can send: ecdsa-mpc approvals show`,
+    });
+}
 
 /**
  * Whether a user may speed up or cancel a payment. A clerk changes only their own payments, because

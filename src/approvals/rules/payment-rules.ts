@@ -53,11 +53,22 @@ export function forReplacement(
   { isApproved, isCancellation }: { readonly isApproved: boolean; readonly isCancellation: boolean },
 ): Rule {
   const { name, operation, from, client, key, hours, path, chain, fee, feesPerDay } = rule;
-  const { approvals, of, including, consoles, amount, value, perDay, perMonth, ...conditions } = rule;
+  const {
+    approvals,
+    of,
+    including,
+    excludeSender,
+    consoles,
+    amount,
+    value,
+    perDay,
+    perMonth,
+    ...conditions
+  } = rule;
   const kept = { name, operation, from, client, key, hours, path, chain, fee, feesPerDay, ca: false };
   return {
     ...(isCancellation ? kept : conditions),
-    ...(isApproved ? { approvals: 0 } : { approvals, of, including, consoles }),
+    ...(isApproved ? { approvals: 0 } : { approvals, of, including, excludeSender, consoles }),
   };
 }
 

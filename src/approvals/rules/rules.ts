@@ -19,6 +19,7 @@ import { PartTally, partsOf, type RequestPart, type TotalKind } from '../parts.j
 import type { ApprovalPolicy, Rule } from '../policy.js';
 import { hasLimit, limitsOf, type Period } from '../spending/limits.js';
 import type { SpendCount } from '../spending/spend-entries.js';
+import { joined } from '../wording.js';
 import { budgetCounts, budgetFailures } from './budgets.js';
 import { CallAssigner, conditionContextOf, type EvaluationContext } from './call-assignment.js';
 import { listsAt } from './comparisons.js';
@@ -44,6 +45,7 @@ import {
   requestRefusals,
   subjectMismatches,
 } from './refusals.js';
+import { excludesAsSender } from './senders.js';
 
 /**
  * The properties of a request that rules evaluate. This is the daemon's `ApprovalRequest`, plus the key names
@@ -54,6 +56,8 @@ export interface RuleRequest extends ConditionRequest {
   readonly names?: readonly string[] | undefined;
   /** The parties that take part in the request. The request is shown only at their consoles. */
   readonly parties?: readonly PartyName[] | undefined;
+  /** The people who have sent its payments. See senders.ts. */
+  readonly senders?: readonly string[] | undefined;
 }
 
 /** An approval that has been verified and has not expired. */
@@ -111,7 +115,7 @@ interface EvaluationCase extends EvaluationInputs {
 }
 
 interface ApprovalsCase extends Pick<EvaluationCase, 'policy' | 'given' | 'suspended'> {
-  readonly request: Pick<RuleRequest, 'from' | 'parties'>;
+  readonly request: Pick<RuleRequest, 'from' | 'parties' | 'senders'>;
 }
 
 /**
@@ -475,8 +479,9 @@ export function evaluateApprovals(
   const { approvals } = rule;
   const consoles = consolesOf(rule);
   const all = approversOf(rule, policy);
+  const isSender = (person: string): boolean => excludesAsSender(rule, request, person);
   const isAble = (person: string): boolean =>
-    !suspended?.has(person) && !policy.people.get(person)?.asks.includes(request.from);
+    !suspended?.has(person) && !policy.people.get(person)?.asks.includes(request.from) && !isSender(person);
   const able = all.filter(isAble);
   const counted = given.filter(({ person }) => able.includes(person));
   const people = new Set(counted.map(({ person }) => person));
@@ -496,13 +501,18 @@ export function evaluateApprovals(
     .map((person) =>
       suspended?.has(person)
         ? `${person} is suspended`
-        : `${person} does not count: this approver operates ${request.from}`,
+        : `${person} does not count: this approver ${isSender(person) ? 'sent the payment' : `operates ${request.from}`}`,
     );
   const refuse = (why: string) => ({ state: 'refuses', reasons: [why, ...excluded], people: [] }) as const;
+  // A denial quotes only the first reason.
+  const senders = all.filter(isSender);
+  const because = senders.length === 0 ? '' : `, because ${joined(senders)} sent the payment`;
   const unfillable = unfillableText(seats);
-  if (unfillable !== undefined) return refuse(`the rule needs the approval of ${unfillable}`);
+  if (unfillable !== undefined) return refuse(`the rule needs the approval of ${unfillable}${because}`);
   if (others.length < moreApprovers)
-    return refuse(`the rule needs ${approvals} approvals${who}, and only ${able.length} can be given`);
+    return refuse(
+      `the rule needs ${approvals} approvals${who}, and only ${able.length} can be given${because}`,
+    );
   if (policy.consoles.size < consoles)
     return refuse(`the rule needs ${consoles} consoles, and there are ${policy.consoles.size}`);
   const showing = request.parties?.filter((party) => policy.consoles.has(party));

@@ -57,8 +57,8 @@ function paymentOf(
   [amount, asset]: readonly (string | undefined)[],
   options: TryOptions,
 ): TriedPayment | undefined {
-  const { to, chain } = options;
-  if ((amount ?? to ?? chain) === undefined) return undefined;
+  const { to, chain, sender } = options;
+  if ((amount ?? to ?? chain ?? sender) === undefined) return undefined;
   const hint = 'say for example: ecdsa-mpc approvals check FILE 250 USDC --to "Acme Ltd"';
   if (amount === undefined || asset === undefined || to === undefined)
     throw new MpcError('USAGE', 'a payment to try needs an amount, an asset and --to', { hint });

@@ -38,6 +38,7 @@ import { withStore } from '../store.js';
 export interface TryOptions extends SharedOptions, SigningOptions {
   readonly from?: string;
   readonly client?: string;
+  readonly sender?: string;
   readonly to?: string;
   readonly chain?: string;
 }
@@ -48,7 +49,7 @@ export async function tryDraft(
   options: TryOptions,
   context: CommandContext,
 ): Promise<DryRunAnswer> {
-  const { self, client } = options;
+  const { self, client, sender } = options;
   const { signal } = context;
   const sample = payment && sampleOf(draft, payment);
   const params = sample
@@ -61,14 +62,14 @@ export async function tryDraft(
   if (socket !== undefined)
     return await askDryRun(
       { socket, signal },
-      { ...params, draft: { text: draft.text, from: options.from, client, payment } },
+      { ...params, draft: { text: draft.text, from: options.from, client, sender, payment } },
     );
 
   const cluster = exists(options.config) ? loadCluster(options.config) : undefined;
   const from = options.from ?? self ?? cluster?.parties[0]?.name ?? [...draft.consoles.keys()][0];
   if (from === undefined)
     throw new MpcError('USAGE', 'the draft names no party', { hint: 'name the party that asks with --from' });
-  const trial = { draft, items: params.items, sample, from, client, cluster };
+  const trial = { draft, items: params.items, sample, from, client, sender, cluster };
   const why =
     self === undefined ? 'no daemon was asked (name one with --self)' : `no daemon of ${self} runs here`;
   const used = draft.budgets.length > 0 ? 'limit or budget' : 'limit';

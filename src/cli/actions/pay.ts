@@ -44,11 +44,12 @@ export interface PayOptions extends AccountOptions {
   readonly chain?: string;
   readonly file?: string;
   readonly dryRun?: boolean;
+  readonly sender?: string;
   readonly retry?: boolean;
 }
 
-const commandsOf = (run: PaymentRun): AccountCommands => ({
-  dryRun: (payments) => run.ask('pay-dry-run', { payments }),
+const commandsOf = (run: PaymentRun, { sender }: PayOptions): AccountCommands => ({
+  dryRun: (payments) => run.ask('pay-dry-run', { payments, sender }),
   payment: (id) => run.ask('payment', { id }),
   signal: run.signal,
 });
@@ -70,7 +71,7 @@ export const payOne = (
     const orders = [
       parseFlags(orderSchema, { id, amount, asset, to, chain, note: note || undefined, maxFee, tip }),
     ];
-    const commands = commandsOf(run);
+    const commands = commandsOf(run, options);
     if (options.retry) {
       const retries = await moveToRetries(commands, orders, 'all');
       checkNotPaidElsewhere(await commands.dryRun(orders));
@@ -117,7 +118,7 @@ export const payFile = (path: string, options: PayOptions, context: CommandConte
     const orders = file.rows.map(({ order }) => Object.assign(order, fees));
     if (file.ignored.length > 0)
       run.say([`Ignored columns: ${file.ignored.map((title) => quotedText(title, 40)).join(', ')}`]);
-    const checked = await checkFile(commandsOf(run), file, options.retry);
+    const checked = await checkFile(commandsOf(run, options), file, options.retry);
     if ('problems' in checked) throw wrongRows(run, name, checked.problems, checked.refusal);
     const { dryRun, retries } = checked;
     run.say(retryLines(retries));

@@ -46,6 +46,7 @@ export function approvalsCommand(context: CommandContext): Command {
       '--chain <chain>',
       'with a payment: name or id of the chain, if the policy has the asset on several',
     )
+    .option('--sender <name>', 'with a payment: the approver or clerk who sends it at a console')
     .option('--from <party>', 'with a payment or message: the party that asks (default: --self)')
     .option(
       '--client <name>',

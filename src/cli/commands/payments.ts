@@ -71,11 +71,18 @@ export function payCommand(context: CommandContext): Command {
       '--dry-run',
       'show the transaction, its fee, the rule that would decide and the budgets that it would use, and send nothing',
     )
+    .option(
+      '--sender <name>',
+      'with --dry-run: the approver or clerk who would send it at this console',
+      once,
+    )
     .option('--detach', 'exit once the payment is submitted; follow it with `payments ID --wait`')
     .addOption(new Option('--final', "wait until the payment's block is final").conflicts('detach'))
     .action(async (amount: string | undefined, asset: string | undefined, _options, self: Command) => {
       const options = self.optsWithGlobals<PayOptions>();
       const { file, to, id } = options;
+      if (options.sender !== undefined && !options.dryRun)
+        throw usage('--sender needs --dry-run', 'only a payment from a console has a sender');
       if (file !== undefined) {
         if ([amount, to, id].some((each) => each !== undefined))
           throw usage(

@@ -45,6 +45,8 @@ export interface ApprovalRequest {
   readonly messages: readonly DecodedItem[];
   /** Set for a payment request, whose messages are rows without nonces. */
   readonly paymentRequest?: PaymentRequestField | undefined;
+  /** The people who have sent its payments at a console, according to the initiator. */
+  readonly senders?: readonly string[] | undefined;
 }
 
 export interface Decision {

@@ -36,8 +36,10 @@ export function evaluatePayments(
   given: readonly VerifiedApproval[],
   inputs: EvaluationInputs,
 ): PolicyEvaluation {
+  // A signing may have only some of the rows, but its approvals are those of the whole payment request.
+  const sent = basis.is === 'rows' ? { ...request, senders: basis.of.senders } : request;
   const judge = (rules: readonly Rule[], approvals = given): PolicyEvaluation =>
-    evaluatePolicy({ ...policy, rules: [...rules] }, request, approvals, inputs);
+    evaluatePolicy({ ...policy, rules: [...rules] }, sent, approvals, inputs);
   const judgeRows = (of: Request, messages: Request['messages']): PolicyEvaluation => {
     const [asked, plain] = [
       { ...of, messages },

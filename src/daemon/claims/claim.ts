@@ -4,12 +4,13 @@
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
+import { sendersOf } from '../../approvals/rules/senders.js';
 import { MAX_DECIMALS } from '../../content/amount.js';
 import { memoized } from '../../core/memoized.js';
 import { timeField } from '../../core/time-fields.js';
 import { causeField, paymentIdField } from '../../party/payment-fields.js';
 import { clientNameField, fileNameField, noteField, partyField } from '../../party/request-fields.js';
-import { MAX_ROWS } from '../../storage/audit/fields.js';
+import { MAX_OTHER_SENDERS, MAX_ROWS, otherSendersField, senderField } from '../../storage/audit/fields.js';
 
 export const keyHexField = z.string().regex(/^[0-9a-f]{32}$/);
 const requestHexField = z.string().regex(/^[0-9a-f]{64}$/);
@@ -50,6 +51,11 @@ export const orderSchema = paymentRefSchema.extend({
   party: partyField,
   client: clientNameField.optional(),
   by: z.string().max(64).optional(),
+  /**
+   * Further senders: who has submitted the id as new at another party, so that either may be the first, and
+   * who has had its transaction signed.
+   */
+  alsoBy: otherSendersField.optional(),
   since: timeField,
   /** Set once approval is asked for it: its `units`, plus those of the payments that were judged with it. */
   sum: z
@@ -160,15 +166,23 @@ export const judgedSumOf = (order: Order | undefined): bigint => BigInt(order?.s
 
 export const isPartOfSum = (order: Order): boolean => judgedSumOf(order) > BigInt(order.units);
 
+/** Returns the value of `alsoBy` that goes with `by`. A peer's order may have any text in place of a name. */
+export function othersThan(by: string | undefined, senders: readonly string[]): string[] | undefined {
+  const others = senders.filter((name) => name !== by && senderField.safeParse(name).success);
+  return others.length > 0 ? others.slice(0, MAX_OTHER_SENDERS) : undefined;
+}
+
 /**
- * Returns `order` with the larger `sum` of the two, and with `asked` if either has it. If `other` adds
- * nothing, or is another order, the result is `order` itself.
+ * Returns `order` with the larger `sum` of the two, with `asked` if either has it, and with the senders of
+ * both. If `other` adds nothing, or is another order, the result is `order` itself.
  */
 export function withDecisionsOf(order: Order, other: Order | undefined): Order {
   if (other === undefined || !isSameOrder(order, other)) return order;
   const sum = judgedSumOf(other) > judgedSumOf(order) ? other.sum : order.sum;
   const asked = order.asked ?? other.asked;
-  return sum === order.sum && asked === order.asked ? order : { ...order, sum, asked };
+  const decided = sum === order.sum && asked === order.asked ? order : { ...order, sum, asked };
+  const alsoBy = othersThan(order.by, sendersOf(order, other));
+  return (alsoBy?.length ?? 0) > (order.alsoBy?.length ?? 0) ? { ...decided, alsoBy } : decided;
 }
 
 export const compareBallots = (a: Ballot, b: Ballot): number =>

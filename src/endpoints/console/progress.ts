@@ -8,6 +8,7 @@ import type { CommandResult } from '../../api/schemas.js';
 import { approversOf, consolesOf } from '../../approvals/checks.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { areIndependent, type RuleRequest } from '../../approvals/rules/rules.js';
+import { excludesAsSender } from '../../approvals/rules/senders.js';
 import type { PartyName } from '../../core/errors.js';
 
 export interface RuleProgress {
@@ -30,7 +31,7 @@ export interface RuleProgress {
  */
 export function progressOf(
   policy: ApprovalPolicy,
-  { from, parties }: Pick<RuleRequest, 'from' | 'parties'>,
+  { from, parties, senders }: Pick<RuleRequest, 'from' | 'parties' | 'senders'>,
   { party: self, verdicts, given }: Pick<CommandResult<'explain'>, 'party' | 'verdicts' | 'given'>,
 ): RuleProgress[] {
   const all = verdicts.flatMap(({ rule: name, state, missing }): RuleProgress[] => {
@@ -40,7 +41,9 @@ export function progressOf(
     // (`asks` lists the parties that an approver operates).
     const counted = given.filter(
       ({ person }) =>
-        approversOf(rule, policy).includes(person) && !policy.people.get(person)?.asks.includes(from),
+        approversOf(rule, policy).includes(person) &&
+        !policy.people.get(person)?.asks.includes(from) &&
+        !excludesAsSender(rule, { senders }, person),
     );
     const used = new Set(counted.map((each) => each.console));
     const [needed, consoles] = [rule.approvals, consolesOf(rule)];

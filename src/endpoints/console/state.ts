@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto';
 import type { CommandResult, RequestDescription, Status } from '../../api/schemas.js';
 import { isRoutine } from '../../approvals/audit/recorded-rows.js';
 import { type Role, userOf } from '../../approvals/people/users.js';
+import { excludedSenders } from '../../approvals/rules/senders.js';
 import { totalKeysOf } from '../../approvals/spending/spend-entries.js';
 import { OPERATION_NAMES } from '../../config/operations.js';
 import { type Mark, summaryMarks } from '../../content/marks.js';
@@ -14,6 +15,7 @@ import { riskFlagWords } from '../../content/risk-flag-words.js';
 import { asMpcError } from '../../core/errors.js';
 import { legible, legibleLines } from '../../core/untrusted.js';
 import type { PublicContext } from '../../daemon/context.js';
+import { sendersIn } from '../../daemon/validate-request.js';
 import { operationOf } from '../../party/operations/table.js';
 import { feeCeilingsOf, headingOf, type PaymentHeading, spedUpBy } from '../../payments/review.js';
 import { describeApprovalPolicy, explain } from '../../service/approvals/approvals.js';
@@ -74,6 +76,8 @@ export interface ShownRequest extends RequestDescription {
    */
   readonly explanation?: CommandResult<'explain'> | undefined;
   readonly progress: readonly RuleProgress[];
+  /** The senders of its payments, if their approvals would not count. */
+  readonly excludedSenders: readonly string[];
   /** The approver who made the proposal, according to the party `from`. */
   readonly proposer: string | undefined;
   /** For a policy change: the approvals and the other proposals that it would void, as sentences. */
@@ -233,6 +237,7 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
   const { policyApprovals } = service.context;
   const { policy } = policyApprovals.file;
   const explanation = explanationOf(service, described);
+  const senders = sendersIn(listed.request.content);
   const refusals = new Map(listed.refusals);
   // The request is not open at a party that has refused it, so nobody is sent to that party's console.
   const parties = listed.valid?.shownAt.filter((party) => !refusals.has(party));
@@ -257,8 +262,9 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
     explanation,
     progress:
       policy && listed.valid && explanation?.decision === 'waiting'
-        ? progressOf(policy, { from: described.from, parties }, explanation)
+        ? progressOf(policy, { from: described.from, parties, senders }, explanation)
         : [],
+    excludedSenders: policy && explanation ? excludedSenders(policy, { senders }, explanation) : [],
     proposer: proposerIn({ ...described, note }),
     voids: described.operation === 'approvals' ? voidedByChange(service, described.id) : [],
     refusals: Array.from(refusals.values(), ({ error }) => error.message),

@@ -6,6 +6,7 @@ import { setImmediate } from 'node:timers/promises';
 import { approversOf } from '../../approvals/checks.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import type { PolicyEvaluation } from '../../approvals/rules/rules.js';
+import { excludedSenders } from '../../approvals/rules/senders.js';
 import { asMpcError } from '../../core/errors.js';
 import type { PublicContext } from '../../daemon/context.js';
 import { approvalRequest, type ValidRequest } from '../../daemon/validate-request.js';
@@ -68,11 +69,13 @@ export class AwaitedApprovers {
     if (policy === undefined) return new Set();
     const people = new Set<string>();
     try {
-      const judgement = policyApprovals.judge(approvalRequest(valid));
+      const request = approvalRequest(valid);
+      const judgement = policyApprovals.judge(request);
       for (const person of judgement.decision === 'approved'
         ? furtherApprovers(policy, judgement)
         : judgement.people)
         if (!statements.suspended.has(person)) people.add(person);
+      for (const sender of excludedSenders(policy, request, judgement)) people.delete(sender);
     } catch (error) {
       // Ignore the error, so that one damaged key does not hide the requests for other keys.
       if (asMpcError(error).code === 'BUG') throw error;

@@ -5,6 +5,7 @@
 
 import type { CommandParams } from '../../api/schemas.js';
 import { listingsAt } from '../../approvals/authoring/holds.js';
+import { checkSender } from '../../approvals/people/users.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { type ClusterConfig, partiesOf } from '../../config/cluster.js';
 import { catalogOf } from '../../content/catalog.js';
@@ -38,6 +39,7 @@ export interface DraftTrial {
   readonly sample: SamplePayment | undefined;
   readonly from: PartyName;
   readonly client: string | undefined;
+  readonly sender?: string | undefined;
   /** Undefined if there is no cluster file. */
   readonly cluster: Pick<ClusterConfig, 'parties' | 'hosts'> | undefined;
 }
@@ -58,7 +60,8 @@ export function triedKeyIn(store: PublicStore, wanted: string | undefined, kind?
  * {@link decodeItems}.
  */
 export async function requestUnder(trial: DraftTrial): Promise<ApprovalRequest> {
-  const { draft, key, items, sample, from, client, cluster } = trial;
+  const { draft, key, items, sample, from, client, sender, cluster } = trial;
+  if (sender !== undefined) checkSender(draft, sender);
   const requesters = key.holders ?? (cluster && partiesOf(cluster));
   if (requesters?.includes(from) === false)
     throw new MpcError('USAGE', `${quoted(from, 40)} is not a party that could ask for this signature`, {
@@ -91,5 +94,6 @@ export async function requestUnder(trial: DraftTrial): Promise<ApprovalRequest> 
     key: key.id,
     parties: key.holders,
     messages,
+    senders: sender === undefined ? undefined : [sender],
   };
 }

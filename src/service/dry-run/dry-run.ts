@@ -134,13 +134,13 @@ async function outcomeWithoutRules(
 async function tryDraft(
   { context }: ServiceParts,
   { key: wanted, items }: DryRunParams,
-  { text, from = context.self, client, payment }: NonNullable<DryRunParams['draft']>,
+  { text, from = context.self, client, sender, payment }: NonNullable<DryRunParams['draft']>,
 ): Promise<DryRunAnswer> {
   const draft = readApprovalPolicy(text, 'the draft');
   const { self, store, cluster, policyApprovals } = context;
   const sample = payment && sampleOf(draft, payment);
   const key = triedKeyIn(store, wanted, sample?.kind);
-  const request = await requestUnder({ draft, key, items, sample, from, client, cluster });
+  const request = await requestUnder({ draft, key, items, sample, from, client, sender, cluster });
   const outcome = outcomeOf(
     policyApprovals.verdictOn(request, draft),
     draft,

@@ -165,6 +165,11 @@ export const paymentRequestField = z.strictObject({
 });
 export type PaymentRequestField = z.output<typeof paymentRequestField>;
 
+/** The most senders that a payment names besides `by`. */
+export const MAX_OTHER_SENDERS = 8;
+export const senderField = z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'not a name');
+export const otherSendersField = z.array(senderField).min(1).max(MAX_OTHER_SENDERS);
+
 /**
  * The initiator's word that a message is the transaction of a payment (see party/payment-fields.ts). The
  * payment's note, and the signed transaction that the message `replaces`, are given by their SHA-256.
@@ -172,6 +177,7 @@ export type PaymentRequestField = z.output<typeof paymentRequestField>;
 const paymentTag = z.strictObject({
   id: callersId,
   by: callersId.optional(),
+  alsoBy: otherSendersField.optional(),
   noteHash: digest.optional(),
   replaces: digest.optional(),
   request: digest.optional(),

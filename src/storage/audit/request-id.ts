@@ -57,10 +57,11 @@ export function signingDetailsOf(
 ): string | undefined {
   if (predecessors === undefined && payments === undefined && paymentRequest === undefined) return undefined;
   const lines = (payments ?? []).map(({ id, by = '', noteHash = '', replaces = '', ...tag }) => {
-    const { request, terms, isAutomatic } = tag;
+    const { request, terms, isAutomatic, alsoBy } = tag;
     // A payment of version 0.5 has neither field, and keeps its id.
     const more = (request ?? terms) ? [request, terms?.content, terms?.fee, terms?.nonce] : [];
-    return JSON.stringify([id, by, noteHash, replaces, ...more, ...(isAutomatic ? [true] : [])]);
+    const marks = [...(isAutomatic ? [true] : []), ...(alsoBy ? [alsoBy] : [])];
+    return JSON.stringify([id, by, noteHash, replaces, ...more, ...marks]);
   });
   if (paymentRequest) lines.push(JSON.stringify([paymentRequest.folders, paymentRequest.without]));
   return hashOfContent([predecessors?.join() ?? '', ...lines].join('\n'));

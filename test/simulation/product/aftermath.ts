@@ -12,7 +12,7 @@ import { approve, approveByTwo, lift, succeeds } from './approvers.js';
 import { ask, type Call, newMessage } from './callers.js';
 import { settlePayments } from './chain/aftermath.js';
 import type { Cluster } from './cluster.js';
-import { editPolicy, FIRST_KEYS, PASSKEYS, withApprover, withConsoles } from './fixtures.js';
+import { editPolicy, FIRST_KEYS, withApprover, withConsoles } from './fixtures.js';
 import { noteFigures, overruleFalseTotals, payTheRest, removeLongLimits, restoreOldCopy } from './limits.js';
 import {
   deletionOf,
@@ -23,7 +23,7 @@ import {
   satisfies,
   sharingOf,
 } from './model/state.js';
-import { DAY, KEYS, MINUTE, REFRESH_MILLIS, SECOND } from './plan.js';
+import { APPROVERS, DAY, KEYS, MINUTE, REFRESH_MILLIS, SECOND } from './plan.js';
 import type { Site } from './site.js';
 
 /**
@@ -142,8 +142,7 @@ async function alignPolicies(cluster: Cluster): Promise<void> {
   let text = agreedPolicy;
   if (!names.every((name) => name in consoles)) text = withConsoles(text, previous, names);
   const isLockedOut = Object.keys(people).length < 2;
-  if (isLockedOut)
-    for (const approver of PASSKEYS.keys()) text = withApprover(text, previous, approver, true);
+  if (isLockedOut) for (const approver of APPROVERS) text = withApprover(text, previous, approver, true);
   for (const site of sites) {
     const { otherAt } = (await site.command('status')).approvalPolicy;
     const lacksConsole = !names.every((name) => site.policy?.consoles.has(name));

@@ -28,7 +28,10 @@ function passkeyOf(approver: string): Authenticator {
   });
 }
 
-export const PASSKEYS = new Map<string, Authenticator>(APPROVERS.map((name) => [name, passkeyOf(name)]));
+/** Only plans with senders have the last approver. Two senders would otherwise leave too few. */
+const WITH_SPARE = [...APPROVERS, 'dora'];
+
+export const PASSKEYS = new Map<string, Authenticator>(WITH_SPARE.map((name) => [name, passkeyOf(name)]));
 
 /** Derives the recovery key with this number. A party's recovery keys are numbered from 0. */
 export function recoveryKeyOf(number: number): { readonly privatePem: string; readonly publicPem: string } {
@@ -103,14 +106,22 @@ export function firstPolicy(setup: Setup): string {
   };
   const { payees, ...ofLarge } = setup.fileRules ?? {};
   const small = { ...ether, ...limits, to: payees === 'petty' ? [...ether.to, PETTY_PAYEE] : ether.to };
-  const large = { ...ether, ...ofLarge, to: payees === 'any' ? undefined : ether.to };
+  const large = {
+    ...ether,
+    ...ofLarge,
+    to: payees === 'any' ? undefined : ether.to,
+    excludeSender: setup.senders && true,
+  };
   return JSON.stringify({
     version: 1,
     previous: null,
     rpId: 'localhost',
     consoles: consolesOf(foundersOf(setup)),
     people: Object.fromEntries(
-      Array.from(PASSKEYS, ([name, { passkey }]) => [name, { passkeys: [passkey] }]),
+      (setup.senders ? WITH_SPARE : APPROVERS).map((name) => [
+        name,
+        { passkeys: [PASSKEYS.get(name)!.passkey] },
+      ]),
     ),
     lists: { payees: setup.fileRules ? PAYEES : [PAYEES[0], ...held] },
     tokens: [],

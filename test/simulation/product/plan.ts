@@ -15,6 +15,7 @@ import {
   filePlanOf,
 } from './invoices/file-draws.js';
 import { FIRST_MOVE_SEED, movesOf } from './invoices/moves.js';
+import { FIRST_SENDER_SEED, withSenders } from './invoices/sender-draws.js';
 import type { Rule } from './model/trace.js';
 import { calmActionsOf, FIRST_UNWELL_SEED, UNWELL_DRAWS, withUnwellParty } from './unwell/draws.js';
 
@@ -53,6 +54,8 @@ export interface Setup {
   readonly limits?: Pick<Rule, 'perDay' | 'feesPerDay' | 'perMonth' | 'monthZone'> | undefined;
   readonly budget?: PlannedBudget | undefined;
   readonly fileRules?: FileRules | undefined;
+  /** The approver who makes the calls at each party. If set, the rule with approvers excludes senders. */
+  readonly senders?: Readonly<Record<string, string | undefined>> | undefined;
   /** The time in the run at which a month ends in `monthZone`. By default, that is weeks away. */
   readonly monthEndsAt?: number | undefined;
   /** Whether two approvers can allow a payment beyond the limits. */
@@ -483,8 +486,10 @@ function invoiceActionsOf(dice: Dice): Action[] {
 
 export function planOf(seed: number): Plan {
   const dice = new Dice(seed);
-  if (seed >= FIRST_FILE_SEED)
-    return { seed, ...filePlanOf(dice, (action, setup) => DRAWS[action](dice, setup, MINUTE)) };
+  if (seed >= FIRST_FILE_SEED) {
+    const plan = { seed, ...filePlanOf(dice, (action, setup) => DRAWS[action](dice, setup, MINUTE)) };
+    return seed >= FIRST_SENDER_SEED ? withSenders(dice, plan) : plan;
+  }
   const isUnwell = seed >= FIRST_UNWELL_SEED;
   if (seed >= FIRST_MOVE_SEED && !isUnwell) return { seed, ...movesOf(dice) };
   const paysInvoices = seed >= FIRST_INVOICE_SEED || undefined;

@@ -195,9 +195,10 @@ export class Site {
     name: N,
     params: object = {},
     client?: string,
+    by?: string,
   ): Promise<CommandResult<N>> {
     return await this.call(({ service, end }) =>
-      service.run(name, params, { emit: () => {}, signal: end.signal, ...(client && { client }) }),
+      service.run(name, params, { emit: () => {}, signal: end.signal, by, ...(client && { client }) }),
     );
   }
 

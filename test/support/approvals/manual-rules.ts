@@ -51,7 +51,7 @@ export function applySection(draft: Draft, section: string): void {
       // Some pages show only the conditions of a rule.
       const rule = { name: `conditions ${at}`, operation: 'sign', approvals: 2, ...fields };
       draft.rules = [...draft.rules.filter(({ name }) => name !== rule.name), rule];
-    } else if ('including' in fields || 'approvals' in fields) {
+    } else if (['including', 'approvals', 'excludeSender'].some((name) => name in fields)) {
       const named = draft.rules.filter(({ name }) => SECTIONS.get(section)!.includes(`\`${name}\``));
       for (const rule of named) Object.assign(rule, fields);
     } else {

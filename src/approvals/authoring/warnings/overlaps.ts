@@ -101,8 +101,21 @@ function hasAssetOf({ asset, chain, kind }: Rule, other: Rule): boolean {
 }
 
 const overlaps = (one: Scope, other: Scope): boolean =>
+  (hasAssetOf(one.rule, other.rule) || hasAssetOf(other.rule, one.rule)) && overlapsButForAsset(one, other);
+
+/** Returns the other rules that allow some of the payments of `rule`, also if neither names an asset. */
+export function rulesOverlapping(rule: Rule, policy: ApprovalPolicy): Rule[] {
+  const own = scopesOf(policy).find((scope) => scope.rule === rule);
+  if (own === undefined) return [];
+  const hasAnyAssetToo = ({ asset, chain = rule.chain }: Rule): boolean =>
+    (asset ?? rule.asset) === undefined && chain === (rule.chain ?? chain);
+  return scopesOf(policy)
+    .filter((other) => (hasAnyAssetToo(other.rule) ? overlapsButForAsset : overlaps)(own, other))
+    .map((other) => other.rule);
+}
+
+const overlapsButForAsset = (one: Scope, other: Scope): boolean =>
   one !== other &&
-  (hasAssetOf(one.rule, other.rule) || hasAssetOf(other.rule, one.rule)) &&
   (one.to & other.to) !== 0n &&
   one.sources.every((bits, at) => (bits & other.sources[at]!) !== 0n) &&
   one.means.every((bits, at) => (bits & other.means[at]!) !== 0n);

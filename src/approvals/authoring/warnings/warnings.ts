@@ -20,6 +20,7 @@ import { warningsOfBudgets } from './budget-warnings.js';
 import { warningsOfCalls } from './call-warnings.js';
 import { coversSeats, warningsOfIncluding } from './including-warnings.js';
 import { addedLimitWarnings, isForOtherMessages, strictnessWarningOf } from './overlaps.js';
+import { warningsOfSenders } from './sender-warnings.js';
 import { startWarningsOf } from './start-warnings.js';
 import { clusterWarningsOf, type Surroundings, whyNeverMet } from './surroundings.js';
 
@@ -48,6 +49,7 @@ export function* warningsOf(policy: ApprovalPolicy, known: Surroundings = {}): G
       ...warningsOfPatterns(rule, policy),
       ...warningsOfAuthority(rule),
       ...warningsOfIncluding(rule, policy),
+      ...warningsOfSenders(rule, policy),
       ...warningsOfAttestations(rule, policy),
       ...warningsWithoutApprovers(rule),
       ...(hasApprovers ? [...warningsOfBypass(rule, policy), ...warningsOfOneConsole(rule)] : []),
@@ -272,6 +274,7 @@ function isCoveredBy(narrow: Rule, wide: Rule, people: ReadonlyMap<Rule, Readonl
     ) &&
     !(freesOwnNames(narrow) && !freesOwnNames(wide)) &&
     wide.approvals <= narrow.approvals &&
+    (!wide.excludeSender || narrow.excludeSender === true) &&
     consolesOf(wide) <= consolesOf(narrow) &&
     // If `including` reserves all approvals of `wide`, `coversSeats` compares the approvers.
     (wide.approvals === (wide.including?.length ?? 0) ||

@@ -217,13 +217,16 @@ function decisions(request: ConsoleRequest, consoleState: ConsoleState): DomCont
     (each) => each.person === person && each.decision === 'approved',
   );
   const isAsked = state === 'waiting' && waitsBecause === undefined && !isTakenOver(request, consoleState);
+  const reject = isCommitted ? undefined : button('Reject…', 'rejected', id, { class: 'danger' });
+  if (isAsked && person !== undefined && request.excludedSenders.includes(person))
+    return [notice('plain', 'You sent this, so others must approve it.'), buttons(reject)];
   return buttons(
     // Offer the Approve button only once the messages are loaded, so that nobody approves a request without
     // seeing its content.
     !isAsked || !loadedContent(request) || (hasApproved && !isWanted)
       ? undefined
       : button('Approve…', 'approved', id, { class: isWanted && !isLastElsewhere ? 'first' : undefined }),
-    isCommitted ? undefined : button('Reject…', 'rejected', id, { class: 'danger' }),
+    reject,
   );
 }
 

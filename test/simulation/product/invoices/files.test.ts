@@ -104,6 +104,16 @@ const STORIES: Record<string, Story> = {
     reaches: 'a file that waits for a limit or budget',
     paid: ['2'],
   },
+  'a file that a colleague takes over is paid without the approvals of both senders': {
+    setup: { senders: { alice: 'ann', bob: 'bea' } },
+    steps: [
+      at(0, 'alice', file([6, 6], 'approve')),
+      at(1, 'alice', { action: 'kill', millis: 70_000 }),
+      at(3, 'bob', REPEAT),
+    ],
+    reaches: 'an approval by one of two senders',
+    paid: ['0', '1'],
+  },
   'with feesPerFile, high fees do not cut a file': {
     setup: { fileRules: { payees: 'listed', feesPerFile: '0.05' } },
     steps: [at(0, 'alice', raise(200)), at(1, 'alice', file([4, 4, 4], 'approve'))],

@@ -65,6 +65,9 @@ export class Invoices {
     const number = trace.last('requested', { id: event.id })?.message?.transaction?.payment;
     const { id = '', approveAfter, rejectAfter } = this.orders.all[number ?? -1] ?? {};
     if (approveAfter !== undefined) world.after(approveAfter, () => approveByTwo(this.#cluster, event.id));
+    // The first two approvers may be the senders, so the others follow.
+    if (approveAfter !== undefined && this.#cluster.plan.senders)
+      world.after(approveAfter + 1_500, () => approveByTwo(this.#cluster, event.id, 'cleo'));
     // Of a call that is cut into several requests, approvers reject the first and approve the others.
     if (rejectAfter === undefined || !event.paymentRequest) return;
     const [first] = callOf(trace, trace.all('invoiced', { id })[0]!);
@@ -360,13 +363,25 @@ export class Invoices {
     const cluster = this.#cluster;
     const party = site.name;
     if (!this.isOpen(site)) return Promise.reject(new Disconnected());
+    const by = cluster.plan.senders?.[party];
     const [call, sum] = [cluster.trace.facts.length, orders.reduce((all, { amount }) => all + amount, 0)];
     for (const order of orders) {
       const [{ id, amount, to }, payment] = [order, this.orders.all.indexOf(order)];
-      cluster.note({ type: 'invoiced', party, id, wei: labelOf(order), payment, amount, to, call, sum });
+      cluster.note({
+        type: 'invoiced',
+        party,
+        id,
+        wei: labelOf(order),
+        payment,
+        amount,
+        to,
+        call,
+        sum,
+        ...(by && { by }),
+      });
     }
     const payments = orders.map(paramsOf);
-    return site.command('pay', { key: cluster.idOf('treasury'), payments, file }, client).then(
+    return site.command('pay', { key: cluster.idOf('treasury'), payments, file }, client, by).then(
       (answer) => {
         for (const each of answer.payments) this.told(party, each);
         return answer;
@@ -417,7 +432,8 @@ export class Invoices {
     const [cluster, party] = [this.#cluster, site.name];
     if (command === 'speed-up-payment') cluster.note({ type: 'invoice sped up', party, id });
     if (command === 'cancel-payment') cluster.note({ type: 'invoice cancelled', party, id });
-    const call = site.command(command, { key: cluster.idOf('treasury'), id, ...fees });
+    const params = { key: cluster.idOf('treasury'), id, ...fees };
+    const call = site.command(command, params, undefined, cluster.plan.senders?.[party]);
     if (!(await succeeds(cluster, party, call))) {
       const { message } = asMpcError(await call.catch((cause: unknown) => cause));
       if (message.startsWith('no party sends')) cluster.note({ type: 'invoice stopped', party, id });

@@ -89,6 +89,19 @@ const EXAMPLES: Record<keyof typeof DECISION_CHECKS, Record<string, (wrong: bool
     'the id itself': (wrong) => [asked('file', ['a']), !wrong && approved('file'), sent(['a'], 'file')],
     'its retry': (wrong) => [asked('file', [wrong ? 'a' : 'b']), call(1, ['a#2']), sent(['a#2'])],
   },
+  'G3 sender': Object.fromEntries(
+    ['alice', 'bob'].map((first) => [
+      `who has sent it first, at ${first}`,
+      (wrong: boolean): Entries => [
+        policy({ rules: [{ ...LARGE, excludeSender: true }] }),
+        call(1, ['a#2']).map((each) => ({ ...each, party: first, by: wrong ? 'ann' : 'cleo' })),
+        { ...request('first', 'payment request', ['a#2']), party: first },
+        asked('file', ['a#2']),
+        approved('file'),
+        sent(['a#2'], 'file'),
+      ],
+    ]),
+  ),
   'G5 rejected call': {
     'another request of the call': (wrong) => [
       asked('first', ['a']),

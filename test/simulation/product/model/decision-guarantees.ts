@@ -9,6 +9,7 @@ import {
   questionsAbout,
   rejectionsOf,
   requestsFor,
+  sendersOf,
   sentPayments,
 } from './decision-state.js';
 import type { Check } from './guarantees.js';
@@ -19,6 +20,7 @@ import {
   coveringRuleAt,
   gwei,
   haveSameRules,
+  isMet,
   type Moment,
   payeesAt,
   paymentRequestOf,
@@ -142,6 +144,21 @@ export const DECISION_CHECKS = {
         if (shown && trace.survives(shown, signing.n) && signing.party === party && signing.n > n)
           yield [offer, `${party} pays ${id} after it has cancelled ${file}`];
       }
+    }
+  },
+
+  /** A replacement that its signer's row covers needs no approvals. */
+  *'G3 sender'(trace) {
+    for (const gate of keepsIds(trace) ? trace.all('signing') : []) {
+      const [rule, request] = [ruleOf(trace, gate), trace.last('requested', { id: gate.id })];
+      if (!rule?.excludeSender || !request || coveringRuleAt(trace, gate, request) !== undefined) continue;
+      const asked = paymentRequestOf(trace, request) ?? request;
+      const senders = sendersOf(trace, asked);
+      const others = trace
+        .all('approved', { id: asked.id }, gate.n)
+        .filter(({ approver }) => !senders.includes(approver));
+      if (!isMet(rule, others) || gate.approvers.some((name) => senders.includes(name)))
+        yield [gate, `${gate.party} counts the approval of a sender of ${asked.ids}`];
     }
   },
 

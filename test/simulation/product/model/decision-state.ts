@@ -26,6 +26,23 @@ export const questionsAbout = (trace: Trace, id: string, end = Infinity): Fact<'
     trace.last('posted', { id: request.id, event: 'waiting' }, end),
   );
 
+/**
+ * Returns who has sent the payments of a request: first, and at the party that has made the request, or the
+ * original of a replacement. A first call that has led to no request may be known to nobody else.
+ */
+export function sendersOf(trace: Trace, { ids = [], role, of, party, n }: Fact<'requested'>): string[] {
+  const leader = role === 'replacement' ? trace.last('requested', { id: of ?? '' })?.party : party;
+  return ids.flatMap((id) => {
+    const calls = trace.all('invoiced', { id }, n);
+    const isKnown = requestsFor(trace, id, 'payment request', n + 1).some(
+      (each) => each.party === calls[0]?.party,
+    );
+    return [isKnown ? calls[0] : undefined, calls.find((each) => each.party === leader)].flatMap(
+      (call) => call?.by ?? [],
+    );
+  });
+}
+
 /** Whether two people have approved the request. G3 checks that their approvals count. */
 export const hasApprovals = (trace: Trace, id: string | undefined, end = Infinity): boolean =>
   id !== undefined && isMet({ approvals: 2 }, trace.all('approved', { id }, end));

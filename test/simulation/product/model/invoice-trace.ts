@@ -14,6 +14,8 @@ export interface InvoiceObservations {
     to: string;
     call: number;
     sum: number;
+    /** The approver who sends it. */
+    by?: string;
   };
   /** That call has ended with an error which says that it has created nothing. */
   'invoice refused': { id: string; wei: string; reason: string };

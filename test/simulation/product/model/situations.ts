@@ -6,6 +6,7 @@ import {
   questionsAbout,
   rejectionsOf,
   requestsFor,
+  sendersOf,
 } from './decision-state.js';
 import { OWN } from './payment-trace.js';
 import { DAY, gwei, haveSameRules, payeesAt } from './state.js';
@@ -36,6 +37,9 @@ function* ofPaymentRequest(trace: Trace, asked: Fact<'requested'>): Iterable<str
   const row = trace.last('invoiced', { party, id: ids[0] ?? '' }, n);
   if (row && callOf(trace, row).length > ids.length && rejectionsOf(trace, asked).length > 0)
     yield 'a rejection of a part of a call';
+  const senders = new Set(sendersOf(trace, asked));
+  if (signing && trace.all('approved', { id }).some(({ approver }) => senders.has(approver)))
+    yield senders.size > 1 ? 'an approval by one of two senders' : 'an approval by the sender';
   const fees = rows.reduce((sum, { fee = 0 }) => sum + fee, 0);
   if (signing && before.rules.some((rule) => rule.feesPerFile && fees > gwei(rule.fee)))
     yield 'a signed file that needs feesPerFile';

@@ -11,6 +11,7 @@ export interface Rule {
   readonly operation: string;
   readonly approvals: number;
   readonly including?: string | undefined;
+  readonly excludeSender?: boolean | undefined;
   readonly key?: string | undefined;
   readonly kind?: string;
   readonly to?: readonly string[];

@@ -1,0 +1,105 @@
+/** The rule field `excludeSender`. */
+import type { Mutant } from '../mutant.js';
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: "a sender's approval counts",
+    file: 'approvals/rules/rules',
+    edits: [['&& !isSender(person)', '']],
+    test: 'approvals/senders',
+    named: 'a test names the sender',
+  },
+  {
+    name: 'a daemon sees no sender',
+    file: 'daemon/validate-request',
+    edits: [['senders: sendersIn(content),', '']],
+    test: 'payments/senders',
+    named: 'counts at no party',
+  },
+  {
+    name: 'the audit sees no sender',
+    file: 'approvals/audit/recorded-approvals',
+    edits: [['{ from, senders }', '{ from }']],
+    test: 'payments/senders',
+    named: 'counts at no party',
+  },
+  {
+    name: 'the ledger names the sender as an approver',
+    file: 'payments/signers',
+    edits: [['!excluded.includes(name)', 'true']],
+    test: 'payments/senders',
+    named: 'counts at no party',
+  },
+  {
+    name: 'a request does not name the first sender',
+    file: 'payments/requests',
+    edits: [['othersThan(by, sendersOf(order))', 'undefined']],
+    test: 'payments/senders',
+    named: 'a takeover excludes',
+  },
+  {
+    name: 'a repeat does not change the present sender',
+    file: 'payments/queues',
+    edits: [['jobs.change(job, { by });', ';']],
+    test: 'payments/senders',
+    named: 'a takeover excludes',
+  },
+  {
+    name: 'holders forget a sender',
+    file: 'daemon/claims/claim',
+    edits: [['sendersOf(order, other)', 'sendersOf(order)']],
+    test: 'approvals/senders',
+    named: 'forgets no sender',
+  },
+  {
+    name: "a request's id omits senders",
+    file: 'storage/audit/request-id',
+    edits: [['alsoBy ? [alsoBy] : []', '[]']],
+    test: 'approvals/senders',
+    named: 'covers its senders',
+  },
+  {
+    name: 'a plan ignores senders',
+    file: 'payments/plan',
+    edits: [['sendersOfRows(some)', '[]']],
+    test: 'payments/senders',
+    named: 'rows of several senders',
+  },
+  {
+    name: 'pieces of different senders share a request',
+    file: 'payments/call-plan',
+    edits: [['!other.rule?.excludeSender', 'true']],
+    test: 'payments/senders',
+    named: 'rows of several senders',
+  },
+  {
+    name: 'a signing has only the senders of its own rows',
+    file: 'daemon/approvals/evaluate-payments',
+    edits: [['basis.of.senders', 'request.senders']],
+    test: 'payments/senders',
+    named: 'a sender of one row',
+  },
+  {
+    name: 'a replacement drops the field',
+    file: 'approvals/rules/payment-rules',
+    edits: [
+      ['{ approvals, of, including, excludeSender, consoles }', '{ approvals, of, including, consoles }'],
+    ],
+    test: 'payments/senders',
+    named: 'a replacement that needs approvers',
+  },
+  {
+    name: 'a replacement forgets who took the payment over',
+    file: 'payments/leading',
+    edits: [['orderOf(job)', 'job.order']],
+    test: 'payments/senders',
+    named: 'a replacement that needs approvers',
+  },
+  {
+    name: 'a client may name a sender',
+    file: 'payments/payer',
+    edits: [["throw forbidden(this.client, 'name a sender');", ';']],
+    test: 'payments/senders',
+    named: 'a dry run and a file',
+  },
+];
