@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { newWarnings } from '#src/approvals/authoring/changes.js';
 import { removeApprover } from '#src/approvals/authoring/edits.js';
 import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
+import { addPaymentRule } from '#src/approvals/authoring/limit-edits.js';
 import { textOfRule } from '#src/approvals/authoring/sentences.js';
 import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
@@ -48,6 +49,20 @@ test('a test names the sender, whose approval counts only under a rule without t
 test('removing a sender removes the tests that name them', () => {
   const policy = policyWith([PAY], sample('cleo', 'approved'), sample(undefined, 'approved'));
   assert.equal(JSON.parse(removeApprover(policy.text, { name: 'cleo' })).tests.length, 1);
+});
+
+test('the rule for a further asset excludes senders if another rule does', () => {
+  const addedTo = (rule: object) =>
+    JSON.parse(
+      addPaymentRule(policyWith([rule]).text, {
+        chain: 1,
+        asset: 'ETH',
+        amount: '1',
+        perDay: '5',
+        approvals: 2,
+      }),
+    ).rules[1];
+  assert.deepEqual([addedTo(PAY).excludeSender, addedTo(LAX).excludeSender], [true, undefined]);
 });
 
 test('the field is refused without approvals, and for an operation without a sender', () => {

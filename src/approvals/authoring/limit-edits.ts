@@ -120,5 +120,7 @@ export const addPaymentRule: PolicyTextEdit<NewPaymentRule> = edit((policy, want
     ...(isSolana ? { allow: ['durable-nonces'] } : { function: 'transfer', feesPerFile }),
     ...{ amount, perDay, fee, feesPerDay, approvals },
     ...(approvals > 0 && { of: like?.of, including: like?.including?.slice(0, approvals) }),
+    excludeSender:
+      (approvals > 0 && !isSolana && policy.rules.some((rule) => rule.excludeSender)) || undefined,
   });
 });

@@ -15,6 +15,7 @@ export const RULE_VALUES = {
   approvals: [0, 1, 2],
   of: ['ann', '@treasury', ['ann', 'bea', 'cleo']],
   including: ['ann', '@treasury', ['ann', 'bea'], ['@treasury', '@treasury']],
+  excludeSender: [true],
   consoles: [1, 3],
   from: ['alice', ['alice', 'bob']],
   client: ['shop', 'payroll'],
