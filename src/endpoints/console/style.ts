@@ -179,7 +179,10 @@ dialog h2 { margin: 0 0 1rem; font-size: 1.25rem; }
   /* Show the status message on top of the header, so that only a long one hides some of the page. */
   .news:not(:empty) { inset: 0 0 auto; max-width: none; min-height: var(--bar-height); max-height: 50vh; padding: 0.25rem 0.75rem; overflow: hidden; border-radius: 0; font-size: 0.8125rem; line-height: 1.25rem; align-content: safe center; }
 }
-@media (max-width: 24rem) { .side nav a { font-size: 0.625rem; line-height: 1.1; } }
+@media (max-width: 30rem) {
+  .side nav li { flex-basis: 0; }
+  .side nav a { height: 100%; padding-block: 0.1875rem; font-size: 0.625rem; line-height: 1.1; }
+}
 @media (max-width: 40rem) {
   h1 { font-size: 1.375rem; }
   .card, dialog { padding: 1rem; }

@@ -76,9 +76,10 @@ export class LedgerIndex {
       this.#isSorted = false;
     }
     if (order === undefined || !isPaid) return;
-    const payee = nameOfPayee(order);
-    const others = this.#recent.get(payee)?.filter((each) => each.name !== name) ?? [];
-    this.#recent.set(payee, [entry, ...others].sort(compare).slice(0, RECENT_PAYMENTS));
+    for (const payee of [nameOfPayee(order), order.to.toLowerCase()]) {
+      const others = this.#recent.get(payee)?.filter((each) => each.name !== name) ?? [];
+      this.#recent.set(payee, [entry, ...others].sort(compare).slice(0, RECENT_PAYMENTS));
+    }
   }
 
   /** Returns up to `count` entries behind the cursor `after`, of all payments or of one file. */
@@ -102,6 +103,11 @@ export class LedgerIndex {
       .map((id) => this.rowsOf(id))
       .filter(({ length }) => length > 0)
       .sort(([a], [b]) => compare(a!, b!));
+  }
+
+  /** Returns the names of the latest paid payments to one address, in any asset. */
+  recentToAddress(address: string): string[] {
+    return this.#recent.get(address.toLowerCase())?.map(({ name }) => name) ?? [];
   }
 
   /** Returns the names of the latest paid payments of one asset to one address. */

@@ -98,7 +98,7 @@ const click = (name: string) => ann.page.getByRole('button', { name, exact: true
 
 /** Opens the form behind `button` as ann, and fills in `values`. */
 async function fillIn(button: string, values: Readonly<Record<string, string>>): Promise<void> {
-  await ann.goTo('Approvers and rules');
+  await ann.goTo(button === 'Add a payee' ? 'Payees' : 'Approvers and rules');
   await click(button);
   for (const [label, value] of Object.entries(values))
     await ann.page
@@ -180,7 +180,7 @@ test('a recipient that was added with a hold is marked, and cannot be paid', {
   await click('Preview change');
   assert.match(await carryThrough(/to the list payees/, (text) => text.includes(held)), /however late/);
   await assert.rejects(pay(1, held), { message: /is on hold in the list payees until / });
-  await ann.goTo('Approvers and rules');
+  await ann.goTo('Payees');
   await ann.page.getByText(/^On hold until /).waitFor();
 });
 

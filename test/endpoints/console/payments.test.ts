@@ -90,12 +90,15 @@ test('a bookkeeper joins as a viewer, sends as a clerk, and is shut out', { skip
 
   const { page } = vic;
   const offered = () =>
-    page.getByRole('button', { name: /^(Approve|Reject|Freeze|Suspend|Add|Remove|Create|Send)/ });
+    page.getByRole('button', {
+      name: /^(Approve|Reject|Freeze|Suspend|Add|Remove|Create|Send|Import|Change|Set)/,
+    });
   await vic.signIn(team.origins.alice);
   await page.getByRole('banner').getByText('viewer').waitFor();
   for (const [title, text] of [
     ['Keys', 'treasury'],
     ['Approvers and rules', 'Viewers and clerks'],
+    ['Payees', 'A viewer cannot propose changes'],
     ['Payments', 'is a viewer, and cannot send'],
   ] as const) {
     await vic.goTo(title);

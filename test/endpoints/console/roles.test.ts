@@ -100,20 +100,21 @@ const ALLOWED = {
   [ALL]: [
     ...['POST /sign-out', 'GET /state', 'GET /requests/:id', 'GET /payments', 'GET /balances/:key'],
     ...['GET /payments.csv', 'GET /history-page', 'GET /history-story/:id', 'GET /history.csv'],
-    ...['GET /keys', 'GET /keys/:key', 'GET /people', 'GET /signatures'],
+    ...['GET /keys', 'GET /keys/:key', 'GET /people', 'GET /payees', 'GET /signatures'],
   ],
   'clerk approver': [
     'POST /payments/review',
     'POST /payments/file',
     'POST /payments/challenge',
     'POST /payments',
+    ...['POST /proposals/preview', 'POST /proposals', 'POST /proposals/payee-file'],
   ],
   'link approver': [
     ...['GET /history', 'GET /history/:id'],
     ...['POST /challenge', 'POST /enrol', 'POST /freeze-challenge', 'POST /:command'],
     ...['POST /people/:name/suspension-challenge', 'POST /people/:name/suspension'],
   ],
-  approver: ['POST /proposals/preview', 'POST /proposals', 'POST /proposals/lifting', 'POST /invitations'],
+  approver: ['POST /proposals/lifting', 'POST /invitations'],
 };
 
 test('each route of the server refuses each role that may not use it', async () => {

@@ -65,6 +65,7 @@ export async function newPage(context: BrowserContext, faults: string[]): Promis
 export const PAGE_TITLES = [
   'Requests',
   'Payments',
+  'Payees',
   'History',
   'Keys',
   'Approvers and rules',

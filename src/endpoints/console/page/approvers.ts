@@ -8,22 +8,24 @@ import type { NonceChallenge } from '../../../service/approvers/nonces.js';
 import type { ApproversView } from '../sections/approvers.js';
 import type { PolicyView } from '../sections/policy-view.js';
 import type { ConsoleState } from '../state.js';
+import { addBudget, changeBudget } from './budget-forms.js';
 import { Challenges } from './challenges.js';
 import { bullets, wholeFile } from './changes.js';
 import { ask } from './client.js';
-import { address, badge, button, card, empty, head, notice, quiet, rows, section } from './components.js';
+import { address, badge, button, card, head, notice, quiet, rows, section } from './components.js';
 import { confirm } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
 import { askToConfirm, askToEnrol, enrolments, invite } from './enrolments.js';
 import { limitNotices } from './limits.js';
 import { type ConsolePage, mayDecide, type PageContext, userIn } from './page.js';
 import { signAsPerson } from './passkeys.js';
-import { addApprover, addContract, addPayee, addToken, changeRole, review } from './proposals.js';
+import { addApprover, addContract, addToken, changeRole, review } from './proposals.js';
 import {
   budgets,
   contracts,
   line,
   lists,
+  noPolicy,
   others,
   type ProposalButtons,
   proposalButtons,
@@ -47,14 +49,7 @@ export const PEOPLE: ConsolePage<ApproversView> = {
     const { state } = pageContext;
     if (data === undefined) return head(TITLE);
     const { policy, isInForce, noProposals } = data;
-    if (policy === undefined)
-      return [
-        head(TITLE),
-        empty(
-          'There is no approval policy. To create one, run: ',
-          element('code', {}, 'ecdsa-mpc approvals setup'),
-        ),
-      ];
+    if (policy === undefined) return [head(TITLE), noPolicy()];
     const buttons = proposalButtons(noProposals === undefined);
     // With many approvers, show the rules first, because the long list would push them far down the page.
     const isLarge = policy.people.length > 8;
@@ -65,11 +60,11 @@ export const PEOPLE: ConsolePage<ApproversView> = {
     return [
       head(TITLE, agreement(state)),
       element('div', { id: 'notices' }, notices(state, isInForce, policy), limitNotices(state, policy), why),
-      isLarge ? [budgets(policy), rules(policy)] : undefined,
+      isLarge ? [budgets(policy, buttons), rules(policy)] : undefined,
       titled('Approvers', buttons.add('Add a person', 'add-person'), people(policy, pageContext, buttons)),
       viewers(policy, pageContext, buttons),
       mayDecide(state) ? enrolments(state, data) : undefined,
-      isLarge ? undefined : [budgets(policy), rules(policy)],
+      isLarge ? undefined : [budgets(policy, buttons), rules(policy)],
       lists(policy, buttons, opened),
       tokens(policy, buttons),
       contracts(policy, buttons),
@@ -83,8 +78,10 @@ export const PEOPLE: ConsolePage<ApproversView> = {
     remove: (edit, pageContext) => review(JSON.parse(edit), pageContext),
     'add-person': (fingerprint, pageContext, data) => addApprover(fingerprint, pageContext, data!.policy!),
     'change-role': (name, pageContext) => changeRole(name, roleIn(pageContext.state, name), pageContext),
-    'add-payee': (_, pageContext, data) => addPayee(pageContext, data!.policy!),
-    'add-token': (_, pageContext) => addToken(pageContext),
+    'add-budget': (_, pageContext, data) => addBudget(pageContext, data!.policy!),
+    'change-budget': (name, pageContext, data) =>
+      changeBudget(data!.policy!.budgets.find(({ exactName }) => exactName === name)!, pageContext),
+    'add-token': (_, pageContext, data) => addToken(pageContext, data!.policy!),
     'add-contract': (_, pageContext) => addContract(pageContext),
     'open-list'(name, { refresh }) {
       opened = name;

@@ -5,7 +5,6 @@ import { ask } from './client.js';
 import {
   address,
   badge,
-  buttons,
   card,
   empty,
   field,
@@ -20,6 +19,7 @@ import { type DomContent, element } from './elements.js';
 import { figure, figures } from './figures.js';
 import { askToFreeze, askToLift, freezeButton, frozenFacts, nameOf } from './freezes.js';
 import { addressOf, type ConsolePage, type PageContext } from './page.js';
+import { pageLinks } from './paging.js';
 import { line } from './rules.js';
 import { capital, count, fact, list, time } from './words.js';
 
@@ -89,7 +89,7 @@ function overview(pageContext: PageContext, data: KeysView | undefined): DomCont
       (data.found === 0
         ? empty('No key matches.')
         : card(rows(data.keys.map((key) => item(key, pageContext, data))))),
-    data && pagination(data, find),
+    data && pageLinks(data, 'key', (page) => addressOf('keys', { find, page })),
   ];
 }
 
@@ -135,21 +135,6 @@ const backupHints = ({ hints = [] }: Status['backups']): DomContent =>
       `${capital(hint)}.`.split('`').map((text, at) => (at % 2 === 0 ? text : element('code', {}, text))),
     ),
   );
-
-function pagination({ page, pages, found }: KeysView, find: string): DomContent {
-  const link = (text: string, to: number): DomContent =>
-    to < 1 || to > pages
-      ? undefined
-      : element('a', { class: 'button', href: addressOf('keys', { find, page: String(to) }) }, text);
-  return pages === 1
-    ? undefined
-    : element(
-        'nav',
-        { class: 'turner', 'aria-label': 'Key pages' },
-        quiet(`Page ${page} of ${pages}, ${count(found, 'key')}`),
-        buttons(link('Previous', page - 1), link('Next', page + 1)),
-      );
-}
 
 const badges = ({
   frozen,

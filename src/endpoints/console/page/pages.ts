@@ -5,7 +5,16 @@ import { CLUSTER } from './cluster.js';
 import { HISTORY } from './history.js';
 import { KEYS } from './keys.js';
 import type { ConsolePage } from './page.js';
+import { PAYEES } from './payees.js';
 import { PAYMENTS } from './payments.js';
 import { REQUESTS } from './requests.js';
 
-export const PAGES: readonly ConsolePage<unknown>[] = [REQUESTS, PAYMENTS, HISTORY, KEYS, PEOPLE, CLUSTER];
+export const PAGES: readonly ConsolePage<unknown>[] = [
+  REQUESTS,
+  PAYMENTS,
+  PAYEES,
+  HISTORY,
+  KEYS,
+  PEOPLE,
+  CLUSTER,
+];

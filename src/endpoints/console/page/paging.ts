@@ -1,11 +1,9 @@
-/**
- * Renders the search field and the page buttons for the list of open requests. That list can have thousands
- * of entries.
- */
+/** Renders the search field and the page buttons of lists that can have thousands of entries. */
 import type { ConsoleState } from '../state.js';
-import { field } from './components.js';
+import { buttons, field, quiet } from './components.js';
 import { type DomContent, element } from './elements.js';
-import { count } from './words.js';
+import { amount } from './text.js';
+import { capital, count } from './words.js';
 
 /** The search field. It is shown only if the requests do not fit on one page or a search is active. */
 export const search = ({ pages, find }: ConsoleState): DomContent =>
@@ -41,4 +39,24 @@ export function pager({ page, pages, moreRequests, find }: ConsoleState): DomCon
       button('Last', pages),
     ),
   );
+}
+
+/** Links to the neighbouring pages of a list whose URL has the page number. `noun` names one entry. */
+export function pageLinks(
+  { page, pages, found }: Readonly<Record<'page' | 'pages' | 'found', number>>,
+  noun: string,
+  addressOfPage: (page: string) => string,
+): DomContent {
+  const link = (text: string, to: number): DomContent =>
+    to < 1 || to > pages
+      ? undefined
+      : element('a', { class: 'button', href: addressOfPage(String(to)) }, text);
+  return pages === 1
+    ? undefined
+    : element(
+        'nav',
+        { class: 'turner', 'aria-label': `${capital(noun)} pages` },
+        quiet(`Page ${page} of ${pages}, ${amount(String(found))} ${noun}s`),
+        buttons(link('Previous', page - 1), link('Next', page + 1)),
+      );
 }

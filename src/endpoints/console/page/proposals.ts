@@ -4,13 +4,24 @@
  */
 
 import type { Role } from '../../../approvals/people/users.js';
-import type { PolicyEdit, ProposalPreview } from '../../../service/approvers/proposals.js';
+import type { OneEdit, PolicyEdit, ProposalPreview } from '../../../service/approvers/proposals.js';
 import type { PolicyView } from '../sections/policy-view.js';
-import { changeList } from './changes.js';
+import { changeList, grouped } from './changes.js';
 import { ask } from './client.js';
 import { field, notice, PLAIN } from './components.js';
 import { confirm } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
+import {
+  amountInput,
+  askFor,
+  checkbox,
+  choices,
+  type FormValues,
+  help,
+  input,
+  OPTIONAL,
+  select,
+} from './forms.js';
 import { addressOf, type PageContext, userIn } from './page.js';
 import { capital } from './words.js';
 
@@ -27,26 +38,47 @@ export function proposed({ tell }: PageContext): void {
   tell('Proposed. Nothing changes until the request has enough approvals.');
 }
 
-function show(
-  edit: PolicyEdit,
-  { hash, fields, marks, remarks }: ProposalPreview,
+export interface Previewed {
+  readonly edit: PolicyEdit;
+  readonly preview: ProposalPreview;
+}
+
+export const previewOf = async (edit: PolicyEdit): Promise<Previewed> => ({
+  edit,
+  preview: await ask('/proposals/preview', edit),
+});
+
+export const together = (edits: OneEdit[]): PolicyEdit =>
+  edits.length === 1 ? edits[0]! : { edit: 'several', edits };
+
+interface ProposalOptions {
+  readonly intro?: DomContent;
+  readonly dismissal?: string;
+  /** Called once the daemon has accepted the proposal. */
+  readonly done?: () => void;
+}
+
+export function askToPropose(
+  { edit, preview: { hash, at, fields, marks, remarks } }: Previewed,
   pageContext: PageContext,
+  { intro, dismissal = 'Cancel', done }: ProposalOptions = {},
 ): Promise<void> {
   return confirm({
     title: 'Propose this change?',
     content: [
-      remarks.map((remark) => notice('caution', capital(remark))),
+      intro,
+      remarks.map((remark) => notice('caution', grouped(capital(remark)))),
       changeList(fields, marks),
-      element(
-        'p',
-        { class: 'quiet' },
-        'The change needs approval under the current rules. Once it takes effect, open requests must be approved again, ' +
-          'and other open proposals must be resubmitted.',
+      help(
+        'The change needs approval under the current rules. If another one takes effect first, this one is ' +
+          'proposed again. Waiting payments keep their approvals if only payees, budgets, viewers or clerks change.',
       ),
     ],
     verb: 'Propose',
+    dismissal,
     async act() {
-      await ask('/proposals', { ...edit, hash });
+      await ask('/proposals', { ...edit, hash, at });
+      done?.();
       proposed(pageContext);
     },
   });
@@ -54,77 +86,19 @@ function show(
 
 /** Previews an edit that needs no form, such as a removal. Proposes the edit if the user confirms. */
 export const review = async (edit: PolicyEdit, pageContext: PageContext): Promise<void> =>
-  show(edit, await ask('/proposals/preview', edit), pageContext);
+  askToPropose(await previewOf(edit), pageContext);
 
-async function fillIn(
+export async function fillIn(
   title: string,
   fields: DomContent,
   editOf: (values: FormValues) => PolicyEdit | Promise<PolicyEdit>,
   pageContext: PageContext,
 ): Promise<void> {
-  const form = element('form', {}, fields);
-  let next: (() => Promise<void>) | undefined;
-  await confirm({
-    title,
-    content: form,
-    verb: 'Preview change',
-    async act() {
-      if (!form.reportValidity()) throw new Error('a field is empty or invalid');
-      const edit = await editOf(new FormValues(form));
-      const preview = await ask<ProposalPreview>('/proposals/preview', edit);
-      next = () => show(edit, preview, pageContext);
-    },
-  });
-  await next?.();
-}
-
-class FormValues extends FormData {
-  text(name: string): string {
-    return String(this.get(name) ?? '').trim();
-  }
-
-  /** Returns the address without whitespace, because users may paste an address that is split into groups. */
-  address(): string {
-    return this.text('address').replaceAll(/\s/g, '');
-  }
-
-  all(name: string): string[] {
-    return this.getAll(name).map(String);
-  }
-}
-
-const input = (
-  label: string,
-  name: string,
-  attributes: Readonly<Record<string, string | undefined>> = {},
-): DomContent =>
-  field(label, element('input', { name, required: '', maxlength: '200', ...PLAIN, ...attributes }));
-
-const select = (
-  label: string,
-  name: string,
-  options: readonly (readonly [value: string, text: string])[],
-): DomContent =>
-  field(
-    label,
-    element(
-      'select',
-      { name, required: '' },
-      options.map(([value, text]) => element('option', { value }, text)),
-    ),
+  const previewed = await askFor({ title, fields, verb: 'Preview change' }, async (values) =>
+    previewOf(await editOf(values)),
   );
-
-const choices = (legend: string, name: string, values: readonly string[]): DomContent =>
-  values.length === 0
-    ? undefined
-    : element(
-        'fieldset',
-        { class: 'choices' },
-        element('legend', {}, legend),
-        values.map((value) =>
-          element('label', {}, element('input', { type: 'checkbox', name, value }), value),
-        ),
-      );
+  if (previewed) await askToPropose(previewed, pageContext);
+}
 
 const chain = (): DomContent =>
   input('Chain id (1 is Ethereum)', 'chain', { type: 'number', min: '1', value: '1' });
@@ -184,43 +158,31 @@ export function addApprover(wanted: string, pageContext: PageContext, { groups }
   );
 }
 
-const inHours = (hours: number): string =>
-  new Date(Date.now() + hours * 3_600_000).toISOString().replace(/\.\d+Z$/, 'Z');
-
-export const addPayee = (pageContext: PageContext, { payeeLists }: PolicyView): Promise<void> =>
-  fillIn(
-    'Add a payee',
-    [
-      input('Address', 'address'),
-      input('Name shown to approvers', 'name', {
-        required: undefined,
-        maxlength: '60',
-      }),
-      payeeLists.length === 0
-        ? undefined
-        : select(
-            'List',
-            'list',
-            payeeLists.map((list) => [list, list]),
-          ),
-      input('Hold, in hours from now (optional)', 'hold', {
-        required: undefined,
-        type: 'number',
-        min: '1',
-        max: '8760',
-      }),
-    ],
-    (values) => ({
-      edit: 'add-payee',
-      address: values.address(),
-      name: values.text('name') || undefined,
-      list: values.text('list') || undefined,
-      notBefore: values.text('hold') ? inHours(Number(values.text('hold'))) : undefined,
+/** The fields of a rule for a new token. They are shown, and checked, only if the user asks for the rule. */
+function ruleFields({ people }: PolicyView): DomContent {
+  const offer = checkbox('Also add a rule that allows paying it to listed payees', 'rule');
+  const fields = element(
+    'fieldset',
+    { class: 'choices', hidden: '', disabled: '', 'aria-label': 'The rule' },
+    element(
+      'div',
+      { class: 'pair' },
+      amountInput('Most per payment (optional)', 'amount', OPTIONAL),
+      amountInput('Most per 24 hours', 'perDay'),
+    ),
+    input('Approvals needed', 'approvals', {
+      type: 'number',
+      min: '0',
+      value: people.length > 1 ? '2' : '1',
     }),
-    pageContext,
   );
+  offer.addEventListener('change', ({ target }) => {
+    fields.hidden = fields.disabled = !(target as HTMLInputElement).checked;
+  });
+  return [offer, fields, help('A token can be paid only under a rule that allows it.')];
+}
 
-export const addToken = (pageContext: PageContext): Promise<void> =>
+export const addToken = (pageContext: PageContext, policy: PolicyView): Promise<void> =>
   fillIn(
     'Add a token',
     [
@@ -228,14 +190,17 @@ export const addToken = (pageContext: PageContext): Promise<void> =>
       input('Chain id (1 is Ethereum), or solana', 'chain', { value: '1' }),
       input('Address', 'address'),
       input('Decimals', 'decimals', { type: 'number', min: '0' }),
+      ruleFields(policy),
     ],
-    (values) => ({
-      edit: 'add-token',
-      chain: /^sol(ana)?$/i.test(values.text('chain')) ? 'solana' : Number(values.text('chain')),
-      address: values.address(),
-      symbol: values.text('symbol'),
-      decimals: Number(values.text('decimals')),
-    }),
+    (values) => {
+      const chain = /^sol(ana)?$/i.test(values.text('chain')) ? 'solana' : Number(values.text('chain'));
+      const [symbol, decimals] = [values.text('symbol'), Number(values.text('decimals'))];
+      const token: OneEdit = { edit: 'add-token', chain, address: values.address(), symbol, decimals };
+      if (!values.has('rule')) return token;
+      const limits = { amount: values.amount('amount'), perDay: values.amount('perDay') ?? '' };
+      const approvals = Number(values.text('approvals'));
+      return together([token, { edit: 'add-payment-rule', chain, asset: symbol, ...limits, approvals }]);
+    },
     pageContext,
   );
 

@@ -4,9 +4,11 @@
  */
 import type { PolicyView, RuleView } from '../sections/policy-view.js';
 import { bullets, grouped } from './changes.js';
-import { address, badge, button, buttons, card, quiet, rows, section } from './components.js';
+import { address, badge, button, buttons, card, empty, quiet, rows, section } from './components.js';
 import { type DomContent, element } from './elements.js';
 import { limitBars } from './limits.js';
+import { addressOf } from './page.js';
+import { amount } from './text.js';
 import { capital, count, time } from './words.js';
 
 /** The number of items that an allowlist shows until the user expands it. */
@@ -22,6 +24,12 @@ export function titled(title: string, action: DomContent, ...parts: readonly Dom
 /** A row with content on the left and buttons on the right. */
 export const line = (left: DomContent, ...right: readonly DomContent[]): HTMLElement =>
   element('div', { class: 'line' }, element('div', {}, left), buttons(right));
+
+export const noPolicy = (): HTMLElement =>
+  empty(
+    'There is no approval policy. To create one, run: ',
+    element('code', {}, 'ecdsa-mpc approvals setup'),
+  );
 
 export const rules = ({ rules }: PolicyView): DomContent =>
   section(
@@ -56,30 +64,38 @@ const rule = ({ name, approvals, sentence, onlyIf, also, limits }: RuleView): HT
     limitBars(limits, `the rule ${name}`),
   );
 
-export const budgets = ({ budgets }: PolicyView): DomContent =>
-  budgets.length === 0
-    ? undefined
-    : section(
-        'Budgets',
-        card(
+export const budgets = (
+  { budgets }: PolicyView,
+  { add, changeBudget, remove }: ProposalButtons,
+): DomContent =>
+  titled(
+    'Budgets',
+    add('Add a budget', 'add-budget'),
+    budgets.length === 0
+      ? none('There are no budgets.')
+      : card(
           rows(
-            budgets.map(({ name, sentence, limits }) =>
+            budgets.map(({ name, exactName, sentence, limits }) =>
               element(
                 'li',
                 { class: 'rule' },
-                element('h3', {}, capital(name)),
+                line(
+                  element('h3', {}, capital(name)),
+                  changeBudget(exactName),
+                  remove(`the budget ${name}`, { edit: 'remove-budget', name: exactName }),
+                ),
                 element('p', {}, grouped(sentence)),
                 limitBars(limits, `the budget ${name}`),
               ),
             ),
           ),
         ),
-        element(
-          'p',
-          { class: 'quiet small' },
-          'A request must fit every budget that counts it, whichever rule allows it. Budgets hold for the whole cluster.',
-        ),
-      );
+    element(
+      'p',
+      { class: 'quiet small' },
+      'A request must fit every budget that counts it, whichever rule allows it. Budgets hold for the whole cluster.',
+    ),
+  );
 
 /**
  * Creates the buttons that propose a change. The methods return undefined if this session cannot make
@@ -89,6 +105,7 @@ export interface ProposalButtons {
   add(text: string, action: string): DomContent;
   remove(what: string, edit: object): DomContent;
   changeRole(name: string): DomContent;
+  changeBudget(name: string): DomContent;
 }
 
 export const proposalButtons = (canPropose: boolean): ProposalButtons => ({
@@ -100,6 +117,13 @@ export const proposalButtons = (canPropose: boolean): ProposalButtons => ({
           'aria-label': `Change role of ${name}`,
         })
       : undefined,
+  changeBudget: (name) =>
+    canPropose
+      ? button('Change…', 'change-budget', name, {
+          class: 'plain',
+          'aria-label': `Change the budget ${name}`,
+        })
+      : undefined,
   remove: (what, edit) =>
     canPropose
       ? button('Remove…', 'remove', JSON.stringify(edit), { class: 'plain', 'aria-label': `Remove ${what}` })
@@ -108,16 +132,21 @@ export const proposalButtons = (canPropose: boolean): ProposalButtons => ({
 
 const none = (text: string): DomContent => card(quiet(text));
 
+/** Payees can be thousands, so they are only counted here, with a link to their own page. */
 export const lists = (
-  { lists }: PolicyView,
-  { add, remove }: ProposalButtons,
+  { lists, payeeLists }: PolicyView,
+  { remove }: ProposalButtons,
   opened: string | null,
 ): DomContent =>
-  titled(
+  section(
     'Allowlists',
-    add('Add a payee', 'add-payee'),
-    lists.length === 0 ? none('There are no allowlists of recipients.') : undefined,
-    lists.map(({ name: list, items }) => {
+    lists.length === 0
+      ? card(quiet('There are no allowlists. '), element('a', { href: addressOf('payees') }, 'Go to Payees'))
+      : undefined,
+    lists.map(({ name: list, items: all }) => {
+      const isForPayees = payeeLists.includes(list);
+      const items = isForPayees ? all.filter(({ isAddress }) => !isAddress) : all;
+      const payees = all.length - items.length;
       const shown = list === opened ? items : items.slice(0, FIRST_ITEMS);
       const item = ({ text, name, notBefore, isAddress }: (typeof items)[number]): HTMLElement =>
         element(
@@ -135,7 +164,18 @@ export const lists = (
           ),
         );
       return card(
-        element('h3', {}, list, ' ', badge(count(items.length, 'item'))),
+        element('h3', {}, list, ' ', items.length === 0 ? undefined : badge(count(items.length, 'item'))),
+        isForPayees && (payees > 0 || items.length === 0)
+          ? element(
+              'p',
+              {},
+              element(
+                'a',
+                { href: addressOf('payees', { list }) },
+                `${amount(String(payees))} on the Payees page`,
+              ),
+            )
+          : undefined,
         items.length === 0 ? undefined : rows(shown.map(item)),
         shown.length === items.length
           ? undefined

@@ -18,7 +18,7 @@ const MAX_PROBLEMS = 50;
 
 type Checked = Extract<UploadPreview, { digest: string }>;
 
-const base64Of = (file: File): Promise<string> =>
+export const base64Of = (file: File): Promise<string> =>
   new Promise((resolve, reject) => {
     const reader = new FileReader();
     reader.onload = () => resolve(String(reader.result).replace(/^data:[^,]*,?/, ''));

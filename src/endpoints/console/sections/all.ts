@@ -7,8 +7,17 @@ import { PEOPLE } from './approvers.js';
 import { CLUSTER } from './cluster.js';
 import { HISTORY } from './history.js';
 import { KEYS } from './keys.js';
+import { PAYEES } from './payees.js';
 import { PAYMENTS } from './payments.js';
 import { REQUESTS } from './requests.js';
 import type { ConsoleSection } from './section.js';
 
-export const SECTIONS: readonly ConsoleSection[] = [REQUESTS, PAYMENTS, HISTORY, KEYS, PEOPLE, CLUSTER];
+export const SECTIONS: readonly ConsoleSection[] = [
+  REQUESTS,
+  PAYMENTS,
+  PAYEES,
+  HISTORY,
+  KEYS,
+  PEOPLE,
+  CLUSTER,
+];

@@ -21,9 +21,9 @@ export interface ApproversView {
   readonly invited: readonly Pick<Enrolment, 'fingerprint' | 'inviters'>[];
 }
 
-export function whyNoProposals(asked: ConsoleCall): string | undefined {
+export function whyNoProposals(asked: ConsoleCall, scope: 'payees' | 'any' = 'any'): string | undefined {
   try {
-    proposerOf(asked);
+    proposerOf(asked, scope);
     return undefined;
   } catch (error) {
     if (!(error instanceof MpcError)) throw error;
@@ -79,10 +79,18 @@ export const PEOPLE: ConsoleSection = {
 .changes > li.adds { border-color: var(--accent); }
 .changes > li.removes { border-color: var(--warning); }
 .changes p { margin: 0 0 0.125rem; }
+.changes .bullets .address { display: inline-block; }
+.changes .collapsed summary { color: var(--accent); font-weight: 600; }
+.changes .collapsed p { white-space: pre-line; }
+.bullets > .collapsed { list-style: none; }
+form > .choice { margin: 0.75rem 0; }
+.choice > input { flex: none; }
+form > .pair { margin: 0.75rem 0; }
+fieldset > .pair { align-items: end; }
 .choices { margin: 0.75rem 0; padding: 0; border: 0; }
 .choices legend { padding: 0; color: var(--quiet); font-size: 0.8125rem; font-weight: 500; }
-.choices label { display: inline-flex; align-items: center; gap: 0.375rem; min-height: 2rem; margin-right: 1rem; }
-.field textarea { font-family: var(--fixed); }
+.choices > label:not(.field) { display: inline-flex; align-items: center; gap: 0.375rem; min-height: 2rem; margin-right: 1rem; }
+.field textarea:not(.words) { font-family: var(--fixed); }
 .field input[type='file'] { padding: 0.4rem 0.75rem; }
 `,
 };

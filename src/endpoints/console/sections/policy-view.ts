@@ -1,6 +1,6 @@
 /** Prepares the approval policy in force for display on the "Approvers and rules" page. */
 
-import type { LimitFigure, TotalFigure } from '../../../api/limit-schemas.js';
+import type { BudgetFigure, LimitFigure, TotalFigure } from '../../../api/limit-schemas.js';
 import { namedLists } from '../../../approvals/authoring/changes.js';
 import { payeeLists } from '../../../approvals/authoring/lookups.js';
 import { type RuleDescription, textOfBudget, wordsOfRule } from '../../../approvals/authoring/sentences.js';
@@ -9,12 +9,13 @@ import { clusterWarningsOf } from '../../../approvals/authoring/warnings/surroun
 import { warningsOf } from '../../../approvals/authoring/warnings/warnings.js';
 import { enrolmentId } from '../../../approvals/people/enrolments.js';
 import { ABILITIES } from '../../../approvals/people/users.js';
-import type { ApprovalPolicy, Rule } from '../../../approvals/policy.js';
+import type { ApprovalPolicy, Budget, Rule } from '../../../approvals/policy.js';
 import { withThousandsSeparators } from '../../../approvals/wording.js';
 import { partiesOf } from '../../../config/cluster.js';
 import { normalizedAddress } from '../../../content/addresses.js';
 import { unitsOf } from '../../../content/amount.js';
-import { chainText } from '../../../content/ethereum/assets.js';
+import type { ChainId } from '../../../content/catalog.js';
+import { chainText, coinOf } from '../../../content/ethereum/assets.js';
 import { memoized } from '../../../core/memoized.js';
 import { visible } from '../../../core/untrusted.js';
 import { describeApprovalPolicy } from '../../../service/approvals/approvals.js';
@@ -37,8 +38,53 @@ export interface RuleView extends RuleDescription, Pick<Rule, 'name' | 'approval
 
 export interface BudgetView {
   readonly name: string;
+  /** The name without the escapes that `name` gets for display, for use in edits. */
+  readonly exactName: string;
   readonly sentence: string;
   readonly limits: readonly LimitView[];
+  readonly fields: Pick<Budget, 'to' | 'key' | 'perDay' | 'perMonth' | 'monthZone'>;
+}
+
+export function budgetViewOf(
+  budget: Budget,
+  policy: ApprovalPolicy,
+  figures: readonly BudgetFigure[],
+): BudgetView {
+  const { name, to, key, perDay, perMonth, monthZone } = budget;
+  return {
+    name,
+    exactName: name,
+    sentence: textOfBudget(budget, policy),
+    limits: figures.flatMap(({ budget: its, ...figure }) => (its === name ? limitViewOf(figure) : [])),
+    fields: { to, key, perDay, perMonth, monthZone },
+  };
+}
+
+/** An asset that a budget can count. Bitcoin has no chain. */
+export interface AssetChoice {
+  readonly symbol: string;
+  readonly chain: ChainId | undefined;
+  readonly chainName: string;
+}
+
+/** Returns the policy's tokens, the coins of its chains (by default Ethereum's), and Bitcoin. */
+export function assetChoicesOf(policy: ApprovalPolicy): AssetChoice[] {
+  const { tokens, rules, budgets } = policy;
+  const named = [...tokens, ...rules, ...budgets.flatMap(({ assets }) => assets), ...policy.chains];
+  const chains = new Set(named.flatMap(({ chain }) => chain ?? []));
+  const coins = [...(chains.size === 0 ? [1] : chains)].flatMap((chain) => {
+    const symbol = coinOf(chain, policy);
+    return symbol === undefined ? [] : { symbol, chain };
+  });
+  const bitcoins = rules.some(({ asset }) => asset === 'tBTC') ? ['BTC', 'tBTC'] : ['BTC'];
+  return [
+    ...[...tokens, ...coins].map(({ symbol, chain }) => ({
+      symbol,
+      chain,
+      chainName: chainText(chain, policy),
+    })),
+    ...bitcoins.map((symbol) => ({ symbol, chain: undefined, chainName: 'Bitcoin' })),
+  ];
 }
 
 /** The parts of the view that depend only on the policy file, and can therefore be cached. */
@@ -75,6 +121,7 @@ const partsOf = memoized((policy: ApprovalPolicy) => ({
     functions: functions.map(({ abi }) => visible(abi)),
   })),
   chains: policy.chains,
+  assets: assetChoicesOf(policy),
   wallets: policy.wallets.map(({ name, descriptor }) => ({ name, descriptor: visible(descriptor) })),
 }));
 
@@ -103,13 +150,7 @@ export function viewOf(policy: ApprovalPolicy, service: Service): PolicyView {
       ...wordsOfRule(rule, policy),
       limits: limits.flatMap(({ rule: name, ...figure }) => (name === rule.name ? limitViewOf(figure) : [])),
     })),
-    budgets: policy.budgets.map((budget) => ({
-      name: budget.name,
-      sentence: textOfBudget(budget, policy),
-      limits: budgets.flatMap(({ budget: name, ...figure }) =>
-        name === budget.name ? limitViewOf(figure) : [],
-      ),
-    })),
+    budgets: policy.budgets.map((budget) => budgetViewOf(budget, policy, budgets)),
     ignoredTotals,
   };
 }
