@@ -13,6 +13,7 @@ import type { AuditEvent } from '../storage/audit/record.js';
 import type { UnfinishedRequest } from '../storage/audit/request-tracker.js';
 import { reportingWrites } from '../storage/files/folder.js';
 import type { Approval } from './approvals/approval-request.js';
+import { FormerPayees } from './approvals/former-payees.js';
 import type { ManualApprovals } from './approvals/manual-approvals.js';
 import { decisionWithoutRules, PaymentRows } from './approvals/payment-rows.js';
 import { PolicyApprovals, type StateFolder } from './approvals/policy-approvals.js';
@@ -170,6 +171,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     },
     folder,
   );
+  const formerPayees = new FormerPayees(parts.journal, clock);
   const policyApprovals: PolicyApprovals = new PolicyApprovals(
     {
       ...log,
@@ -182,6 +184,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
       approvalMode: () => (assembled?.context.settings ?? settings).approval?.by,
       limits,
       rows,
+      formerPayees,
       identity: peers.identity,
       isBehind: (initiator) => assembled?.daemon.exchange.isBehind(initiator) ?? false,
       mayHaveSuccessor: (peer) => assembled?.daemon.exchange.mayHaveSuccessor(peer) ?? false,
@@ -212,6 +215,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
       clock,
       () => (assembled?.context.settings ?? settings).keepMessagesMillis,
     ),
+    formerPayees,
     earlierRejections: new EarlierRejections(parts.journal),
     earlierRequests: new EarlierRequests(store.folder, audit.unfinished(), signal),
     rowStates: new RowStates({ self, audit, rows, clock, journal: parts.journal }, (payment) =>

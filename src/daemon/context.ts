@@ -17,6 +17,7 @@ import type { CurveAndPolicy, SessionContext } from '../party/session.js';
 import type { Compute } from '../protocol/session/run.js';
 import type { Journal, JournalTable } from '../storage/journal/journal.js';
 import type { Keystore, PublicStore } from '../storage/keystore/keystore.js';
+import type { FormerPayees } from './approvals/former-payees.js';
 import type { PaymentRows } from './approvals/payment-rows.js';
 import type { PolicyApprovals } from './approvals/policy-approvals.js';
 import type { DiskWatch } from './disk-watch.js';
@@ -92,6 +93,7 @@ export interface DaemonContext extends Recording, PeerLinks {
   ) => Promise<T>;
   readonly backups: Backups;
   readonly kept: KeptRequests;
+  readonly formerPayees: FormerPayees;
   readonly earlierRejections: EarlierRejections;
   readonly earlierRequests: EarlierRequests;
   readonly rowStates: RowStates;
@@ -124,6 +126,7 @@ export interface PublicContext
       | 'otherVersionOf'
       | 'backups'
       | 'kept'
+      | 'formerPayees'
       | 'earlierRequests'
       | 'rowStates'
     >,

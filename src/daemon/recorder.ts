@@ -17,7 +17,7 @@ import type { Journal } from '../storage/journal/journal.js';
 export interface Recording {
   readonly audit: Pick<
     AuditLog,
-    'head' | 'newest' | 'begun' | 'unfinished' | 'approvalPolicy' | 'policyRequest'
+    'head' | 'newest' | 'begun' | 'unfinished' | 'approvalPolicy' | 'policyText' | 'policyRequest'
   >;
   /**
    * Appends a record to the audit log. Until the record is on disk, the daemon holds back its control

@@ -8,6 +8,7 @@ import { loadEthSigner } from '../content/packages.js';
 import { getOrInsert } from '../core/collections.js';
 import { memoized } from '../core/memoized.js';
 import { type Explanation, hasEnded, type Payment } from '../core/payment.js';
+import type { FormerPayees } from '../daemon/approvals/former-payees.js';
 import {
   type Binding,
   type Claim,
@@ -82,16 +83,18 @@ export const trackedOf = (
 export interface Names {
   readonly tokens: ClusterConfig['tokens'];
   readonly addresses: ReadonlyMap<string, Listing> | undefined;
+  readonly former: Pick<FormerPayees, 'nameOf'>;
   key(id: string): string | undefined;
   coin(chain: number): string;
 }
 
 export function namesOf(parts: PaymentParts): Names {
-  const { store, cluster, policyApprovals } = parts.service.context;
+  const { store, cluster, policyApprovals, formerPayees } = parts.service.context;
   const [keys, coins] = [new Map<string, string | undefined>(), new Map<number, string>()];
   return {
     tokens: cluster.tokens,
     addresses: policyApprovals.file.policy?.names,
+    former: formerPayees,
     key: (id) => getOrInsert(keys, id, () => storedName(store, id)),
     coin: (chain) => getOrInsert(coins, chain, () => coinOfChain(parts, chain).asset),
   };
@@ -112,7 +115,7 @@ function fieldsOf(names: Names, order: Order, from: string, to: string) {
     asset: token?.symbol ?? order.asset,
     amount: decimal(BigInt(order.units), decimals),
     to,
-    payee: names.addresses?.get(order.to)?.name ?? order.payee,
+    payee: names.addresses?.get(order.to)?.name ?? order.payee ?? names.former.nameOf(order.to, order.since),
     note,
     party,
     client,

@@ -19,12 +19,13 @@
 import type { PaymentCommand, PaymentParams, PaymentResult } from '../api/payment-schemas.js';
 import { toHex } from '../core/bytes.js';
 import { asMpcError, MpcError } from '../core/errors.js';
-import { isSettled, type Payment } from '../core/payment.js';
+import { hasEnded, isSettled, type Payment } from '../core/payment.js';
 import { nameOf, noncesOf, type Order } from '../daemon/claims/claim.js';
 import { storedName } from '../party/choose-key.js';
 import type { ClientsContext } from '../service/clients/session.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
 import { Transactions } from '../service/ethereum/transactions.js';
+import { addressWarningsOf } from '../service/ledger/address-changes.js';
 import { budgetWarningsOf } from '../service/ledger/budget-warnings.js';
 import { indexesOf } from '../service/ledger/indexes.js';
 import type { User } from '../service/parts.js';
@@ -167,6 +168,10 @@ export class Payments {
         ...this.#head('payments'),
         payments,
         warnings: unlessEmpty([
+          ...this.#addressWarningsOf(
+            payments.filter(({ state }) => !hasEnded(state)),
+            user,
+          ),
           ...submission.warnings,
           ...budgetWarningsOf(service, requests),
           ...lossWarningsOf(this.#parts, payments),
@@ -183,7 +188,14 @@ export class Payments {
         requests.flatMap(({ payments }) => payments),
         payer.filter({}),
       );
-      for (const request of requests) request.payments = planned.splice(0, request.payments.length);
+      for (const request of requests) {
+        const { payments, verdict } = request;
+        request.payments = planned.splice(0, payments.length);
+        verdict.warnings = unlessEmpty([
+          ...this.#addressWarningsOf(payments, user),
+          ...(verdict.warnings ?? []),
+        ]);
+      }
       return { ...this.#head('pay-dry-run'), known, requests };
     },
     payment: async ({ wait = 0, while: state, final, ...params }, payer, { signal }) => {
@@ -224,6 +236,11 @@ export class Payments {
       };
     },
   };
+
+  /** A client must not learn the addresses of the policy. */
+  #addressWarningsOf(payments: readonly Pick<Payment, 'to'>[], { client }: User): string[] {
+    return client === undefined ? addressWarningsOf(this.#parts.service, payments, 'sender') : [];
+  }
 
   #head<E extends string>(event: E): { readonly event: E; readonly party: string } {
     return { event, party: this.#parts.service.context.self };

@@ -1,5 +1,6 @@
 /** Describes payments as people decide on them: by payee, amount and note, and by what is unusual. */
 import { listingsAt } from '../approvals/authoring/holds.js';
+import { withThousandsSeparators } from '../approvals/wording.js';
 import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import { COIN_DECIMALS, chainName } from '../content/ethereum/assets.js';
 import { contentOf } from '../content/ethereum/transfer.js';
@@ -9,11 +10,13 @@ import { riskFlagWords } from '../content/risk-flag-words.js';
 import { groupsOf } from '../core/collections.js';
 import type { Duplicate } from '../core/payment.js';
 import { legibleLines } from '../core/untrusted.js';
-import { nameOf, type Order } from '../daemon/claims/claim.js';
+import { nameOf } from '../daemon/claims/claim.js';
 import type { ValidRequest } from '../daemon/validate-request.js';
 import type { DecodedItem } from '../party/operation.js';
 import { termsOf } from '../party/payment-fields.js';
+import { type Reader, unpaidChangeTo } from '../service/ledger/address-changes.js';
 import { indexesOf } from '../service/ledger/indexes.js';
+import { compareWithEarlier, paidPaymentOf, recentTo } from '../service/ledger/payroll.js';
 import { rowStatesOf } from '../service/ledger/request-rows.js';
 import type { Service } from '../service/service.js';
 import { unlessFileFails } from '../storage/files/files.js';
@@ -38,7 +41,17 @@ export interface Transfer {
 }
 
 /** What can be new or unusual about a payment, the gravest first. */
-const REMARKS = ['warning', 'unlisted', 'hold', 'amount', 'duplicate', 'new', 'several'] as const;
+const REMARKS = [
+  'warning',
+  'address',
+  'unlisted',
+  'hold',
+  'amount',
+  'duplicate',
+  'new',
+  'changed',
+  'several',
+] as const;
 
 export interface Remark {
   readonly is: (typeof REMARKS)[number] | keyof typeof ENDS;
@@ -51,6 +64,10 @@ export interface PaymentRow extends Omit<Transfer, 'warnings'> {
   readonly chainName: string;
   /** The gravest first. */
   readonly remarks: readonly Remark[];
+  /** Set for the first payment to a payee's new address. */
+  readonly oldAddress: string | undefined;
+  /** The time of the last payroll, if that had this payment too, and nothing else is unusual about it. */
+  readonly unchangedSince: string | undefined;
 }
 
 /** What the heading of a request of payments says. `by` and `file` are the requester's word. */
@@ -169,30 +186,36 @@ export async function rowsOfRequest(
       ? { is, text: ENDS[is] + (isCertain ? '' : `, according to ${valid!.from}`) }
       : undefined,
   );
-  return await rowsOf(service, transfers, ends);
+  return await rowsOf(service, transfers, 'approver', ends);
 }
 
 /** Returns the rows with the gravest remarks first, and otherwise in their order. */
 export async function rowsOf(
   service: Service,
   transfers: readonly Transfer[],
+  reader: Reader,
   ends: readonly (Remark | undefined)[] = [],
 ): Promise<PaymentRow[]> {
-  const { scan, duplicates } = indexesOf(service.daemon, service.context);
-  await scan.finish();
-  const [likely, medians] = [duplicates.of(transfers), mediansOf(transfers)];
+  await indexesOf(service.daemon, service.context).scan.finish();
+  const { isPayroll, last, duplicates: likely } = compareWithEarlier(service, transfers);
+  const medians = mediansOf(transfers);
   const seen = new Map<string, number>();
   for (const { to } of transfers) seen.set(to.toLowerCase(), (seen.get(to.toLowerCase()) ?? 0) + 1);
   const rows: PaymentRow[] = [];
   for (const [at, { warnings, ...transfer }] of transfers.entries()) {
     const { to, note, chain } = transfer;
     const [listing, times] = [listingOf(service, to), seen.get(to.toLowerCase())!];
+    const [change, before] = [unpaidChangeTo(service, to, reader), last[at]];
+    const usual = amountRemarks(service, transfer, medians.get(`${chain} ${transfer.asset}`)!);
     const texts: Readonly<Record<(typeof REMARKS)[number], readonly string[] | string | false | undefined>> =
       {
         warning: warnings,
+        address: change && 'New address',
         unlisted: listing === undefined && 'Not in any list',
         hold: listing?.heldUntil !== undefined && 'On hold',
-        ...amountRemarks(service, transfer, medians.get(`${chain} ${transfer.asset}`)!),
+        amount: usual.amount,
+        new: !change && (usual.new || (isPayroll && !before && 'New: not paid last time')),
+        changed: before && before.amount !== transfer.amount && `Was ${amountText(before.amount)}`,
         duplicate: likely[at] && duplicateRemark(likely[at]),
         several: times > 1 && !likely[at] && `${times} payments to this address`,
       };
@@ -204,12 +227,17 @@ export async function rowsOf(
       payee: listingText(listing),
       chainName: chainName(chain, service.context.cluster),
       remarks: ends[at] ? [...remarks, ends[at]] : remarks,
+      oldAddress: change && (await checksummed(change.old)),
+      unchangedSince: before && remarks.length === 0 ? new Date(before.since).toISOString() : undefined,
     });
   }
   const ranks = new Map<string | undefined, number>(REMARKS.map((is, at) => [is, at]));
   const rankOf = ({ remarks: [first] }: PaymentRow): number => ranks.get(first?.is) ?? ranks.size;
   return rows.sort((a, b) => rankOf(a) - rankOf(b));
 }
+
+/** Writes an amount as the page does, such as `3,000.50`. */
+const amountText = (amount: string): string => withThousandsSeparators(amount).replace(/\.\d$/, '$&0');
 
 const duplicateRemark = ({ id, since }: Duplicate): string => `May repeat ${id} of ${since.slice(0, 10)}`;
 
@@ -225,25 +253,15 @@ function mediansOf(transfers: readonly Transfer[]): ReadonlyMap<string, bigint> 
 
 /** Only a payment that this party has seen paid makes a payee known, so a peer's claim alone does not. */
 function amountRemarks(
-  { daemon, context }: Service,
+  service: Service,
   transfer: Omit<Transfer, 'warnings'>,
   median: bigint,
 ): Record<'amount' | 'new', string | false> {
-  const { store } = daemon.claims;
-  const paidOrder = (name: string): Order | undefined =>
-    store.progressOf(name)?.mined?.state === 'paid' ? store.get(name)?.order : undefined;
-  const earlier = indexesOf(daemon, context)
-    .ledger.recentTo(transfer)
-    .flatMap((name) => unlessFileFails(() => paidOrder(name)) ?? []);
+  const earlier = recentTo(service, transfer).flatMap((entry) => paidPaymentOf(service, entry));
   const amount = unitsOf(transfer.amount);
   if (earlier.length === 0)
     return { amount: amount > TIMES_MEDIAN * median && 'Much larger than the others', new: 'New payee' };
-  const { decimals } = assetsOf(transfer.chain, context.cluster).find(
-    ({ asset }) => asset === transfer.asset,
-  )!;
-  const most = decimal(earlier.map(({ units }) => BigInt(units)).reduce(larger), decimals);
-  return {
-    amount: amount > TIMES_EARLIER * unitsOf(most) && `More than twice the usual ${most}`,
-    new: false,
-  };
+  const most = earlier.map((each) => unitsOf(each.amount)).reduce(larger);
+  const usual = amountText(decimal(most, MAX_DECIMALS));
+  return { amount: amount > TIMES_EARLIER * most && `More than twice the usual ${usual}`, new: false };
 }

@@ -32,7 +32,7 @@ test('describes what a rule allows and what it leaves unrestricted', () => {
     }),
     `Spending USDC on Ethereum (chain 1) with the key treasury to "Acme Ltd" at ${PAYEE} or an address in the list payees, ` +
       'up to 250,000 USDC at a time and up to 1,000,000.5 USDC in 24 hours, needs the approval of 2 of the group treasury ' +
-      '(ann, bea and cleo), at 2 different consoles. Only if the message type is ethereum; the function is transfer; ' +
+      '(ann, bea and cleo), at 2 different consoles. Only if the message type is ethereum; it is a simple transfer; ' +
       'the fee is at most 0.05 ETH; the fees of 24 hours are at most 0.2 ETH; the time is 08:00 to 18:00 (Europe/Zurich) on ' +
       'Monday to Friday.',
   );

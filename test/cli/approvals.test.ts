@@ -69,7 +69,7 @@ payments to known payees
   Spending USDC on Ethereum (chain 1) with the key treasury to an address in the
     >  list payees, up to 250,000 USDC at a time, needs the approval of 2 of the
     >  group treasury (ann, bea and cleo), at 2 different consoles. Only if the
-    >  message type is ethereum; the function is transfer; the fee is at most
+    >  message type is ethereum; it is a simple transfer; the fee is at most
     >  0.05 ETH.
 changes of this file
   Changing the approval policy or lifting a freeze needs the approval of any 2

@@ -46,10 +46,15 @@ const WHOLE_ID: Correction = {
   reason: 'The chat showed only the beginning of a request id, which `approve` refuses.',
 };
 
+const SIMPLE_TRANSFER: Correction = {
+  difference: /^payments: pay .*--dry-run.*\.description was /,
+  reason: 'The sentence of a rule spoke of a function, although a payment of the coin calls none.',
+};
+
 /** The corrections, indexed by the name of the file in test/fixtures. */
 export const CORRECTIONS: Readonly<Record<string, readonly Correction[]>> = {
-  'interface-0.6.0.jsonl': [AUDIT_FORMAT, WHOLE_ID],
-  'interface-0.5.0.jsonl': [AUDIT_FORMAT, WHOLE_ID, ...PAYMENT_REQUESTS],
+  'interface-0.6.0.jsonl': [AUDIT_FORMAT, WHOLE_ID, SIMPLE_TRANSFER],
+  'interface-0.5.0.jsonl': [AUDIT_FORMAT, WHOLE_ID, SIMPLE_TRANSFER, ...PAYMENT_REQUESTS],
   'interface-0.4.0.jsonl': [
     AUDIT_FORMAT,
     WHOLE_ID,

@@ -358,6 +358,7 @@ export class Machine {
       begun: (from: PartyName) => requests.begun(from),
       unfinished: () => requests.unfinished,
       approvalPolicy: requests.approvalPolicy,
+      policyText: requests.policyText,
       policyRequest: requests.policyRequest,
       isVoid: (setup: string) => requests.isVoid(setup),
       failedChecks: () => requests.failedChecks(),

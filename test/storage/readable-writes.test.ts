@@ -119,7 +119,10 @@ test('the largest policy change can be read back, and a larger one is neither re
   using audit = AuditLog.open(newFolder(), 'alice');
   const [folder, records] = [folderInMemory(), [] as unknown[]];
   const record = (event: unknown): void => void records.push(event);
-  const file = new PolicyFile({ self: 'alice', audit, record, sync() {}, emit() {} }, folder);
+  const file = new PolicyFile(
+    { self: 'alice', audit, record, sync() {}, emit() {}, formerPayees: { record() {} } },
+    folder,
+  );
   const policy = parseApprovalPolicy(JSON.stringify({ ...policyFile(), previous: HASH }), 'the file');
   const changeOf = (character: string) => ({
     from: 'bob',

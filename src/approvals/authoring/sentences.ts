@@ -172,7 +172,8 @@ const CLAUSES = {
   account: (texts, context) =>
     `the account that pays is ${texts.includes(ANY) ? 'any account' : listed(texts, context)}`,
   contract: is('the contract'),
-  function: (names) => `the function is ${either(names)}`,
+  function: (names) =>
+    names.join() === 'transfer' ? 'it is a simple transfer' : `the function is ${either(names)}`,
   arguments: (all, context) =>
     joined(
       Object.entries(all).map(([name, wanted]) => {

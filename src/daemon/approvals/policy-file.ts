@@ -25,6 +25,7 @@ import { isTransient, unlessFileFails } from '../../storage/files/files.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import type { Recording } from '../recorder.js';
 import { describeRequest, identityOf } from '../validate-request.js';
+import type { FormerPayees } from './former-payees.js';
 import {
   changeFile,
   contentOf,
@@ -45,6 +46,7 @@ const NEW_POLICY_LABEL = 'the new approval policy';
 export interface PolicyFileContext extends Pick<Recording, 'audit' | 'record' | 'sync'> {
   readonly self: PartyName;
   readonly emit: EventSink;
+  readonly formerPayees: Pick<FormerPayees, 'record'>;
 }
 
 function policyTextIn(folder: Pick<SecretFolder, 'read'>): string | undefined {
@@ -56,6 +58,16 @@ function policyTextIn(folder: Pick<SecretFolder, 'read'>): string | undefined {
 export function acceptedPolicyIn(folder: Pick<SecretFolder, 'read'>): ApprovalPolicy | undefined {
   const text = policyTextIn(folder);
   return text === undefined ? undefined : parseAcceptedPolicy(text, APPROVALS_FILE);
+}
+
+/** The operator may have replaced a policy because this version refuses it. */
+function policyIfReadable(text: string | undefined): ApprovalPolicy | undefined {
+  try {
+    return text === undefined ? undefined : parseAcceptedPolicy(text, APPROVALS_FILE);
+  } catch (error) {
+    if (error instanceof MpcError && error.code === 'CONFIG') return undefined;
+    throw error;
+  }
 }
 
 export class PolicyFile {
@@ -191,6 +203,7 @@ export class PolicyFile {
     const { hash, text, previous } = policy;
     const { from, approvals, gateRecords } = change;
     this.#store(previous!, change, this.#changeIfReadable(previous)?.applied ?? []);
+    this.#recordPayees(policy);
     this.#context.record({
       event: 'approval-policy',
       policy: hash,
@@ -308,8 +321,16 @@ export class PolicyFile {
       emit({ event: 'approval-policy-warning', party: self, hash, reason });
   }
 
-  #record({ hash, text }: ApprovalPolicy): void {
+  /** At the start, only the audit log has the policy from before an edit of the file. */
+  #recordPayees({ names }: ApprovalPolicy): void {
+    const before = this.#policy ?? policyIfReadable(this.#context.audit.policyText);
+    if (before !== undefined) this.#context.formerPayees.record(before.names, names);
+  }
+
+  #record(policy: ApprovalPolicy): void {
+    const { hash, text } = policy;
     if (hash === this.#recordedHash) return;
+    this.#recordPayees(policy);
     this.#context.record({ event: 'approval-policy', policy: hash, text });
     this.#recordedHash = hash;
   }

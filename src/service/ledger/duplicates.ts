@@ -16,9 +16,9 @@ const WINDOW_MILLIS = 30 * 86_400_000;
 /** Bounds a search that meets only equal payments that have failed, or are rows of the same call. */
 const MAX_READ = 3_000;
 
-/** A payment without `since` is made now. */
+/** A payment without `since` is made now. Equal payments up to `usualUntil` were earlier salaries. */
 type Row = Pick<Payment, 'from' | 'id' | 'chain' | 'asset' | 'amount' | 'to'> &
-  Partial<Pick<Payment, 'since' | 'state'>>;
+  Partial<Pick<Payment, 'since' | 'state'>> & { readonly usualUntil?: number | undefined };
 
 /** What duplicates have in common. An id belongs to one account, but any can pay an invoice. */
 const TEXTS = {
@@ -71,10 +71,12 @@ export class Duplicates {
       for (const same of row.state === 'failed' ? [] : (['id', 'content'] as const)) {
         const text = TEXTS[same](row);
         const isNear = (time: number): boolean => same === 'id' || Math.abs(time - since) <= WINDOW_MILLIS;
+        const isUnusual = (order: Order): boolean =>
+          isOther(order) && (same === 'id' || order.since > (row.usualUntil ?? -1));
         const before = earlier.get(text);
         const other =
           (same === 'id' ? this.#inOtherAccount(row, isOther) : undefined) ??
-          (before && isNear(before.since) ? before : this.#find(same, text, isNear, isOther));
+          (before && isNear(before.since) ? before : this.#find(same, text, isNear, isUnusual));
         earlier.set(text, { from: row.from.toLowerCase(), id: row.id, since });
         const from = other?.from === row.from.toLowerCase() ? undefined : other?.from;
         found[at] ??= other && { id: other.id, from, since: new Date(other.since).toISOString(), same };

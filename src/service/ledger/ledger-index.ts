@@ -55,6 +55,8 @@ export class LedgerIndex {
   /** The name of each file, by its id. */
   readonly #fileNames = new Map<string, string>();
   readonly #recent = new Map<string, readonly LedgerEntry[]>();
+  /** By address, the submission of its latest paid payment, and of the latest that people have approved. */
+  readonly #paidAt = new Map<string, { readonly any: number; readonly approved: number }>();
   /** Sorted only when it is read. Until then, it can have entries that later ones have replaced. */
   #entries: LedgerEntry[] = [];
   #isSorted = true;
@@ -76,6 +78,11 @@ export class LedgerIndex {
       this.#isSorted = false;
     }
     if (order === undefined || !isPaid) return;
+    const { any = 0, approved = 0 } = this.#paidAt.get(order.to) ?? {};
+    this.#paidAt.set(order.to, {
+      any: Math.max(any, since),
+      approved: Math.max(approved, order.asked ? since : 0),
+    });
     for (const payee of [nameOfPayee(order), order.to.toLowerCase()]) {
       const others = this.#recent.get(payee)?.filter((each) => each.name !== name) ?? [];
       this.#recent.set(payee, [entry, ...others].sort(compare).slice(0, RECENT_PAYMENTS));
@@ -110,8 +117,13 @@ export class LedgerIndex {
     return this.#recent.get(address.toLowerCase())?.map(({ name }) => name) ?? [];
   }
 
-  /** Returns the names of the latest paid payments of one asset to one address. */
-  recentTo(payee: Payee): string[] {
-    return this.#recent.get(nameOfPayee(payee))?.map(({ name }) => name) ?? [];
+  /** Returns the latest paid payments of one asset to one address. */
+  recentTo(payee: Payee): readonly LedgerEntry[] {
+    return this.#recent.get(nameOfPayee(payee)) ?? [];
+  }
+
+  /** Returns 0 if there is no such payment. */
+  lastPaidAt(address: string, isApproved: boolean): number {
+    return this.#paidAt.get(address)?.[isApproved ? 'approved' : 'any'] ?? 0;
   }
 }

@@ -1,4 +1,4 @@
-/** Warns approvers of payments that may be paid twice, of repeated ids, and of earlier rejections. */
+/** Warns approvers of payments that may be paid twice, of repeated ids, new addresses and rejections. */
 import { isDeepStrictEqual } from 'node:util';
 import type { EarlierRejection } from '../../api/history-schemas.js';
 import { joined } from '../../approvals/wording.js';
@@ -15,8 +15,10 @@ import { unlessFileFails } from '../../storage/files/files.js';
 import type { ListedRequest } from '../open-requests.js';
 import { attemptBefore } from '../payment-attempts.js';
 import { unlessEmpty } from '../unless-empty.js';
+import { addressWarningsOf } from './address-changes.js';
 import { budgetWarningsOf } from './budget-warnings.js';
 import { indexesOf } from './indexes.js';
+import { compareWithEarlier } from './payroll.js';
 
 /** The maximum number of warnings of one kind that a request shows. */
 const MAX_SHOWN = 5;
@@ -115,13 +117,16 @@ export function paymentWarningsOf(
   );
   const { shared, isComplete } = context.earlierRequests.of(id, { ...facts, payments });
   const repeated = [...shared].flatMap(([other, both]) => repeatedIdWarning(context, id, other, [...both]));
-  const { duplicates, scan } = indexesOf(daemon, context);
-  const likely = duplicates
-    .of(rows)
-    .flatMap((other, at) => (other ? duplicateText(rows[at]!.id, other) : []));
+  const { scan } = indexesOf(daemon, context);
+  const comparison = compareWithEarlier({ daemon, context }, rows);
+  const likely = comparison.duplicates.flatMap((other, at) =>
+    other ? duplicateText(rows[at]!.id, other) : [],
+  );
   const isUnsure = !isComplete || (rows.length > 0 && !scan.isComplete);
   const warnings = [
     ...shown(repeated, 'such requests'),
+    ...comparison.warnings,
+    ...shown(addressWarningsOf({ daemon, context }, rows, 'approver'), 'new addresses'),
     ...shown(retryWarningsOf(daemon, context, listed), 'such rejections'),
     ...shown(budgetWarningsOf({ daemon, context }, [id]), 'such budgets'),
     ...shown(likely, 'likely duplicates'),

@@ -154,6 +154,10 @@ export class RequestTracker {
     return this.#approvalPolicy?.policy;
   }
 
+  get policyText(): string | undefined {
+    return this.#approvalPolicy?.text;
+  }
+
   /** The id of the request that introduced the last approval policy, if there was one. */
   get policyRequest(): string | undefined {
     return this.#approvalPolicy?.request;

@@ -37,6 +37,7 @@ const STAFF = [
   'Kim Haddad',
 ];
 const addressOf = (at: number): string => `0x${createHash('sha1').update(String(at)).digest('hex')}`;
+const SUPPLIER = 'Acme Hosting and Logistics International Ltd';
 const UNLISTED = addressOf(-1);
 const LARGE_FILE = either(120, 1_000);
 
@@ -62,7 +63,7 @@ test('a payroll is uploaded, approved on a phone, listed and exported', { skip: 
     chains: [{ chain: 1, name: 'Ethereum', coin: 'ETH', explorer: 'https://explorer.example/' }],
     lists: {
       payees: [
-        { address: PAYEE, name: 'Acme Ltd' },
+        { address: PAYEE, name: SUPPLIER },
         ...STAFF.map((name, at) => ({ name, address: addressOf(at) })),
       ],
     },
@@ -79,7 +80,7 @@ test('a payroll is uploaded, approved on a phone, listed and exported', { skip: 
   for (const self of parties) await run(self, 'nodes', 'add', chain.node.url);
   await run('alice', 'console', 'allow-send', 'treasury');
   const earlier = [
-    { id: 'invoice-2041', to: 'Acme Ltd', amount: '1250.5', note: 'Hosting, November' },
+    { id: 'invoice-2041', to: SUPPLIER, amount: '1250.5', note: 'Hosting, November' },
     ...STAFF.slice(0, 8).map((to, at) => ({
       id: `nov-${at + 1}`,
       to,
@@ -119,7 +120,7 @@ test('a payroll is uploaded, approved on a phone, listed and exported', { skip: 
   await preview.waitFor();
   assert.match(
     await preview.innerText(),
-    /Total: 42,830\.5 USDC.*Ignored columns: Team.*Ben Müller.*Approvers get 1 request/s,
+    /Total: 42,830\.50 USDC.*Ignored columns: Team.*Ben Müller.*Approvers get 1 request/s,
   );
   await check('preview');
   await tap('Send with passkey');
@@ -132,13 +133,13 @@ test('a payroll is uploaded, approved on a phone, listed and exported', { skip: 
   const shown = await request.innerText();
   assert.match(
     shown,
-    /Sent by ann at alice.*12 payments in “payroll\.csv”.*42,830\.5 USDC\sFees: at most [\d.]+ ETH/s,
+    /Sent by ann at alice.*12 payments in “payroll\.csv”.*42,830\.50 USDC\sFees: at most [\d.]+ ETH/s,
   );
   assert.deepEqual(shown.toLowerCase().match(/0x[0-9a-f]{40}/g), [UNLISTED]);
   assert.ok(shown.indexOf('Not in any list') < shown.indexOf('Dev Patel'));
   assert.match(
     shown,
-    /1 not in any list, 1 unusually large, 4 to a new payee.*Dev Patel.*Kim Haddad.*Ada Okafor/s,
+    /1 not in any list, 1 unusually large, 4 to a new payee, 8 with a changed amount.*Dev Patel.*Kim Haddad.*Ada Okafor\s+3,100\.50\s+USDC\s+Was 3,000/s,
   );
   assert.ok((await page.evaluate<number>('document.documentElement.scrollHeight')) <= 2 * PHONE.height);
   await check('payroll');
@@ -157,6 +158,12 @@ test('a payroll is uploaded, approved on a phone, listed and exported', { skip: 
     .locator('.entry')
     .evaluateAll((rows) => rows.map((row) => row.getBoundingClientRect().bottom));
   assert.deepEqual([bottoms.length, bottoms[7]! <= DESKTOP.height], [10, true]);
+  assert.equal(
+    await page
+      .locator('.entry > td:nth-child(2)')
+      .evaluateAll((cells) => cells.some((cell) => cell.scrollWidth > cell.clientWidth)),
+    false,
+  );
   await file.getByRole('link').click();
   await page.getByRole('button', { name: /details of dec-2$/ }).click();
   const explorer = page.getByRole('link', { name: 'Open at explorer.example' });
@@ -164,6 +171,18 @@ test('a payroll is uploaded, approved on a phone, listed and exported', { skip: 
   assert.match(await page.locator('.details').innerText(), /sent by\s+ann at alice.*approved by\s+ann/s);
   assert.equal(await page.locator('.entry').count(), 12);
   await check('file');
+  await page.getByRole('link', { name: 'Receipt' }).click();
+  const receipt = page.locator('.receipt');
+  assert.match(
+    await receipt.innerText(),
+    /^3,215\.50 USDC paid.*Ben Müller.*paid on.*dec-2.*December salary.*0x[0-9a-f]{64}.*approved by\s+ann/s,
+  );
+  await check('receipt');
+  await page.emulateMedia({ media: 'print' });
+  assert.equal(await page.locator(':is(nav, button, .back):visible').count(), 0);
+  assert.ok(await receipt.isVisible());
+  await look(page, 'printed');
+  await page.emulateMedia({ media: null });
 
   const exported = async (): Promise<string> => {
     const [download] = await Promise.all([page.waitForEvent('download'), tap('Export CSV')]);

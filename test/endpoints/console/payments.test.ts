@@ -127,6 +127,7 @@ test('a bookkeeper joins as a viewer, sends as a clerk, and is shut out', { skip
   await page.getByLabel(/^Recipient(?!’)/).selectOption({ index: 1 });
   await page.getByLabel('Amount').fill('1');
   await page.getByLabel('Asset').selectOption({ label: 'ETH' });
+  await page.getByLabel('Invoice number').fill('1');
   await tap(vic, 'Review');
   await tap(vic, 'Send with passkey');
   await page.getByRole('dialog').first().waitFor({ state: 'detached' });
@@ -207,59 +208,72 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
     await run('alice', 'console', 'allow-send', 'treasury'),
     /^Send is on .* for treasury\n.* or clerk/,
   );
-  const id = page.getByLabel('Payment id');
-  const openForm = async (amount: string): Promise<void> => {
+  const openForm = async (amount: string, invoice: string): Promise<void> => {
     await tap('Send…');
     await page.getByLabel(/^Recipient(?!’)/).selectOption({ index: 1 });
     await page.getByLabel('Amount').fill(amount);
     await page.getByLabel('Asset').selectOption({ label: 'USDC' });
+    await page.getByLabel('Invoice number').fill(invoice);
   };
   const refusal = async (text: RegExp): Promise<void> => {
     await tap('Review');
     await page.getByRole('alert').getByText(text).waitFor();
   };
   await page.reload();
-  await openForm('1,250');
-  const proposed = await id.inputValue();
+  await openForm('1,250', '2041');
   await refusal(/1,250/);
   await page.getByLabel('Amount').fill('6000');
-  await refusal(/^The amount \S+ USDC exceeds the limit of 5000 USDC, so .* \(closest rule "[^"]+"\)\.$/);
+  await refusal(
+    /^The amount \S+ USDC exceeds the limit of 5000 USDC, so .* \(closest rule "[^"]+"\)\. Nothing was submitted/,
+  );
   await page.getByLabel('Amount').fill('4500');
   await refusal(/^Over this month's budget "Geschäft": 4000 USDC left, so the request would be denied/);
   await look(page, 'denied');
   assert.deepEqual(await seriousViolations(page), []);
   await page.reload();
-  await openForm('1250.5');
-  assert.equal(await id.inputValue(), proposed);
-  await id.fill('invoice-2041');
-  await page.getByLabel('Note').fill('Hosting for März');
+  await openForm('1250.5', '2041');
+  await page.getByLabel('Note').fill('Hosting for <b>März</b>');
   await tap('Review');
-  const review = page.getByRole('dialog', { name: 'Send 1,250.5 USDC?' });
+  const review = page.getByRole('dialog', { name: 'Send 1,250.50 USDC?' });
   await review.getByText(/^about 0\.0\d+ ETH/).waitFor();
   assert.match(
     await review.innerText(),
-    /Acme Ltd.*invoices.*Geschäft.*2,749\.5 USDC would be left.*will wait for approvers/s,
+    /Acme Ltd.*invoices.*Geschäft.*2,749\.50 USDC would be left.*will wait for approvers/s,
   );
   await look(page, 'review');
   assert.deepEqual(await seriousViolations(page), []);
 
   // The daemon gets the payment, but its answer is lost. A retry after a reload has the same id.
-  await page.route('**/payments', (route) => route.fetch().then(() => route.abort()), { times: 1 });
-  await tap('Send with passkey');
-  await review.getByText('it cannot pay twice').waitFor();
+  const html = { contentType: 'text/html', body: '<h1>Gateway</h1>' };
+  for (const proxied of [
+    { status: 504, ...html },
+    { status: 200, ...html },
+    { status: 502, json: { code: 'DOWN' } },
+    undefined,
+  ]) {
+    await page.route(
+      '**/payments',
+      (route) => route.fetch().then(() => (proxied ? route.fulfill(proxied) : route.abort())),
+      { times: 1 },
+    );
+    await tap('Send with passkey');
+    await review.getByText(/^The connection .* was lost.*, so the payment may have been made/).waitFor();
+  }
   await page.reload();
-  await openForm('1250.5');
+  await openForm('1250.5', ' #2041');
   await refusal(/already submitted/);
   await tap('Cancel');
   const rowOf = (id: string): Locator =>
     page.locator('.entry').filter({ has: page.getByText(id, { exact: true }) });
   const expand = (id: string): Promise<void> => rowOf(id).getByRole('button').click();
-  const [payment, details] = [rowOf('invoice-2041'), page.locator('#details-payment-invoice-2041')];
-  await expand('invoice-2041');
+  const detailsOf = (id: string): Locator => page.locator(`[id="details-payment-${encodeURIComponent(id)}"]`);
+  const [first, second, third] = ['Acme-Ltd:2041', 'Acme-Ltd:INV-2', 'Acme-Ltd:3'];
+  const [payment, details] = [rowOf(first), detailsOf(first)];
+  await expand(first);
   await details.getByText('ann at alice').waitFor();
   await payment.getByText('waiting', { exact: true }).waitFor();
   await look(page, 'waiting');
-  await tap('Speed up invoice-2041');
+  await tap(`Speed up ${first}`);
   await page.getByText('are asked for again').waitFor();
   await tap('Speed up with passkey');
   await page.getByRole('dialog').waitFor({ state: 'detached' });
@@ -270,7 +284,7 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   await approval.getByText('Sent by ann at alice').waitFor();
   const shown = await approval.innerText();
   assert.match(shown, /at most 0\.0*\d{1,3} ETH/);
-  assert.match(shown, /1,250\.5 USDC to Acme Ltd\s+Hosting for März/);
+  assert.match(shown, /1,250\.50 USDC to Acme Ltd\s+Hosting for <b>März<\/b>/);
   assert.doesNotMatch(shown, /nonce|price|0x/i);
   await look(page, 'approve');
   await approval.getByText('Address and details').click();
@@ -281,15 +295,13 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
 
   // Below the ceiling, the speed-up of a sent payment needs no approval.
   await payment.getByText('sent', { exact: true }).waitFor();
-  await tap('Speed up invoice-2041');
+  await tap(`Speed up ${first}`);
   const firstHash = await details.locator('code').textContent();
   await look(page, 'speed-up');
   await tap('Speed up with passkey');
   await details.getByText('The speed-up has been sent').waitFor();
 
-  await openForm('20');
-  await tap('New id');
-  const second = await id.inputValue();
+  await openForm('200', 'inv-2');
   await tap('Review');
   await tap('Send with passkey');
   await expand(second);
@@ -300,31 +312,53 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   await tap('Cancel with passkey');
   await rowOf(second).getByText('failed', { exact: true }).waitFor();
   await tap(`Retry ${second}`);
+  assert.equal(await page.getByLabel('Amount').inputValue(), '200');
+  await page.getByLabel('Amount').fill('20');
+  await look(page, 'retry');
+  await tap('Review');
   await page.getByRole('dialog', { name: 'Send 20 USDC?' }).getByText(`${second}#2`).waitFor();
   await tap('Send with passkey');
   await rowOf(`${second}#2`).waitFor();
   await tap(`Retry ${second}`);
-  await page.getByText(`already retried as ${second}#2`).waitFor();
+  await refusal(/already submitted on .* as "Acme-Ltd:INV-2#2"/);
+  await tap('Cancel');
   const again = ['pay', '20', 'USDC', `--to=${PAYEE}`, `--id=${second}`, '--retry', '--detach'];
   assert.match(await run('bob', ...again), /its retry is ".*#2".*Already submitted at alice/s);
-  await openForm('20');
-  const third = await id.inputValue();
-  assert.notEqual(third, second);
+  await openForm('20', '3');
   await tap('Review');
   await page.getByText(`may be a duplicate of the payment ${second}#2`).waitFor();
   await tap('Send with passkey');
   await expand(third);
-  await page.locator(`#details-payment-${third}`).getByRole('link').click();
+  await detailsOf(third).getByRole('link', { name: 'Open the request' }).click();
   await page.getByText(`The payment "${third}" may be a duplicate of "${second}#2"`).waitFor();
   await ann.goTo('Payments');
 
   await chain.node.call('evm_mine');
   await payment.getByText('paid', { exact: true }).waitFor();
-  await page.getByText('46,999.5 USDC').waitFor();
+  await page.getByText('46,999.50 USDC').waitFor();
   assert.notEqual(await details.locator('code').textContent(), firstHash);
   assert.equal(await chain.balance(PAYEE as Address, usdc), 1_250_500_000n);
   await page.evaluate('scrollTo(0, 0)');
   await look(page, 'paid');
+  assert.match(await page.locator('#balances').innerText(), /^1\.\d{1,4} ETH/);
+  await details.getByRole('link', { name: 'Receipt' }).click();
+  await page.locator('.receipt').getByText('Hosting for <b>März</b>').waitFor();
+  await ann.goTo('Payments');
+
+  const recipients = Array.from({ length: 5_000 }, (_, at) => ({
+    name: `<i>Payee ${at}`,
+    address: `0x${String(at).padStart(40, 'a')}`,
+  }));
+  await page.route('**/payments/recipients', (route) => route.fulfill({ json: { recipients } }), {
+    times: 1,
+  });
+  await tap('Send…');
+  await page.getByLabel('Find a payee').fill('payee 4321');
+  await page.getByText('1 of 5,000 payees match').waitFor();
+  assert.match(await page.locator('dialog option:checked').first().innerText(), /^<i>Payee 4321 /);
+  await look(page, 'find');
+  assert.deepEqual(await seriousViolations(page), []);
+  await tap('Cancel');
 
   // A speed-up above the ceiling needs approvers. Rejecting it does not stop the payment.
   await daemons.call('alice', 'cancel-payment', { id: `${second}#2` });

@@ -100,9 +100,17 @@ const ALLOWED = {
   [ALL]: [
     ...['POST /sign-out', 'GET /state', 'GET /requests/:id', 'GET /payments', 'GET /balances/:key'],
     ...['GET /payments.csv', 'GET /history-page', 'GET /history-story/:id', 'GET /history.csv'],
-    ...['GET /keys', 'GET /keys/:key', 'GET /people', 'GET /payees', 'GET /signatures'],
+    ...[
+      'GET /keys',
+      'GET /keys/:key',
+      'GET /people',
+      'GET /payees',
+      'GET /signatures',
+      'GET /payments/receipt',
+    ],
   ],
   'clerk approver': [
+    'GET /payments/recipients',
     'POST /payments/review',
     'POST /payments/file',
     'POST /payments/challenge',

@@ -104,6 +104,7 @@ test('a confirmed action runs its command in the name of the approver, and of no
   const caller = { by: 'ann', client: undefined };
   assert.deepEqual(commands, [
     { name: 'pay-dry-run', params: { key, payments: [{ ...ORDER, to: 'Acme Ltd' }] }, ...caller },
+    { name: 'pay-dry-run', params: { key, payments: [ORDER] }, ...caller },
     { name: 'pay', params: { key, payments: [ORDER] }, ...caller },
     { name: 'speed-up-payment', params: { key, id: ORDER.id }, ...caller },
     { name: 'cancel-payment', params: { key, id: ORDER.id }, ...caller },
@@ -115,7 +116,7 @@ test('Retry does not offer a payment whose correction has failed too', async () 
   const corrected = { ...ORDER, id: 'invoice-1#2', amount: '25' };
   chain.payments.push({ ...ORDER, state: 'failed' }, { ...corrected, state: 'failed' });
   const retry = (order: object) => call('POST /payments/review', 'ann', { key, ...order, retry: true });
-  await assert.rejects(retry(ORDER), /its retry is "invoice-1#2" \(failed\): 25 USDC/);
+  await assert.rejects(retry(ORDER), /its retry "invoice-1#2" has failed too/);
   await retry(corrected);
 });
 
@@ -257,11 +258,13 @@ test('all windows share one answer about balances, until it is old or a payment 
 test('every session sees the receiving address, also while the payments cannot be listed', async () => {
   const { chain, call } = await start();
   chain.isDown = true;
-  const { address, problem, noSend, payees } = (await call<PaymentsView>('GET /payments')).account!;
+  const { address, problem, noSend } = (await call<PaymentsView>('GET /payments')).account!;
   assert.match(address, /^0x[0-9a-fA-F]{40}$/);
   assert.equal(problem?.message, 'the node is down');
   assert.match(noSend!.message, /sign-in link/);
-  assert.deepEqual(payees, [{ name: 'in the list payees', address: PAYEE.toLowerCase() }]);
+  assert.deepEqual(await call('GET /payments/recipients', 'ann'), {
+    recipients: [{ name: 'in the list payees', address: PAYEE.toLowerCase(), replaces: undefined }],
+  });
 });
 
 test('the list has no payments of derived accounts, and labels a listed address without a name', async () => {

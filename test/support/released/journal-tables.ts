@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { earlierRejectionSchema } from '#src/api/history-schemas.js';
 import { storedGroupSchema } from '#src/approvals/spending/replacements.js';
 import { byteString } from '#src/core/codec.js';
+import { formerPayeeSchema } from '#src/daemon/approvals/former-payees.js';
 import { storedRowSchema } from '#src/daemon/approvals/payment-rows.js';
 import { nonceGroupSchema, storedClaimSchema } from '#src/daemon/claims/claim-store.js';
 import { basisSchema, cursorSchema } from '#src/daemon/claims/copies.js';
@@ -36,6 +37,7 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'ethereum outcomes': transactionField,
   'ethereum transactions': storedSchema,
   'folder ids': z.string(),
+  'former payees': formerPayeeSchema,
   'signed rows': storedRowSchema,
   'used payment requests': z.boolean(),
   'final nonces': z.int(),

@@ -237,7 +237,7 @@ function* warningsOfOneConsole(rule: Rule): Generator<string> {
   const { unseen, bypass } = OPERATION_ROWS[rule.operation];
   const canHarm = rule.operation === 'sign' || unseen !== null || bypass !== null;
   if (consolesOf(rule) === 1 && canHarm && rule.operation !== 'approvals')
-    yield 'can be met at one console: a compromised console could disguise an approval as a sign-in';
+    yield 'can be met at one console: whoever takes over that server could trick approvers into approving';
 }
 
 /**

@@ -10,6 +10,16 @@ export class ResponseError extends Error {
   }
 }
 
+/** The daemon's answer has not arrived, so the call may or may not have taken effect. */
+export class ConnectionError extends Error {
+  constructor(status?: number) {
+    super(`the connection to the console was lost${status ? ` (a proxy has answered with ${status})` : ''}`);
+  }
+}
+
+/** The statuses of the daemon's own errors. */
+const ERROR_STATUSES: readonly number[] = [400, 403, 500];
+
 /**
  * The key under which `sessionStorage` holds the session secret. A cookie would be less safe: the browser
  * would share it with other windows, and would send it to servers at other ports of the same host.
@@ -41,7 +51,7 @@ export const session: { person: string | undefined; passkeys: readonly string[] 
 
 /**
  * Sends a POST with `input` as its body, or a GET if there is no `input`. Throws {@link ResponseError} for an
- * error response, or the error of `fetch` if the daemon cannot be reached.
+ * error of the daemon, and {@link ConnectionError} if it cannot be reached or a proxy answers in its place.
  */
 export async function fetchFromDaemon(
   path: string,
@@ -56,12 +66,18 @@ export async function fetchFromDaemon(
       'content-type': 'application/json',
     },
     body: input === undefined ? null : JSON.stringify(input),
+  }).catch(() => {
+    throw new ConnectionError();
   });
   if (response.ok) return response;
-  const { code, message, hint } = await response.json();
-  throw new ResponseError(code, message, hint);
+  const { code, message, hint } = (await response.json().catch(() => undefined)) ?? {};
+  if (ERROR_STATUSES.includes(response.status) && typeof code === 'string' && /^[A-Z_]+$/.test(code))
+    throw new ResponseError(code, message, hint);
+  throw new ConnectionError(response.status);
 }
 
-/** Like {@link fetchFromDaemon}, but parses the response as JSON. */
+/** Like {@link fetchFromDaemon}, but parses the response as JSON. A proxy's page can have the status 200. */
 export const ask = async <T>(path: string, input?: object, signal: AbortSignal | null = null): Promise<T> =>
-  (await fetchFromDaemon(path, input, signal)).json();
+  (await fetchFromDaemon(path, input, signal)).json().catch(() => {
+    throw new ConnectionError();
+  });

@@ -83,6 +83,11 @@ function steps(view: InvitationView, isUnfinished: boolean): DomContent {
           `Your passkey is created. ${inviter === undefined ? `The operator of ${otherParties.join(' or ')}` : `An approver other than ${inviter}`} sends you the link for step 2. Open it on this device.`,
         ),
     notice('plain', 'Your fingerprint', element('br'), address(used)),
+    element(
+      'p',
+      { class: 'quiet small' },
+      'This code is no secret. It shows your team that the passkey is yours.',
+    ),
   ];
 }
 

@@ -1,9 +1,9 @@
 /** The table of the Payments page, with one row for each payment or file. */
 import type { FileProgress, PaymentState } from '../../../core/payment.js';
-import type { AccountView } from '../sections/payments.js';
+import type { AccountView, LabelledPayment } from '../sections/payments.js';
 import { badge, button, buttons, notice, quiet, type Tone } from './components.js';
 import { type DomContent, element } from './elements.js';
-import { money, recipient, roundedFee, totalText } from './money.js';
+import { columnOf, recipient, roundedFee, totalText } from './money.js';
 import { addressOf } from './page.js';
 import { readable } from './text.js';
 import { capital, count, fact, list, time } from './words.js';
@@ -22,7 +22,7 @@ const COLUMNS = ['Date', 'Payee', 'Reference', 'Amount', 'Sent by', 'State'];
 
 const DAY = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium' });
 
-export const isOpen = ({ state }: ShownPayment): boolean => state === 'waiting' || state === 'sent';
+export const isOpen = ({ state }: LabelledPayment): boolean => state === 'waiting' || state === 'sent';
 
 const senderOf = ({ by, client }: ShownPayment): string => by ?? client ?? 'operator';
 
@@ -58,7 +58,14 @@ export const withdrawButton = ({ id, name }: FileProgress, { withdrawable }: Acc
     ? button('Withdraw…', 'withdraw', id, { class: 'danger', 'aria-label': `Withdraw ${name}` })
     : undefined;
 
-const fileEntry = (file: FileProgress, first: ShownPayment, account: AccountView): HTMLElement =>
+type Column = ReturnType<typeof columnOf>;
+
+const fileEntry = (
+  file: FileProgress,
+  first: ShownPayment,
+  account: AccountView,
+  column: Column,
+): HTMLElement =>
   entry(`file-${file.id}`, first, [
     element(
       'a',
@@ -68,11 +75,16 @@ const fileEntry = (file: FileProgress, first: ShownPayment, account: AccountView
     file.earlier
       ? `${rowsIn(file)} new of ${rowsIn(file) + file.earlier} rows`
       : count(rowsIn(file), 'payment'),
-    totalText(file.totals),
+    file.totals.length === 1 ? column(file.totals[0]!) : totalText(file.totals),
     [progressBadge(file), withdrawButton(file, account)],
   ]);
 
-function paymentEntry(payment: ShownPayment, account: AccountView, isExpanded: boolean): DomContent {
+function paymentEntry(
+  payment: ShownPayment,
+  account: AccountView,
+  isExpanded: boolean,
+  column: Column,
+): DomContent {
   const { id, payee, to, note, state } = payment;
   // A payment's id can contain quotes, and `update` puts an element's id into a selector.
   const name = `payment-${encodeURIComponent(id)}`;
@@ -84,12 +96,7 @@ function paymentEntry(payment: ShownPayment, account: AccountView, isExpanded: b
   });
   const reference = [element('span', {}, id), note && [' · ', readable(note)]];
   return [
-    entry(name, payment, [
-      toggle,
-      reference,
-      money(payment.amount, payment.asset),
-      badge(state, TONES[state]),
-    ]),
+    entry(name, payment, [toggle, reference, column(payment), badge(state, TONES[state])]),
     isExpanded
       ? element(
           'tr',
@@ -103,7 +110,7 @@ function paymentEntry(payment: ShownPayment, account: AccountView, isExpanded: b
 const requestLink = (id: string, text: string): HTMLElement =>
   element('a', { href: addressOf(`requests/${id}`) }, text);
 
-const reasonNotice = ({ reason, state }: ShownPayment): DomContent =>
+export const reasonNotice = ({ reason, state }: LabelledPayment): DomContent =>
   reason && notice(state === 'sent' ? 'caution' : TONES[state], readable(capital(reason)));
 
 /** The payment's reason says what it waits behind, unless something else holds it back too. */
@@ -130,25 +137,25 @@ function replacementNotice({ replacement }: ShownPayment): DomContent {
   );
 }
 
+export const sentBy = ({ by, client, party }: LabelledPayment): string =>
+  `${by ?? (client === undefined ? 'the operator' : `the client ${client}`)} at ${party}`;
+
+export const transactionOf = ({ hash, explorer }: LabelledPayment): DomContent => [
+  element('code', {}, hash),
+  explorer && [
+    element('br'),
+    element(
+      'a',
+      { href: explorer, target: '_blank', rel: 'noreferrer' },
+      `Open at ${new URL(explorer).host}`,
+    ),
+  ],
+];
+
 function details(payment: ShownPayment, { mayCancel, noSend }: AccountView): DomContent {
-  const {
-    id,
-    state,
-    hash,
-    explorer,
-    fee,
-    feeAsset = '',
-    block,
-    minedAt,
-    request,
-    note,
-    file,
-    approvers,
-    client,
-  } = payment;
+  const { id, state, hash, fee, feeAsset = '', block, minedAt, request, note, file, approvers } = payment;
   const action = (text: string, name: string, look?: string): DomContent =>
     button(`${text}…`, name, id, { class: look, 'aria-label': `${text} ${id}` });
-  const sender = payment.by ?? (client === undefined ? 'the operator' : `the client ${client}`);
   const maySend = noSend === undefined;
   return [
     reasonNotice(payment),
@@ -169,7 +176,7 @@ function details(payment: ShownPayment, { mayCancel, noSend }: AccountView): Dom
             readable(file.name),
           ),
         ),
-      fact('sent by', [`${sender} at ${payment.party}, `, time(payment.since)]),
+      fact('sent by', [`${sentBy(payment)}, `, time(payment.since)]),
       approvers && fact('approved by', list(approvers)),
       fact('network', payment.chainName),
       fee && fact('fee', roundedFee(fee, feeAsset)),
@@ -180,37 +187,35 @@ function details(payment: ShownPayment, { mayCancel, noSend }: AccountView): Dom
             minedAt && [', ', time(minedAt)],
             payment.final ? undefined : quiet(', not final yet'),
           ]),
-      hash &&
-        fact('hash', [
-          element('code', {}, hash),
-          explorer && [
-            element('br'),
-            element(
-              'a',
-              { href: explorer, target: '_blank', rel: 'noreferrer' },
-              `Open at ${new URL(explorer).host}`,
-            ),
-          ],
-        ]),
+      hash && fact('hash', transactionOf(payment)),
       request && fact('request', requestLink(request, 'Open the request')),
     ),
-    maySend && state === 'failed' ? buttons(action('Retry', 'retry')) : undefined,
-    mayCancel && payment.actions.length > 0
-      ? buttons(
-          maySend && payment.actions.includes('speed-up') ? action('Speed up', 'speed-up') : undefined,
-          action('Cancel', 'cancel', 'danger'),
-        )
-      : undefined,
+    buttons(
+      element(
+        'a',
+        { class: 'button', href: addressOf('payments/receipt', { key: payment.key, id }) },
+        state === 'paid' ? 'Receipt' : 'Print view',
+      ),
+      maySend && state === 'failed' ? action('Retry', 'retry') : undefined,
+      maySend && mayCancel && payment.actions.includes('speed-up')
+        ? action('Speed up', 'speed-up')
+        : undefined,
+      mayCancel && payment.actions.length > 0 ? action('Cancel', 'cancel', 'danger') : undefined,
+    ),
   ];
 }
 
 /** `expanded` has the ids of the payments whose details are open. With `byFile`, a file is one entry. */
 export function ledger(account: AccountView, expanded: ReadonlySet<string>, byFile: boolean): HTMLElement {
+  const column = columnOf([
+    ...account.payments,
+    ...(byFile ? account.files.flatMap(({ totals }) => totals) : []),
+  ]);
   const entries = account.payments.map((payment) => {
     const file = byFile ? account.files.find(({ id }) => id === payment.file?.id) : undefined;
     return file && rowsIn(file) > 1
-      ? fileEntry(file, payment, account)
-      : paymentEntry(payment, account, expanded.has(payment.id));
+      ? fileEntry(file, payment, account, column)
+      : paymentEntry(payment, account, expanded.has(payment.id), column);
   });
   const head = element(
     'tr',

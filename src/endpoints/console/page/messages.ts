@@ -87,7 +87,7 @@ export const requesterOf = ({
   readonly client?: string | undefined;
   readonly proposer?: string | undefined;
 }): string => {
-  if (proposer !== undefined) return `${proposer} (according to ${from})`;
+  if (proposer !== undefined) return `${proposer} at ${from}`;
   return client === undefined ? from : `${from} (client ${client})`;
 };
 

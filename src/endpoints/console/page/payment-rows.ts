@@ -5,7 +5,7 @@
 import type { PaymentRow, Remark } from '../../../payments/review.js';
 import { address, badge, field, PLAIN, type Tone } from './components.js';
 import { type DomContent, element, update } from './elements.js';
-import { feeCeiling, money } from './money.js';
+import { columnOf, feeCeiling, withCents } from './money.js';
 import { plainOf, textSegments } from './segments.js';
 import { readable } from './text.js';
 import { capital, fact } from './words.js';
@@ -25,12 +25,14 @@ const views = new Map<string, RowsView>();
 /** The tone of each kind of remark, and how the line above a list counts it. */
 const REMARKS: Readonly<Record<Remark['is'], readonly [Tone, string]>> = {
   warning: ['bad', 'with a warning'],
+  address: ['bad', 'to a new address'],
   unlisted: ['caution', 'not in any list'],
   hold: ['caution', 'on hold'],
   amount: ['caution', 'unusually large'],
   duplicate: ['caution', 'possibly repeated'],
   new: ['plain', 'to a new payee'],
-  several: ['plain', 'with the address of another'],
+  changed: ['caution', 'with a changed amount'],
+  several: ['plain', 'to a payee who gets several'],
   signed: ['good', 'marked as signed'],
   failed: ['caution', 'marked as failed'],
 };
@@ -46,8 +48,14 @@ const sourceFacts = ({ id, chainName, path, maxFee, feeAsset }: PaymentRow): Dom
   maxFee === '' ? undefined : fact('fee', feeCeiling(maxFee, feeAsset)),
 ];
 
-function item(row: PaymentRow, list: string, common: Kinds, hasChains: boolean): HTMLElement {
-  const { id, payee, to, note, amount, asset, chainName } = row;
+function item(
+  row: PaymentRow,
+  list: string,
+  common: Kinds,
+  hasChains: boolean,
+  amount: DomContent,
+): HTMLElement {
+  const { id, payee, to, note, chainName, oldAddress } = row;
   const summary = element(
     'summary',
     {},
@@ -56,12 +64,13 @@ function item(row: PaymentRow, list: string, common: Kinds, hasChains: boolean):
       { class: payee === undefined ? 'unlisted' : undefined },
       readable(payee ?? 'Not in any list'),
     ),
-    element('span', { class: 'amount' }, money(amount, asset)),
+    element('span', { class: 'amount' }, amount),
     element(
       'span',
       { class: 'more' },
       payee === undefined ? address(to) : undefined,
       remarkBadges(row, [...common, 'unlisted']),
+      oldAddress && [address(to), 'Was', address(oldAddress)],
       hasChains ? `${chainName} · ` : undefined,
       note ? readable(note) : id,
     ),
@@ -76,14 +85,24 @@ function item(row: PaymentRow, list: string, common: Kinds, hasChains: boolean):
   return element('li', { id: `${list}-${encodeURIComponent(id)}` }, element('details', {}, summary, facts));
 }
 
-const searchForm = (text: string): string =>
+export const searchForm = (text: string): string =>
   plainOf(textSegments(text))
     .normalize('NFKD')
     .replace(/\p{M}|(?<=\d),(?=\d{3})/gu, '')
+    .replaceAll('’', "'")
     .toLowerCase();
 
 const textOf = ({ id, payee = '', to, note = '', amount, asset, remarks }: PaymentRow): string =>
-  searchForm([id, payee, to, note, amount, asset, ...remarks.map(({ text }) => text)].join('\n'));
+  searchForm([id, payee, to, note, withCents(amount), asset, ...remarks.map(({ text }) => text)].join('\n'));
+
+function unchangedLine(rows: readonly PaymentRow[]): string | false {
+  const [since, ...others] = rows.flatMap(({ unchangedSince }) => unchangedSince ?? []);
+  if (since === undefined) return false;
+  const number = others.length + 1;
+  const subject =
+    number === rows.length ? 'All are' : number === 1 ? 'The other one is' : `The other ${number} are`;
+  return `${subject} unchanged since ${since.slice(0, 10)}.`;
+}
 
 function draw(list: string, rows: readonly PaymentRow[], { find, shown }: RowsView): HTMLElement {
   const words = searchForm(find).split(/\s+/).filter(Boolean);
@@ -103,8 +122,10 @@ function draw(list: string, rows: readonly PaymentRow[], { find, shown }: RowsVi
   // What all rows have in common, as in a first payroll, is said only once.
   const common = counts.flatMap(({ kind, tone, isAll }) => (isAll && tone === 'plain' ? kind : []));
   const hasChains = rows.some(({ chain }) => chain !== rows[0]!.chain);
+  const column = columnOf(rows);
   const lines = [
     counts.length > 0 && `${capital(counts.map(({ text }) => text).join(', '))}.`,
+    unchangedLine(rows),
     words.length > 0 && `${found.length} of ${rows.length} match.`,
   ];
   return element(
@@ -117,7 +138,7 @@ function draw(list: string, rows: readonly PaymentRow[], { find, shown }: RowsVi
     element(
       'ul',
       {},
-      found.slice(0, shown).map((row) => item(row, list, common, hasChains)),
+      found.slice(0, shown).map((row) => item(row, list, common, hasChains, column(row))),
     ),
     found.length > shown
       ? element('button', { type: 'button', class: 'more' }, `Show more (${found.length - shown} left)`)

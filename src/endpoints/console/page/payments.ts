@@ -1,15 +1,17 @@
 /** The Payments page. It shows one key's balances and its ledger, and lets senders pay. */
-import type { AccountView, Balances, PaymentsView } from '../sections/payments.js';
+import type { AccountView, Balances, LabelledPayment, PaymentsView } from '../sections/payments.js';
 import { ask, ResponseError } from './client.js';
 import { button, buttons, empty, field, head, notice, PLAIN, quiet } from './components.js';
 import { confirm, errorText } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
 import { isOpen, ledger, progressBadge, type ShownPayment, TONES, withdrawButton } from './ledger.js';
-import { money, totalText } from './money.js';
+import { money, roundedBalance, totalText } from './money.js';
 import { addressOf, type ConsolePage, type PageContext } from './page.js';
+import { receipt } from './receipt.js';
 import { receivingAddress } from './receive.js';
 import { download, goTo, inLocalDays } from './searching.js';
-import { askToReplace, askToRetry, askToSend, askToWithdraw } from './send.js';
+import { askToReplace, askToWithdraw } from './send.js';
+import { askToSend } from './send-form.js';
 import { readable } from './text.js';
 import { askForFile } from './upload.js';
 import { capital } from './words.js';
@@ -35,7 +37,26 @@ let nextLoad: ReturnType<typeof setTimeout> | undefined;
 /** Set from a tap until its dialog closes, so that a double tap opens only one dialog. */
 let isAsking = false;
 
-async function load({ query, refresh }: PageContext, signal: AbortSignal): Promise<PaymentsView> {
+/** The page at `#/payments/receipt` has only `payment`. */
+type PageData = PaymentsView & { readonly payment?: LabelledPayment };
+
+function loadAgain({ refresh }: PageContext, signal: AbortSignal, isWanted: boolean): void {
+  clearTimeout(nextLoad);
+  if (!isWanted) return;
+  nextLoad = setTimeout(() => {
+    lastSearch = undefined;
+    if (!signal.aborted && !document.hidden) refresh();
+  }, OPEN_MILLIS);
+}
+
+async function load(pageContext: PageContext, signal: AbortSignal): Promise<PageData> {
+  const { rest, query, refresh } = pageContext;
+  if (rest === 'receipt') {
+    const named = new URLSearchParams(givenIn(query, 'key', 'id'));
+    const payment = await ask<LabelledPayment>(`/payments/receipt?${named}`, undefined, signal);
+    loadAgain(pageContext, signal, isOpen(payment));
+    return { keys: [], account: undefined, payment };
+  }
   if (lastSearch?.signal === signal && !isAsking) return lastSearch.view;
   const search = inLocalDays(givenIn(query, 'key', 'file', 'after', ...FILTERS));
   const view = await ask<PaymentsView>(`/payments?${search}`, undefined, signal);
@@ -43,21 +64,18 @@ async function load({ query, refresh }: PageContext, signal: AbortSignal): Promi
   const { key, payments = [], files = [] } = view.account ?? {};
   // A slow node must not hold back the rest of the page.
   if (key !== undefined) void loadBalances(key, refresh);
-  clearTimeout(nextLoad);
-  if (payments.some(isOpen) || files.some(({ states }) => states.waiting ?? states.sent))
-    nextLoad = setTimeout(() => {
-      lastSearch = undefined;
-      if (!signal.aborted && !document.hidden) refresh();
-    }, OPEN_MILLIS);
+  const isMoving = payments.some(isOpen) || files.some(({ states }) => states.waiting ?? states.sent);
+  loadAgain(pageContext, signal, isMoving);
   return view;
 }
 
-export const PAYMENTS: ConsolePage<PaymentsView> = {
+export const PAYMENTS: ConsolePage<PageData> = {
   name: 'payments',
   title: 'Payments',
   icon: 'M3 6h18v12H3zM12 14.5a2.5 2.5 0 1 0 0-5 2.5 2.5 0 0 0 0 5M6.5 12h.01M17.5 12h.01',
   load,
-  draw({ query }, view) {
+  draw({ rest, query }, view) {
+    if (rest === 'receipt') return receipt(query.get('key') ?? undefined, view?.payment);
     if (view === undefined) return head('Payments');
     const { account } = view;
     if (account === undefined) return [head('Payments'), empty('No key signs Ethereum transactions.')];
@@ -91,6 +109,7 @@ export const PAYMENTS: ConsolePage<PaymentsView> = {
     ];
   },
   actions: {
+    print: () => print(),
     details(id, { refresh }) {
       if (!expanded.delete(id)) expanded.add(id);
       refresh();
@@ -122,7 +141,8 @@ export const PAYMENTS: ConsolePage<PaymentsView> = {
     upload: (_, pageContext, view) =>
       once(() => askForFile(view!.account!, assetsOf(view!.account!.key), pageContext)),
     withdraw: (id, pageContext, view) => once(() => askToWithdraw(view!.account!, id, pageContext)),
-    retry: (id, pageContext, view) => once(() => askToRetry(view!.account!, withId(view, id), pageContext)),
+    retry: (id, pageContext, view) =>
+      once(() => askToSend(view!.account!, assetsOf(view!.account!.key), pageContext, withId(view, id))),
     'speed-up': (id, pageContext, view) =>
       once(() => askToReplace('speed-up', withId(view, id), pageContext)),
     cancel: (id, pageContext, view) => once(() => askToReplace('cancel', withId(view, id), pageContext)),
@@ -176,19 +196,17 @@ function assetsOf(key: string): Balances {
   return typeof balances === 'object' ? balances : [];
 }
 
-/** Decimals after the fourth are small, so that an exact balance fits on one line of a phone. */
-function balance(number: string, asset: string): DomContent {
-  const [large, small] = money(number, asset).split(/(?<=^[\d,]+\.\d{4})(\d+).*/);
-  return small === undefined ? large : [large, element('span', { class: 'small' }, small), ` ${asset}`];
-}
-
 function balanceList(balances: Balances | string | undefined): DomContent {
   if (typeof balances === 'string') return notice('caution', balances);
   const items = balances?.map(({ asset, chainName, amount, problem = 'no answer' }) =>
     element(
       'li',
       {},
-      element('span', { class: 'balance amount' }, amount === undefined ? asset : balance(amount, asset)),
+      element(
+        'span',
+        { class: 'balance amount', title: amount && `Exactly ${money(amount, asset)}` },
+        amount === undefined ? asset : money(roundedBalance(amount), asset),
+      ),
       quiet(` on ${chainName}`),
       amount === undefined
         ? element('span', { class: 'warning small' }, ' is unknown: ', readable(problem))

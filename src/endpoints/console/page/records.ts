@@ -63,7 +63,7 @@ function sentence(record: AuditRecord, words: OperationWords): string {
     case 'facts':
       return 'this party decoded the request';
     case 'lasting':
-      return 'the request became durable';
+      return 'the request was saved, so it stays open after a restart';
     case 'proposed':
       return record.quorum === undefined ? 'retried' : `retried with ${list(record.quorum)}`;
     case 'rejection':

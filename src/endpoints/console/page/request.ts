@@ -6,10 +6,11 @@ import type { ConsoleState } from '../state.js';
 import { address, badge, buttons, notice } from './components.js';
 import { type DomContent, element } from './elements.js';
 import { headingOf, inWords, keyOf, messagesOf, noteFact, requesterOf, riskNotices } from './messages.js';
-import { feeCeiling, money } from './money.js';
+import { feeCeiling, money, withCents } from './money.js';
 import { addressOf } from './page.js';
 import { dialogRows, paymentRows, remarkBadges } from './payment-rows.js';
 import { plainOf, type TextSegment, textSegments } from './segments.js';
+import { warningNotice } from './send.js';
 import { amount, readable, renderSegments } from './text.js';
 import { capital, count, fact, list, shortId, time } from './words.js';
 
@@ -131,7 +132,7 @@ const onePayment = (row: PaymentRow): DomContent => [
 
 /** The rows of a file have their own remarks, so its further warnings need not push them off the screen. */
 function paymentWarnings({ paymentWarnings: all = [], payments }: ConsoleRequest): DomContent {
-  const notices = all.map((text) => notice('caution', `${capital(text)}.`));
+  const notices = all.map(warningNotice);
   if (notices.length < 2 || (payments?.count ?? 1) === 1) return notices;
   const more = element('summary', { class: 'unlisted' }, count(notices.length - 1, 'more warning'));
   return [notices[0], element('details', {}, more, notices.slice(1))];
@@ -142,7 +143,7 @@ function totalLine({ total, fees }: ConsoleRequest): DomContent {
   const ceilings = list(fees.map(({ maxFee, feeAsset }) => feeCeiling(maxFee, feeAsset)));
   return notice(
     'plain',
-    total && ['Total: ', element('strong', {}, readable(total.replace(/(?<=^| and )[\d.]+/g, amount)))],
+    total && ['Total: ', element('strong', {}, readable(total.replace(/(?<=^| and )[\d.]+/g, withCents)))],
     fees.length === 0 ? undefined : [total && element('br'), `Fees: ${ceilings}`],
   );
 }

@@ -1,23 +1,35 @@
-/** The dialogs in which an approver sends a payment, speeds it up or cancels it. */
+/** The dialogs in which a sender confirms a payment, speeds it up or cancels it. */
 
 import type { PaymentResult } from '../../../api/payment-schemas.js';
 import type { Payment } from '../../../core/payment.js';
 import type { NonceChallenge } from '../../../service/approvers/nonces.js';
-import type { AccountView, Balances } from '../sections/payments.js';
+import type { AccountView } from '../sections/payments.js';
+import type { Review } from '../sections/send-form.js';
 import type { ActionResult, PaymentAction } from '../sections/sending.js';
 import type { ShownRequest } from '../state.js';
 import { Challenges } from './challenges.js';
-import { ask, ResponseError } from './client.js';
-import { field, notice, PLAIN, quiet } from './components.js';
+import { grouped } from './changes.js';
+import { ask, ConnectionError } from './client.js';
+import { notice, quiet } from './components.js';
 import { type ConfirmationOptions, confirm, whatIsWrong } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
 import { feeCeiling, money, recipient, roundedFee, totalText } from './money.js';
 import type { PageContext } from './page.js';
 import { signAsPerson } from './passkeys.js';
+import { plainOf, textSegments } from './segments.js';
 import { readable } from './text.js';
 import { capital, count, fact } from './words.js';
 
 type DryRun = PaymentResult<'pay-dry-run'>;
+
+/** What may have happened if the daemon's answer is lost. */
+const UNKNOWN = {
+  send: 'the payment may have been made',
+  'send-file': 'the payments may have been made',
+  'speed-up': 'the payment may have been sped up',
+  cancel: 'the payment may or may not be cancelled',
+  'cancel-file': 'the file may or may not be withdrawn',
+} as const satisfies Record<PaymentAction['kind'], string>;
 
 /**
  * Shows a dialog whose button prompts for the passkey and performs the action. Returns whether that happened.
@@ -43,11 +55,8 @@ export async function confirmWithPasskey(
         tell('states' in result ? withdrawalOutcomeOf(result.states) : outcomeOf(action, result));
         isDone = true;
       } catch (error) {
-        // `fetch` throws a TypeError if the connection fails. The daemon may have received the call.
-        if (!(error instanceof TypeError)) throw error;
-        throw new Error(
-          'the console did not answer, so this may have worked. Try again: it cannot pay twice',
-        );
+        if (!(error instanceof ConnectionError)) throw error;
+        throw new Error(`${error.message}, so ${UNKNOWN[action.kind]}. Try again: it cannot pay twice`);
       } finally {
         refresh();
       }
@@ -81,97 +90,6 @@ function outcomeOf({ kind }: PaymentAction, { id, state, replacement, file }: Pa
   return replacement?.state === 'failed' ? `The ${what} has failed.` : `Submitted: the ${what}.`;
 }
 
-/**
- * The id for a key's next payment. It stays in the browser until the daemon has confirmed a payment with it.
- * So a retry has the same id after a reload, in another tab, and after signing in again.
- */
-const nextId = {
-  of: (key: string): string => localStorage.getItem(`payment-id ${key}`) ?? nextId.renew(key),
-  keep: (key: string, id: string): void => localStorage.setItem(`payment-id ${key}`, id),
-  renew(key: string): string {
-    const id = `${new Date().toISOString().slice(0, 10)}-${crypto.randomUUID().slice(0, 8)}`;
-    nextId.keep(key, id);
-    return id;
-  },
-};
-
-const OTHER = 'other';
-
-/** Builds the form's fields. `read` returns their values, or throws an error that says what is missing. */
-function sendForm({ key, payees }: AccountView, balances: Balances) {
-  const option = (value: string, text: string): HTMLElement => element('option', { value }, text);
-  const payee = element(
-    'select',
-    {},
-    option('', 'Choose…'),
-    payees.map(({ name, address }) =>
-      option(address, `${name} (${address.slice(0, 6)}…${address.slice(-4)})`),
-    ),
-    option(OTHER, 'Another address'),
-  );
-  const typed = element('input', { ...PLAIN, maxlength: '200', placeholder: '0x…' });
-  const [payeeField, typedField] = [field('Recipient', payee), field('Recipient’s address', typed)];
-  if (payees.length === 0) payee.value = OTHER;
-  payeeField.hidden = payees.length === 0;
-  typedField.hidden = payees.length > 0;
-  payee.addEventListener('change', () => {
-    typedField.hidden = payee.value !== OTHER;
-  });
-  // A phone's keypad for numbers has only the decimal separator of its language, and an amount needs a point.
-  const inputmode = (0.5).toLocaleString() === '0.5' ? 'decimal' : undefined;
-  const number = element('input', { ...PLAIN, maxlength: '160', inputmode });
-  const hasOneChain = balances.every(({ chain }) => chain === balances[0]?.chain);
-  const asset = element(
-    'select',
-    {},
-    balances.length > 1 ? option('', 'Choose…') : undefined,
-    balances.map(({ asset, chainName }, at) =>
-      option(String(at), hasOneChain ? asset : `${asset} on ${chainName}`),
-    ),
-  );
-  const id = element('input', { ...PLAIN, maxlength: '128', value: nextId.of(key) });
-  id.addEventListener('input', () => nextId.keep(key, id.value));
-  const renew = element('button', { type: 'button' }, 'New id');
-  renew.addEventListener('click', () => {
-    id.value = nextId.renew(key);
-  });
-  const note = element('input', { maxlength: '500', autocomplete: 'off' });
-  const missing = (what: string): never => {
-    throw new Error(what);
-  };
-  return {
-    content: [
-      payeeField,
-      typedField,
-      element('div', { class: 'pair' }, field('Amount', number), field('Asset', asset)),
-      field('Note (optional; approvers see it)', note),
-      element('div', { class: 'inline' }, field('Payment id', id), renew),
-      element(
-        'p',
-        { class: 'quiet small' },
-        'One id pays at most once. Use the invoice’s number, if there is one.',
-      ),
-    ],
-    read() {
-      // Users may paste an address that is split into groups.
-      const to =
-        (payee.value === OTHER
-          ? typed.value.trim().replace(/^0x.*/s, (text) => text.replaceAll(/\s/g, ''))
-          : payee.value) || missing('choose or enter a recipient');
-      const exact = number.value.trim() || missing('enter an amount, such as 250.5');
-      const chosen = balances[Number(asset.value || missing('choose an asset'))]!;
-      return {
-        id: id.value.trim() || missing('enter a payment id, or tap New id'),
-        amount: exact,
-        asset: chosen.asset,
-        chain: chosen.chain,
-        to,
-        note: note.value.trim() || undefined,
-      };
-    },
-  };
-}
-
 const ruleLines = ({ rules }: DryRun['requests'][number]['verdict']): DomContent =>
   rules
     .filter(({ state }) => state !== 'refuses')
@@ -186,25 +104,22 @@ export const budgetLines = ({ budgets = [] }: DryRun['requests'][number]['verdic
     ]),
   );
 
-export const warningNotices = ({ warnings = [] }: DryRun['requests'][number]['verdict']): DomContent =>
-  warnings.map((text) => notice('caution', readable(`${capital(text)}.`)));
-
-/** The daemon names the payment in its errors, which adds nothing in a form for one payment. */
-function withoutId(error: unknown): never {
-  if (error instanceof ResponseError) error.message = error.message.replace(/^payment ".*?": /, '');
-  throw error;
-}
+export const warningNotice = (text: string): HTMLElement =>
+  notice('caution', grouped(plainOf(textSegments(`${capital(text)}.`))));
 
 /** Shows the reviewed payment, and sends it if the user confirms. Returns whether that happened. */
-function confirmToSend(
+export function confirmToSend(
   { key, name }: AccountView,
-  request: DryRun['requests'][number],
+  { requests, failed }: Review,
   { note, chainName }: Pick<Payment, 'note'> & { readonly chainName: string },
   pageContext: PageContext,
 ): Promise<boolean> {
-  const { payments, verdict } = request;
+  if (requests[0] === undefined) throw new Error('somebody else has just submitted this payment');
+  const { payments, verdict } = requests[0];
   // A denied payment would use up its id, so the form reports the denial instead of submitting the payment.
-  if (verdict.decision === 'rejected') throw new Error(verdict.summary.replace(/\.$/, ''));
+  if (verdict.decision === 'rejected')
+    throw new Error(`${verdict.summary} Nothing was submitted, so you can send it later`);
+  const needsApprovers = verdict.rules.some(({ state, approvals }) => state === 'waits' && approvals > 0);
   const payment = payments[0]!;
   const { id, chain, asset, to, fee, maxFee, feeAsset, duplicateOf } = payment;
   return confirmWithPasskey(
@@ -228,7 +143,14 @@ function confirmToSend(
           ruleLines(verdict),
           budgetLines(verdict),
         ),
-        warningNotices(verdict),
+        verdict.warnings?.map(warningNotice),
+        failed &&
+          notice(
+            'plain',
+            `This is a retry of ${failed.id}, which has failed`,
+            failed.reason && [': ', readable(failed.reason)],
+            '.',
+          ),
         duplicateOf &&
           notice(
             'caution',
@@ -243,7 +165,7 @@ function confirmToSend(
           ? notice('caution', 'This payment needs no approval. It is sent at once, and cannot be undone.')
           : notice(
               'plain',
-              `${verdict.summary.replace('The request would', 'The payment will')} Sending is no approval.`,
+              `${needsApprovers ? 'The payment will wait for approvers.' : verdict.summary} Sending is no approval.`,
             ),
       ],
       verb: 'Send with passkey',
@@ -251,46 +173,6 @@ function confirmToSend(
     },
     pageContext,
   );
-}
-
-export async function askToRetry(
-  account: AccountView,
-  failed: AccountView['payments'][number],
-  pageContext: PageContext,
-): Promise<unknown> {
-  const { key, id, amount, asset, chain, to, note } = failed;
-  const order = { key, id, amount, asset, chain, to, note, retry: true };
-  const { known, requests } = await ask<DryRun>('/payments/review', order).catch(withoutId);
-  if (known[0] !== undefined)
-    throw new Error(`this payment was already retried as ${known[0].id}, whose state is “${known[0].state}”`);
-  return confirmToSend(account, requests[0]!, failed, pageContext);
-}
-
-export function askToSend(account: AccountView, balances: Balances, pageContext: PageContext): Promise<void> {
-  const { key, name } = account;
-  const form = sendForm(account, balances);
-  return confirm({
-    title: `Send from ${name}`,
-    content: form.content,
-    verb: 'Review',
-    async act() {
-      const order = form.read();
-      const { known, requests } = await ask<DryRun>('/payments/review', { key, ...order }).catch(withoutId);
-      if (known[0] !== undefined)
-        throw new Error(
-          known[0].state === 'waiting'
-            ? 'this payment was already submitted, and still waits. Cancel it before you send it under a new id, or both may be paid'
-            : known[0].state === 'failed'
-              ? 'this payment has failed: tap Retry in the list of payments'
-              : `this payment was already submitted, and its state is “${known[0].state}”. Only if you want to pay again, tap New id`,
-        );
-      const { chainName } = balances.find(({ chain }) => chain === order.chain)!;
-      const isSent = await confirmToSend(account, requests[0]!, { note: order.note, chainName }, pageContext);
-      if (!isSent) return 'stay';
-      nextId.renew(key);
-      return undefined;
-    },
-  });
 }
 
 const REPLACEMENT = 'Above the payment’s fee ceiling, the replacement may need approvals.';

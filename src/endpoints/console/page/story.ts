@@ -67,13 +67,17 @@ function outcomeBadge(row: HistoryRow): DomContent {
   return label && [badge(...label), ' '];
 }
 
+/** The state of a signed payment says more than that it was signed. */
+const isToldByPayments = ({ state, isOpen, isOnlyHere, paymentStates = [] }: HistoryRow): boolean =>
+  state === 'done' && !isOpen && !isOnlyHere && paymentStates.length > 0;
+
+const paymentLabel = (state: keyof typeof PAYING): string =>
+  state === 'elsewhere' ? 'Counted elsewhere' : state === 'paid' ? 'Paid' : `Payment ${state}`;
+
 export const stateBadges = (row: HistoryRow): DomContent => [
   outcomeBadge(row),
-  badge(...endLabel(row)),
-  row.paymentStates?.map((each) => [
-    ' ',
-    badge(each === 'elsewhere' ? 'Counted elsewhere' : `Payment ${each}`, PAYING[each]),
-  ]),
+  isToldByPayments(row) ? undefined : badge(...endLabel(row)),
+  row.paymentStates?.map((each) => [' ', badge(paymentLabel(each), PAYING[each])]),
   row.transaction && [' ', badge(capital(row.transaction.state), SENDING[row.transaction.state])],
 ];
 
@@ -153,7 +157,7 @@ function steps(details: HistoryDetails): DomContent {
     step(
       'plain',
       details.sender
-        ? [strong(details.sender), ` sent it, according to ${details.from}`]
+        ? [strong(details.sender), ` sent it at ${details.from}`]
         : [strong(requesterOf(details)), ' submitted the request'],
       since,
     ),
@@ -215,7 +219,7 @@ function outcomeStep(details: HistoryDetails): DomContent {
   const label = outcomeLabel(details);
   return label === undefined
     ? step('plain', whereItEnds(details), undefined)
-    : step(label[1], [strong(label[0]), `, according to ${details.from}`], undefined);
+    : step(label[1], [strong(label[0]), `, as ${details.from} has reported`], undefined);
 }
 
 const whereItEnds = ({ id, from, requesterConsole, isOutdated }: HistoryDetails): DomContent => [

@@ -8,13 +8,14 @@ import { type DomContent, element, update } from './elements.js';
 import { totalText } from './money.js';
 import type { PageContext } from './page.js';
 import { dialogRows } from './payment-rows.js';
-import { budgetLines, confirmWithPasskey, warningNotices } from './send.js';
+import { budgetLines, confirmWithPasskey, warningNotice } from './send.js';
 import { readable } from './text.js';
 import { capital, count } from './words.js';
 
 /** The limit of `pay --file`. */
 const MAX_BYTES = 4 * 1024 * 1024;
 const MAX_PROBLEMS = 50;
+const MAX_WARNINGS = 10;
 
 type Checked = Extract<UploadPreview, { digest: string }>;
 
@@ -92,12 +93,13 @@ function confirmFile(key: string, preview: Checked, pageContext: PageContext): P
         skipped(preview),
         retryLines(preview),
         ignoredLine(preview),
+        preview.warnings.map(warningNotice),
         dialogRows(rows),
         verdicts.at(-1)?.budgets?.length ? element('dl', {}, budgetLines(verdicts.at(-1)!)) : undefined,
         verdicts
           .filter(({ warnings }) => warnings)
           .slice(-1)
-          .map(warningNotices),
+          .map(({ warnings }) => warnings?.slice(-MAX_WARNINGS).map(warningNotice)),
         waiting > 0
           ? notice('plain', `Approvers get ${count(waiting, 'request')}. Sending is no approval.`)
           : undefined,

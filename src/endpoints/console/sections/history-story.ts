@@ -92,9 +92,12 @@ export interface HistoryDetails extends HistoryRow, Omit<StoredHistoryEntry, key
 
 const escapeUntruncated = (text: string): string => legible(text, Number.POSITIVE_INFINITY);
 
-/** Returns the name that the current approval policy gives to an address. */
-export const nameOf = ({ policyApprovals }: PublicContext, address: string): string | undefined =>
-  listingText(policyApprovals.file.policy?.names.get(normalizedAddress(address) ?? address));
+/** Returns the name that the approval policy gives to an address, or else the one that it has lost. */
+export function nameOf({ policyApprovals, formerPayees }: PublicContext, text: string): string | undefined {
+  const address = normalizedAddress(text) ?? text;
+  const former = formerPayees.nameOf(address);
+  return listingText(policyApprovals.file.policy?.names.get(address)) ?? (former && `formerly ${former}`);
+}
 
 /** Returns the key's name as recorded in the history entry, or otherwise its current name. */
 export const keyNameOf = ({ store }: PublicContext, entry: StoredHistoryEntry): string | undefined =>

@@ -1,14 +1,18 @@
 /** The routes and CSS of the Payments page, which shows the Ethereum account of one key. */
 import { z } from 'zod';
-import { ledgerFilterSchema, type PaymentParams, type PaymentResult } from '../../../api/payment-schemas.js';
-import { payeeLists } from '../../../approvals/authoring/lookups.js';
+import {
+  ledgerFilterSchema,
+  orderSchema,
+  type PaymentParams,
+  type PaymentResult,
+} from '../../../api/payment-schemas.js';
 import { mayChangePayment } from '../../../approvals/people/users.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { chainName } from '../../../content/ethereum/assets.js';
-import { listingText } from '../../../content/names.js';
 import { asMpcError, MpcError } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
 import { type FileProgress, hasEnded, type Payment } from '../../../core/payment.js';
+import type { PublicContext } from '../../../daemon/context.js';
 import { chooseKey } from '../../../party/choose-key.js';
 import { inForce, isPending } from '../../../party/sharings.js';
 import { printId } from '../../../protocol/key-share.js';
@@ -21,7 +25,8 @@ import { nameOf } from '../../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../../storage/keystore/keystore.js';
 import { addressesIn, BY_NAME } from './keys.js';
 import { type ConsoleSection, csvDownload, type Download, EVERYBODY, SENDERS } from './section.js';
-import { paymentChallenge, perform, review, withLabel } from './sending.js';
+import { labelOf, recipients, review } from './send-form.js';
+import { paymentChallenge, perform } from './sending.js';
 import { preview } from './uploads.js';
 
 /** How long all windows share one answer of the nodes about a key's balances. */
@@ -34,6 +39,7 @@ const [PAGE_SIZE, FILE_PAGE_SIZE] = [25, 100];
 
 const filterSchema = ledgerFilterSchema.omit({ path: true });
 const querySchema = filterSchema.extend({ after: z.string().max(80).optional() });
+const receiptSchema = z.strictObject({ key: z.string().max(80), id: orderSchema.shape.id });
 type Query = z.output<typeof querySchema>;
 
 /** The description of an error. The page gets `message` with escapes (see `shownJson`). */
@@ -42,9 +48,14 @@ interface Problem {
   readonly hint: string | undefined;
 }
 
-export interface Payee {
-  readonly name: string;
-  readonly address: string;
+export interface LabelledPayment extends Payment {
+  /** Whether `payee` is a name, and not only the list that has the address. */
+  readonly isNamed: boolean;
+  /** Whether `payee` is a name that the address no longer has. */
+  readonly isFormer: boolean;
+  readonly chainName: string;
+  /** The transaction's page at the block explorer, if the policy names one. */
+  readonly explorer: string | undefined;
 }
 
 type Change = 'speed-up' | 'cancel';
@@ -57,16 +68,8 @@ export interface AccountView {
   /** Why the session's user cannot send or speed up. Undefined if they can. */
   readonly noSend: Problem | undefined;
   readonly mayCancel: boolean;
-  readonly payees: readonly Payee[];
   /** One page of payments, the latest first. `next` leads to the older ones. */
-  readonly payments: readonly (Payment & {
-    /** Whether `payee` is a name, and not only the list that has the address. */
-    readonly isNamed: boolean;
-    readonly chainName: string;
-    readonly actions: readonly Change[];
-    /** The transaction's page at the block explorer, if the policy names one. */
-    readonly explorer: string | undefined;
-  })[];
+  readonly payments: readonly (LabelledPayment & { readonly actions: readonly Change[] })[];
   /**
    * Without a filter, one of these stands in the place of its payment. With the filter `file`, it is that.
    */
@@ -112,15 +115,6 @@ function actionsFor({ state, block, replacement, party }: Payment, self: string)
   return (state === 'sent' || party === self) && !isCancelling ? ['speed-up', 'cancel'] : ['cancel'];
 }
 
-const payeesOf = memoized((policy: ApprovalPolicy): Payee[] => {
-  const listed = payeeLists(policy).flatMap((list) => policy.lists.get(list) ?? []);
-  return [
-    ...new Set(listed.filter((text) => /^0x[0-9a-f]{40}$/i.test(text)).map((text) => text.toLowerCase())),
-  ]
-    .map((address) => ({ name: listingText(policy.names.get(address)) ?? '', address }))
-    .sort((a, b) => BY_NAME.compare(a.name, b.name));
-});
-
 /** The cached balances of a key. `mined` names the latest payments that were in blocks at the last look. */
 const cacheOf = memoized(
   (
@@ -161,6 +155,27 @@ function explorerOf({ chain, hash }: Payment, policy: ApprovalPolicy | undefined
   return explorer && hash && `${explorer.replace(/\/+$/, '')}/tx/${hash}`;
 }
 
+/** The name in a payment can be a peer's word, so only this party's policies label its address. */
+function labelled(context: PublicContext, payment: Payment): LabelledPayment {
+  const { policy } = context.policyApprovals.file;
+  const address = payment.to.toLowerCase();
+  const label = labelOf(context, address);
+  const former = label === undefined ? context.formerPayees.nameOf(address) : undefined;
+  return {
+    ...payment,
+    payee: label ?? former,
+    isNamed: (policy?.names.get(address)?.name ?? former) !== undefined,
+    isFormer: former !== undefined,
+    chainName: chainName(payment.chain, policy),
+    explorer: explorerOf(payment, policy),
+  };
+}
+
+async function receipt({ service, input, user }: ConsoleCall): Promise<LabelledPayment> {
+  const { payment } = await service.run('payment', parse(receiptSchema, input), user);
+  return labelled(service.context, payment);
+}
+
 async function describeAccount(call: ConsoleCall, listed: ListedKey, query: Query): Promise<AccountView> {
   const { service } = call;
   const { self, store, policyApprovals } = service.context;
@@ -196,13 +211,9 @@ async function describeAccount(call: ConsoleCall, listed: ListedKey, query: Quer
     address,
     noSend: whyNoSend(call, key),
     mayCancel,
-    payees: policy === undefined ? [] : payeesOf(policy),
     payments: payments.map((payment) => ({
-      ...withLabel(payment, policy),
-      isNamed: policy?.names.get(payment.to.toLowerCase())?.name !== undefined,
-      chainName: chainName(payment.chain, policy),
+      ...labelled(service.context, payment),
       actions: isOthers(payment) ? [] : actionsFor(payment, self),
-      explorer: explorerOf(payment, policy),
     })),
     files,
     withdrawable: files.filter(mayWithdraw).map(({ id }) => id),
@@ -264,6 +275,8 @@ export const PAYMENTS: ConsoleSection = {
   routes: {
     'GET /payments': [EVERYBODY, describe],
     'GET /payments.csv': [EVERYBODY, csv],
+    'GET /payments/receipt': [EVERYBODY, receipt],
+    'GET /payments/recipients': [SENDERS, recipients],
     'GET /balances/:key': [EVERYBODY, balances],
     'POST /payments/review': [SENDERS, review],
     'POST /payments/file': [SENDERS, preview],
@@ -275,7 +288,6 @@ export const PAYMENTS: ConsoleSection = {
 #page-payments .head { margin-bottom: 0.75rem; }
 .balances { display: flex; flex-wrap: wrap; gap: 0.125rem 1.5rem; margin-bottom: 0.75rem; }
 .balances .balance { font-size: 1.125rem; font-weight: 600; }
-.balance .small { font-size: 0.6875rem; font-weight: 400; }
 #ledger-search { margin-bottom: 0.75rem; }
 #ledger-search > .inline > select { width: auto; max-width: 100%; }
 #ledger-search > .inline > input { flex: 1 1 6rem; width: 0; }
@@ -283,16 +295,16 @@ export const PAYMENTS: ConsoleSection = {
 .ledger table { table-layout: fixed; }
 .ledger th { padding-bottom: 0.375rem; }
 .ledger th:nth-child(1) { width: 8rem; }
-.ledger th:nth-child(2) { width: 17%; }
-.ledger th:nth-child(4) { width: 10rem; text-align: right; }
+.ledger th:nth-child(2) { width: 22%; }
+.ledger th:nth-child(4) { width: 11rem; text-align: right; }
 .ledger th:nth-child(5) { width: 5.75rem; }
 .ledger th:nth-child(6) { width: 7.5rem; }
 .ledger .entry { position: relative; }
 .ledger .entry:hover { background: var(--ground); }
 .ledger .entry > td { padding-block: 0.5rem; overflow: hidden; text-overflow: ellipsis; white-space: nowrap; }
 .ledger .entry > .amount { overflow: visible; font-weight: 600; text-align: right; white-space: normal; }
-.ledger .entry > td:last-child { white-space: normal; }
-.ledger .open { display: inline; min-height: 0; padding: 0; border: 0; background: none; color: inherit; font-weight: 600; text-decoration: none; }
+.ledger .entry > td:nth-child(2), .ledger .entry > td:last-child { white-space: normal; }
+.ledger .open { display: inline; min-height: 0; padding: 0; border: 0; background: none; color: inherit; font-weight: 600; text-align: left; text-decoration: none; overflow-wrap: anywhere; }
 /* The whole row opens its details. */
 .ledger .open::after { content: ''; position: absolute; inset: 0; }
 .ledger .open:focus-visible { outline: none; }
@@ -301,6 +313,10 @@ export const PAYMENTS: ConsoleSection = {
 .ledger .details > td { padding: 0 0 1rem; border-top: 0; font-weight: 400; }
 .ledger .details dl { margin: 0.25rem 0 0; row-gap: 0.125rem; }
 .ledger .details .notice { margin: 0.25rem 0 0.5rem; }
+.receipt { max-width: 46rem; }
+.receipt .sum { margin-bottom: 1rem; font-size: 1.625rem; font-weight: 600; }
+.receipt dl { margin-bottom: 0; }
+.unit { display: inline-block; min-width: 3.125em; text-align: left; }
 .receive { display: flex; flex-wrap: wrap; align-items: center; gap: 0.5rem 1rem; }
 .receive > div { flex: 1 1 9rem; }
 /* Scanners need dark modules on white, also in the dark colour scheme. */
@@ -325,6 +341,15 @@ input[type='file'] { padding: 0.5rem 0.75rem; }
   .ledger .entry > td:nth-child(6) { grid-area: state; text-align: right; }
   .ledger .entry .danger { margin-left: auto; }
   .ledger tbody .details { padding: 0; border: 0; }
+}
+@media print {
+  :root { color-scheme: light; --ground: #fff; --paper: #fff; --ink: #000; --quiet: #444; --line: #bbb; --accent: #000; --caution: #000; --warning: #000; --accent-wash: #fff; --caution-wash: #fff; --warning-wash: #fff; }
+  .frame { display: block; min-height: 0; }
+  .side, .news, .back, .buttons, main:has(.receipt) > .notice { display: none; }
+  #page-payments { padding: 0; }
+  .stale main { opacity: 1; }
+  .receipt { break-inside: avoid; }
+  .receipt .notice { border: 2px solid; font-weight: 600; }
 }
 `,
 };

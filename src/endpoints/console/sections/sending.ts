@@ -6,24 +6,18 @@
  * resulting request as on any other.
  */
 import { z } from 'zod';
-import { orderSchema as anyOrderSchema, type PaymentResult } from '../../../api/payment-schemas.js';
-import { listingsAt } from '../../../approvals/authoring/holds.js';
-import type { ApprovalPolicy } from '../../../approvals/policy.js';
-import { decimal, MAX_DECIMALS, roundedUp, unitsOf } from '../../../content/amount.js';
-import { listingText } from '../../../content/names.js';
-import { MpcError } from '../../../core/errors.js';
+import { orderSchema as anyOrderSchema, type PaymentParams } from '../../../api/payment-schemas.js';
 import type { Payment } from '../../../core/payment.js';
 import { hash } from '../../../core/transcript.js';
 import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { type NonceChallenge, newNonce, signedNonceSchema } from '../../../service/approvers/nonces.js';
 import { checkConfirmation, type Sender, senderOf } from '../../../service/approvers/sender.js';
 import { parse } from '../../../service/parse.js';
-import { attemptsOf, retriedText } from '../../../service/payment-attempts.js';
-import { checkNotPaidElsewhere } from '../../../service/payment-file/checks.js';
+import { checkVerdicts } from '../../../service/payment-file/checks.js';
 import { checkedFile, fullKeyField as key } from './uploads.js';
 
 /** The console offers no choice of fees, and its challenge does not cover one. */
-const orderSchema = anyOrderSchema.omit({ maxFee: true, tip: true });
+export const orderSchema = anyOrderSchema.omit({ maxFee: true, tip: true });
 
 /** An action has a key's id, a chain and an address, because a name could change its meaning later. */
 const actionSchema = z.discriminatedUnion('kind', [
@@ -52,7 +46,6 @@ const PERMISSIONS = {
 /** The payment, or the first of a file that was sent. For a withdrawn file, the state of each row. */
 export type ActionResult = Payment | { readonly states: readonly Payment['state'][] };
 
-const reviewSchema = orderSchema.extend({ key, retry: z.literal(true).optional() });
 const signedActionSchema = z.strictObject({ action: actionSchema, signed: signedNonceSchema });
 
 /** The policy's hash is included, because the policy says which token a symbol stands for. */
@@ -78,48 +71,6 @@ function challengeOf(
   ]);
 }
 
-/** A listed address may have no name. It then gets the label that approvers see on a request. */
-export const withLabel = <P extends Pick<Payment, 'to' | 'payee'>>(
-  payment: P,
-  policy?: ApprovalPolicy,
-): P => ({
-  ...payment,
-  payee: policy && listingText(listingsAt(policy, new Date()).get(payment.to.toLowerCase())),
-});
-
-/** Says what sending would do, with `retry` under the id that `pay --retry` would take. Creates nothing. */
-export async function review(call: ConsoleCall): Promise<PaymentResult<'pay-dry-run'>> {
-  const { key, retry, ...order } = parse(reviewSchema, call.input);
-  const { person, policy } = senderOf(call, key);
-  if (retry) {
-    const ask = (id: string) => call.service.run('payment', { key, id }, call.user);
-    const { payment } = await ask(order.id);
-    if (payment.state === 'failed') {
-      // A retry may have corrected the payment, and the daemon shows it only for its own content.
-      const { latest, retryId } = await attemptsOf(payment, ask);
-      const { amount, asset, chain, to } = latest;
-      if (latest.state !== 'failed') Object.assign(order, { amount, asset, chain, to });
-      else if (latest.id !== order.id)
-        throw new MpcError('USAGE', retriedText(order.id, latest), { hint: 'tap Retry on that payment' });
-      order.id = retryId();
-    }
-  }
-  const result = await call.service.run(
-    'pay-dry-run',
-    { key, payments: [order] },
-    { ...call.user, by: person },
-  );
-  if (retry) checkNotPaidElsewhere(result);
-  const requests = result.requests.map(({ payments, verdict }) => ({
-    payments: payments.map((payment) => ({
-      ...withLabel(payment, policy),
-      maxFee: decimal(roundedUp(unitsOf(payment.maxFee)), MAX_DECIMALS),
-    })),
-    verdict,
-  }));
-  return { ...result, requests };
-}
-
 export function paymentChallenge(call: ConsoleCall): NonceChallenge {
   const { context } = call.service;
   const action = parse(actionSchema, call.input);
@@ -136,9 +87,13 @@ export async function perform(call: ConsoleCall): Promise<ActionResult> {
   const sender = senderOf(call, action.key, PERMISSIONS[action.kind]);
   checkConfirmation(service, sender, signed, challengeOf(service.context.self, sender, signed.nonce, action));
   const user = { ...call.user, by: sender.person };
+  const pay = async (params: PaymentParams<'pay'>): Promise<Payment> => {
+    // A denial would use up the ids, and a hold or another payment may have come since the review.
+    checkVerdicts(await service.run('pay-dry-run', params, user));
+    return (await service.run('pay', params, user)).payments[0]!;
+  };
   if (action.kind === 'send-file')
-    return (await service.run('pay', checkedFile(service, sender.person, action.key, action.id), user))
-      .payments[0]!;
+    return await pay(checkedFile(service, sender.person, action.key, action.id));
   if (action.kind === 'cancel-file') {
     const { payments } = await service.run('cancel-file', { key: action.key, file: action.id }, user);
     return { states: payments.map(({ state }) => state) };
@@ -146,5 +101,5 @@ export async function perform(call: ConsoleCall): Promise<ActionResult> {
   if (action.kind !== 'send')
     return (await service.run(`${action.kind}-payment`, { key: action.key, id: action.id }, user)).payment;
   const { kind: _, key, ...order } = action;
-  return (await service.run('pay', { key, payments: [order] }, user)).payments[0]!;
+  return await pay({ key, payments: [order] });
 }

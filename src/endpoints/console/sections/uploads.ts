@@ -13,6 +13,7 @@ import { legibleLines } from '../../../core/untrusted.js';
 import { type PaymentRow, rowsOf } from '../../../payments/review.js';
 import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { senderOf } from '../../../service/approvers/sender.js';
+import { compareWithEarlier } from '../../../service/ledger/payroll.js';
 import { totalsOf } from '../../../service/ledger/totals.js';
 import { parse } from '../../../service/parse.js';
 import {
@@ -48,6 +49,7 @@ export type UploadPreview = {
       readonly digest: string;
       /** All that sending can pay: the new rows, and the `continued` ones, which were waiting before. */
       readonly rows: readonly PaymentRow[];
+      readonly warnings: readonly string[];
       readonly continued: number;
       readonly totals: readonly PaymentTotal[];
       readonly known: readonly Pick<Payment, 'id' | 'state' | 'since'>[];
@@ -113,7 +115,8 @@ export async function preview(call: ConsoleCall): Promise<UploadPreview> {
   return {
     ...head,
     digest: digestOf(submitted),
-    rows: await rowsOf(service, transfers),
+    rows: await rowsOf(service, transfers, 'sender'),
+    warnings: compareWithEarlier(service, transfers).warnings,
     continued: transfers.length - planned.length,
     totals: totalsOf(transfers),
     known: skipped.map(({ id, state, since }) => ({ id, state, since })),

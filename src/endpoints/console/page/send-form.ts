@@ -1,0 +1,172 @@
+/** The form for a new payment, or for the retry of a failed one. The daemon builds the payment's id. */
+import type { AccountView, Balances, LabelledPayment } from '../sections/payments.js';
+import type { Recipient, Review } from '../sections/send-form.js';
+import { ask } from './client.js';
+import { field, PLAIN } from './components.js';
+import { confirm } from './dialogue.js';
+import { type DomContent, element } from './elements.js';
+import type { PageContext } from './page.js';
+import { searchForm } from './payment-rows.js';
+import { plainOf, textSegments } from './segments.js';
+import { confirmToSend } from './send.js';
+import { amount } from './text.js';
+
+const OTHER = 'other';
+/** With more payees than this, the form has a search, and offers only so many of its matches. */
+const MAX_OPTIONS = 30;
+
+const option = (value: string, text: string): HTMLElement => element('option', { value }, text);
+
+const missing = (what: string): never => {
+  throw new Error(what);
+};
+
+const optionFor = ({ name, address }: Recipient): HTMLElement =>
+  option(address, `${plainOf(textSegments(name))} (${address.slice(0, 6)}…${address.slice(-4)})`);
+
+/** `read` returns the value, or throws an error that says what is missing. */
+interface Fields<T> {
+  readonly content: DomContent;
+  read(): T;
+}
+
+/** `to` is the recipient to begin with. If its payee has a new address, that is chosen. */
+function recipientFields(all: readonly Recipient[], to: string | undefined): Fields<string> {
+  const find = element('input', {
+    ...PLAIN,
+    type: 'search',
+    maxlength: '200',
+    placeholder: 'Name or address',
+  });
+  const [payee, status] = [element('select', {}), element('p', { class: 'quiet small', role: 'status' })];
+  const typed = element('input', { ...PLAIN, maxlength: '200', placeholder: '0x…' });
+  const [payeeField, typedField] = [field('Recipient', payee), field('Recipient’s address', typed)];
+  const showTyped = (): void => {
+    typedField.hidden = payee.value !== OTHER;
+  };
+  const offer = (found: readonly Recipient[], chosen: string): void => {
+    const options = found.slice(0, MAX_OPTIONS).map(optionFor);
+    payee.replaceChildren(option('', 'Choose…'), ...options, option(OTHER, 'Another address'));
+    payee.value = chosen;
+    const more = found.length > MAX_OPTIONS ? `: the list has the first ${MAX_OPTIONS}` : '';
+    status.textContent = `${amount(String(found.length))} of ${amount(String(all.length))} payees match${more}.`;
+    showTyped();
+  };
+  const searched = all.map((each) => ({ each, name: searchForm(each.name) }));
+  find.addEventListener('input', () => {
+    const wanted = searchForm(find.value.trim());
+    const words = wanted.split(/\s+/);
+    const found = searched
+      .filter(
+        ({ each, name }) => each.address.startsWith(wanted) || words.every((word) => name.includes(word)),
+      )
+      // A short name must be within reach, however many others contain it.
+      .sort((a, b) => Number(b.name === wanted) - Number(a.name === wanted))
+      .map(({ each }) => each);
+    offer(found, found.length === 1 ? found[0]!.address : '');
+  });
+  payee.addEventListener('change', showTyped);
+
+  const old = to?.toLowerCase();
+  const first =
+    old && (all.find(({ address }) => address === old) ?? all.find(({ replaces }) => replaces === old));
+  if (first) offer([first, ...all.filter((each) => each !== first)], first.address);
+  else offer(all, to !== undefined || all.length === 0 ? OTHER : '');
+  typed.value = first ? '' : (to ?? '');
+  payeeField.hidden = all.length === 0;
+  return {
+    content: [
+      all.length > MAX_OPTIONS ? [field('Find a payee', find), status] : undefined,
+      payeeField,
+      typedField,
+    ],
+    // Users may paste an address that is split into groups.
+    read: () =>
+      (payee.value === OTHER
+        ? typed.value.trim().replace(/^0x.*/s, (text) => text.replaceAll(/\s/g, ''))
+        : payee.value) || missing('choose or enter a recipient'),
+  };
+}
+
+function amountFields(
+  balances: Balances,
+  failed: LabelledPayment | undefined,
+): Fields<Pick<LabelledPayment, 'amount' | 'asset' | 'chain' | 'chainName'>> {
+  // A phone's keypad for numbers has only the decimal separator of its language, and an amount needs a point.
+  const inputmode = (0.5).toLocaleString() === '0.5' ? 'decimal' : undefined;
+  const number = element('input', { ...PLAIN, maxlength: '160', inputmode, value: failed?.amount });
+  const isFailed = ({ asset, chain }: Balances[number]): boolean =>
+    asset === failed?.asset && chain === failed.chain;
+  // The asset of a retry must not become another one, only because the balances lack it.
+  const assets = failed === undefined || balances.some(isFailed) ? balances : [failed, ...balances];
+  const hasOneChain = assets.every(({ chain }) => chain === assets[0]?.chain);
+  const choice = element(
+    'select',
+    {},
+    assets.length > 1 ? option('', 'Choose…') : undefined,
+    assets.map(({ asset, chainName }, at) =>
+      option(String(at), hasOneChain ? asset : `${asset} on ${chainName}`),
+    ),
+  );
+  if (failed !== undefined) choice.value = String(assets.findIndex(isFailed));
+  return {
+    content: element('div', { class: 'pair' }, field('Amount', number), field('Asset', choice)),
+    read() {
+      const exact = number.value.trim() || missing('enter an amount, such as 250.5');
+      const { asset, chain, chainName } = assets[Number(choice.value || missing('choose an asset'))]!;
+      return { amount: exact, asset, chain, chainName };
+    },
+  };
+}
+
+function invoiceFields(): Fields<{ readonly invoice: string }> {
+  const invoice = element('input', { ...PLAIN, maxlength: '100', 'aria-describedby': 'invoice-help' });
+  return {
+    content: [
+      field('Invoice number', invoice),
+      element(
+        'p',
+        { id: 'invoice-help', class: 'quiet small' },
+        'Each payee’s invoice is paid at most once. Without one, write a reference, such as rent-2027-01.',
+      ),
+    ],
+    read: () => ({
+      invoice: invoice.value.trim() || missing('enter the invoice number, or another reference'),
+    }),
+  };
+}
+
+/** With `failed`, the form is filled in for a retry of that payment. */
+export async function askToSend(
+  account: AccountView,
+  balances: Balances,
+  pageContext: PageContext,
+  failed?: LabelledPayment,
+): Promise<void> {
+  const { key, name } = account;
+  const { recipients } = await ask<{ recipients: Recipient[] }>('/payments/recipients');
+  const [to, sum] = [recipientFields(recipients, failed?.to), amountFields(balances, failed)];
+  const reference: Fields<object> = failed
+    ? { content: undefined, read: () => ({ id: failed.id, retry: true }) }
+    : invoiceFields();
+  const noted = element('input', {
+    maxlength: '500',
+    autocomplete: 'off',
+    value: failed?.note && plainOf(textSegments(failed.note)).replaceAll('\n', ' '),
+  });
+  await confirm({
+    title: failed ? `Retry ${failed.id}` : `Send from ${name}`,
+    content: [to.content, sum.content, reference.content, field('Note (optional; approvers see it)', noted)],
+    verb: 'Review',
+    async act() {
+      const [recipient, { chainName, ...exact }, note] = [
+        to.read(),
+        sum.read(),
+        noted.value.trim() || undefined,
+      ];
+      const order = { key, to: recipient, ...exact, ...reference.read(), note };
+      const review = await ask<Review>('/payments/review', order);
+      return (await confirmToSend(account, review, { note, chainName }, pageContext)) ? undefined : 'stay';
+    },
+  });
+}

@@ -1,0 +1,154 @@
+/** Serves the Send form: the payees to choose from, and the review, which finds the id of the payment. */
+import { z } from 'zod';
+import type { PaymentResult } from '../../../api/payment-schemas.js';
+import { listingsAt } from '../../../approvals/authoring/holds.js';
+import { payeeLists } from '../../../approvals/authoring/lookups.js';
+import type { ApprovalPolicy } from '../../../approvals/policy.js';
+import { decimal, MAX_DECIMALS, roundedUp, unitsOf } from '../../../content/amount.js';
+import { listingText } from '../../../content/names.js';
+import { MpcError } from '../../../core/errors.js';
+import { memoized } from '../../../core/memoized.js';
+import type { Payment } from '../../../core/payment.js';
+import { quotedId } from '../../../core/payment-error.js';
+import type { PublicContext } from '../../../daemon/context.js';
+import type { ConsoleCall } from '../../../service/approvers/call.js';
+import { senderOf } from '../../../service/approvers/sender.js';
+import { invoiceIdOf, invoicePrefixOf } from '../../../service/invoice-ids.js';
+import { parse } from '../../../service/parse.js';
+import { attemptsOf, findPayment, firstAttemptOf } from '../../../service/payment-attempts.js';
+import { checkNotPaidElsewhere } from '../../../service/payment-file/checks.js';
+import { BY_NAME } from './keys.js';
+import { orderSchema } from './sending.js';
+import { fullKeyField as key } from './uploads.js';
+
+export interface Recipient {
+  /** The label that approvers see, with a hold if there is one. */
+  readonly name: string;
+  readonly address: string;
+  /** The address that this one has replaced. */
+  readonly replaces: string | undefined;
+}
+
+export interface Review extends PaymentResult<'pay-dry-run'> {
+  /** The failed attempt that the payment follows. */
+  readonly failed: Pick<Payment, 'id' | 'reason'> | undefined;
+}
+
+/** With `retry`, `id` is that of a failed payment. */
+const reviewSchema = orderSchema
+  .partial({ id: true })
+  .extend({ key, invoice: z.string().max(100).optional(), retry: z.literal(true).optional() })
+  .refine(({ id, invoice }) => (id === undefined) !== (invoice === undefined), 'needs an id or an invoice');
+
+const sortedPayeesOf = memoized((policy: ApprovalPolicy): string[] => {
+  const listed = payeeLists(policy).flatMap((list) => policy.lists.get(list) ?? []);
+  const addresses = listed.filter((text) => /^0x[0-9a-f]{40}$/i.test(text)).map((text) => text.toLowerCase());
+  return [...new Set(addresses)]
+    .map((address) => ({ address, name: listingText(policy.names.get(address)) ?? '' }))
+    .sort((a, b) => BY_NAME.compare(a.name, b.name))
+    .map(({ address }) => address);
+});
+
+/** A listed address may have no name. It then gets the label that approvers see on a request. */
+export const labelOf = (
+  { policyApprovals: { file }, clock }: PublicContext,
+  to: string,
+): string | undefined =>
+  file.policy && listingText(listingsAt(file.policy, clock.now()).get(to.toLowerCase()));
+
+export function recipients({ service: { context } }: ConsoleCall): { readonly recipients: Recipient[] } {
+  const { policy } = context.policyApprovals.file;
+  const listings = policy && listingsAt(policy, context.clock.now());
+  return {
+    recipients: (policy ? sortedPayeesOf(policy) : []).map((address) => ({
+      name: listingText(listings?.get(address)) ?? '',
+      address,
+      replaces: context.formerPayees.changeTo(address)?.old,
+    })),
+  };
+}
+
+/** Returns the address of `to`, and what stands for it in the id of an invoice. `to` may be a name. */
+function payeeOf(
+  { policyApprovals, formerPayees }: PublicContext,
+  to: string,
+): { readonly address: string; readonly name: string } {
+  const { names = [] } = policyApprovals.file.policy ?? {};
+  const wanted = to.normalize().toLowerCase();
+  const matches = [...names].flatMap(([address, { name }]) =>
+    name !== undefined && (address === wanted || name.normalize().toLowerCase() === wanted)
+      ? { address, name }
+      : [],
+  );
+  const unlisted = { address: wanted, name: formerPayees.nameOf(wanted) ?? wanted };
+  return matches.find(({ name }) => name === to) ?? matches[0] ?? unlisted;
+}
+
+/** Returns the id with which `given` goes on. Throws `USAGE` unless all its attempts have failed. */
+async function retryOf(
+  given: Payment,
+  ask: Parameters<typeof attemptsOf>[1],
+): Promise<{ readonly id: string; readonly failed: Payment }> {
+  const { latest, retryId } = await attemptsOf(given, ask);
+  if (latest.state === 'failed') return { id: retryId(), failed: latest };
+  const { id, state, amount, asset, since } = latest;
+  throw new MpcError(
+    'USAGE',
+    `this payment was already submitted on ${since.slice(0, 10)} as ${quotedId(id)}, for ${amount} ${asset}, and its state is “${state}”`,
+    { hint: 'only to pay more, such as an instalment, send it with another invoice number' },
+  );
+}
+
+async function idFor(
+  { service, user }: ConsoleCall,
+  { key, to, id, invoice, retry }: z.output<typeof reviewSchema>,
+): Promise<{ readonly id: string; readonly failed?: Payment }> {
+  const ask = (id: string) => service.run('payment', { key, id }, user);
+  const nextFor = async (first: string): ReturnType<typeof idFor> => {
+    const payment = await findPayment(ask, first);
+    return payment === undefined ? { id: first } : await retryOf(payment, ask);
+  };
+  const { name, address } = payeeOf(service.context, to);
+  if (id === undefined) {
+    // The invoice may have been sent before the address got its present name.
+    const { formerPayees } = service.context;
+    const addresses = [address, formerPayees.changeTo(address)?.old];
+    for (const earlier of new Set([formerPayees.nameOf(address) ?? address, address])) {
+      const payment = earlier === name ? undefined : await findPayment(ask, invoiceIdOf(earlier, invoice!));
+      if (payment && addresses.includes(payment.to.toLowerCase())) return await retryOf(payment, ask);
+    }
+    return await nextFor(invoiceIdOf(name, invoice!));
+  }
+  if (!retry) return { id };
+  const { payment } = await ask(id);
+  const next = await retryOf(payment, ask);
+  if (next.failed.id !== id)
+    throw new MpcError('USAGE', `its retry ${quotedId(next.failed.id)} has failed too`, {
+      hint: 'tap Retry on that payment',
+    });
+  // With another payee it is that payee's invoice, which must not be paid again under its own id.
+  const [old, prefix] = [invoicePrefixOf(payeeOf(service.context, payment.to).name), invoicePrefixOf(name)];
+  if (old === prefix || !id.startsWith(old)) return next;
+  return await nextFor(prefix + (firstAttemptOf(id) ?? id).slice(old.length));
+}
+
+/** Says what sending would do, and under which id. Creates nothing. */
+export async function review(call: ConsoleCall): Promise<Review> {
+  const { service, user } = call;
+  const input = parse(reviewSchema, call.input);
+  const { key, retry: _, invoice: __, ...order } = input;
+  const { person } = senderOf(call, key);
+  const { id, failed } = await idFor(call, input);
+  const payments = [{ ...order, id }];
+  const result = await service.run('pay-dry-run', { key, payments }, { ...user, by: person });
+  if (failed) checkNotPaidElsewhere(result);
+  const requests = result.requests.map(({ payments, verdict }) => ({
+    payments: payments.map((payment) => ({
+      ...payment,
+      payee: labelOf(service.context, payment.to),
+      maxFee: decimal(roundedUp(unitsOf(payment.maxFee)), MAX_DECIMALS),
+    })),
+    verdict,
+  }));
+  return { ...result, requests, failed: failed && { id: failed.id, reason: failed.reason } };
+}

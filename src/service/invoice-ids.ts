@@ -1,0 +1,39 @@
+/**
+ * Builds the id of a payment from its payee and its invoice number, as in `Acme-Ltd:INV-2041`. An invoice
+ * then has one id at every console, also after its payee's address has changed.
+ *
+ * Two payees or invoices never share an id. Neither part has a colon, and a part that cannot be written
+ * without loss ends in `~` and a hash, which no other part has. Another format would let invoices pay again.
+ */
+import { createHash } from 'node:crypto';
+import { normalName } from '../core/display-name.js';
+import { MpcError } from '../core/errors.js';
+
+/** Two parts of this length leave room for the suffix of a retry. */
+const MAX_PART = 60;
+const HASH_DIGITS = 16;
+
+function partOf(text: string, plain: RegExp): string {
+  if (plain.test(text) && text.length <= MAX_PART) return text.replaceAll(' ', '-');
+  const words = text.replace(/[\u0300-\u036f]/g, '').match(/[A-Za-z0-9]+/g) ?? [];
+  const hash = createHash('sha256').update(text).digest('hex').slice(0, HASH_DIGITS);
+  return `${words.join('-').slice(0, MAX_PART - HASH_DIGITS - 1)}~${hash}`;
+}
+
+/** `payee` is the name in the approval policy, or else the address in lower case. */
+export const invoicePrefixOf = (payee: string): string =>
+  `${partOf(normalName(payee), /^[A-Za-z0-9]+( [A-Za-z0-9]+)*$/)}:`;
+
+/** Case, the style of dashes, invisible characters and a leading `#` do not tell invoices apart. */
+export function invoiceIdOf(payee: string, invoice: string): string {
+  const number = normalName(normalName(invoice).toUpperCase())
+    .replace(/[\u00ad\u200b-\u200f\u202a-\u202e\u2060-\u2069\ufeff]/g, '')
+    .replace(/[\u2010-\u2015\u2212]/g, '-')
+    .replace(/\s+/g, ' ')
+    .replace(/^[ #]+| $/g, '');
+  if (number === '')
+    throw new MpcError('USAGE', 'the invoice number is empty', {
+      hint: 'without an invoice, say what the payment is for, such as rent-2027-01',
+    });
+  return invoicePrefixOf(payee) + partOf(number, /^[A-Z0-9][A-Z0-9./_-]*$/);
+}

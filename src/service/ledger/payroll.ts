@@ -1,0 +1,107 @@
+/**
+ * Compares the payments of a request with the last *payroll*: the latest file, or else the latest day, in
+ * which at least half of their payees were paid. An equal amount is then usual, and no sign of a duplicate.
+ */
+import { decimal } from '../../content/amount.js';
+import { COIN_DECIMALS, tokenAt } from '../../content/ethereum/assets.js';
+import { groupBy } from '../../core/collections.js';
+import type { Duplicate, Payment } from '../../core/payment.js';
+import { quotedId } from '../../core/payment-error.js';
+import { unlessFileFails } from '../../storage/files/files.js';
+import type { DaemonView } from '../parts.js';
+import { indexesOf } from './indexes.js';
+import type { LedgerEntry } from './ledger-index.js';
+
+const DAY_MILLIS = 86_400_000;
+/** A weekly payroll can come two days early. One that follows sooner may be the last one again. */
+const MIN_GAP_DAYS = 5;
+
+/** A payment without `since` is made now. */
+type Row = Pick<Payment, 'from' | 'id' | 'chain' | 'asset' | 'amount' | 'to'> &
+  Partial<Pick<Payment, 'since'>>;
+
+export interface EarlierPayment {
+  readonly id: string;
+  readonly amount: string;
+  readonly since: number;
+}
+
+export interface Comparison {
+  readonly isPayroll: boolean;
+  /** For each row, what its payee got in the last payroll. */
+  readonly last: readonly (EarlierPayment | undefined)[];
+  /** For each row, a likely duplicate other than an earlier salary. */
+  readonly duplicates: readonly (Duplicate | undefined)[];
+  /** One warning for all unchanged rows, if the last payroll was only days ago. */
+  readonly warnings: readonly string[];
+}
+
+/** Returns a paid payment, with the amount as this party reads it. A reorganisation can undo the index. */
+export function paidPaymentOf(
+  { daemon, context }: DaemonView,
+  { name }: LedgerEntry,
+): (EarlierPayment & Pick<Payment, 'from'>) | [] {
+  const { store } = daemon.claims;
+  const order = unlessFileFails(() =>
+    store.progressOf(name)?.mined?.state === 'paid' ? store.get(name)?.order : undefined,
+  );
+  if (order === undefined) return [];
+  const { from, id, since, chain, token, units } = order;
+  const decimals = token ? tokenAt(context.cluster.tokens, chain, token)?.decimals : COIN_DECIMALS;
+  return decimals === undefined ? [] : { from, id, since, amount: decimal(BigInt(units), decimals) };
+}
+
+/** Returns the latest payments to a row's payee, if need be at the address that it had before. */
+export function recentTo(
+  { daemon, context }: DaemonView,
+  row: Pick<Row, 'chain' | 'asset' | 'to'>,
+): readonly LedgerEntry[] {
+  const { ledger } = indexesOf(daemon, context);
+  const [recent, change] = [ledger.recentTo(row), context.formerPayees.changeTo(row.to.toLowerCase())];
+  return recent.length > 0 || change === undefined ? recent : ledger.recentTo({ ...row, to: change.old });
+}
+
+/** Returns each row's payment in the last payroll, or undefined if there is no such payroll. */
+function lastPayrollOf(view: DaemonView, rows: readonly Row[]): Comparison['last'] | undefined {
+  const payeeOf = ({ to }: Row): string => to.toLowerCase();
+  const least = Math.max(2, new Set(rows.map(payeeOf)).size / 2);
+  const earlier = rows.flatMap((row) => recentTo(view, row).map((entry) => ({ row, entry })));
+  const batches = groupBy(earlier, ({ entry }) => entry.file ?? Math.floor(entry.since / DAY_MILLIS));
+  const own = new Set(rows.map(({ from, id }) => `${from.toLowerCase()} ${id}`));
+  const candidates = [...batches.values()].filter(({ length }) => length >= least);
+  for (const batch of candidates.sort(([a], [b]) => b!.entry.since - a!.entry.since)) {
+    // The paid rows of a partly paid request are not its predecessor.
+    const paid = batch
+      .flatMap(({ row, entry }) => [paidPaymentOf(view, entry)].flat().map((payment) => ({ row, payment })))
+      .filter(({ payment: { from, id } }) => !own.has(`${from} ${id}`));
+    if (new Set(paid.map(({ row }) => payeeOf(row))).size < least) continue;
+    const byRow = groupBy(paid, ({ row }) => row);
+    return rows.map((row) => {
+      const payments = byRow.get(row)?.map(({ payment }) => payment) ?? [];
+      return payments.find(({ amount }) => amount === row.amount) ?? payments[0];
+    });
+  }
+  return undefined;
+}
+
+export function compareWithEarlier(view: DaemonView, rows: readonly Row[]): Comparison {
+  const { daemon, context } = view;
+  const last = lastPayrollOf(view, rows);
+  const equal = rows.map(({ amount }, at) => (last?.[at]?.amount === amount ? last[at] : undefined));
+  const duplicates = indexesOf(daemon, context).duplicates.of(
+    rows.map((row, at) => ({ ...row, usualUntil: equal[at]?.since })),
+  );
+  const [first, ...more] = rows.flatMap(({ id, since }, at) => {
+    const [other, time] = [equal[at], since ? Date.parse(since) : context.clock.now().getTime()];
+    return other && time - other.since < MIN_GAP_DAYS * DAY_MILLIS ? { id, other } : [];
+  });
+  const warnings: string[] = [];
+  if (first !== undefined) {
+    const day = new Date(first.other.since).toISOString().slice(0, 10);
+    const others = more.length === 0 ? '' : `, and so do ${more.length} more`;
+    warnings.push(
+      `these payments may be duplicates, because their payees were paid less than ${MIN_GAP_DAYS} days before (${day}): ${quotedId(first.id)} repeats the amount of ${quotedId(first.other.id)}${others}`,
+    );
+  }
+  return { isPayroll: last !== undefined, last: last ?? [], duplicates, warnings };
+}

@@ -1,0 +1,218 @@
+// Tests what senders and approvers learn from a payee's past: its invoices, salaries, addresses and names.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { APPROVALS_FILE } from '#src/approvals/policy.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { SECTIONS } from '#src/endpoints/console/sections/all.js';
+import { nameOf } from '#src/endpoints/console/sections/history-story.js';
+import type { LabelledPayment } from '#src/endpoints/console/sections/payments.js';
+import type { Review } from '#src/endpoints/console/sections/send-form.js';
+import { rowsOfRequest } from '#src/payments/review.js';
+import type { NonceChallenge } from '#src/service/approvers/nonces.js';
+import { findRequest } from '#src/service/open-requests.js';
+import { CONSOLES, PEOPLE } from '../../support/approvals/approvals.js';
+import { DaemonsWithKey, nobody } from '../../support/daemons/daemons.js';
+import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
+
+const PARTIES = ['alice', 'bob'];
+const DAY = 86_400_000;
+const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));
+after(() => shared[Symbol.dispose]());
+
+const ROUTES = new Map(SECTIONS.flatMap(({ routes }) => Object.entries(routes)));
+const addressOf = (at: number): string => `0x${String(1000 + at).repeat(10)}`;
+const [MOVED, OTHER] = [addressOf(50), addressOf(51)];
+
+const policyWith = (payees: readonly object[], more = {}): string =>
+  JSON.stringify({ ...JSON.parse(paymentsPolicy()), lists: { payees }, ...more });
+
+async function start(policy = paymentsPolicy()) {
+  const cluster = await PayingDaemons.start(shared, { policy });
+  const serviceAt = (self: string) => cluster.at(self).context.service;
+  const install = async (text: string): Promise<void> => {
+    for (const self of PARTIES) cluster.daemons.at(self).context.policyApprovals.install(text);
+    await cluster.pass(5_000);
+  };
+  const call = async <T>(route: string, input: object): Promise<T> => {
+    const service = serviceAt('alice');
+    Object.assign(service.context.settings, { consoleSend: ['treasury'] });
+    const asked = { service, input: { ...input }, params: {}, person: 'ann', user: nobody(), check() {} };
+    return (await ROUTES.get(route)![1](asked)) as T;
+  };
+  const order = { key: cluster.key, amount: '0.5', asset: 'ETH', chain: 1, to: ACME };
+  const review = (more: object) => call<Review>('POST /payments/review', { ...order, ...more });
+  const idOf = async (more: object) => (await review(more)).requests[0]!.payments[0]!.id;
+  const send = async (more: object): Promise<void> => {
+    const action = { kind: 'send', ...order, ...more };
+    const { challenge, nonce } = await call<NonceChallenge>('POST /payments/challenge', action);
+    const signed = { person: 'ann', nonce, ...PEOPLE.ann.sign(challenge, { origin: CONSOLES.alice }) };
+    await call('POST /payments', { action, signed });
+  };
+  /** Submits a file, and returns what the approvers at bob see. */
+  const ask = async (file: string, rows: readonly (readonly [to: string, amount: string])[]) => {
+    const payments = rows.map(([to, amount], at) => ({ id: `${file}-${at}`, to, amount, asset: 'ETH' }));
+    await cluster.run('alice', 'pay', { payments, file });
+    await cluster.pass(5_000);
+    const { request: id = '' } = await cluster.get('alice', `${file}-0`);
+    const service = serviceAt('bob');
+    const shown = (await rowsOfRequest(service, findRequest(service.daemon, 'bob', id)!.valid))!;
+    const { paymentWarnings = [] } = (await cluster.run('bob', 'request', { id, limits: true })).request;
+    const lines = shown.map(({ payee, remarks, unchangedSince }) => {
+      const texts = remarks.map(({ text }) => text.replace(/ of \d.*/, ''));
+      return `${payee}: ${unchangedSince ? 'unchanged' : texts.join('; ')}`;
+    });
+    const pay = async (): Promise<void> => {
+      cluster.approve(id);
+      for (const each of payments) await cluster.reaches('bob', each.id, 'paid');
+    };
+    return { shown, lines, warnings: paymentWarnings, pay, reject: () => cluster.reject(id) };
+  };
+  return { cluster, serviceAt, install, call, review, idOf, send, ask };
+}
+
+test('a payroll shows first what differs from the last one, and warns only of a real duplicate', async () => {
+  const staff = [...'ABCDEF'].map((name, at) => ({ name, address: addressOf(at) }));
+  const { cluster, ask } = await start(policyWith(staff));
+  const salaries = (names: string, others: Record<string, string> = {}) =>
+    [...names].map((name) => [name, others[name] ?? '0.5'] as const);
+  await (await ask('january', salaries('ABCDE'))).pay();
+  cluster.clock.pass(7 * DAY);
+  const february = await ask('february', salaries('ABCD'));
+  assert.deepEqual(
+    [february.lines, february.warnings],
+    [[...'ABCD'].map((name) => `${name}: unchanged`), []],
+  );
+  await february.pay();
+
+  const again = await ask('again', salaries('ABCD'));
+  assert.equal(again.warnings.length, 1);
+  assert.match(again.warnings[0]!, /duplicates.* 5 days.*"again-0" repeats .*"february-0", and so do 3 more/);
+  again.reject();
+  await cluster.reaches('bob', 'again-3', 'failed');
+
+  cluster.clock.pass(6 * DAY);
+  await cluster.pay('alice', 'by-hand', '0.5', { to: 'C' });
+  await cluster.reaches('bob', 'by-hand', 'paid');
+  cluster.clock.pass(DAY);
+  const march = await ask('march', salaries('ABCDEF', { B: '0.55', E: '0.4' }));
+  assert.deepEqual(march.lines, [
+    'C: May repeat by-hand',
+    'E: New: not paid last time',
+    'F: New payee',
+    'B: Was 0.50',
+    'A: unchanged',
+    'D: unchanged',
+  ]);
+  assert.match(march.warnings.join('\n'), /^the payment "march-2" may be a duplicate of "by-hand"[^\n]*$/);
+});
+
+test('approvers see both addresses until they have approved a payment to the new one', async () => {
+  const { cluster, install, review, ask } = await start();
+  await install(policyWith([{ address: MOVED, name: 'Acme Ltd' }]));
+  await cluster.kill('bob');
+  await cluster.up('bob', { policy: undefined as never });
+  const WARNING = new RegExp(`^the address of "Acme Ltd" has changed from ${ACME} to ${MOVED}`);
+  const forSender = async (invoice: string) =>
+    (await review({ to: MOVED, invoice })).requests[0]!.verdict.warnings;
+  assert.match(String(await forSender('1')), WARNING);
+  const payments = [{ id: 'small', to: MOVED, amount: '0.1', asset: 'ETH' }];
+  cluster.daemons.at('alice').clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
+  const { requests } = await cluster.run('alice', 'pay-dry-run', { payments }, { client: 'shop' });
+  assert.equal(requests[0]!.verdict.warnings, undefined);
+  cluster.ledger.isAutomatic = false;
+  assert.match(String((await cluster.run('alice', 'pay', { payments })).warnings), WARNING);
+  await cluster.reaches('alice', 'small', 'sent');
+  cluster.ledger.isAutomatic = true;
+  cluster.ledger.mine();
+  for (const self of PARTIES) await cluster.reaches(self, 'small', 'paid');
+  assert.equal(await forSender('1'), undefined);
+
+  const first = await ask('first', [['Acme Ltd', '2']]);
+  assert.match(String(first.warnings), WARNING);
+  assert.deepEqual([first.shown[0]!.remarks[0]!.text, first.shown[0]!.oldAddress], ['New address', ACME]);
+  await first.pay();
+  const second = await ask('second', [['Acme Ltd', '3']]);
+  assert.deepEqual([second.warnings, second.lines], [[], ['Acme Ltd: ']]);
+});
+
+test('a payee that is removed, and later added with another address, has changed its address', async () => {
+  const { install, ask } = await start();
+  await install(policyWith([]));
+  await install(policyWith([{ address: MOVED, name: 'ACME Ltd' }]));
+  assert.match(String((await ask('first', [[MOVED, '2']])).warnings), new RegExp(`from ${ACME} to ${MOVED}`));
+});
+
+test('a former payee keeps its name, also if the policy was edited while the daemon was down', async () => {
+  const { cluster, serviceAt, install, call } = await start(policyWith([]));
+  await cluster.pay('alice', 'early');
+  await cluster.reaches('bob', 'early', 'paid');
+  await install(paymentsPolicy());
+  for (const self of PARTIES) {
+    const { folder } = cluster.daemons.at(self).context.store;
+    await cluster.kill(self);
+    writeFileSync(join(folder, APPROVALS_FILE), policyWith([]));
+    await cluster.up(self, { policy: undefined as never });
+  }
+  await cluster.pass(5_000);
+  const { payee, isFormer } = await call<LabelledPayment>('GET /payments/receipt', {
+    key: 'treasury',
+    id: 'early',
+  });
+  assert.deepEqual([payee, isFormer], ['Acme Ltd', true]);
+  assert.equal(nameOf(serviceAt('bob').context, ACME), 'formerly Acme Ltd');
+  cluster.clock.pass(DAY);
+  assert.equal((await cluster.pay('alice', 'late')).payee, undefined);
+  const { payments } = await cluster.run('bob', 'payments', { to: 'Acme Ltd' });
+  assert.deepEqual(
+    payments.map(({ id }) => id),
+    ['early'],
+  );
+});
+
+test('an invoice keeps its id after a failure, and when its payee gets another address or name', async () => {
+  const { cluster, install, idOf, send } = await start();
+  const SUBMITTED = /already submitted on .* as "Acme-Ltd:7#2"/;
+  assert.equal(await idOf({ invoice: '7', to: 'acme ltd' }), 'Acme-Ltd:7');
+  await send({ id: 'Acme-Ltd:7', amount: '2' });
+  await cluster.run('alice', 'cancel-payment', { id: 'Acme-Ltd:7' });
+  await install(
+    policyWith([
+      { address: MOVED, name: 'Acme Ltd' },
+      { address: OTHER, name: 'Other' },
+    ]),
+  );
+  const retry = { id: 'Acme-Ltd:7', retry: true };
+  assert.equal(await idOf({ ...retry, to: OTHER }), 'Other:7');
+  for (const way of [retry, { invoice: '7' }])
+    assert.equal(await idOf({ ...way, to: MOVED }), 'Acme-Ltd:7#2');
+  await send({ id: 'Acme-Ltd:7#2', to: MOVED });
+  for (const more of [
+    { invoice: '7', to: MOVED },
+    { invoice: '7', to: ACME },
+    { ...retry, to: OTHER },
+  ])
+    await assert.rejects(idOf(more), SUBMITTED);
+  await install(policyWith([{ address: MOVED, name: 'Acme Group' }]));
+  await assert.rejects(idOf({ invoice: '7', to: MOVED }), /already submitted/);
+});
+
+test('Send uses up no id on a held payee or a full budget, also if they come after the review', async () => {
+  const acme = { address: ACME, name: 'Acme Ltd' };
+  const rules = RULES.map((rule) => ({ ...rule, to: '@payees' }));
+  const budgets = [{ name: 'Acme', assets: [{ chain: 1, asset: 'ETH' }], perMonth: '0.4' }];
+  const { cluster, install, review, send } = await start();
+  for (const policy of [
+    policyWith([{ ...acme, notBefore: '2100-01-01T00:00:00Z' }], { rules }),
+    policyWith([acme], { rules, budgets }),
+  ]) {
+    await install(policy);
+    for (const amount of ['0.5', '2']) {
+      assert.equal((await review({ invoice: '7', amount })).requests[0]!.verdict.decision, 'rejected');
+      await assert.rejects(send({ id: 'Acme-Ltd:7', amount }), { code: 'REJECTED' });
+    }
+  }
+  assert.deepEqual((await cluster.run('alice', 'payments', {})).payments, []);
+});
