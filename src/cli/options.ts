@@ -173,6 +173,10 @@ export const withBackupOptions = (command: Command): Command =>
 
 export function requestOption(text: string): string {
   const id = text.toLowerCase();
+  if (/[^0-9a-f]/.test(id))
+    throw new InvalidArgumentError(
+      'that is not the id of a request, which `ecdsa-mpc requests` lists. Approvers decide on a payment in the console, and `ecdsa-mpc payments ID` shows its request',
+    );
   if (!/^[0-9a-f]{64}$/.test(id))
     throw new InvalidArgumentError(
       'the id needs all of its 64 hex digits, because a peer can create two ids with the same prefix; `requests ID` shows them',

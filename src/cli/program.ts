@@ -124,6 +124,6 @@ export async function runProgram(program: Command, args: readonly string[]): Pro
     if (error.exitCode === 0) return 0;
     // A subcommand is missing: commander has printed the help already.
     if (error.code === 'commander.help') return 2;
-    throw usageError(program, error);
+    throw usageError(program, error, args);
   }
 }

@@ -5,11 +5,14 @@
 import type { Command, CommanderError } from 'commander';
 import { MpcError } from '../core/errors.js';
 import { didYouMean, similarNames } from '../core/similar.js';
+import { quotedText } from '../core/untrusted.js';
 import { pathOf, sharedOptionsOf, unknownCommand } from './command-tree.js';
 
-export function usageError(program: Command, error: CommanderError): MpcError {
+export function usageError(program: Command, error: CommanderError, args: readonly string[]): MpcError {
   const { command, word } = lastCommand(program);
   const isUnexpectedWord = ['commander.excessArguments', 'commander.unknownCommand'].includes(error.code);
+  const stray = isUnexpectedWord ? strayWordsError(program, command, args) : undefined;
+  if (stray !== undefined) return stray;
   if (word !== undefined && command.commands.length > 0) {
     const names = command.commands.map((each) => each.name());
     // Commander may take a mistyped command (`word`) for an argument, and then does not report it as unknown.
@@ -29,6 +32,32 @@ export function usageError(program: Command, error: CommanderError): MpcError {
       ? `${meantOption(what, command.parent ? command : defaultOf(program))}${see}`
       : `${meantChoice(what, advice)}${advice.charAt(0).toLowerCase()}${advice.slice(1)}`;
   return new MpcError('USAGE', what, { hint });
+}
+
+/** The options whose values often have spaces. */
+const TEXT_OPTIONS = ['--message', '--note', '--reason', '--to'];
+
+/** Explains words that belong to an option: a text without quotes, or a recipient without `--to`. */
+function strayWordsError(program: Command, named: Command, args: readonly string[]): MpcError | undefined {
+  const command = named === program ? defaultOf(program) : named;
+  const stray = command.args.slice(command.registeredArguments.length);
+  const names = named.commands.map((each) => each.name());
+  // One word that resembles a command is taken for one.
+  if (stray.length === 0 || (stray.length === 1 && similarNames(stray[0]!, names).length > 0))
+    return undefined;
+  const at = args.findIndex((arg, index) => TEXT_OPTIONS.includes(arg) && args[index + 2] === stray[0]);
+  if (at >= 0) {
+    const end = args.findIndex((arg, index) => index > at + 1 && arg.startsWith('-'));
+    const text = quotedText(args.slice(at + 1, end < 0 ? undefined : end).join(' '), 80);
+    return new MpcError('USAGE', `${args[at]} takes one argument, but its text has spaces`, {
+      hint: `put the text in quotes: ${args[at]} ${text}`,
+    });
+  }
+  if (pathOf(command) !== 'pay' || command.opts().to !== undefined) return undefined;
+  const recipient = stray.filter((word, index) => index > 0 || word !== 'to').join(' ');
+  return new MpcError('USAGE', 'the recipient needs --to', {
+    hint: `write --to ${quotedText(recipient, 80)}`,
+  });
 }
 
 const defaultOf = (program: Command): Command => program.commands.find((each) => each.name() === 'run')!;

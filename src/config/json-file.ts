@@ -7,6 +7,7 @@ import type { z } from 'zod';
 import { MpcError } from '../core/errors.js';
 import { checkFieldsOnce, fieldName } from '../core/json.js';
 import { describeJsonMistake } from '../core/json-mistakes.js';
+import { didYouMean } from '../core/similar.js';
 import { escapeKeepingLetters } from '../core/untrusted.js';
 
 /** A problem in a file. `what` describes it, beginning with the field, and `hint` says how to fix it. */
@@ -54,7 +55,7 @@ function describeIssue(issue: z.core.$ZodIssue, words: FileErrorTexts): ConfigPr
         what: `${fieldName([...issue.path, issue.keys[0] ?? ''])} is not a known field`,
         hint:
           words.insteadOf?.(issue.path, issue.keys[0] ?? '') ??
-          `remove the field, or update ecdsa-mpc if a newer version wrote the file; the fields here are ${words.fieldsAt(issue.path).join(', ')}`,
+          unknownFieldHint(issue.keys[0] ?? '', words.fieldsAt(issue.path), words.documentation),
       };
     case 'invalid_type':
       return issue.input === undefined
@@ -132,4 +133,16 @@ function runSchema<T>(schema: z.ZodType<T>, json: unknown, shown: string, words:
       cause,
     });
   }
+}
+
+/** More fields than these are no help in one line. */
+const MAX_LISTED_FIELDS = 36;
+
+function unknownFieldHint(field: string, fields: readonly string[], documentation: string): string {
+  const meant = didYouMean(field, fields);
+  const others =
+    fields.length > MAX_LISTED_FIELDS
+      ? `${documentation} lists the fields`
+      : `the fields here are ${fields.join(', ')}`;
+  return `${meant && `${meant}Otherwise `}remove the field, or update ecdsa-mpc if a newer version wrote the file; ${others}`;
 }

@@ -52,7 +52,8 @@ const UNPAID = [
 ] as const;
 
 /** The reason of a denial has its remedy. Without that, a retry would be denied again. */
-const DENIED_HINT = 'nothing was paid; once the payment is allowed, repeat it with --retry';
+const DENIED_HINT =
+  'nothing was paid, and the same payment would be denied again: correct it or have the rules changed, and only then add --retry';
 
 /** Returns `UNDECIDED` if one of the payments is undecided, or else `REJECTED` if one has failed. */
 export function unpaidError(payments: readonly Payment[]): PaymentError | undefined {

@@ -84,7 +84,11 @@ test('rejects text that is ambiguous or could hide something', () => {
 
 test('reports an unknown field together with the valid fields', () => {
   refused((file) => Object.assign(file, { rule: [] }), 'rule is not a known field', /previous, rpId/);
-  refused(withRule({ ammount: '1' }), 'rules[0].ammount is not a known field', /, amount, perDay,/);
+  refused(
+    withRule({ ammount: '1' }),
+    'rules[0].ammount is not a known field',
+    /^did you mean amount\? .*rules\.md lists the fields$/,
+  );
   refused(
     (file) => Object.assign(file.people.ann!, { passkey: '' }),
     'people.ann.passkey is not a known field',

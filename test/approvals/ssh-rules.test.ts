@@ -227,7 +227,7 @@ test('a rule that uses SSH terms as field names gets a hint with the right field
     [{ 'force-command': 'backup' }, /forceCommand/],
     [{ sourceAddress: '10.0.0.0/8,::1' }, /several into a JSON list/],
     [{ sourceAddress: '10.0.0.1/8' }, /zeros after the prefix/],
-    [{ colour: 'red' }, /the fields here are/],
+    [{ colour: 'red' }, /lists the fields/],
   ] as const)
     assert.throws(() => parseApprovalPolicy(policyWith(ruleWith({ kind, ...conditions })), 'it'), {
       code: 'CONFIG',

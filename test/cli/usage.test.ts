@@ -28,6 +28,22 @@ const FAULTS: readonly (readonly [line: string, message: string, hint: RegExp])[
   ['--json foo --self alice', "unknown command 'foo'", /--help/],
   ['sgin --key x', "unknown command 'sgin'", /^did you mean sign\? /],
   ['--message x stauts', "unknown command 'stauts'", /^did you mean status\? /],
+  ...['--message sign this text --self alice', 'sign --message sign this text'].map(
+    (line) =>
+      [
+        line,
+        '--message takes one argument, but its text has spaces',
+        /: --message "sign this text"$/,
+      ] as const,
+  ),
+  ['pay 1 ETH --to Acme Ltd --id x', '--to takes one argument, but its text has spaces', /--to "Acme Ltd"$/],
+  ['pay 10 USDC to Acme Ltd --id x', 'the recipient needs --to', /^write --to "Acme Ltd"$/],
+  ['pay ETH 1 --to Acme --id x', 'the amount comes before the asset', /^write pay 1 ETH$/],
+  [
+    'approve acme-2040',
+    "command-argument value 'acme-2040' is invalid for argument 'id'",
+    /^that is not the id of a request.*in the console/,
+  ],
   ['freeze treasury', "unknown command 'freeze'", /^did you mean keys freeze\? /],
   ['keys treasury', "unknown command 'treasury'", /`--key NAME` shows one/],
   ['keys freez treasury', "unknown command 'freez'", /^did you mean freeze\? /],

@@ -91,6 +91,8 @@ export function payCommand(context: CommandContext): Command {
           );
         return await (await import('../actions/pay.js')).payFile(file, options, context);
       }
+      if (/^[a-z]\w*$/i.test(amount ?? '') && /^\d[\d.,]*$/.test(asset ?? ''))
+        throw usage('the amount comes before the asset', `write pay ${asset} ${amount}`);
       if (amount === undefined || asset === undefined || to === undefined)
         throw usage(
           'pay needs an amount, an asset and --to, or --file',
