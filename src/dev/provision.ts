@@ -46,6 +46,12 @@ const KEYS: readonly NewKey[] = [
 ];
 const TREASURY: NewKey = { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum', 'text'] };
 
+/** In the tour, only the treasury signs Ethereum transactions, so that `pay` needs no `--key`. */
+const withoutPayments = (key: NewKey): NewKey => ({
+  ...key,
+  kinds: key.kinds.filter((kind) => kind !== 'ethereum'),
+});
+
 const writeJson = (path: string, value: object): void => writeFileSync(path, JSON.stringify(value, null, 2));
 
 /** Writes both halves of a party's recovery key, and returns the path of the public one. */
@@ -124,7 +130,7 @@ export async function createKeys(folder: string, url: string, plan: ClusterPlan)
   const socket = socketIn(folder, 'alice');
   const keys: ClusterKey[] = [];
   const wanted = KEYS.filter(({ name }) => plan.keys?.some((each) => each === name) ?? true);
-  for (const key of plan.people ? [...wanted, TREASURY] : wanted) {
+  for (const key of plan.people ? [...wanted.map(withoutPayments), TREASURY] : wanted) {
     const { name, curve, kinds } = key;
     await requestOperation({ socket }, 'keygen', key);
     const { keyId, publicKey, pem, ethereum, bitcoin, solana } = await runCommand({ socket }, 'public-key', {

@@ -6,6 +6,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { firstApprovers } from '../approvals/authoring/adoption.js';
 import { nextDraft } from '../approvals/authoring/draft.js';
+import { addApprover } from '../approvals/authoring/edits.js';
 import { parseAcceptedPolicy } from '../approvals/parse.js';
 import { decimal } from '../content/amount.js';
 import { coinOf } from '../content/ethereum/assets.js';
@@ -16,8 +17,10 @@ import { signatureOf } from '../crypto/signatures/described.js';
 import { runCommand } from '../endpoints/control/client.js';
 import { requestOperation } from '../endpoints/control/operations.js';
 import { LISTED_COIN } from './chains.js';
+import { COLLEAGUE, playColleague } from './colleague.js';
 import { PARTIES, socketIn } from './folder.js';
 import type { PlanWithChains } from './messages.js';
+import { SoftwarePasskey } from './passkey.js';
 import { enforce, install } from './rules.js';
 
 type SignInLinks = Record<string, string>;
@@ -60,8 +63,19 @@ const LARGE: Invoice = { id: 'invoice-1043', note: 'Meeting table', at: 'charlie
 /** A node of the user may mine slowly or not at all, which must not hold up the tour. */
 const MINING_MILLIS = 10_000;
 
+const suffixOf = (chain: number, index: number): string => (index === 0 ? '' : ` on chain ${chain}`);
+const chainsOf = (chain: number, nodes: readonly { readonly chain: number }[]): number[] => [
+  ...new Set([chain, ...nodes.map((node) => node.chain)]),
+];
+
+const budgetOf = (chain: number, index: number): object => ({
+  name: `all payments${suffixOf(chain, index)}`,
+  assets: [{ chain, asset: coinOf(chain) ?? LISTED_COIN }],
+  perDay: '2.5',
+});
+
 function paymentRules(chain: number, index: number): object[] {
-  const [asset, suffix] = [coinOf(chain) ?? LISTED_COIN, index === 0 ? '' : ` on chain ${chain}`];
+  const [asset, suffix] = [coinOf(chain) ?? LISTED_COIN, suffixOf(chain, index)];
   const payment = {
     operation: 'sign',
     key: 'treasury',
@@ -86,7 +100,7 @@ function paymentRules(chain: number, index: number): object[] {
       perDay: '2',
       fee: '0.005',
       feesPerFile: '0.05',
-      approvals: 1,
+      approvals: 2,
     },
   ];
 }
@@ -108,11 +122,12 @@ export const policyFor = (
   },
   tokens: [{ chain: 1, address: '0xA0b86991c6218b36c1d19D4a2e9Eb0cE3606eB48', symbol: 'USDC', decimals: 6 }],
   chains,
+  budgets: chainsOf(chain, nodes).map(budgetOf),
   rules: [
-    ...[...new Set([chain, ...nodes.map((node) => node.chain)])].flatMap(paymentRules),
-    { name: 'texts', operation: 'sign', kind: 'text', approvals: 1 },
-    { name: 'new keys', operation: 'keygen', approvals: 0 },
-    { name: 'policy changes', operation: 'approvals', approvals: 1 },
+    ...chainsOf(chain, nodes).flatMap(paymentRules),
+    { name: 'texts', operation: 'sign', kind: 'text', approvals: 2 },
+    { name: 'new keys', operation: 'keygen', approvals: 2 },
+    { name: 'policy changes', operation: 'approvals', approvals: 2 },
   ],
 });
 
@@ -178,15 +193,17 @@ export async function prepareTour(tour: Tour): Promise<SignInLinks> {
 
 /**
  * Waits until the user has created a passkey at one console and confirmed it at a second console. Returns the
- * text of an approval policy that names this user as an approver.
+ * text of an approval policy that names this user and their colleague as approvers.
  */
-async function policyWithApprover(socket: string): Promise<string> {
+async function policyWithApprovers(socket: string, { listed }: SoftwarePasskey): Promise<string> {
+  const colleague = { name: COLLEAGUE, passkeys: [listed] };
   for (;;) {
     const { text, people, enrolments } = await runCommand({ socket }, 'approval-policy', {});
     // The user may already have added an approver on the command line.
-    if (people.length > 0) return text!;
+    if (people.length > 0) return addApprover(text!, colleague);
     const first = firstApprovers(people, enrolments);
-    if (first.length > 0) return nextDraft(parseAcceptedPolicy(text!, 'approvals.json'), first);
+    if (first.length > 0)
+      return addApprover(nextDraft(parseAcceptedPolicy(text!, 'approvals.json'), first), colleague, 'draft');
     await setTimeout(500);
   }
 }
@@ -199,12 +216,15 @@ export async function runTour(
   const invite = async (party: string): Promise<string> =>
     (await runCommand({ socket: socketIn(folder, party) }, 'console', { person: APPROVER })).link;
   say(`
-The approval policy allows small payments to two suppliers. Larger ones need the approver ${APPROVER}. Your turn:
+The approval policy allows small payments to two suppliers. Larger ones need two approvers.
+The tour plays ${COLLEAGUE}, who approves whatever ${APPROVER} has approved. Your turn:
 1. You are ${APPROVER}. Open your invitation from alice, and create a passkey:
      ${await invite('alice')}
 2. Open your invitation from bob, and confirm the passkey:
      ${await invite('bob')}`);
-  await install(folder, await policyWithApprover(socketIn(folder, 'charlie')));
+  const passkey = new SoftwarePasskey();
+  await install(folder, await policyWithApprovers(socketIn(folder, 'charlie'), passkey));
+  void playColleague(folder, passkey);
   say(
     `3. Sign in at ${new URL(links.bob!).origin} as ${APPROVER}. A payment waits for you: review it, and approve it.`,
   );

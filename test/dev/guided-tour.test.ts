@@ -82,7 +82,9 @@ async function enrol(tour: Running, faults: string[]): Promise<Approver> {
 async function assertCalm({ page }: Approver, ...texts: readonly RegExp[]): Promise<void> {
   const isShown = (shown: string): boolean => texts.every((text) => text.test(shown));
   await until(async () => isShown(await page.locator('body').innerText()), texts.join(' and '));
-  const warnings = await page.locator('.notice.caution, .notice.bad, .badge.bad, .warning').allInnerTexts();
+  const warnings = await page
+    .locator('.notice.caution, .notice.bad, .badge.bad, .warning, #warnings')
+    .allInnerTexts();
   // Dialogues have an empty place for their errors.
   assert.deepEqual(warnings.filter(Boolean), []);
 }
@@ -175,6 +177,8 @@ test("the tour ends with a paid payment and no warning, and its commands and the
     .and(ann.page.locator(':not(option)'))
     .filter({ visible: true });
   await until(async () => (await states.count()) >= 5, 'five paid payments');
+  await ann.goTo('Approvers and rules');
+  await assertCalm(ann, /large payments/, /bea/);
   await ann.goTo('Keys');
   await assertCalm(ann, /6 of 6/, /taproot/);
   await ann.goTo('Cluster');

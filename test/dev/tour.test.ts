@@ -1,10 +1,11 @@
 // Tests the approval policy of `dev --people`.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { evaluatePolicy } from '#src/approvals/rules/rules.js';
 import { policyFor } from '#src/dev/tour.js';
-import { CONSOLES } from '../support/approvals/approvals.js';
+import { CONSOLES, policyFile } from '../support/approvals/approvals.js';
 
 test("the tour's rules allow a cancellation on each chain, and no unlisted recipient", () => {
   const plan = { nodes: [{ chain: 10, url: 'http://127.0.0.1:1' }] };
@@ -29,4 +30,12 @@ test("the tour's rules allow a cancellation on each chain, and no unlisted recip
       [decisionOn(chain, signer), decisionOn(chain, `0x${'66'.repeat(20)}`)],
       ['approved', 'rejected'],
     );
+});
+
+test("the tour's policy has no warning once it has its two approvers", () => {
+  const { ann, bea } = policyFile().people;
+  for (const nodes of [[], [{ chain: 10, url: 'http://127.0.0.1:1' }]]) {
+    const file = { ...policyFor(CONSOLES, { plan: { nodes }, chain: undefined }), people: { ann, bea } };
+    assert.deepEqual([...warningsOf(parseApprovalPolicy(JSON.stringify(file), 'it'))], []);
+  }
 });

@@ -90,7 +90,7 @@ function howToPay(
   return `
 ${isFunded ? `The key ${name} has test coins ${where}. Pay` : `Send test coins to ${ethereum} ${where}. Then pay`}, as alice, bob or charlie:
 
-  node ${shellWord(LAUNCHER)} pay ${payment} --id invoice-1 --key ${name}${choice} --config ${shellWord(configIn(details.folder))} --self alice
+  node ${shellWord(LAUNCHER)} pay ${payment} --id invoice-1${hasRules ? '' : ` --key ${name}`}${choice} --config ${shellWord(configIn(details.folder))} --self alice
 `;
 }
 
