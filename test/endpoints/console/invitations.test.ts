@@ -80,13 +80,13 @@ test('two approvers at two consoles invite a new name, and one approver cannot',
   const [first, spare] = [await alice.invite('ann'), await alice.invite('cleo')];
   const add = (text: string): string => addApprover(text, { name: 'dora', passkeys: [phone.passkey] });
   await alice.accept(first, phone);
-  await until(() => bob.approvals.people.enrolments().length === 1);
+  await until(() => bob.approvals.people.enrolments().length === 1, 'the first use at bob');
   assert.match((await bob.accept(await bob.invite('ann'), phone)).message, /ann has also sent your first/);
   assert.match((await bob.accept(spare, phone)).message, WITHDRAWN);
   assert.throws(() => change(add), /not used at the consoles of two/);
   await bob.accept(await bob.invite('bea'), phone);
-  await until(() => alice.approvals.people.enrolments()[0]?.seenAt.length === 2);
-  await until(() => enrolments()[0]?.seenAt.length === 2);
+  await until(() => alice.approvals.people.enrolments()[0]?.seenAt.length === 2, 'the second use at alice');
+  await until(() => enrolments()[0]?.seenAt.length === 2, 'the second use at charlie');
   assert.deepEqual([enrolments()[0]!.invited, enrolments()[0]!.inviters], [true, ['ann', 'bea']]);
 
   change(add);
@@ -115,7 +115,7 @@ test('an invitation ends when its inviter is suspended or removed', async () => 
     nonce,
     ...PEOPLE.ann.sign(challenge, alice),
   });
-  await until(() => !bob.approvals.people.mayInvite('bea', 'dora'));
+  await until(() => !bob.approvals.people.mayInvite('bea', 'dora'), 'the suspension at bob');
   assert.match((await bob.accept(suspended, new Authenticator())).message, WITHDRAWN);
   assert.match((await bob.as('bea', '/invitations', { person: 'dora' })).message, /signed out/);
   assert.ok((await bob.accept(kept, new Authenticator())).used);
