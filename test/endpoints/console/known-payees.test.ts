@@ -165,6 +165,8 @@ test('a former payee keeps its name, also if the policy was edited while the dae
   assert.equal(nameOf(serviceAt('bob').context, ACME), 'formerly Acme Ltd');
   cluster.clock.pass(DAY);
   assert.equal((await cluster.pay('alice', 'late')).payee, undefined);
+  const late = await call<LabelledPayment>('GET /payments/receipt', { key: 'treasury', id: 'late' });
+  assert.equal(late.payee, undefined);
   const { payments } = await cluster.run('bob', 'payments', { to: 'Acme Ltd' });
   assert.deepEqual(
     payments.map(({ id }) => id),

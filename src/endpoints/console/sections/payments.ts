@@ -160,7 +160,8 @@ function labelled(context: PublicContext, payment: Payment): LabelledPayment {
   const { policy } = context.policyApprovals.file;
   const address = payment.to.toLowerCase();
   const label = labelOf(context, address);
-  const former = label === undefined ? context.formerPayees.nameOf(address) : undefined;
+  const former =
+    label === undefined ? context.formerPayees.nameOf(address, Date.parse(payment.since)) : undefined;
   return {
     ...payment,
     payee: label ?? former,
@@ -304,7 +305,7 @@ export const PAYMENTS: ConsoleSection = {
 .ledger .entry > td { padding-block: 0.5rem; overflow: hidden; text-overflow: ellipsis; white-space: nowrap; }
 .ledger .entry > .amount { overflow: visible; font-weight: 600; text-align: right; white-space: normal; }
 .ledger .entry > td:nth-child(2), .ledger .entry > td:last-child { white-space: normal; }
-.ledger .open { display: inline; min-height: 0; padding: 0; border: 0; background: none; color: inherit; font-weight: 600; text-align: left; text-decoration: none; overflow-wrap: anywhere; }
+.ledger .open { display: inline-flex; min-height: 0; padding: 0; border: 0; background: none; color: inherit; font-weight: 600; text-align: left; text-decoration: none; overflow-wrap: anywhere; }
 /* The whole row opens its details. */
 .ledger .open::after { content: ''; position: absolute; inset: 0; }
 .ledger .open:focus-visible { outline: none; }
@@ -313,7 +314,6 @@ export const PAYMENTS: ConsoleSection = {
 .ledger .details > td { padding: 0 0 1rem; border-top: 0; font-weight: 400; }
 .ledger .details dl { margin: 0.25rem 0 0; row-gap: 0.125rem; }
 .ledger .details .notice { margin: 0.25rem 0 0.5rem; }
-.receipt { max-width: 46rem; }
 .receipt .sum { margin-bottom: 1rem; font-size: 1.625rem; font-weight: 600; }
 .receipt dl { margin-bottom: 0; }
 .unit { display: inline-block; min-width: 3.125em; text-align: left; }
@@ -345,7 +345,7 @@ input[type='file'] { padding: 0.5rem 0.75rem; }
 @media print {
   :root { color-scheme: light; --ground: #fff; --paper: #fff; --ink: #000; --quiet: #444; --line: #bbb; --accent: #000; --caution: #000; --warning: #000; --accent-wash: #fff; --caution-wash: #fff; --warning-wash: #fff; }
   .frame { display: block; min-height: 0; }
-  .side, .news, .back, .buttons, main:has(.receipt) > .notice { display: none; }
+  .side, .news, .back, .buttons, main:has(.receipt) > .notice { display: none !important; }
   #page-payments { padding: 0; }
   .stale main { opacity: 1; }
   .receipt { break-inside: avoid; }
