@@ -171,7 +171,7 @@ test("the tour ends with a paid payment and no warning, and its commands and the
   await tour.prints(/Paid, in the transaction 0x[0-9a-f]{64}\n.*Ctrl-C stops/s);
   assertPrinted(tour.stdout(), trial.output + quickstart.next().output);
   await ann.goTo('Payments');
-  await assertCalm(ann, /Acme Ltd/, /0\.25\sETH/, /99\.\d+/);
+  await assertCalm(ann, /Acme Ltd/, /0\.250\sETH/, /99\.\d+/);
   const states = ann.page
     .getByText(/^paid$/i)
     .and(ann.page.locator(':not(option)'))
