@@ -131,7 +131,9 @@ test('a party that has missed the first sender learns of it from the holders', a
 test('rows of several senders share no request that would leave too few approvers', async () => {
   const { cluster } = await start(OF_THREE);
   const rows = [row('a'), row('b'), row('token', 'USDC')];
-  for (const [at, by] of ['ann', 'bea', 'cleo'].entries()) await send(cluster, 'alice', by, rows[at]!);
+  // The first two were asked for with equal sums, which would let them share a request.
+  for (const [at, by] of ['ann', 'bea', 'cleo'].entries())
+    await send(cluster, 'alice', by, rows[at]!, row(`other ${at}`));
   await cluster.kill('alice');
   await send(cluster, 'bob', undefined, ...rows);
   await cluster.pass(45_000);
