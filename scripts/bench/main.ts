@@ -15,6 +15,7 @@ import { benchPeers } from './peers.js';
 import { benchScaling } from './scaling.js';
 import { benchSchemes } from './schemes.js';
 import { benchDefaults, benchLeaks, benchService, benchSigning } from './service.js';
+import { benchStatement } from './statement.js';
 import { benchWaiting } from './waiting.js';
 
 type Benches = Readonly<Record<string, () => Promise<void>>>;
@@ -26,6 +27,7 @@ const TABLES: Benches = {
   payments: benchPayments,
   payees: benchPayees,
   ledger: benchLedger,
+  statement: benchStatement,
   library: benchLibrary,
   scaling: benchScaling,
   schemes: benchSchemes,

@@ -4,6 +4,7 @@ import { type FileProgress, PAYMENT_STATES, type Payment, type PaymentCause } fr
 import { paymentIdField as id } from '../party/payment-fields.js';
 import { fileNameField, noteField } from '../party/request-fields.js';
 import { DRY_RUN_COMMANDS } from './dry-run-schemas.js';
+import { statementAnswerSchema, statementPollSchema, statementQuerySchema } from './statement-schemas.js';
 
 /** The maximum number of payments in one call. */
 export const MAX_PAYMENTS = 1_000;
@@ -297,6 +298,17 @@ export const PAYMENT_COMMANDS = {
         z.strictObject({ chain, chainName: z.string(), asset: z.string(), amount: text, problem: text }),
       ),
     }),
+  },
+  /** Begins or polls the job that computes an account statement. */
+  statement: {
+    route: {
+      operationId: 'queryStatement',
+      summary: 'The same as getStatement, with its parameters in the body; the status is always 200',
+      isRepeatable: true,
+    },
+    waitsFor: 'peers if asked',
+    params: z.strictObject({ ...account, ...statementQuerySchema.shape, ...statementPollSchema.shape }),
+    result: statementAnswerSchema,
   },
 } as const;
 

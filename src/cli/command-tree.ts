@@ -53,6 +53,7 @@ const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
   payments: [...OF_DAEMON, ...TIMES, '--key', '--path', '--id', '--wait'],
   'payments confirm-ids': [...OF_DAEMON, '--key'],
   balances: OF_DAEMON,
+  statement: [...OF_DAEMON, ...TIMES],
   requests: [...OF_DAEMON, ...TIMES],
   'requests cancel': OF_DAEMON,
   approve: OF_DAEMON,

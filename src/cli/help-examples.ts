@@ -37,6 +37,9 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   $ ecdsa-mpc payments cancel --file payroll.csv`,
   'payments confirm-ids': '$ ecdsa-mpc payments confirm-ids --key treasury',
   balances: '$ ecdsa-mpc balances --key treasury',
+  statement: `
+  $ ecdsa-mpc statement
+  $ ecdsa-mpc statement --since 2026-11 --until 2026-11 --csv > november.csv`,
   sign: `
   $ ecdsa-mpc sign --key notes --message "first of March" --out sig.der
   # Sign an Ethereum transaction with a derived key

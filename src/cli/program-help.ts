@@ -8,7 +8,17 @@ import { ceremonyOptions, SELF_VARIABLE } from './options.js';
 
 /** The groups of commands in the top-level help. A command that is missing here is listed last. */
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
-  'Signing commands': ['pay', 'payments', 'balances', 'sign', 'requests', 'approve', 'reject', 'history'],
+  'Signing commands': [
+    'pay',
+    'payments',
+    'balances',
+    'statement',
+    'sign',
+    'requests',
+    'approve',
+    'reject',
+    'history',
+  ],
   'Key commands': ['keys', 'keygen', 'import', 'refresh', 'reshare', 'backup'],
   'Daemon commands': [
     'init',

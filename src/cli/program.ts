@@ -24,7 +24,7 @@ import { keysCommand } from './commands/keys.js';
 import { nodesCommand } from './commands/nodes.js';
 import { notificationsCommand } from './commands/notifications.js';
 import { passphraseCommand } from './commands/passphrase.js';
-import { balancesCommand, payCommand, paymentsCommand } from './commands/payments.js';
+import { balancesCommand, payCommand, paymentsCommand, statementCommand } from './commands/payments.js';
 import { refreshCommand } from './commands/refresh.js';
 import { reloadCommand } from './commands/reload.js';
 import { approveCommand, rejectCommand, requestsCommand } from './commands/requests.js';
@@ -61,6 +61,7 @@ export function buildProgram(context: CommandContext): Command {
     payCommand(context),
     paymentsCommand(program, context),
     balancesCommand(context),
+    statementCommand(context),
     importCommand(context),
     refreshCommand(context),
     reshareCommand(context),

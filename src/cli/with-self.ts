@@ -6,7 +6,7 @@ import type { PartyName } from '../core/errors.js';
 
 const OF_ONE_PARTY = [
   ...['status', 'requests', 'keys', 'keygen', 'refresh', 'reshare', 'serve', 'console', 'clients', 'history'],
-  ...['payments', 'balances'],
+  ...['payments', 'balances', 'statement'],
   ...[
     'approvals (?:show|init|install|explain|setup|add-person|add-payee|add-token|propose)',
     'audit show',

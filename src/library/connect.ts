@@ -11,6 +11,7 @@
  * This folder is the SDK.
  */
 
+import type { AccountStatement } from '../core/account-statement.js';
 import { fromHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 import type { Payment } from '../core/payment.js';
@@ -50,10 +51,19 @@ import type {
   PaymentFees,
   PaymentFilter,
   PaymentOrder,
+  StatementOptions,
 } from './payment-types.js';
 import { Account } from './payments.js';
 import { socketEndpoint } from './socket.js';
 
+export type {
+  AccountStatement,
+  AssetStatement,
+  ChainStatement,
+  StatementNote,
+  StatementProgress,
+  StatementRow,
+} from '../core/account-statement.js';
 export { MpcError } from '../core/errors.js';
 export type { Payment, PaymentCause, PaymentState } from '../core/payment.js';
 export { PaymentError } from '../core/payment-error.js';
@@ -77,6 +87,7 @@ export type {
   PaymentFilter,
   PaymentOrder,
   PlannedPayment,
+  StatementOptions,
 } from './payment-types.js';
 
 /**
@@ -481,6 +492,16 @@ export class Key {
   /** Returns the balances of the key's Ethereum address, on each chain that has a node. */
   balances(): Promise<Balance[]> {
     return this.#account.balances();
+  }
+
+  /** Returns the balances and movements of the key's Ethereum address, by default for the present month. */
+  statement(options: StatementOptions = {}): Promise<AccountStatement> {
+    return this.#account.statement(options);
+  }
+
+  /** Yields the same as the CSV file of `ecdsa-mpc statement --csv`, in pieces of text. */
+  statementCsv(options: StatementOptions = {}): AsyncIterable<string> {
+    return this.#account.statementCsv(options);
   }
 
   async #requestSignatures(

@@ -61,6 +61,7 @@ const LACKS_NODE: { readonly [N in keyof PaymentAnswers]: (answer: PaymentAnswer
   payments: ({ payments }) => payments.some(hasNodeDown),
   'speed-up-payment': () => false,
   'cancel-payment': () => false,
+  statement: () => false,
   balances: ({ balances }) => balances.length === 0 || balances.some(({ problem }) => problem !== undefined),
 };
 

@@ -3,6 +3,7 @@
  * newer daemon may send more.
  */
 import { z } from 'zod';
+import type { StatementNote, StatementRow } from '../core/account-statement.js';
 import { PAYMENT_STATES } from '../core/payment.js';
 import type { PaymentAnswers } from './payment-types.js';
 
@@ -50,6 +51,18 @@ const verdict = z.looseObject({
   rules: z.array(rule),
 });
 
+const row = z.looseObject({ kind: text as z.ZodType<StatementRow['kind']>, amount: text });
+const note = z.looseObject({ cause: text as z.ZodType<StatementNote['cause']>, message: text });
+const chainStatement = z.looseObject({
+  chain: z.int(),
+  chainName: text,
+  openingBlock: z.int(),
+  closingBlock: z.int(),
+  endsAt: text,
+  notes: z.array(note),
+  assets: z.array(z.looseObject({ asset: text, rows: z.array(row) })),
+});
+
 export const PAYMENT_ANSWERS: { readonly [N in keyof PaymentAnswers]: z.ZodType<PaymentAnswers[N]> } = {
   // An empty list would count as "all are paid".
   pay: z.object({ party: text, payments: payments.min(1) }),
@@ -61,6 +74,14 @@ export const PAYMENT_ANSWERS: { readonly [N in keyof PaymentAnswers]: z.ZodType<
   payments: z.object({ payments, next: text.optional() }),
   'speed-up-payment': one,
   'cancel-payment': one,
+  statement: z.object({
+    job: text,
+    progress: z.looseObject({ message: text, percent: z.int(), calls: z.int() }).optional(),
+    statement: z
+      .looseObject({ key: text, address: text, since: text, chains: z.array(chainStatement) })
+      .optional(),
+    next: z.int().optional(),
+  }),
   balances: z.object({
     balances: z.array(z.looseObject({ chain: z.int(), chainName: text, asset: text })),
   }),

@@ -1,4 +1,5 @@
 /** The SDK's public types for payments (docs/develop/payments.md). */
+import type { StatementAnswer, StatementProgress, StatementQuery } from '../core/account-statement.js';
 import type { Payment, PaymentState } from '../core/payment.js';
 
 /** Both are exact decimal numbers as strings. */
@@ -116,6 +117,12 @@ export interface Balance {
   readonly problem?: string | undefined;
 }
 
+export interface StatementOptions extends StatementQuery {
+  readonly signal?: AbortSignal | undefined;
+  /** Called about once a second while the daemon reads the chain. */
+  readonly onProgress?: ((progress: StatementProgress) => void) | undefined;
+}
+
 /** The parts of the answers to the daemon's payment commands that the SDK reads. */
 export interface PaymentAnswers {
   readonly pay: { readonly party: string; readonly payments: readonly Payment[] };
@@ -125,4 +132,5 @@ export interface PaymentAnswers {
   readonly 'speed-up-payment': { readonly payment: Payment };
   readonly 'cancel-payment': { readonly payment: Payment };
   readonly balances: { readonly balances: readonly Balance[] };
+  readonly statement: StatementAnswer;
 }

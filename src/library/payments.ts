@@ -1,11 +1,14 @@
 /** Implements the methods of `Key` that make and follow the payments of its Ethereum account. */
 
 import { orderSchema } from '../api/payment-schemas.js';
+import type { AccountStatement } from '../core/account-statement.js';
 import { MpcError } from '../core/errors.js';
 import { hasEnded, type Payment } from '../core/payment.js';
 import { quotedId, unpaidError } from '../core/payment-error.js';
 import { followPayments, type Until } from '../endpoints/follow-payments.js';
 import { isTemporary } from '../endpoints/poll.js';
+import { statementCsv } from '../service/account-statement/csv.js';
+import { wholeStatement } from '../service/account-statement/pages.js';
 import { ledgerCsv } from '../service/ledger/csv.js';
 import { parse } from '../service/parse.js';
 import { checkArgument, checkOptions, checkText, isObject, signalOf } from './arguments.js';
@@ -19,6 +22,7 @@ import type {
   PaymentFees,
   PaymentFilter,
   PaymentOrder,
+  StatementOptions,
 } from './payment-types.js';
 
 /** How long the daemon may delay an answer. A change that leaves the state as it is shows after this time. */
@@ -104,6 +108,23 @@ export class Account {
 
   async balances(): Promise<Balance[]> {
     return [...(await this.#endpoint.payments('balances', this.#account)).balances];
+  }
+
+  async statement(options: StatementOptions): Promise<AccountStatement> {
+    checkOptions(options, ['since', 'until', 'chain', 'signal', 'onProgress']);
+    const [{ since, until, chain, onProgress }, signal] = [options, signalOf(options)];
+    for (const [name, value] of Object.entries({ since, until })) checkText(value, name);
+    const isFunction = onProgress === undefined || typeof onProgress === 'function';
+    checkArgument(isFunction, 'onProgress is not a function', 'give (progress) => …');
+    const params = { ...this.#account, since, until, chain };
+    return await wholeStatement(
+      (poll) => this.#endpoint.payments('statement', { ...params, ...poll }, signal),
+      onProgress,
+    );
+  }
+
+  async *statementCsv(options: StatementOptions): AsyncGenerator<string> {
+    yield* statementCsv(await this.statement(options));
   }
 
   async #untilPaid(

@@ -39,7 +39,11 @@ const wordIn = (answer: unknown): bigint | undefined =>
 const decimalsAt = memoized((_: ChainNode) => new Map<string, bigint | undefined>());
 
 /** Throws `USAGE` if the token's contract gives no balance, or has other decimals than the list of tokens. */
-async function balanceOf(node: ChainNode, from: string, { token, asset, decimals }: Asset): Promise<bigint> {
+export async function balanceOf(
+  node: ChainNode,
+  from: string,
+  { token, asset, decimals }: Asset,
+): Promise<bigint> {
   if (token === undefined) return await askNumber(node, 'eth_getBalance', from, 'latest');
   const balance = await askContract(node, token, balanceCallOf(from));
   if (balance === undefined)

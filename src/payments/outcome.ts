@@ -15,7 +15,7 @@ import type { Binding, NonceBinding, Order } from '../daemon/claims/claim.js';
 import type { Mined, Report } from '../daemon/claims/progress.js';
 import { causeOf, closingOf } from '../daemon/claims/stored-causes.js';
 import { majorityOf } from '../daemon/claims/votes.js';
-import type { Receipt } from '../service/ethereum/chain-queries.js';
+import { feeOf, type Receipt } from '../service/ethereum/chain-queries.js';
 import { idText } from './parts.js';
 
 /** Returns the hashes of the transactions that are on record for a payment, the latest first. */
@@ -41,8 +41,8 @@ export async function outcomeOf(
   receipt: Receipt,
   content: TransactionContent,
 ): Promise<Mined> {
-  const { hash, blockNumber: block, blockHash, gasUsed, effectiveGasPrice: price, l1Fee = 0n } = receipt;
-  const fee = gasUsed === undefined || price === undefined ? undefined : String(gasUsed * price + l1Fee);
+  const { hash, blockNumber: block, blockHash } = receipt;
+  const fee = feeOf(receipt)?.toString();
   const { twin } = binding;
   const isListed = (await hashesOf(binding)).includes(hash);
   const unlisted: Problem | undefined = isListed ? undefined : { state: 'undecided', ...UNLISTED };

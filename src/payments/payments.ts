@@ -45,6 +45,7 @@ import { Payer } from './payer.js';
 import { Queues } from './queues.js';
 import { Replacements } from './replacements.js';
 import { withdraw } from './requests.js';
+import { Statements } from './statements.js';
 import { Submission } from './submission.js';
 import { type EndListener, Tracker } from './tracker.js';
 
@@ -78,6 +79,7 @@ export class Payments {
   readonly #lookup: Lookup;
   readonly #queues: Queues;
   readonly #changes: Changes;
+  readonly #statements: Statements;
   /** The accounts whose JSON-RPC transactions are about to be checked for a gap. */
   readonly #closingGaps = new Set<string>();
 
@@ -107,6 +109,7 @@ export class Payments {
     this.#lookup = new Lookup(this.#parts, this.#jobs, this.#tracker);
     this.#queues = new Queues(this.#parts, this.#jobs, this.#tracker);
     this.#changes = new Changes(this.#parts, this.#jobs, this.#queues, this.#lookup, this.#replacements);
+    this.#statements = new Statements(this.#parts, this.#lookup);
     claims.rejected = (payment, from, reason) => this.#changes.closeForPeer(nameOf(payment), from, reason);
     claims.confirming = (keys) => prepareConfirmation(this.#parts, this.#jobs, keys);
     service.usePayments({
@@ -219,6 +222,10 @@ export class Payments {
     'cancel-file': async (params, payer, user) => ({
       ...this.#head('payments'),
       payments: await this.#changes.cancelFile(params, payer, user),
+    }),
+    statement: async (params, payer, { signal }) => ({
+      ...this.#head('statement'),
+      ...(await this.#statements.poll(params, payer, signal)),
     }),
     balances: async (params, payer) => {
       const account = await payer.account(params);

@@ -154,7 +154,7 @@ test('`read` allows only the payment commands that change nothing, and `sign` in
     const results = await Promise.allSettled(names.map((name) => bot.run(name, {})));
     return names.filter((_, at) => results[at]!.status === 'fulfilled').sort();
   };
-  assert.deepEqual(await allowedWith('read'), ['balances', 'payment', 'payments']);
+  assert.deepEqual(await allowedWith('read'), ['balances', 'payment', 'payments', 'statement']);
   assert.deepEqual(await allowedWith('sign'), Object.keys(PAYMENT_COMMANDS).sort());
   const reader = clientWith(['read']);
   const signing = { KeyId: 'alias/quick', Message: 'aGk=', SigningAlgorithm: 'ECDSA_SHA_256' };

@@ -58,6 +58,10 @@ export const list = (
         return answer;
       }, options.limit))
         await printPiece(piece);
+      printToStandardError(
+        'info',
+        'The ledger has only payments. For incoming money, all other transactions and the balances: ecdsa-mpc statement --csv',
+      );
       // This is no error, because a payee may have got nothing in the period, or have left the policy.
       if (isEmpty && options.to !== undefined)
         printToStandardError(

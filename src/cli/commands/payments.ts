@@ -1,4 +1,4 @@
-/** Flags and help of `ecdsa-mpc pay`, `payments` and `balances`. */
+/** Flags and help of `ecdsa-mpc pay`, `payments`, `balances` and `statement`. */
 
 import { existsSync } from 'node:fs';
 import { Command, InvalidArgumentError, Option } from 'commander';
@@ -8,6 +8,7 @@ import { PAYMENT_STATES, type PaymentState } from '../../core/payment.js';
 import { didYouMean } from '../../core/similar.js';
 import type { PayOptions } from '../actions/pay.js';
 import type { PaymentsOptions } from '../actions/payments.js';
+import type { StatementOptions } from '../actions/statement.js';
 import { type CommandContext, DEFAULT_HISTORY_LIMIT } from '../options.js';
 import { stateFilter } from '../state-option.js';
 import { limitOption } from './history.js';
@@ -237,4 +238,33 @@ export function balancesCommand(context: CommandContext): Command {
       "Show a key's address, and its balance of the coin and the listed tokens on each chain that has a node.",
     )
     .action(async (_options, self: Command) => (await actions()).balances(self.optsWithGlobals(), context));
+}
+
+function chainOption(text: string, before: unknown): number {
+  if (/^[1-9]\d{0,14}$/.test(once(text, before))) return Number(text);
+  throw new InvalidArgumentError("give the chain's id, such as 1; `ecdsa-mpc nodes` lists them");
+}
+
+export function statementCommand(context: CommandContext): Command {
+  return withAccount(new Command('statement'))
+    .summary("show an account's balances and movements in a period")
+    .description(
+      'Show the opening balance, every movement and the closing balance of the coin and each listed token. ' +
+        'The statement is computed from the chain, up to its last final block. Balances need a node that ' +
+        'keeps old state (an archive node).',
+    )
+    .option(
+      '--since <time>',
+      "first month, day or time, such as 2026-11, or 7d; UTC by default (default: the month's start)",
+      once,
+    )
+    .option('--until <time>', 'last month, day or time (default: the last final block)', once)
+    .option('--chain <id>', 'only this chain (default: all that have a node)', chainOption)
+    .option('--csv', 'print the statement for a spreadsheet')
+    .action(async (_options, self: Command) => {
+      const options = self.optsWithGlobals<StatementOptions>();
+      if (options.json && options.csv)
+        throw usage('--json and --csv exclude each other', 'leave out one of them');
+      await (await import('../actions/statement.js')).statement(options, context);
+    });
 }

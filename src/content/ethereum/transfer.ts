@@ -24,7 +24,7 @@ export interface Transfer {
 const [TRANSFER, BALANCE_OF] = ['0xa9059cbb', '0x70a08231'];
 
 /** The topic of the event `Transfer(address,address,uint256)`. */
-const TRANSFER_EVENT = '0xddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef';
+export const TRANSFER_EVENT = '0xddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef';
 
 export const wordOf = (value: string | number): string => BigInt(value).toString(16).padStart(64, '0');
 

@@ -5,6 +5,7 @@ import { commonCallFieldsSchema, idempotencyKeyField } from '../../api/durable-s
 import { operationResult } from '../../api/operation-result.js';
 import { ledgerFilterSchema, MAX_PAYMENTS, paymentSchema } from '../../api/payment-schemas.js';
 import { COMMANDS } from '../../api/schemas.js';
+import { statementPollSchema, statementQuerySchema } from '../../api/statement-schemas.js';
 import { PAYMENT_STATES } from '../../core/payment.js';
 import { REQUEST_STATES } from '../../daemon/requests/states.js';
 import { itemParams } from '../../party/operations/sign.js';
@@ -283,6 +284,42 @@ function paymentPaths(): object {
   };
 }
 
+function statementPaths(posted: object | undefined): object {
+  const { job, after } = statementPollSchema.shape;
+  const parameters = [
+    ...account,
+    ...Object.entries({ ...statementQuerySchema.shape, job }).map(([name, { description = '' }]) =>
+      parameter(name, 'query', description, name === 'chain' ? { type: 'integer', minimum: 1 } : undefined),
+    ),
+    parameter('wait', 'query', 'how long to wait for the statement, up to a minute, such as 30s'),
+  ];
+  const result = schemaOf(COMMANDS.statement.result);
+  const running = { description: 'the job is running: repeat the call with its `job`', ...json(result) };
+  return {
+    '/v1/statement': {
+      ...posted,
+      get: {
+        operationId: 'getStatement',
+        summary: "Get an account's balances and movements in a period, one page of rows at a time",
+        parameters: [...parameters, parameter('after', 'query', after.description!, { type: 'integer' })],
+        responses: { 200: answer(result), 202: running, default: failed },
+      },
+    },
+    '/v1/statement.csv': {
+      get: {
+        operationId: 'exportStatement',
+        summary: 'Export an account statement',
+        parameters,
+        responses: {
+          200: { description: 'the statement', content: { 'text/csv': { schema: text } } },
+          202: running,
+          default: failed,
+        },
+      },
+    },
+  };
+}
+
 export function openApi(version: string): object {
   const result = named('Result');
   const operations = Object.entries(OPERATIONS).map(([name, summary]) => {
@@ -308,6 +345,7 @@ export function openApi(version: string): object {
       ...Object.fromEntries(operations),
       ...posted,
       ...paymentPaths(),
+      ...statementPaths(posted['/v1/statement']),
       '/v1/balances': {
         ...posted['/v1/balances'],
         get: {

@@ -23,6 +23,7 @@ import { ledgerCsv } from '../../service/ledger/csv.js';
 import { parse } from '../../service/parse.js';
 import { type ApiCall, type ApiEnv, fail, parseBodyParams, queryOf, waitOf } from './call.js';
 import type { ReplayGuard } from './replay.js';
+import { addStatementRoutes } from './statement.js';
 import { streamOf } from './text-stream.js';
 
 /**
@@ -50,6 +51,8 @@ export const PAYMENT_PATHS = {
   '/v1/payments/:id/speed-up': 'POST',
   '/v1/payments/:id/cancel': 'POST',
   '/v1/balances': 'GET, HEAD, POST',
+  '/v1/statement': 'GET, HEAD, POST',
+  '/v1/statement.csv': 'GET, HEAD',
 } as const;
 
 /** Adds the routes. They must come before `POST /v1/:command`, which would take the same paths. */
@@ -114,6 +117,7 @@ export function addPaymentRoutes(app: Hono<ApiEnv>, replays: ReplayGuard): void 
     const [key, path] = queryOf(call, ['key', 'path']);
     return call.json(await run(call, 'balances', { key, path }));
   });
+  addStatementRoutes(app);
   for (const command of Object.keys(PAYMENT_COMMANDS) as PaymentCommand[])
     if (command !== 'payments')
       app.post(`/v1/${command}`, async (call) => {

@@ -88,6 +88,7 @@ const COMMAND_PERMISSIONS: { readonly [N in CommandName]?: CommandPermission<N> 
   'cancel-payment': FOR_SIGNERS,
   'cancel-file': FOR_SIGNERS,
   balances: FOR_READERS,
+  statement: FOR_READERS,
 };
 
 /** Whether the command or operation `name` can be made available to a client at all. */

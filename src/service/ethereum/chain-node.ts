@@ -24,6 +24,8 @@ export interface SharedNode extends ChainNode {
   turn(lane: string): Promise<Disposable>;
   /** Lets the chain's next node take over, if there is one, because the present one lacks blocks. */
   reportBehind(): void;
+  /** Waits until no other call is under way, but only briefly. Work that is not urgent does so first. */
+  whenIdle?(): Promise<void>;
 }
 
 /** A JSON-RPC error that a node has returned. */

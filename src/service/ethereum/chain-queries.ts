@@ -86,7 +86,7 @@ const wei = bigQuantity.optional().catch(undefined);
 const blockHash = hex.optional().catch(undefined);
 const logSchema = z.object({ address: hex, topics: z.array(hex), data: hex });
 export type ReceiptLog = z.output<typeof logSchema>;
-const receiptSchema = z.object({
+export const receiptSchema = z.object({
   blockNumber: quantity,
   blockHash,
   from: hex.optional().catch(undefined),
@@ -96,6 +96,12 @@ const receiptSchema = z.object({
   effectiveGasPrice: wei,
   /** What a rollup charges for the transaction's data. */
   l1Fee: wei,
+  operatorFeeScalar: wei,
+  operatorFeeConstant: wei,
+  daFootprintGasScalar: wei,
+  blobGasUsed: wei,
+  blobGasPrice: wei,
+  contractAddress: hex.optional().catch(undefined),
 });
 const headerSchema = z.object({
   number: quantity,
@@ -138,6 +144,18 @@ export const isDevelopmentNode = async (node: ChainNode): Promise<boolean> =>
 
 export interface Receipt extends z.output<typeof receiptSchema> {
   readonly hash: string;
+}
+
+/** Returns all that a transaction has cost, in wei, unless the node does not say. */
+export function feeOf(receipt: Receipt): bigint | undefined {
+  const { gasUsed, effectiveGasPrice, l1Fee = 0n, blobGasUsed = 0n, blobGasPrice = 0n } = receipt;
+  if (gasUsed === undefined || effectiveGasPrice === undefined) return undefined;
+  // The OP Stack's fork Jovian has changed the operator fee, and has added `daFootprintGasScalar`.
+  const { operatorFeeScalar = 0n, operatorFeeConstant = 0n, daFootprintGasScalar } = receipt;
+  const scaled = gasUsed * operatorFeeScalar;
+  const operatorFee =
+    operatorFeeConstant + (daFootprintGasScalar === undefined ? scaled / 1_000_000n : scaled * 100n);
+  return gasUsed * effectiveGasPrice + blobGasUsed * blobGasPrice + l1Fee + operatorFee;
 }
 
 /** Returns the receipt of the first of these transactions that has one. */

@@ -47,6 +47,7 @@ async function start() {
   const withdrawn: (string | undefined)[] = [];
   service.usePayments({
     async run(name, _, { by }) {
+      if (name === 'statement') return { job: '', statement: { chains: [] } } as never;
       if (name === 'pay') paid.push(by);
       if (name === 'cancel-file') withdrawn.push(by);
       const files = ['ann', 'carl'].map((id) => ({ id, states: { sent: 1 } }));
@@ -98,6 +99,7 @@ const ALLOWED = {
     ...['POST /sign-in-challenge', 'POST /sign-in', 'POST /sign-in/keys', 'POST /sign-in/freeze'],
   ],
   [ALL]: [
+    ...['GET /statement', 'GET /statement.csv'],
     ...['POST /sign-out', 'GET /state', 'GET /requests/:id', 'GET /payments', 'GET /balances/:key'],
     ...['GET /payments.csv', 'GET /history-page', 'GET /history-story/:id', 'GET /history.csv'],
     ...[

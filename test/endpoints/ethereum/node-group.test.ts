@@ -5,7 +5,7 @@ import { after, beforeEach, test } from 'node:test';
 import { payableCoinOf } from '#src/content/ethereum/assets.js';
 import type { MpcError } from '#src/core/errors.js';
 import { NODE_TIMEOUT_MILLIS, shownUrl } from '#src/endpoints/http/ethereum/node.js';
-import { BEHIND_MILLIS, SLOW_MILLIS } from '#src/endpoints/http/ethereum/node-group.js';
+import { BEHIND_MILLIS, SLOW_MILLIS, YIELD_MILLIS } from '#src/endpoints/http/ethereum/node-group.js';
 import { CHECK_MILLIS, findChain, Nodes } from '#src/endpoints/http/ethereum/nodes.js';
 import { Quota } from '#src/service/clients/quota.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
@@ -83,6 +83,36 @@ test('a slow node delays one call, and the calls stay with the next node until t
     'node 1 of chain 1 is slow, so node 2 takes over',
     'node 2 of chain 1 answers with status 500, so node 1 takes over',
   ]);
+});
+
+test('a node with old state takes over from one without', async () => {
+  set(first, refusal(-32000, 'missing trie node'));
+  assert.equal(await nodesOf(first, second).of(1)!.call('eth_getBalance', '0x00', '0x5'), 'eth_getBalance');
+});
+
+test('a query for too many logs starts no pause, whatever its error', async () => {
+  const group = nodesOf(first).of(1)!;
+  for (const answer of [refusal(-32005, 'more than 10000 results'), refusal(-32614, 'too wide', 413)]) {
+    set(first, answer);
+    await assert.rejects(group.call('eth_getLogs', {}), NodeRefusal);
+    assert.equal(group.inTurn[0]!.node.limit.isPaused, false);
+  }
+});
+
+test('work that is not urgent waits for other calls, but not for long', async () => {
+  const group = nodesOf(first).of(1)!;
+  const held: ServerResponse[] = [];
+  set(first, (response) => held.push(response));
+  const price = group.call('eth_gasPrice');
+  let turns = 0;
+  const wait = (): Promise<number> => group.whenIdle().then(() => turns++);
+  const impatient = wait();
+  await until(() => held.length, 'the node is called');
+  assert.equal(turns, 0);
+  clock.pass(YIELD_MILLIS);
+  await impatient;
+  held[0]!.end('{"result":"0x1"}');
+  await Promise.all([price, wait()]);
 });
 
 test('a node that is behind gives way to the next, however many accounts report it', async () => {

@@ -30,7 +30,8 @@ export class Team {
     readonly origins: Readonly<Record<Party, string>>,
   ) {}
 
-  static async start(): Promise<Team> {
+  /** `atAlice` has further settings. */
+  static async start(atAlice: object = {}): Promise<Team> {
     const { cwd } = await makeFolder('team', PARTIES, { multiplication: 'ot' });
     const ports: Readonly<Record<string, number>> = { alice: await freePort(), bob: await freePort() };
     const daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
@@ -38,6 +39,7 @@ export class Team {
       presignatures: 0,
       audit: { facts: true },
       console: { address: `${HOST}:${ports[self]}`, signIn: true },
+      ...(self === 'alice' && atAlice),
     }));
     await daemons.startAll();
     const team = new Team(daemons, {

@@ -36,7 +36,13 @@ export const frame = (
           element(
             'ul',
             {},
-            PAGES.map((page) => link(page, page === shown, page === PAGES[0] ? waitingOf(state) : 0)),
+            PAGES.filter(({ parent }) => parent === undefined).map((page) =>
+              link(
+                page,
+                page.name === (shown.parent ?? shown.name),
+                page === PAGES[0] ? waitingOf(state) : 0,
+              ),
+            ),
           ),
         ),
         element(

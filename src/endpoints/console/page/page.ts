@@ -26,6 +26,8 @@ export interface ConsolePage<Data = undefined> {
   readonly title: string;
   /** The page's icon: the `d` attribute of an SVG path in a 24 × 24 box. */
   readonly icon: string;
+  /** The name of the page that leads to this one, which then has no link in the navigation. */
+  readonly parent?: string;
   /** Fetches the page's data from the daemon. Called whenever the URL or the daemon's state changes. */
   load?(pageContext: PageContext, signal: AbortSignal): Promise<Data>;
   /**

@@ -8,6 +8,7 @@ import type { ConsolePage } from './page.js';
 import { PAYEES } from './payees.js';
 import { PAYMENTS } from './payments.js';
 import { REQUESTS } from './requests.js';
+import { STATEMENT } from './statement.js';
 
 export const PAGES: readonly ConsolePage<unknown>[] = [
   REQUESTS,
@@ -17,4 +18,5 @@ export const PAGES: readonly ConsolePage<unknown>[] = [
   KEYS,
   PEOPLE,
   CLUSTER,
+  STATEMENT,
 ];

@@ -96,6 +96,7 @@ export const PAYMENTS: ConsolePage<PageData> = {
             head(
               'Payments',
               `Key ${name}`,
+              element('a', { class: 'button', href: addressOf('statement', { key }) }, 'Statement'),
               button('Receive…', 'receive'),
               maySend
                 ? [button('Upload CSV…', 'upload'), button('Send…', 'send', '', { class: 'first' })]

@@ -11,6 +11,7 @@ import { PAYEES } from './payees.js';
 import { PAYMENTS } from './payments.js';
 import { REQUESTS } from './requests.js';
 import type { ConsoleSection } from './section.js';
+import { STATEMENT } from './statement.js';
 
 export const SECTIONS: readonly ConsoleSection[] = [
   REQUESTS,
@@ -20,4 +21,5 @@ export const SECTIONS: readonly ConsoleSection[] = [
   KEYS,
   PEOPLE,
   CLUSTER,
+  STATEMENT,
 ];

@@ -5,6 +5,7 @@
  * If it fails, a call goes on to the next node. If it is slow or asks for a pause, the next node is asked as
  * well, and the first answer counts. The node that has answered then gets the later calls.
  */
+import { anyOf } from '../../../core/abort-signal.js';
 import { Condition } from '../../../core/condition.js';
 import { MpcError } from '../../../core/errors.js';
 import { valueIn } from '../../../core/json-parts.js';
@@ -29,6 +30,9 @@ export const MAX_TURNS = 16;
 /** Several accounts can find one node behind, and their late reports must not count against the next node. */
 export const BEHIND_MILLIS = 60_000;
 
+/** How long a call that is not urgent waits for the others. A busy daemon would otherwise never make it. */
+export const YIELD_MILLIS = 1_000;
+
 export interface Member {
   /** The node's number in the settings. Messages use it, because the URL may be secret. */
   readonly number: number;
@@ -51,6 +55,8 @@ export class NodeGroup implements SharedNode {
   readonly #turns = new Lanes(MAX_TURNS);
   /** Notified when a node's pause ends, and when the nodes change. */
   readonly #changed = new Condition();
+  readonly #callEnded = new Condition();
+  #calls = 0;
   #members: readonly Member[] = [];
   #current: HttpNode | undefined;
   #behindAt = -Infinity;
@@ -83,6 +89,7 @@ export class NodeGroup implements SharedNode {
   }
 
   async call(method: string, ...params: readonly unknown[]): Promise<unknown> {
+    this.#calls += 1;
     try {
       return valueIn(await this.callRaw(method, JSON.stringify(params)));
     } catch (error) {
@@ -91,7 +98,17 @@ export class NodeGroup implements SharedNode {
       throw new NodeBusy('UNREACHABLE', `the node of chain ${this.chain} ${whatOf(error)}`, {
         hint: CHECK_NODES,
       });
+    } finally {
+      this.#calls -= 1;
+      this.#callEnded.changed();
     }
+  }
+
+  async whenIdle(): Promise<void> {
+    if (this.#calls === 0) return;
+    using patience = anyOf(this.#context.signal);
+    using _timer = this.#context.clock.after(YIELD_MILLIS, () => patience.abort(WAITED));
+    await this.#callEnded.until(() => this.#calls === 0, patience.signal).catch(() => {});
   }
 
   async turn(lane: string): Promise<Disposable> {
@@ -211,13 +228,15 @@ export class NodeGroup implements SharedNode {
   }
 }
 
+const WAITED = new MpcError('TIMEOUT', 'the wait is over');
 const ANSWERED = new MpcError('INTERRUPTED', 'another node has answered');
 
 /**
  * Another node may find a transaction for which one node returns an error. That error is no `NodeFailure`,
- * because a node that is building its index returns one in place of "not found".
+ * because a node that is building its index returns one in place of "not found". Likewise, another node may
+ * have the old state that one has pruned.
  */
-const LOOKUPS = ['eth_getTransactionReceipt', 'eth_getTransactionByHash'];
+const LOOKUPS = ['eth_getTransactionReceipt', 'eth_getTransactionByHash', 'eth_getBalance'];
 
 const isPassedOver = (error: unknown, isLookup: boolean): error is NodeFailure | NodeRefusal =>
   error instanceof NodeFailure ||

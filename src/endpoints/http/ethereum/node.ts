@@ -249,6 +249,10 @@ export class HttpNode implements ChainNode {
       const isClean = data !== undefined && this.#redact(data) === data;
       const words = printable(this.#redact(message), 1_000);
       const isOwnQuery = client === undefined && method !== SEND;
+      // A query for too many logs must not start a pause, which would hold up the payments too.
+      const isRateLimit = TOO_MANY_CALLS.includes(number) || retryAfter !== undefined || status === 429;
+      if (isOwnQuery && method === 'eth_getLogs' && !isRateLimit)
+        throw new NodeRefusal(number, words, undefined);
       if (
         TOO_MANY_CALLS.includes(number) ||
         (number === LIMIT_EXCEEDED && (isOwnQuery || retryAfter !== undefined))
