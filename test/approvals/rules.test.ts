@@ -509,3 +509,16 @@ test("a rule for one client applies neither to another client nor to the party's
   const decisions = ['shop', 'other', undefined].map((client) => judged(policy, request({ client }))[0]);
   assert.deepEqual(decisions, ['approved', 'rejected', 'rejected']);
 });
+
+test('`@own` allows a Bitcoin transaction whose outputs are all change, within the limits on fees', () => {
+  const merge = (fee: string, kind = 'bitcoin') =>
+    request({
+      messages: [{ kind, facts: { asset: 'BTC', function: 'transfer', to: [], amount: '0', fee } }],
+    });
+  const allowing = (...to: string[]) =>
+    rules({ asset: 'BTC', to, amount: '0.05', fee: '0.001', approvals: 0 });
+  assert.equal(judged(allowing('@payees', '@own'), merge('0.001'))[0], 'approved');
+  assert.match(judged(allowing('@own'), merge('0.002'))[1]!, /^the fee 0.002/);
+  assert.deepEqual(judged(allowing('@payees'), merge('0.001')), ['rejected', 'there is no recipient']);
+  assert.equal(judged(allowing('@own'), merge('0.001', 'ethereum'))[0], 'rejected');
+});

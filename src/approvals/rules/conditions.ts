@@ -17,6 +17,7 @@ import { chainText } from '../../content/ethereum/assets.js';
 import type { DecodedFields } from '../../content/message-type.js';
 import { TLS_PURPOSES } from '../../content/x509/purposes.js';
 import { approverName, hoursSchema, keyName, oneOf, partyName, purpose, text } from '../fields.js';
+import type { RequestPart } from '../parts.js';
 import { account, allow, callArguments, calledFunction, codeHash } from './call-conditions.js';
 import {
   asAddress,
@@ -25,6 +26,7 @@ import {
   comparisonOfNames,
   isSubset,
   isWithin,
+  meansOwn,
   mustAllBe,
   mustBeOne,
   NO_LISTS,
@@ -181,14 +183,21 @@ export const CONTENT_CONDITIONS = {
   function: calledFunction,
   to: {
     ...recipients,
-    refusals: (wanted: string[] | undefined, judged: ConditionContext): Iterable<Refusal> =>
-      recipients.refusals(
+    refusals(wanted: string[] | undefined, judged: ConditionContext): Iterable<Refusal> {
+      // Two sorts of transactions have no recipient: one that only cancels a payment on Solana, and one on
+      // Bitcoin whose outputs are all change. The second pays the wallet itself.
+      const needsNone = (part: RequestPart): boolean =>
+        isCancellation(part) ||
+        (part.kind === 'bitcoin' &&
+          part.facts.to?.length === 0 &&
+          wanted?.some((text) => meansOwn(text, judged.lists)) === true);
+      return recipients.refusals(
         wanted,
-        // Skip Solana transactions that only cancel a payment, because they have no recipient.
-        judged.parts.some(isCancellation)
-          ? { ...judged, parts: judged.parts.filter((part) => !isCancellation(part)) }
+        judged.parts.some(needsNone)
+          ? { ...judged, parts: judged.parts.filter((part) => !needsNone(part)) }
           : judged,
-      ),
+      );
+    },
   },
   amount: maxAmount,
   perDay: periodSum('amount', 'day', 'maximum amount under this rule in any 24 hours'),
