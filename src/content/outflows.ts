@@ -4,9 +4,9 @@
  * asset with its recipient.
  */
 import { legible } from '../core/untrusted.js';
-import { decimal, sumOf, unitsOf } from './amount.js';
+import { decimal, MAX_DECIMALS, sumOf, unitsOf } from './amount.js';
 import { marked, unmarked } from './marks.js';
-import type { DecodedMessage } from './message-type.js';
+import type { DecodedMessage, DisplayField } from './message-type.js';
 import { labelled } from './names.js';
 
 export interface Recipient {
@@ -114,16 +114,22 @@ export function outflowsText(outflows: readonly Outflow[]): string {
  * Returns a warning if the fee is high. `paid` is the amount of native coin that the transaction pays. `fee`
  * and `paid` are in the coin's smallest unit. A fee is high in two cases:
  *
- * - It is at least 0.1 coins.
- * - It is at least 0.01 coins and more than `paid`, and `paid` is not zero.
+ * - It is at least 0.1 coins, or what {@link HIGH_FEES} says.
+ * - It is at least a tenth of that and more than `paid`, and `paid` is not zero.
  */
 export function feeWarning(fee: bigint, paid: bigint, coin: string, decimals: number): string | undefined {
-  const isHigh = fee >= lowestHighFee(paid, decimals);
+  const isHigh = fee >= lowestHighFee(paid, coin, decimals);
   return isHigh ? `a fee of up to ${marked('amount', decimal(fee, decimals))} ${coin}` : undefined;
 }
 
-export function lowestHighFee(paid: bigint, decimals: number): bigint {
-  const high = 10n ** BigInt(decimals - 1);
+/** The high fees in coins that are worth so little that 0.1 of them is an ordinary fee, or no loss. */
+const HIGH_FEES = new Map(Object.entries({ POL: '10', MATIC: '10', CELO: '10', AVAX: '1', XDAI: '1' }));
+
+export const warningFields = (warning: string | undefined): DisplayField[] =>
+  warning === undefined ? [] : [{ name: 'warning', value: warning }];
+
+export function lowestHighFee(paid: bigint, coin: string, decimals: number): bigint {
+  const high = unitsOf(HIGH_FEES.get(coin) ?? '0.1') / 10n ** BigInt(MAX_DECIMALS - decimals);
   if (paid === 0n || paid >= high) return high;
   return paid < high / 10n ? high / 10n : paid + 1n;
 }

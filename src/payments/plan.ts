@@ -13,7 +13,7 @@ import { expectedRuleOf } from '../approvals/rules/rules.js';
 import { type SentBy, sendersOf } from '../approvals/rules/senders.js';
 import type { SpendCount } from '../approvals/spending/spend-entries.js';
 import { decimal, larger, unitsOf } from '../content/amount.js';
-import { COIN_DECIMALS } from '../content/ethereum/assets.js';
+import { COIN_DECIMALS, coinName } from '../content/ethereum/assets.js';
 import { contentOf, tipOf } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { lowestHighFee } from '../content/outflows.js';
@@ -190,6 +190,7 @@ export async function planPieces<R extends Row>(
   /** Adds the pieces of the first attempt with the fewest denied rows, and then the fewest approvals. */
   const addBest = async (group: readonly R[], attempts: readonly Attempt[]): Promise<void> => {
     const sum = larger(totalOf(group), earlierSumOf(group));
+    const coin = coinName(group[0]!.order.chain, parts.service.context.cluster);
     let best: { made: Piece<R>[]; denied: number; asked: number; ahead: readonly SpendCount[] } | undefined;
     for (const { pricing, under, mustWait } of attempts) {
       // Ceilings below the present fees are better than a denial, but worse than a further request.
@@ -205,7 +206,7 @@ export async function planPieces<R extends Row>(
         const ceilings = some.map((row) => {
           // Rules that only the peers know may allow no more than the usual fee.
           const isTight = verdict ? verdict.is === 'deny' : isBlind && row.maxFee === undefined;
-          return [row, isTight ? pricing(row) : ceilingOf(row, pricing(row), rule, gas)] as const;
+          return [row, isTight ? pricing(row) : ceilingOf(row, pricing(row), rule, gas, coin)] as const;
         });
         if (some.length < group.length) uncut ??= priced(group, counted, under)?.judgement.nearest;
         const cutBy =
@@ -371,9 +372,9 @@ const rulesOf = ({ judgement }: Verdict): string =>
  * in proportion to their gas, of which `gas` is the total. A large share is lowered to where approvers get no
  * warning of a high fee, but not below the default ceiling.
  */
-function ceilingOf(row: Row, least: Fees, rule: Rule | undefined, gas: bigint): Fees {
+function ceilingOf(row: Row, least: Fees, rule: Rule | undefined, gas: bigint, coin: string): Fees {
   const ample = DEFAULT_CEILING * priceOf(row.usual, row.tip);
-  const calm = (lowestHighFee(contentOf(row.order).value, COIN_DECIMALS) - 1n) / row.gas;
+  const calm = (lowestHighFee(contentOf(row.order).value, coin, COIN_DECIMALS) - 1n) / row.gas;
   const shared = weiOf(rule?.feesPerFile ?? rule?.fee);
   const share = shared === undefined ? ample : smaller(BigInt(shared) / gas, larger(ample, calm));
   const fees = feesLike(least, share, 'gasPrice' in least ? share : tipOf(least));

@@ -53,9 +53,29 @@ test('the summary begins with a warning if the fee is out of proportion', async 
     [usdc(1n), ETHER / 20n, 'a payment of'],
   ] as const;
   for (const [sent, fee, start] of cases) {
-    const { summary } = await readSent(sent, CONTEXT, { maxFeePerGas: fee / 100_000n });
+    const { summary, fields } = await readSent(sent, CONTEXT, { maxFeePerGas: fee / 100_000n });
     assert.equal(summary.slice(0, start.length), start);
+    assert.equal(
+      fields.find(({ name }) => name === 'warning')?.value,
+      /a fee of up to \S+ ETH/.exec(start)?.[0],
+    );
   }
+});
+
+test('what counts as a high fee depends on the coin of the chain', async () => {
+  for (const [chainId, high] of [
+    [8453, ETHER / 10n],
+    [100, ETHER],
+    [137, 10n * ETHER],
+    [43114, ETHER],
+  ] as const)
+    for (const fee of [high, high - 100_000n]) {
+      const { fields } = await readSent(ether(1_000n), CONTEXT, { chainId, maxFeePerGas: fee / 100_000n });
+      assert.equal(
+        fields.some(({ name }) => name === 'warning'),
+        fee === high,
+      );
+    }
 });
 
 test('rules without allow do not see the contract, value and arguments of a payment', async () => {

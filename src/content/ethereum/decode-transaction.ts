@@ -10,6 +10,7 @@ import {
   type DecoderContext,
   singleDigest,
 } from '../message-type.js';
+import { warningFields } from '../outflows.js';
 import { type CallContext, type CallEffect, ZERO_ADDRESS } from './action.js';
 import { chainName, coinAmount, contractAt } from './assets.js';
 import { callsOf, type DecodedCall, headline, highFee, summaryOf } from './call-summary.js';
@@ -59,11 +60,17 @@ export async function decodeTransaction(
     ...(facts.account !== undefined && { account: facts.account }),
   };
   const phrase = { what: `${what} on ${chainName(chain, context)}`, isWarning };
-  const { summary, gist } = summaryOf(phrase, steps, scene, highFee(fee, value, scene));
+  const warning = highFee(fee, value, scene);
+  const { summary, gist } = summaryOf(phrase, steps, scene, warning);
   return {
     summary,
     gist,
-    fields: [{ name: 'from', value: signer }, ...fields, ...transactionFields(transaction, context)],
+    fields: [
+      { name: 'from', value: signer },
+      ...fields,
+      ...transactionFields(transaction, context),
+      ...warningFields(warning),
+    ],
     facts: Object.assign({}, messageFacts, facts),
     basicFacts: riskFlags?.length ? undefined : Object.assign({}, messageFacts, basic),
     riskFlags,

@@ -9,7 +9,7 @@
 import type { Contract } from '../catalog.js';
 import { type DecodedFields, type DisplayField, refusal } from '../message-type.js';
 import { catalogFile } from '../names.js';
-import { outflowsText, type SummaryWithGist } from '../outflows.js';
+import { outflowsText, type SummaryWithGist, warningFields } from '../outflows.js';
 import { riskFlagsOf } from '../risk-flags.js';
 import type { CallContext } from './action.js';
 import { coinAmount, contractAt } from './assets.js';
@@ -165,7 +165,7 @@ function meaningOf(
   const { what, isWarning } = headline(steps, scene);
   return {
     ...summaryOf({ what: `${what} on ${typed.where}`, isWarning }, steps, scene, fee),
-    fields,
+    fields: [...fields, ...warningFields(fee)],
     facts: messageFacts,
     riskFlags,
     calls: callsOf(steps, messageFacts),
@@ -189,7 +189,7 @@ function undecodedResult(
     steps.find(({ fault: problem }) => problem !== undefined)?.what ?? 'calls that cannot be read';
   return {
     ...warnedSummary(warnings.length > 0 ? warnings : [first], steps, scene, typed, fee),
-    fields: [{ name: 'not read', value: `${message}; ${hint}` }],
+    fields: [{ name: 'not read', value: `${message}; ${hint}` }, ...warningFields(fee)],
     facts: {},
     riskFlags: riskFlagsOf(['unread-bytes'], ...steps.map(({ riskFlags }) => riskFlags)),
   };

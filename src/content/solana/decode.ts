@@ -25,6 +25,7 @@ import {
   outflowsText,
   recipientText,
   type SummaryWithGist,
+  warningFields,
   withGist,
 } from '../outflows.js';
 import type { RiskFlag } from '../risk-flags.js';
@@ -76,7 +77,7 @@ export async function decodeSolanaMessage(
   const parts = totals.map((total): DecodedFields => ({ ...shared, function: 'transfer', ...total }));
   return {
     ...(await summaryOf(transaction, context)),
-    fields: [...fieldsOf(transaction, context)],
+    fields: [...fieldsOf(transaction, context), ...warningFields(highFeeOf(transaction))],
     // Amounts of different assets cannot be added up. So with several assets, each asset becomes one item of
     // `calls`. Approval rules with an `allow` field check each item separately.
     facts: parts.length === 1 ? parts[0]! : shared,
@@ -109,10 +110,16 @@ const amountText = (value: bigint, { symbol, decimals } = SOL): string =>
 const totalText = (totals: readonly AssetTotal[]): string =>
   totals.map(({ amount, asset }) => `${marked('amount', amount)} ${asset}`).join(' and ');
 
+function highFeeOf({ steps, costs }: DecodedSolanaTransaction): string | undefined {
+  const paid = sum(steps.map((step) => (step.is === 'transfer' && !step.token ? step.amount : 0n)));
+  return feeWarning(costs.fee, paid, SOL.symbol, SOL.decimals);
+}
+
 async function summaryOf(
-  { steps, own, costs }: DecodedSolanaTransaction,
+  transaction: DecodedSolanaTransaction,
   context: DecoderContext,
 ): Promise<SummaryWithGist> {
+  const { steps, own } = transaction;
   const transfers = steps.filter((step) => step.is === 'transfer');
   const outflows: Outflow[] = [];
   for (const { to, amount, token: { symbol, decimals } = SOL } of transfers)
@@ -138,8 +145,7 @@ async function summaryOf(
   ].filter(Boolean);
   const durable = steps[0]?.is === 'nonce' ? 'never expires' : undefined;
   const what = `${parts.join(' and ') || 'a transaction without a payment'} on Solana${durable ? ` that ${durable}` : ''}`;
-  const paid = sum(transfers.map(({ token, amount }) => (token ? 0n : amount)));
-  const fee = feeWarning(costs.fee, paid, SOL.symbol, SOL.decimals);
+  const fee = highFeeOf(transaction);
   return withGist(fee ? `WARNING: ${fee} for ${what}` : what, [fee, durable], outflows);
 }
 

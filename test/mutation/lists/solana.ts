@@ -78,7 +78,7 @@ export const mutants: readonly Mutant[] = [
   ),
   ...of('content/outflows', 'the summary begins with a warning if the fee is out of proportion', [
     'a summary hides a high Solana fee',
-    'fee >= lowestHighFee(paid, decimals)',
+    'fee >= lowestHighFee(paid, coin, decimals)',
     'false',
   ]),
   ...of('content/solana/decode', 'a rule for another chain', [
