@@ -31,7 +31,7 @@ import {
 } from './signers.js';
 import type { Grant } from './state.js';
 
-/** The gas of a row whose estimate fails. The row is signed only once a new estimate succeeds. */
+/** A guess for the ceiling of a row whose estimate fails. Its transaction gets the gas of a new estimate. */
 const UNKNOWN_GAS = 100_000n;
 
 type JobRow = Row & { readonly job: Job };
@@ -190,7 +190,10 @@ export class Asking {
       this.#jobs.learn(job);
       const { order, maxFee, tip, state } = job.stored;
       const earlierCeiling = state.is === 'new' ? state.earlierCeiling : undefined;
-      if (job.stored.gas === undefined) {
+      // A fork can raise the gas while a row waits, and a ceiling for the old gas would be too low again.
+      if (job.latestGas !== undefined && String(job.latestGas) !== job.stored.gas)
+        this.#jobs.change(job, { gas: String(job.latestGas) });
+      else if (job.stored.gas === undefined) {
         const gas = await estimateGas(node, order.from, contentOf(order)).catch(ifFailing(() => UNKNOWN_GAS));
         this.#jobs.change(job, { gas: String(gas) });
       }

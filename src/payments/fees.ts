@@ -5,8 +5,10 @@ import { COIN_DECIMALS } from '../content/ethereum/assets.js';
 import { capOf, type TransactionContent, tipOf } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { MpcError } from '../core/errors.js';
-import { type ChainNode, NodeRefusal } from '../service/ethereum/chain-node.js';
-import { feesOf, gasOf, type TransactionParams } from '../service/ethereum/fill.js';
+import type { ChainNode } from '../service/ethereum/chain-node.js';
+import { asOutage, isVerdict } from '../service/ethereum/evm-errors.js';
+import { feesOf, type TransactionParams } from '../service/ethereum/fill.js';
+import { gasOf } from '../service/ethereum/gas.js';
 
 /**
  * The highest price of gas that a transaction offers, in hundredths of the base fee. It pays only the base
@@ -14,13 +16,6 @@ import { feesOf, gasOf, type TransactionParams } from '../service/ethereum/fill.
  */
 export const USUAL_CAP = 200n;
 export const LOW_CAP = 125n;
-
-/**
- * A token transfer costs 17,100 more gas if the recipient's balance is zero. That can become so after the
- * estimate, as when an exchange empties a deposit address. This margin is not added to the usual one,
- * because the rules' limits on fees also count the gas that stays unused.
- */
-const TOKEN_MARGIN = 20_000n;
 
 const paramsOf = (chain: number, { to, value, data }: TransactionContent): TransactionParams => ({
   ...{ chain, to, value, data },
@@ -33,16 +28,16 @@ const paramsOf = (chain: number, { to, value, data }: TransactionContent): Trans
 export const currentFees = (node: ChainNode): Promise<Fees> =>
   feesOf(paramsOf(node.chain, { to: '', value: 0n, data: '0x' }), node);
 
-/** Throws `USAGE` if the node finds that the transaction would fail. */
+/** Throws `USAGE` if the EVM finds that the transaction would fail, and `UNREACHABLE` for other errors. */
 export async function estimateGas(
   node: ChainNode,
   from: string,
   content: TransactionContent,
 ): Promise<bigint> {
   try {
-    return await gasOf(paramsOf(node.chain, content), from, node, content.data === '0x' ? 0n : TOKEN_MARGIN);
+    return await gasOf(paramsOf(node.chain, content), from, node);
   } catch (error) {
-    if (!(error instanceof NodeRefusal)) throw error;
+    if (!isVerdict(error)) throw asOutage(node, error);
     throw new MpcError(
       'USAGE',
       `the node of chain ${node.chain} finds that the transaction would fail: ${error.message}`,

@@ -1,15 +1,16 @@
 /** Reads the balances of an account, and checks that they cover new payments. */
 import { createHash } from 'node:crypto';
 import type { PaymentResult } from '../api/payment-schemas.js';
-import { decimal } from '../content/amount.js';
-import { COIN_DECIMALS, chainName, coinName, payableCoinOf } from '../content/ethereum/assets.js';
+import { decimal, larger } from '../content/amount.js';
+import { COIN_DECIMALS, chainName, coinName, hasDataFee, payableCoinOf } from '../content/ethereum/assets.js';
 import { balanceCallOf, DECIMALS_CALL, wordOf } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { asMpcError, MpcError } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import type { Order } from '../daemon/claims/claim.js';
 import { askNumber, type ChainNode, NodeRefusal } from '../service/ethereum/chain-node.js';
-import { transactionCountOf, unlessRefused } from '../service/ethereum/chain-queries.js';
+import { transactionCountOf } from '../service/ethereum/chain-queries.js';
+import { asOutage, isVerdict, runContract } from '../service/ethereum/evm-errors.js';
 import { currentFees } from './fees.js';
 import { type Asset, assetsOf } from './orders.js';
 import { type Account, nodeOf, type PaymentParts } from './parts.js';
@@ -19,16 +20,11 @@ export const coinOfChain = ({ service }: PaymentParts, chain: number): Asset => 
   return { chain, asset: payableCoinOf(chain, cluster) ?? coinName(chain, cluster), decimals: COIN_DECIMALS };
 };
 
-/** How nodes say that a contract has failed. Old contracts have no `revert`, and fail in the other ways. */
-const CONTRACT_FAILURE = /revert|invalid ?(fe)?(opcode|jump)|VM execution error/i;
-
 /** Returns the number that a contract's function gives, or undefined if the contract has no such function. */
 async function askContract(node: ChainNode, to: string, data: string): Promise<bigint | undefined> {
-  const answer = await node
-    .call('eth_call', { to, data }, 'latest')
-    .catch((error: unknown) =>
-      error instanceof NodeRefusal && CONTRACT_FAILURE.test(error.message) ? '' : Promise.reject(error),
-    );
+  const answer = await runContract(node, 'eth_call', { to, data }, 'latest').catch((error: unknown) =>
+    isVerdict(error) ? '' : Promise.reject(asOutage(node, error)),
+  );
   return wordIn(answer);
 }
 
@@ -98,33 +94,58 @@ const [ORACLE, L1_FEE, OPERATOR_FEE] = [`0x42${'0'.repeat(37)}f`, '0x49948e0e', 
 /** The most bytes of an unsigned transaction and of a transfer's data. The oracle adds the signature. */
 const [ENVELOPE_BYTES, TRANSFER_BYTES] = [96, 96];
 const oracleAt = memoized((_: ChainNode) => ({ isMissing: false }));
-/** The gas of a transfer of the coin, and a generous figure for that of a token. */
-const [COIN_GAS, TOKEN_GAS] = [21_000, 130_000];
+/** The operator fee grows in proportion to the gas, so any amount of gas shows its price. */
+const SAMPLE_GAS = 1_000_000;
+
+/** What a rollup charges for each payment besides its gas price. */
+export interface DataFee {
+  readonly fixed: bigint;
+  readonly perGas: bigint;
+}
+
+const NO_DATA_FEE: DataFee = { fixed: 0n, perGas: 0n };
 
 /**
  * Returns a safe estimate of what a chain of the OP Stack charges for a payment besides gas, and 0 on other
  * chains. Its nodes take a transaction only if the balance covers that, too.
  */
-export async function dataFeeOf(node: ChainNode, isToken: boolean): Promise<bigint> {
+export async function dataFeeOf(node: ChainNode, isToken: boolean, gas = 0n): Promise<bigint> {
+  const { fixed, perGas } = await askOracle(node, isToken);
+  return fixed + gas * perGas;
+}
+
+async function askOracle(node: ChainNode, isToken: boolean): Promise<DataFee> {
   const oracle = oracleAt(node);
-  if (oracle.isMissing) return 0n;
-  // An oracle from before the operator fee reverts, and an address without code answers with no bytes.
+  if (oracle.isMissing) return NO_DATA_FEE;
+  // An oracle from before the operator fee reverts. An address without code answers with no bytes, but the
+  // nodes of other chains may have an error of their own for it.
   const ask = (data: string): Promise<unknown> =>
-    unlessRefused(node.call('eth_call', { to: ORACLE, data }, 'latest'));
+    runContract(node, 'eth_call', { to: ORACLE, data }, 'latest').catch((error: unknown) =>
+      isVerdict(error) || (error instanceof NodeRefusal && !hasDataFee(node.chain))
+        ? undefined
+        : Promise.reject(asOutage(node, error)),
+    );
   const size = ENVELOPE_BYTES + (isToken ? TRANSFER_BYTES : 0);
   // The fee depends on the compressed size, and the output of a hash does not compress.
   const filler = createHash('shake128', { outputLength: size }).digest('hex');
   const l1Fee = await ask(`${L1_FEE}${wordOf(32)}${wordOf(size)}${filler}`);
   oracle.isMissing = l1Fee === '0x';
-  if (oracle.isMissing) return 0n;
-  const operatorFee = await ask(`${OPERATOR_FEE}${wordOf(isToken ? TOKEN_GAS : COIN_GAS)}`);
-  // Like the base fee, the price of data may double before the transaction is mined.
-  return 2n * (wordIn(l1Fee) ?? 0n) + (wordIn(operatorFee) ?? 0n);
+  if (oracle.isMissing) return NO_DATA_FEE;
+  const operatorFee = async (gas: number): Promise<bigint> =>
+    wordIn(await ask(`${OPERATOR_FEE}${wordOf(gas)}`)) ?? 0n;
+  const sample = await operatorFee(SAMPLE_GAS);
+  const least = sample === 0n ? 0n : await operatorFee(0);
+  return {
+    // Like the base fee, the price of data may double before the transaction is mined.
+    fixed: 2n * (wordIn(l1Fee) ?? 0n) + least,
+    perGas: (larger(0n, sample - least) + BigInt(SAMPLE_GAS - 1)) / BigInt(SAMPLE_GAS),
+  };
 }
 
 /** An order with the most that its transaction may cost, in wei. */
 export interface CostedOrder {
   readonly order: Order;
+  readonly gas: bigint;
   readonly maxFee: bigint;
 }
 
@@ -134,8 +155,7 @@ export type Balances = ReadonlyMap<string, bigint>;
 /** What the node says about an account. */
 export interface Funds {
   readonly fees: Fees;
-  /** What a rollup charges for each payment besides gas. */
-  readonly dataFee: bigint;
+  readonly dataFee: DataFee;
   readonly balances: Balances;
   /** The account's next nonce. The balances do not reflect the transactions from that nonce on. */
   readonly latest: number;
@@ -164,7 +184,7 @@ async function readFunds(node: ChainNode, from: string, assets: ReadonlyMap<stri
   );
   const [fees, dataFee, ...entries] = await Promise.all([
     currentFees(node),
-    dataFeeOf(node, assets.size > 1),
+    askOracle(node, assets.size > 1),
     ...balances,
   ]);
   // The count is read after the balances. A transaction that is mined in between then is not counted twice.
@@ -173,12 +193,12 @@ async function readFunds(node: ChainNode, from: string, assets: ReadonlyMap<stri
 }
 
 /** Returns what the orders need of each asset. */
-function needsOf(orders: readonly CostedOrder[], dataFee: bigint): Balances {
+function needsOf(orders: readonly CostedOrder[], { fixed, perGas }: DataFee): Balances {
   const needs = new Map<string, bigint>();
   const add = (token: string, units: bigint): void => void needs.set(token, (needs.get(token) ?? 0n) + units);
-  for (const { order, maxFee } of orders) {
+  for (const { order, gas, maxFee } of orders) {
     add(order.token ?? '', BigInt(order.units));
-    add('', maxFee > 0n ? maxFee + dataFee : 0n);
+    add('', maxFee > 0n ? maxFee + fixed + gas * perGas : 0n);
   }
   return needs;
 }

@@ -137,6 +137,8 @@ export class Job {
   pausedUntil = 0;
   /** When the payment was first found not to be payable. */
   waitsSince: number | undefined;
+  /** The gas with which it was last checked. The stored gas is that for which its ceiling was planned. */
+  latestGas: bigint | undefined;
   /** When the first of its failed signings began. */
   triedAt: number | undefined;
   /** When a peer was last seen to lead the payment. */

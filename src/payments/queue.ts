@@ -3,6 +3,7 @@
  * Each round looks at the stored state and does what is due, so a restart needs no special steps.
  */
 
+import { nodeCapOf } from '../content/ethereum/fee-cap.js';
 import { boundsOf } from '../core/clock.js';
 import { groupsOf } from '../core/collections.js';
 import type { Explanation } from '../core/payment.js';
@@ -249,7 +250,7 @@ export class Queue {
       if (!claim?.isChosen) continue;
       const binding = boundOf(claim);
       const isOwn = binding !== undefined && binding.transaction === job.signed;
-      const { owner, predecessors, isForPeer } = job.stored;
+      const { owner, predecessors, isForPeer, maxFee } = job.stored;
       if (!isSameOrder(claim.order, job.order)) {
         leading.disagree(job, claim.order);
         continue;
@@ -262,6 +263,7 @@ export class Queue {
         claims.store.setProgress(job.name, {
           owner: claims.store.progressOf(job.name)?.owner ?? owner,
           ...(ceiling && { ceiling }),
+          ...(BigInt(maxFee ?? 0) > nodeCapOf(job.order.chain) && { maxFee }),
         });
       await tracker.report(job.name);
       // Rows that need nobody may have waited for this one.

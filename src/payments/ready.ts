@@ -6,6 +6,7 @@
 
 import type { SpendCount } from '../approvals/spending/spend-entries.js';
 import { larger, roundedUp } from '../content/amount.js';
+import { cancellableCap, nodeCapOf } from '../content/ethereum/fee-cap.js';
 import { capOf, contentOf, readTransfer, transferOf } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { groupsOf } from '../core/collections.js';
@@ -24,7 +25,6 @@ import { type CostedOrder, type Funds, feeText, fundsFor, lackOf } from './funds
 import { type Job, type Jobs, pause, tagOf, unlessFailing } from './jobs.js';
 import { type PaymentParts, TICK_MILLIS } from './parts.js';
 import { assetKeyOf, isDenied } from './plan.js';
-import { cancellableCap } from './replacement-drafts.js';
 import { clientOf, isAllowed, largestFitting, requestFor, verdictOn } from './requests.js';
 import { openRowOf, runningFiles } from './running-files.js';
 import { budgetShortfallOf, coverageOf, type Reserved, reservedBy } from './shortfall.js';
@@ -169,7 +169,7 @@ export class Readiness {
       (job) =>
         job.stored.maxFee === undefined &&
         job.tried === undefined &&
-        lowestFeeOf(job, usual) > ceilingOf(job),
+        lowestFeeOf(job, usual) > highestFeeOf(job),
     );
     // The limits may already count the rows of an interrupted signing, which count only once.
     const mayBeCounted = jobs.some(({ tried }) => tried !== undefined);
@@ -195,12 +195,17 @@ export class Readiness {
   }
 
   #highFees(job: Job, fee: bigint, advice = ''): Explanation {
-    const [now, most] = [fee, ceilingOf(job)].map((each) =>
+    const cap = capFor(job);
+    const isAboveCap = cap !== undefined && fee > cap;
+    const [now, most] = [fee, isAboveCap ? cap : ceilingOf(job)].map((each) =>
       feeText(this.#parts, job.order.chain, roundedUp(each)),
     );
+    const limit = isAboveCap
+      ? `the nodes' default cap of ${most}. If yours take more, speed it up with --max-fee`
+      : `its ceiling of ${most}${advice}`;
     return {
       cause: 'fees',
-      reason: `waits for lower fees: it may pay ${now}, above its ceiling of ${most}${advice}`,
+      reason: `waits for lower fees: it may pay ${now}, above ${limit}`,
     };
   }
 
@@ -219,7 +224,7 @@ export class Readiness {
         const { order, gas, tip } = job.stored;
         const isKnown = gas !== undefined && recentQuoteOf(parts, job) !== undefined;
         // A fee that is far too high needs no estimate to be seen.
-        const isTooDear = gas !== undefined && BigInt(gas) * priceOf(usual, tip) > 2n * ceilingOf(job);
+        const isTooDear = gas !== undefined && BigInt(gas) * priceOf(usual, tip) > 2n * highestFeeOf(job);
         return isKnown || isTooDear
           ? BigInt(gas)
           : await estimateGas(node, order.from, contentOf(order)).catch(ifFailing((error) => error));
@@ -232,6 +237,7 @@ export class Readiness {
       if (job.state !== state) return [];
       const costOf = (each: Order, units: bigint): CostedOrder => ({
         order: each,
+        gas: units,
         maxFee: units * capOf(feesOf({ job, state, gas: units, usual, headroom }, USUAL_CAP)),
       });
       // The node's own words for a lack of funds are less clear, so that check comes first.
@@ -250,7 +256,8 @@ export class Readiness {
       // That risk is taken for a caller's own highest fee at the first try, and to keep a stored nonce.
       const isPressing = job.tried === first + at || (maxFee !== undefined && job.waitsSince === undefined);
       const fee = gas * (isPressing ? priceOf(usual, tip) : capOf(feesAt(usual, LOW_CAP, tip)));
-      if (fee > ceilingOf(job))
+      job.latestGas = gas;
+      if (fee > highestFeeOf(job))
         return this.#wait([job], this.#highFees(job, fee, await this.#adviceFor({ job, gas, usual })));
       taken.push(costOf(order, gas));
       return [{ job, state, gas, usual, headroom }];
@@ -270,7 +277,7 @@ export class Readiness {
         .filter((each) => assetKeyOf(each) === assetKeyOf(job))
         .map((each) => {
           const { order, tip, gas: units = gas } = each.stored;
-          return { job: each, order, tip, usual, gas: BigInt(units) };
+          return { job: each, order, tip, usual, gas: each.latestGas ?? BigInt(units) };
         });
       if (rows.length === 0) return '';
       const pieces = await planCall(parts, rows, {
@@ -286,7 +293,8 @@ export class Readiness {
           this.#prospects.set(row.job, { ceiling: row.gas * capOf(fees), until });
     }
     const { ceiling = 0n } = this.#prospects.get(job) ?? {};
-    return ceiling > 0n && ceiling >= gas * capOf(feesAt(usual, LOW_CAP, job.stored.tip))
+    return ceiling > 0n &&
+      smaller(ceiling, capFor(job) ?? ceiling) >= gas * capOf(feesAt(usual, LOW_CAP, job.stored.tip))
       ? '. Speed it up to ask again'
       : '';
   }
@@ -417,6 +425,12 @@ async function unminedOf(
 
 const ceilingOf = ({ state }: Job): bigint => BigInt(grantOf(state)?.ceiling ?? 0);
 
+/** A caller's own highest fee takes the place of the nodes' cap, and is part of the ceiling. */
+const capFor = ({ order, stored }: Job): bigint | undefined =>
+  stored.maxFee === undefined ? nodeCapOf(order.chain) : undefined;
+
+const highestFeeOf = (job: Job): bigint => smaller(ceilingOf(job), capFor(job) ?? ceilingOf(job));
+
 const lowestFeeOf = (job: Job, usual: Fees): bigint =>
   openRowOf(job).gas * capOf(feesAt(usual, LOW_CAP, job.stored.tip));
 
@@ -430,22 +444,24 @@ function oneSigningOf(jobs: readonly Job[], usual: Fees): readonly Job[] {
 
 /**
  * Returns fees with a cap of up to `percent` of the base fee. What they offer beyond the present price must
- * leave room for the other rows of the request, and for a cancellation within the rule's `fee`.
+ * leave room for the other rows of the request, and for a cancellation within the rule's `fee` and the nodes'
+ * cap.
  */
 function feesOf({ job, gas, usual, headroom }: ReadyRow, percent: bigint): Fees {
   const { tip, maxFee, order } = job.stored;
   const { ruleFee } = grantOf(job.state) ?? {};
   const [lowest, isForCoin] = [capOf(feesAt(usual, LOW_CAP, tip)), order.token === undefined];
+  const cancellable = (most: bigint | string | undefined): bigint | undefined =>
+    most === undefined ? undefined : gas * larger(priceOf(usual, tip), cancellableCap(BigInt(most), gas));
   const limits = [
-    ceilingOf(job),
+    highestFeeOf(job),
     headroom === undefined ? undefined : gas * (lowest + headroom),
     // A cancellation above the ceiling would need people. That of a token takes less gas, and so fits.
     isForCoin && order.asked && maxFee === undefined
       ? gas * larger(lowest, cancellableCap(ceilingOf(job), gas))
       : undefined,
-    ruleFee === undefined
-      ? undefined
-      : gas * larger(priceOf(usual, tip), cancellableCap(BigInt(ruleFee), gas)),
+    cancellable(ruleFee),
+    cancellable(capFor(job)),
   ];
   return limits.reduce((fees, most) => within(fees, gas, most), feesAt(usual, percent, tip));
 }

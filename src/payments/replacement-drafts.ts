@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import type { Rule } from '../approvals/policy.js';
-import { larger } from '../content/amount.js';
+import { larger, roundedUp } from '../content/amount.js';
+import { cancellableCap, nodeCapOf } from '../content/ethereum/fee-cap.js';
 import { cancellationOf, capOf, contentOf, isSameContent, tipOf } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { fromHex } from '../core/bytes.js';
@@ -11,7 +12,7 @@ import type { Progress } from '../daemon/claims/progress.js';
 import type { ProvenTransaction } from '../daemon/claims/proof.js';
 import type { ChainNode } from '../service/ethereum/chain-node.js';
 import { estimateGas, feesAt, feesLike, ifFailing, priceOf, weiOf, within } from './fees.js';
-import { type CostedOrder, type Funds, lackOf } from './funds.js';
+import { type CostedOrder, type Funds, feeText, lackOf } from './funds.js';
 import type { PaymentParts } from './parts.js';
 import { type Draft, sentBy } from './requests.js';
 
@@ -77,6 +78,7 @@ export async function poolOf(parts: PaymentParts, account: Order, funds: Funds):
     hasAmount: boolean,
   ): CostedOrder => ({
     order: hasAmount ? order : { ...order, units: '0' },
+    gas,
     maxFee: gas * capOf(fees),
   });
   for (const { order, binding, proven } of await sentFrom(parts, account, funds.latest))
@@ -100,8 +102,24 @@ export const isUnderpriced = ({ proven }: Sent, usual: Fees): boolean =>
 export const feeOfRule = (rule: Rule | undefined): bigint | undefined =>
   rule?.fee === undefined ? undefined : BigInt(weiOf(rule.fee)!);
 
-/** Returns the highest price of gas that a cancellation can outbid within `ruleFee`. */
-export const cancellableCap = (ruleFee: bigint, gas: bigint): bigint => ((ruleFee / gas - 1n) * 8n) / 9n;
+/** Returns the most that a replacement may offer unless its own caller names a highest fee. */
+const feeCapOf = ({ order, progress }: Sent): bigint => BigInt(progress.maxFee ?? nodeCapOf(order.chain));
+
+/** Returns why the chain's nodes would refuse a draft for which no highest fee was given, if they would. */
+export function whyAboveCap(
+  parts: PaymentParts,
+  sent: Sent,
+  { gas, fees, content }: Draft,
+): string | undefined {
+  const [fee, cap] = [gas * capOf(fees), feeCapOf(sent)];
+  // A cancellation takes no highest fee, so it may outbid what was offered above the nodes' cap on purpose.
+  const isLifted =
+    isSameContent(content!, cancellationOf(sent.order.from)) &&
+    sent.proven.gas * capOf(sent.proven.fees) > nodeCapOf(sent.order.chain);
+  if (fee <= cap || isLifted) return undefined;
+  const [needed, most] = [roundedUp(fee), cap].map((wei) => feeText(parts, sent.order.chain, wei));
+  return `a replacement may pay ${needed}, above ${sent.progress.maxFee ? 'its highest fee' : "the nodes' default cap"} of ${most}`;
+}
 
 interface DraftOptions {
   /** The caller's highest fee. */
@@ -113,16 +131,17 @@ interface DraftOptions {
 /**
  * Drafts a replacement with the `wanted` fees, or with the lowest that a node takes if those are higher. It
  * stays below the payment's ceiling if it can be mined so, and below `maxFee` in any case. Its headroom
- * leaves room for a cancellation within `ruleFee`.
+ * leaves room for a cancellation within `ruleFee`. Without `maxFee`, check it with {@link whyAboveCap}.
  */
 export async function draftOf(
-  { order, binding, proven, progress }: Sent,
+  sent: Sent,
   kind: ReplacementKind,
   node: ChainNode,
   wanted: Fees,
   usual: Fees,
   { maxFee, ruleFee, by }: DraftOptions,
 ): Promise<Draft> {
+  const { order, binding, proven, progress } = sent;
   const content = kind === 'cancel' ? cancellationOf(order.from) : contentOf(order);
   // The estimate fails if the node counts the original as made, and the account cannot pay twice.
   const estimate = await estimateGas(node, order.from, content).catch(ifFailing(() => proven.gas));
@@ -132,6 +151,10 @@ export async function draftOf(
   const fees = feesLike(wanted, larger(least, capOf(wanted) - tipOf(wanted) + tip), tip);
   const ceiling = gas * least <= BigInt(progress.ceiling ?? 0) ? progress.ceiling : undefined;
   const room = ruleFee === undefined ? undefined : gas * larger(least, cancellableCap(ruleFee, gas));
+  // A cancellation below the present price is still of use, because it takes the payment out of the pool.
+  const needed = kind === 'cancel' ? raised(capOf(proven.fees)) : least;
+  const cap = feeCapOf(sent);
+  const most = maxFee ?? gas * larger(needed, kind === 'cancel' ? cap / gas : cancellableCap(cap, gas));
   const tag = {
     request: originOf(binding),
     replaces: fromHex(binding.transaction.slice(2))!,
@@ -142,7 +165,7 @@ export async function draftOf(
     content,
     nonce: binding.nonce,
     gas,
-    fees: [ceiling, room, maxFee].reduce((lowered, most) => within(lowered, gas, most), fees),
+    fees: [ceiling, room, most].reduce((lowered, limit) => within(lowered, gas, limit), fees),
     tag,
   };
 }

@@ -23,6 +23,7 @@ import {
   type Sent,
   sentFrom,
   sentOf,
+  whyAboveCap,
 } from './replacement-drafts.js';
 import { clientOf, type Draft } from './requests.js';
 
@@ -123,8 +124,15 @@ async function chooseFees(parts: PaymentParts, sent: Sent, usual: Terms): Promis
   // The rules may allow no higher fee than the stopped transaction has. If the node lacks that one, nothing
   // needs to be outbid, and its nonce would otherwise hold up the account for ever.
   const isFirstCancellation = usual.kind === 'cancel' && !proven.isCancellation;
-  if (best.judged.denial && isFirstCancellation && (await isDropped(parts, sent)))
+  const aboveCap = (): string | undefined =>
+    usual.maxFee ? undefined : whyAboveCap(parts, sent, best.draft);
+  if ((best.judged.denial || aboveCap()) && isFirstCancellation && (await isDropped(parts, sent)))
     await takeIfAllowed(usual, { ...draft, fees: proven.fees });
+  const reason = aboveCap();
+  if (reason !== undefined)
+    throw new MpcError('USAGE', reason, {
+      hint: 'wait for lower fees or, if your nodes take more, give --max-fee or `maxFee`',
+    });
   return best;
 }
 
@@ -185,6 +193,7 @@ async function batchesAt(
     const isFree = needsNobody || (each !== sent && (await judge(parts, [plain], terms)).needsNobody);
     // The caller has named a tip for one payment, so others pay it only if people see that.
     const draft = isFree || own === terms.tip ? plain : await draftFor(parts, each, { ...terms, percent });
+    if (!terms.maxFee && whyAboveCap(parts, each, draft)) continue;
     if (pool.replace(draft)) break;
     (isFree ? free : forPeople).push({ ...each, draft });
   }

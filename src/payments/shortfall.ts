@@ -74,7 +74,7 @@ export function coverageOf(
   const { rows } = file;
   const needs = needsOf(parts, file, funds, reserved.needs);
   const own = rows.map((row) => costOf(row, funds));
-  const others = [...unmined.map((order) => ({ order, maxFee: own[0]!.maxFee })), ...reserved.costs];
+  const others = [...unmined.map((order) => ({ ...own[0]!, order })), ...reserved.costs];
   // A limit counts what a transaction offers, so its last quarter stays free for later transactions.
   const spare = needs
     .filter(({ sum }) => sum === 'fee')
@@ -121,6 +121,7 @@ function shortfallIn(needs: readonly Need[], count: number): Explanation | undef
 
 const costOf = ({ order, gas, tip, ceiling }: OpenRow, { fees }: Funds): CostedOrder => ({
   order,
+  gas,
   maxFee: gas * capOf(within(feesAt(fees, LOW_CAP, tip), gas, ceiling)),
 });
 

@@ -1,4 +1,5 @@
 import { roundedUp } from '../content/amount.js';
+import { cancellableCap } from '../content/ethereum/fee-cap.js';
 import { capOf, tipOf } from '../content/ethereum/transfer.js';
 import { groupsOf } from '../core/collections.js';
 import type { Condition } from '../core/condition.js';
@@ -17,7 +18,6 @@ import { feeText, fundsFor } from './funds.js';
 import { lagOf } from './lag.js';
 import { isFault, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import {
-  cancellableCap,
   type Drafted,
   draftOf,
   howToRaise,
@@ -26,6 +26,7 @@ import {
   poolOf,
   type Sent,
   sentOf,
+  whyAboveCap,
 } from './replacement-drafts.js';
 import { nameOfHead } from './tracker.js';
 
@@ -163,6 +164,7 @@ export class StuckPayments {
       const isLastRaise = ruleFee !== undefined && capOf(draft.fees) > cancellableCap(ruleFee, draft.gas);
       if (!lacksFees && !isOutbid && draft.gas <= proven.gas) continue;
       const fee = draft.gas * capOf(draft.fees);
+      const aboveCap = whyAboveCap(parts, each, draft);
       const remark = (text: string): void => void parts.remarks.set(nameOf(order), text);
       // More gas needs a higher tip, too. Tips are really paid, so the price must stay near the estimate.
       if (!lacksFees && priceOf(usual, String(tipOf(draft.fees))) > 2n * priceOf(usual, undefined))
@@ -171,6 +173,8 @@ export class StuckPayments {
             ? 'the node keeps a transaction with higher fees: cancel it again'
             : `it needs more gas, and would then pay more than twice the present price: ${howToRaise(proven)}`,
         );
+      else if (aboveCap)
+        remark(`${aboveCap}: wait${proven.isCancellation ? '' : ', or speed it up with --max-fee'}`);
       else if (fee > BigInt(progress.ceiling!))
         remark(
           `the fees have risen above its ceiling of ${feeText(parts, order.chain, roundedUp(BigInt(progress.ceiling!)))}: wait, or ${howToRaise(proven)}`,

@@ -372,7 +372,7 @@ export class Submission {
     const lack = lackOf(
       this.#parts,
       funds,
-      orders.map((order) => ({ order, maxFee: 0n })),
+      orders.map((order) => ({ order, gas: 0n, maxFee: 0n })),
       [],
     );
     if (lack !== undefined) throw lack;
@@ -398,7 +398,7 @@ export class Submission {
 
   #checkFunds(onChain: OnChain): void {
     const { orders, fees } = onChain;
-    const costed = orders.map(({ order, gas }) => ({ order, maxFee: gas * capOf(fees) }));
+    const costed = orders.map(({ order, gas }) => ({ order, gas, maxFee: gas * capOf(fees) }));
     const lack = lackOf(this.#parts, onChain, costed, this.#openOrders(onChain));
     if (lack !== undefined) throw lack;
   }
@@ -417,7 +417,7 @@ export class Submission {
     for (const { order, state } of this.#jobs.all)
       if (order.from === account.from && order.chain === account.chain)
         if (state.is === 'new' || (state.is === 'unsigned' && !state.grant.asked)) open.set(order.id, order);
-    return Array.from(open.values(), (order) => ({ order, maxFee: gas * capOf(fees) }));
+    return Array.from(open.values(), (order) => ({ order, gas, maxFee: gas * capOf(fees) }));
   }
 
   /** Runs `act`. If the call has several payments, its error names the payment. */

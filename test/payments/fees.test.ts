@@ -5,13 +5,13 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
-import { currentFees, estimateGas } from '#src/payments/fees.js';
+import { currentFees } from '#src/payments/fees.js';
 import { dataFeeOf } from '#src/payments/funds.js';
 import { hexOf, NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { always, assertAgreement, DaemonsWithKey, recordsOf } from '../support/daemons/daemons.js';
-import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
+import { PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
 import { replaceMachine } from '../support/daemons/recovering.js';
-import { ETHER, GWEI, Ledger, type Sent, TOKEN } from '../support/network/ledger.js';
+import { ETHER, GWEI, Ledger, type Sent } from '../support/network/ledger.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
 after(() => shared[Symbol.dispose]());
@@ -567,19 +567,13 @@ test('a burst reads the history once, and the floor follows the chain', async ()
   assert.equal(await tipAt(ledger), 7);
 });
 
-test('the estimate of a token payment takes one call', async () => {
-  const ledger = new Ledger();
-  await estimateGas(ledger, ACME, { to: TOKEN, value: 0n, data: '0xa9059cbb' });
-  assert.deepEqual(ledger.calls, ['eth_estimateGas']);
-});
-
 test('the data fee covers an incompressible transaction and its gas', async () => {
   for (const [rollup, least] of [
     [{ perByte: 1n }, 2 * (50 + 68 + 68)],
-    [{ perByte: 0n, perGas: 1n }, 65_999],
+    [{ perByte: 0n, perGas: 1n }, 200_000],
     [undefined, 0],
   ] as const) {
-    const fee = await dataFeeOf(Object.assign(new Ledger(), { rollup }), true);
+    const fee = await dataFeeOf(Object.assign(new Ledger(), { rollup }), true, 200_000n);
     assert.ok(fee >= least && fee <= 2 * least, `${fee}`);
   }
 });

@@ -399,15 +399,6 @@ test('the payments of a shared request that the rules deny are each asked for ag
   assert.deepEqual(cluster.ends.toSorted(), ['alice a paid', 'alice b failed', 'bob other paid']);
 });
 
-test('a token payment has enough gas for a recipient who empties the address while approvers decide', async () => {
-  const cluster = await start();
-  const [request] = (await cluster.run('alice', 'pay-dry-run', { payments: rows('1') })).requests;
-  const estimate = Number(cluster.ledger.answer('eth_estimateGas', [{ to: TOKEN, data: '0xa9059cbb' }]));
-  const margin = request!.payments[0]!.gas - estimate;
-  assert.ok(margin >= 17_100);
-  assert.ok(margin <= 20_000, 'more would use up the limits on fees');
-});
-
 test('every party says what a payment waits for', async () => {
   const cluster = await start();
   const reasonsOf = async (id: string): Promise<unknown[]> => [

@@ -58,6 +58,8 @@ export const progressSchema = z.strictObject({
   owner: text,
   /** Set if this party has had the payment signed: its fee ceiling, in wei. */
   ceiling: text,
+  /** The caller's own highest fee, in wei, if it exceeds the default cap of the chain's nodes. */
+  maxFee: text,
   /** Unused, but stored claims may have it. */
   tip: text,
   /** The latest state that this party has reported. */

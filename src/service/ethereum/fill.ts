@@ -1,10 +1,13 @@
 /**
- * Fills in the gas and the fees that a client has left out of an Ethereum transaction. The values come from
- * the chain's JSON-RPC node.
+ * Fills in the fees that a client has left out of an Ethereum transaction. The values come from the chain's
+ * JSON-RPC node.
  */
 import { z } from 'zod';
-import { larger } from '../../content/amount.js';
+import { larger, roundedUp } from '../../content/amount.js';
+import { coins } from '../../content/ethereum/assets.js';
+import { cancellableCap, nodeCapOf } from '../../content/ethereum/fee-cap.js';
 import type { Fees, TransactionFields } from '../../content/ethereum/unsigned.js';
+import { unmarked } from '../../content/marks.js';
 import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { askNumber, type ChainNode, hexOf, NodeRefusal, numberFrom } from './chain-node.js';
@@ -23,48 +26,12 @@ export interface TransactionParams extends Omit<TransactionFields, 'nonce' | 'ga
   readonly maxPriorityFeePerGas: bigint | undefined;
 }
 
-/**
- * The gas of a plain transfer. That amount never changes, so `gasOf` adds no safety margin to an estimate of
- * exactly this value.
- */
-const PAYMENT_GAS = 21_000n;
-/** The maximum gas of a transaction on a chain with EIP-7825. */
-const TRANSACTION_GAS_CAP = 2n ** 24n;
-/** The blocks of every chain have room for this much gas. */
-const SMALL_GAS = 1_000_000n;
-
 /** Returns the node that is needed to fill in `field`. Throws `USAGE` if the chain has no node. */
 export function nodeFor(field: string, node: ChainNode | undefined): ChainNode {
   if (node !== undefined) return node;
   throw new MpcError('USAGE', `the transaction has no ${field}, and the daemon has no node for this chain`, {
     hint: 'give nonce, gas and fees, or add a node: ecdsa-mpc nodes add URL',
   });
-}
-
-export async function gasOf(
-  params: TransactionParams,
-  from: string,
-  node: ChainNode | undefined,
-  leastMargin = 0n,
-): Promise<bigint> {
-  if (params.gas !== undefined) return params.gas;
-  const { to, value, data, accessList } = params;
-  const authorizationList = params.authorizationList?.map(({ address, ...numbers }) => ({
-    address,
-    ...Object.fromEntries(Object.entries(numbers).map(([name, number]) => [name, hexOf(number)])),
-  }));
-  const call = { from, to, value: hexOf(value), data, accessList, authorizationList };
-  const asked = nodeFor('gas', node);
-  const estimate = await askNumber(asked, 'eth_estimateGas', call);
-  if (estimate === PAYMENT_GAS) return estimate;
-  // Add a margin of 20 %, because contract state can change while the request waits for approval.
-  const roomy = estimate + larger(estimate / 5n, leastMargin);
-  if (roomy <= SMALL_GAS) return roomy;
-  // Ignore a cap that is below the node's estimate: such a cap evidently does not apply to this chain.
-  return [TRANSACTION_GAS_CAP, (await latestBlock(asked))('gasLimit')].reduce<bigint>(
-    (gas, cap) => (cap !== undefined && cap >= estimate && cap < gas ? cap : gas),
-    roomy,
-  );
 }
 
 export async function feesOf(params: TransactionParams, given: ChainNode | undefined): Promise<Fees> {
@@ -95,8 +62,26 @@ export async function feesOf(params: TransactionParams, given: ChainNode | undef
   return { maxFeePerGas, maxPriorityFeePerGas: priorityFee < maxFeePerGas ? priorityFee : maxFeePerGas };
 }
 
+/**
+ * Lowers the `fees` that {@link feesOf} has chosen to what the chain's nodes take, with room for a
+ * replacement. Throws `UNREACHABLE` if the present price is too high for that. A client's own price stands.
+ */
+export function belowNodeCap(params: TransactionParams, gas: bigint, fees: Fees): Fees {
+  if ((params.gasPrice ?? params.maxFeePerGas) !== undefined || gas === 0n) return fees;
+  const cap = nodeCapOf(params.chain);
+  const price = 'gasPrice' in fees ? fees.gasPrice : (fees.maxFeePerGas + fees.maxPriorityFeePerGas) / 2n;
+  if (gas * price > cap) {
+    const [fee, most] = [roundedUp(gas * price), cap].map((wei) => unmarked(coins(params.chain, wei)));
+    throw new MpcError('UNREACHABLE', `the fee would be ${fee}, and nodes take at most ${most} by default`, {
+      hint: 'wait for lower fees or, if your nodes take more, give maxFeePerGas or gasPrice',
+    });
+  }
+  const most = larger(price, cancellableCap(cap, gas));
+  return 'gasPrice' in fees || fees.maxFeePerGas <= most ? fees : { ...fees, maxFeePerGas: most };
+}
+
 /** Returns a reader of the latest block's fields. One may be missing, such as a base fee without EIP-1559. */
-async function latestBlock(node: ChainNode): Promise<(field: string) => bigint | undefined> {
+export async function latestBlock(node: ChainNode): Promise<(field: string) => bigint | undefined> {
   const block = (await node.call('eth_getBlockByNumber', 'latest', false)) as Record<string, unknown> | null;
   return (field) => {
     const value = block?.[field] ?? undefined;

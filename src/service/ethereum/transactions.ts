@@ -23,7 +23,8 @@ import { lockForEnding, successorIdempotencyKey } from '../successors.js';
 import type { EthereumAccount } from './accounts.js';
 import type { ChainNode, SharedNode } from './chain-node.js';
 import { transactionCountOf } from './chain-queries.js';
-import { feesOf, gasOf, nodeFor, type TransactionParams } from './fill.js';
+import { belowNodeCap, feesOf, nodeFor, type TransactionParams } from './fill.js';
+import { gasOf } from './gas.js';
 import { NonceTable } from './nonce-table.js';
 import { awaitEarlier, checkReplacement } from './nonces.js';
 import { type NonceUse, TICK_MILLIS, TransactionOutbox } from './outbox.js';
@@ -307,11 +308,12 @@ export class Transactions {
       checkReplacement(asked, fixed, rivals, this.nonces.paymentWith(asked, fixed) !== undefined);
     }
     if (fixed === undefined) await awaitEarlier(all, clock, signal);
-    const [nonce, gas, fees] = await Promise.all([
+    const [nonce, gas, usual] = await Promise.all([
       fixed ?? this.#freeNonce(nodeFor('nonce', node), asked),
       gasOf(params, from, node),
       feesOf(params, node),
     ]);
+    const fees = belowNodeCap(params, gas, usual);
     const message = await unsignedTransaction({ ...params, nonce, gas, fees });
     const refused = sends ? await this.#retryDetector.refusedAlike(asked, nonce, message) : undefined;
     if (

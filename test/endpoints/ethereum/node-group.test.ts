@@ -209,6 +209,26 @@ test("an error of the call itself is passed on, and a client's rate-limited call
   await assert.rejects(nodesOf(down, first).of(1)!.call('eth_call'), { number: -32603 });
 });
 
+test("a run that ends without the EVM's verdict goes to the next node, and so does any timeout", async () => {
+  const reads = [
+    ['eth_estimateGas', -32000, 'header not found'],
+    ['eth_estimateGas', -32002, 'request timed out'],
+    ['eth_call', -32000, 'execution aborted (timeout = 5s)'],
+    ['eth_call', -32001, 'something new'],
+    ['eth_getLogs', -32002, 'request timed out'],
+  ] as const;
+  for (const [read, code, message] of reads) {
+    first.instead = (method, response) => method === read && void refusal(code, message)(response);
+    await nodesOf(first, second).of(1)!.call(read, {});
+  }
+  set(first, refusal(-32000, 'execution reverted: timeout'));
+  await assert.rejects(nodesOf(first, second).of(1)!.call('eth_call', {}), NodeRefusal);
+  assert.deepEqual(
+    callsOf(second),
+    reads.map(([method]) => method),
+  );
+});
+
 const usedUp = refusal(-32000, 'Monthly capacity limit exceeded');
 
 test("a provider's error for the daemon's own read is a failure of the node, whatever its code", async () => {

@@ -154,7 +154,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a payment offers more than a cancellation can outbid',
     file: 'payments/ready',
-    edits: [['ruleFee === undefined ? undefined', 'true ? undefined']],
+    edits: [['cancellable(ruleFee),', '']],
     test,
     named: 'room for its cancellation',
   },

@@ -7,6 +7,7 @@ import { getBytes, Interface } from 'ethers';
 import { Transaction } from 'micro-eth-signer';
 import { MpcError } from '#src/core/errors.js';
 import { hexOf, NodeRefusal, type SharedNode } from '#src/service/ethereum/chain-node.js';
+import { UNUSED_PREFIX } from '#src/service/ethereum/gas.js';
 
 export const TOKEN = `0x${'70'.repeat(20)}`;
 export const [ETHER, GWEI] = [10n ** 18n, 10n ** 9n];
@@ -64,6 +65,8 @@ export class Ledger implements SharedNode {
   rollup: { readonly perByte: bigint; readonly perGas?: bigint } | undefined;
   /** What each account had at the start. */
   funds = { coin: 100n * ETHER, token: 1_000_000_000n };
+  /** The gas of a token transfer to an address without a balance. With its margin, that is 70,000. */
+  unusedGas = 66_667;
   isAutomatic = true;
   /** Whether the transaction count for `pending` includes the unmined transactions. */
   showsPool = true;
@@ -180,7 +183,8 @@ export class Ledger implements SharedNode {
         }
         return first.to === TOKEN ? wordOf(this.#balance(`0x${first.data.slice(-40)}`, true)) : '0x';
       case 'eth_estimateGas':
-        return hexOf(first.to === TOKEN ? 50_000 : 21_000);
+        if (first.to !== TOKEN) return hexOf(21_000);
+        return hexOf(first.data.includes(UNUSED_PREFIX.slice(2)) ? this.unusedGas : 50_000);
       case 'eth_maxPriorityFeePerGas':
         return hexOf(GWEI);
       case 'eth_feeHistory':

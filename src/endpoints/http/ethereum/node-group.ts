@@ -11,6 +11,7 @@ import { MpcError } from '../../../core/errors.js';
 import { valueIn } from '../../../core/json-parts.js';
 import { NodeBusy, NodeRefusal, type SharedNode } from '../../../service/ethereum/chain-node.js';
 import { isDefinite } from '../../../service/ethereum/chain-queries.js';
+import { isVerdict } from '../../../service/ethereum/evm-errors.js';
 import {
   type Attempt,
   CHECK_NODES,
@@ -19,6 +20,7 @@ import {
   mayBeNodesFault,
   type NodeContext,
   NodeFailure,
+  RUNS_CONTRACT,
   SEND,
 } from './node.js';
 import { Lanes } from './rate-limit.js';
@@ -94,7 +96,7 @@ export class NodeGroup implements SharedNode {
       return valueIn(await this.callRaw(method, JSON.stringify(params)));
     } catch (error) {
       if (method !== SEND || !this.#members.some(({ node }) => node.limit.isPaused)) throw error;
-      if (!isPassedOver(error, false)) throw error;
+      if (!isPassedOver(error)) throw error;
       throw new NodeBusy('UNREACHABLE', `the node of chain ${this.chain} ${whatOf(error)}`, {
         hint: CHECK_NODES,
       });
@@ -145,8 +147,8 @@ export class NodeGroup implements SharedNode {
     const onSend = (): void => {
       sends += 1;
     };
-    const isLookup = client === undefined && LOOKUPS.includes(method);
-    const answer = await this.#firstAnswer(members, failures, isLookup, (node, attempt) =>
+    const ownMethod = client === undefined ? method : undefined;
+    const answer = await this.#firstAnswer(members, failures, ownMethod, (node, attempt) =>
       node.callRaw(method, params, client, { ...attempt, onSend }),
     );
     if (answer === undefined) throw this.#errorOf(failures);
@@ -169,7 +171,7 @@ export class NodeGroup implements SharedNode {
   async #firstAnswer(
     members: readonly Member[],
     failures: Failures,
-    isLookup: boolean,
+    ownMethod: string | undefined,
     ask: (node: HttpNode, attempt: Attempt) => Promise<string>,
   ): Promise<Answer | undefined> {
     const over = new AbortController();
@@ -190,7 +192,7 @@ export class NodeGroup implements SharedNode {
           ask(from.node, { signal: over.signal, onPause }).then(
             (result) => resolve({ from, result }),
             (error: unknown) => {
-              if (isPassedOver(error, isLookup)) {
+              if (isPassedOver(error, ownMethod)) {
                 failures.set(from, error);
                 askNext();
               } else if (error instanceof NodeRefusal) resolve({ from, result: error });
@@ -238,9 +240,13 @@ const ANSWERED = new MpcError('INTERRUPTED', 'another node has answered');
  */
 const LOOKUPS = ['eth_getTransactionReceipt', 'eth_getTransactionByHash', 'eth_getBalance'];
 
-const isPassedOver = (error: unknown, isLookup: boolean): error is NodeFailure | NodeRefusal =>
+/** `ownMethod` is given for the daemon's own calls. */
+const isPassedOver = (error: unknown, ownMethod = ''): error is NodeFailure | NodeRefusal =>
   error instanceof NodeFailure ||
-  (error instanceof NodeRefusal && (isLookup || (mayBeNodesFault(error) && !isDefinite(error))));
+  (error instanceof NodeRefusal &&
+    (LOOKUPS.includes(ownMethod) ||
+      (RUNS_CONTRACT.includes(ownMethod) && !isVerdict(error)) ||
+      (mayBeNodesFault(error) && !isDefinite(error))));
 
 const whatOf = (error: NodeFailure | NodeRefusal): string =>
   error instanceof NodeFailure ? error.what : `answers with the error ${error.number}`;

@@ -19,6 +19,7 @@ import type { PublicContext } from '../../../daemon/context.js';
 import { agentFor, type CurrentProxy, type HttpProxy } from '../../../network/http-proxy.js';
 import type { QuotaSlot } from '../../../service/clients/quota.js';
 import { type ChainNode, NodeRefusal } from '../../../service/ethereum/chain-node.js';
+import { isVerdict } from '../../../service/ethereum/evm-errors.js';
 import { NodeRateLimit } from './rate-limit.js';
 
 export const NODE_TIMEOUT_MILLIS = 30_000;
@@ -102,7 +103,9 @@ class HttpRefusal extends NodeRefusal {}
 
 /** Whether the error may come from the node's load or state, so that another node could serve the call. */
 export const mayBeNodesFault = (error: NodeRefusal): boolean =>
-  error instanceof HttpRefusal || [...TOO_MANY_CALLS, LIMIT_EXCEEDED, INTERNAL_ERROR].includes(error.number);
+  error instanceof HttpRefusal ||
+  [...TOO_MANY_CALLS, LIMIT_EXCEEDED, INTERNAL_ERROR].includes(error.number) ||
+  (/time(d ?| )?out|deadline exceeded/i.test(error.message) && !isVerdict(error));
 
 /**
  * Whether every working node serves this read, so that any error is the node's own, such as a used-up quota.
@@ -113,7 +116,7 @@ const isAlwaysServed = (method: string, params: string): boolean =>
   (/^eth_get(Balance|TransactionCount|BlockByNumber)$/.test(method) && /"(latest|pending)"/.test(params));
 
 /** The reads that run a contract. Nodes have many different errors for a run that fails. */
-const RUNS_CONTRACT = ['eth_call', 'eth_estimateGas'];
+export const RUNS_CONTRACT = ['eth_call', 'eth_estimateGas'];
 
 export class HttpNode implements ChainNode {
   readonly chain: number;
