@@ -92,8 +92,12 @@ export class KeptRequests implements Disposable {
    * damaged.
    */
   get(id: string): KeptRequest | undefined {
+    return this.has(id) ? this.#table.get(tableKey(id, this.#storedAt.get(id)!)) : undefined;
+  }
+
+  has(id: string): boolean {
     const since = this.#storedAt.get(id);
-    return since === undefined || this.#hasExpired(since) ? undefined : this.#table.get(tableKey(id, since));
+    return since !== undefined && !this.#hasExpired(since);
   }
 
   /** Deletes the requests that have expired under the current settings. */

@@ -106,6 +106,7 @@ const ALLOWED = {
       'GET /keys',
       'GET /keys/:key',
       'GET /people',
+      'GET /policy-file',
       'GET /payees',
       'GET /signatures',
       'GET /payments/receipt',

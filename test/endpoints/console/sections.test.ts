@@ -10,6 +10,7 @@ import { chartOf } from '#src/endpoints/console/sections/cluster.js';
 import type { HistorySearchResult } from '#src/endpoints/console/sections/history.js';
 import { rowOf } from '#src/endpoints/console/sections/history-story.js';
 import type { KeysView } from '#src/endpoints/console/sections/keys.js';
+import type { PolicyFileView } from '#src/endpoints/console/sections/policy-view.js';
 import { ConsoleSnapshot, type ConsoleState } from '#src/endpoints/console/state.js';
 import { printId } from '#src/protocol/key-share.js';
 import { AwaitedApprovers } from '#src/service/approvers/awaited.js';
@@ -26,6 +27,7 @@ import {
   policyFile,
 } from '../../support/approvals/approvals.js';
 import { freezeAt, isFrozen } from '../../support/approvals/freezes.js';
+import { manyPayees } from '../../support/approvals/many-payees.js';
 import { approveAt, decisionAt, firstUseAt } from '../../support/approvals/people.js';
 import { giveFreeze } from '../../support/approvals/statements.js';
 import { type DaemonSettings, DaemonsWithKey, nobody, recordsOf } from '../../support/daemons/daemons.js';
@@ -97,6 +99,27 @@ test('a proposal changes nothing until it is approved, and the audit logs name i
   await approveAt(alice, bob);
   await until(() => daemons.homes.parties.every(hasPayee), 'the payee at all parties');
   assert.match(recordsOf(daemons, 'bob').join(), /Proposed by cleo at the console of alice/);
+});
+
+test('what the pages load with each state has neither the policy file nor its payees', async (t) => {
+  const payees = manyPayees(1_000);
+  const { alice, bob, service, call, propose } = await start((file) => Object.assign(file.lists, { payees }));
+  const { id } = await propose('cleo', payee(1));
+  await until(() => bob.context.policyApprovals.isWaiting(id), 'the proposal waits at bob');
+  const snapshot = await ConsoleSnapshot.of(service, new AwaitedApprovers(alice.context));
+  const { json } = await snapshot.stateFor({ person: 'ann', page: 1, find: '' });
+  for (const text of [json(), JSON.stringify(await call('GET /people'))]) assert.ok(text.length < 30_000);
+  const { text, lists } = await call<PolicyFileView>('GET /policy-file');
+  assert.ok(text === alice.context.policyApprovals.file.policy!.text);
+  assert.deepEqual(lists, [{ name: 'payees', items: [], isForPayees: true, payees: 1_000 }]);
+
+  await approveAt(alice, bob);
+  const row = async () =>
+    (await call<HistorySearchResult>('GET /history-page')).rows.find((row) => row.id === id);
+  const first = await until(row, 'the row');
+  const reads = t.mock.method(alice.context.kept, 'get');
+  assert.deepEqual([await row(), reads.mock.callCount()], [first, 0]);
+  assert.match(first.title, /adds 0x0+1 to the list payees/);
 });
 
 test('the console names the author of a proposal, what it would void, and a refusal or an outdated end', async () => {

@@ -6,7 +6,7 @@
 import type { Role } from '../../../approvals/people/users.js';
 import type { NonceChallenge } from '../../../service/approvers/nonces.js';
 import type { ApproversView } from '../sections/approvers.js';
-import type { PolicyView } from '../sections/policy-view.js';
+import type { PolicyFileView, PolicyView } from '../sections/policy-view.js';
 import type { ConsoleState } from '../state.js';
 import { addBudget, changeBudget } from './budget-forms.js';
 import { Challenges } from './challenges.js';
@@ -40,16 +40,24 @@ const TITLE = 'Approvers and rules';
 /** The name of the allowlist that the user has expanded to show all items. */
 let opened: string | null = null;
 
+/** The file can have megabytes, so it is loaded only when the policy changes. */
+let file: PolicyFileView | undefined;
+
 export const PEOPLE: ConsolePage<ApproversView> = {
   name: 'people',
   title: TITLE,
   icon: 'M9 11a4 4 0 1 0 0-8 4 4 0 0 0 0 8m-7 10v-1a6 6 0 0 1 6-6h2a6 6 0 0 1 6 6v1m0-17.5a4 4 0 0 1 0 7M19 14.5a6 6 0 0 1 3 5.5v1',
-  load: (_, signal) => ask('/people', undefined, signal),
+  async load(_, signal) {
+    const view = await ask<ApproversView>('/people', undefined, signal);
+    if (view.policy !== undefined && view.policy.hash !== file?.hash)
+      file = await ask<PolicyFileView>('/policy-file', undefined, signal);
+    return view;
+  },
   draw(pageContext, data) {
     const { state } = pageContext;
     if (data === undefined) return head(TITLE);
     const { policy, isInForce, noProposals } = data;
-    if (policy === undefined) return [head(TITLE), noPolicy()];
+    if (policy === undefined || file === undefined) return [head(TITLE), noPolicy()];
     const buttons = proposalButtons(noProposals === undefined);
     // With many approvers, show the rules first, because the long list would push them far down the page.
     const isLarge = policy.people.length > 8;
@@ -65,11 +73,11 @@ export const PEOPLE: ConsolePage<ApproversView> = {
       viewers(policy, pageContext, buttons),
       mayDecide(state) ? enrolments(state, data) : undefined,
       isLarge ? undefined : [budgets(policy, buttons), rules(policy)],
-      lists(policy, buttons, opened),
+      lists(file, buttons, opened),
       tokens(policy, buttons),
       contracts(policy, buttons),
       others(policy),
-      section('Policy file', card(wholeFile('approvals.json', policy.text))),
+      section('Policy file', card(wholeFile('approvals.json', file.text))),
     ];
   },
   actions: {

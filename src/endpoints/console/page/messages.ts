@@ -49,7 +49,7 @@ function message(
   isSpelt: boolean,
 ): DomContent {
   if (kind === 'approvals' && file !== undefined)
-    return [changeList(fields, marks), wholeFile('New policy file', atob(file))];
+    return [changeList(fields, marks), wholeFile('New policy file', policyText(file))];
   const byField = fields.map((): Mark[] => []);
   for (const mark of marks) byField[mark.field ?? -1]?.push(mark);
   // Only these operations show signing policies. The fields of a message to sign must stay as they are.
@@ -110,4 +110,15 @@ export function inWords(
 ): string {
   const named = key === undefined || keyName === undefined ? summary : summary.replace(key, keyName);
   return summaryWords(named);
+}
+
+/** The latest file is kept, because a page is drawn again with each state, and a file can have megabytes. */
+let decoded = { base64: '', text: '' };
+
+function policyText(base64: string): string {
+  if (base64 !== decoded.base64) {
+    const bytes = Uint8Array.from(atob(base64), (each) => each.charCodeAt(0));
+    decoded = { base64, text: new TextDecoder().decode(bytes) };
+  }
+  return decoded.text;
 }

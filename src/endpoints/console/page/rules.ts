@@ -2,7 +2,7 @@
  * Renders the rules, budgets, allowlists, tokens and contracts of the approval policy. The approvers are
  * rendered in `approvers.ts`.
  */
-import type { PolicyView, RuleView } from '../sections/policy-view.js';
+import type { PolicyFileView, PolicyView, RuleView } from '../sections/policy-view.js';
 import { bullets, grouped } from './changes.js';
 import { address, badge, button, buttons, card, empty, quiet, rows, section } from './components.js';
 import { type DomContent, element } from './elements.js';
@@ -134,7 +134,7 @@ const none = (text: string): DomContent => card(quiet(text));
 
 /** Payees can be thousands, so they are only counted here, with a link to their own page. */
 export const lists = (
-  { lists, payeeLists }: PolicyView,
+  { lists }: PolicyFileView,
   { remove }: ProposalButtons,
   opened: string | null,
 ): DomContent =>
@@ -143,10 +143,7 @@ export const lists = (
     lists.length === 0
       ? card(quiet('There are no allowlists. '), element('a', { href: addressOf('payees') }, 'Go to Payees'))
       : undefined,
-    lists.map(({ name: list, items: all }) => {
-      const isForPayees = payeeLists.includes(list);
-      const items = isForPayees ? all.filter(({ isAddress }) => !isAddress) : all;
-      const payees = all.length - items.length;
+    lists.map(({ name: list, items, isForPayees, payees }) => {
       const shown = list === opened ? items : items.slice(0, FIRST_ITEMS);
       const item = ({ text, name, notBefore, isAddress }: (typeof items)[number]): HTMLElement =>
         element(

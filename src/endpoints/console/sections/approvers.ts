@@ -1,11 +1,12 @@
 /** The routes and CSS of the "Approvers and rules" page. */
 import type { Enrolment } from '../../../approvals/people/enrolments.js';
 import { MpcError } from '../../../core/errors.js';
+import { NoPolicyError } from '../../../daemon/approvals/policy-file.js';
 import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { preview, proposeChange, proposeLifting, readPayees } from '../../../service/approvers/proposals.js';
 import { proposerOf } from '../../../service/approvers/proposer.js';
 import { suspend, suspensionChallenge } from '../../../service/approvers/suspending.js';
-import { type PolicyView, viewOf } from './policy-view.js';
+import { fileViewOf, type PolicyFileView, type PolicyView, viewOf } from './policy-view.js';
 import { type ConsoleSection, DECIDERS, EVERYBODY, PROPOSERS, SENDERS } from './section.js';
 
 export interface ApproversView {
@@ -41,9 +42,16 @@ function describe(asked: ConsoleCall): ApproversView {
   };
 }
 
+function describeFile({ service }: ConsoleCall): PolicyFileView {
+  const { self, policyApprovals } = service.context;
+  if (policyApprovals.file.policy === undefined) throw new NoPolicyError(self);
+  return fileViewOf(policyApprovals.file.policy);
+}
+
 export const PEOPLE: ConsoleSection = {
   routes: {
     'GET /people': [EVERYBODY, describe],
+    'GET /policy-file': [EVERYBODY, describeFile],
     'POST /people/:name/suspension-challenge': [DECIDERS, suspensionChallenge],
     'POST /people/:name/suspension': [DECIDERS, suspend],
     'POST /proposals/preview': [SENDERS, preview],

@@ -11,7 +11,7 @@ import { payeesOf } from '../../../storage/history/describe-message.js';
 import type { StoredHistoryEntry } from '../../../storage/history/entry.js';
 import { filterOf, filterSchema } from '../../../storage/history/filter.js';
 import { search } from '../../../storage/history/search.js';
-import { keyNameOf, nameOf, partsOf, storedCopyOf } from './history-story.js';
+import { keyNameOf, nameOf, partsOf, storedHeadingOf } from './history-story.js';
 
 /**
  * After this many milliseconds of searching, the loop yields to the event loop, so that the daemon can do
@@ -88,6 +88,6 @@ function textOf(context: PublicContext, entry: StoredHistoryEntry): string {
     people.map((each) => [each.person, each.reason]),
     messages.map(({ kind, facts, calls, payment }) => [kind, facts, calls, payment]),
     payeeNames(context, entry),
-    storedCopyOf(context, entry)?.messages.map(({ summary }) => summary),
+    storedHeadingOf(context, entry)?.messages.map(({ summary }) => summary),
   ]).join('\n');
 }

@@ -10,6 +10,7 @@ import { countOf, type DisplayField } from '../../../content/message-type.js';
 import { labelled, listingText, shownName } from '../../../content/names.js';
 import { riskFlagWords } from '../../../content/risk-flag-words.js';
 import { asMpcError } from '../../../core/errors.js';
+import { memoized } from '../../../core/memoized.js';
 import { transactionLines } from '../../../core/sent-transaction.js';
 import { legible, legibleLines, printable, quoted, visible } from '../../../core/untrusted.js';
 import type { PublicContext } from '../../../daemon/context.js';
@@ -116,16 +117,45 @@ export const partsOf = ({ messages = [] }: StoredHistoryEntry): Pick<RecordedMes
  * Returns the stored copy of a request as the approvers saw it. A damaged copy is treated as missing, so that
  * the rest of the history can still be shown.
  */
-export function storedCopyOf(
-  { kept }: PublicContext,
-  { id, people }: StoredHistoryEntry,
-): KeptRequest | undefined {
+function storedCopyOf({ kept }: PublicContext, { id, people }: StoredHistoryEntry): KeptRequest | undefined {
   try {
     return people && kept.get(id);
   } catch (error) {
     if (asMpcError(error).code !== 'FILE') throw error;
     return undefined;
   }
+}
+
+/** What lists and searches need of a stored copy. */
+interface StoredHeading extends Pick<KeptRequest, 'summary' | 'note'> {
+  readonly messages: readonly Pick<KeptRequest['messages'][number], 'kind' | 'summary' | 'title' | 'marks'>[];
+  readonly isSpelt: boolean;
+}
+
+/** The copy of a policy change can have megabytes, and the first page of the history is loaded often. */
+const headingsOfChanges = memoized((_: PublicContext['kept']) => new Map<string, StoredHeading>());
+
+export function storedHeadingOf(
+  context: PublicContext,
+  entry: StoredHistoryEntry,
+): StoredHeading | undefined {
+  const known = headingsOfChanges(context.kept);
+  if (entry.people && known.has(entry.id) && context.kept.has(entry.id)) return known.get(entry.id);
+  const copy = storedCopyOf(context, entry);
+  if (copy === undefined) return undefined;
+  const heading = {
+    summary: copy.summary,
+    note: copy.note,
+    messages: copy.messages.map(({ kind, summary, title, marks }) => ({
+      kind,
+      summary,
+      title,
+      marks: marks?.filter(({ field }) => field === undefined),
+    })),
+    isSpelt: copy.messages.some((each) => hasOwnEscapes(each)),
+  };
+  if (entry.operation === 'approvals') known.set(entry.id, heading);
+  return heading;
 }
 
 const withName = (context: PublicContext, address: string): string =>
@@ -156,12 +186,8 @@ function titleOf(context: PublicContext, entry: StoredHistoryEntry, payee: strin
   return parts.length === 1 ? action : `${action}, and ${parts.length - 1} more`;
 }
 
-export function rowOf(
-  context: PublicContext,
-  entry: StoredHistoryEntry,
-  payee?: string,
-  kept = storedCopyOf(context, entry),
-): HistoryRow {
+export function rowOf(context: PublicContext, entry: StoredHistoryEntry, payee?: string): HistoryRow {
+  const kept = storedHeadingOf(context, entry);
   const { id, time, from, client, operation, state, key, note = kept?.note, people = [] } = entry;
   const [first, ...others] = kept?.messages ?? [];
   const more = others.length === 0 ? '' : `, and ${countOf(others.length, `more ${nounOf(entry)}`)}`;
@@ -194,7 +220,7 @@ export function rowOf(
     title: escapeUntruncated(summary),
     marks: summaryMarks(summary, marks),
     kind: first?.kind ?? entry.messages?.[0]?.kind,
-    isSpelt: kept?.messages.some((each) => hasOwnEscapes(each)) ?? false,
+    isSpelt: kept?.isSpelt ?? false,
     people: people.map((each) => ({ ...each, reason: each.reason && escapeUntruncated(each.reason) })),
   };
 }
@@ -241,7 +267,7 @@ export function historyDetailsOf(context: PublicContext, entry: StoredHistoryEnt
     payments: (entry.messages ?? []).flatMap(({ payment }) =>
       payment ? { state: payment.state, lines: paymentLines({ payment }) } : [],
     ),
-    ...rowOf(context, entry, undefined, kept),
+    ...rowOf(context, entry),
     reason: entry.reason && escapeUntruncated(entry.reason),
     isKept: kept !== undefined,
     requesterConsole: context.policyApprovals.file.policy?.consoles.get(entry.from),

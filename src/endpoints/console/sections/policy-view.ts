@@ -87,9 +87,27 @@ export function assetChoicesOf(policy: ApprovalPolicy): AssetChoice[] {
   ];
 }
 
+/** Returns the parts of a policy that can be large. The addresses of payees are only counted. */
+export function fileViewOf(policy: ApprovalPolicy) {
+  const forPayees = new Set(payeeLists(policy));
+  const lists = Array.from(namedLists(policy), ([name, all]) => {
+    const items = all.flatMap((item) => {
+      const text = typeof item === 'string' ? item : item.address;
+      const isAddress = normalizedAddress(text) !== undefined;
+      const { name: called, notBefore } = typeof item === 'string' ? {} : item;
+      return isAddress && forPayees.has(name)
+        ? []
+        : { text: visible(text), name: called, notBefore, isAddress };
+    });
+    return { name, items, isForPayees: forPayees.has(name), payees: all.length - items.length };
+  });
+  return { hash: policy.hash, text: policy.text, lists };
+}
+export type PolicyFileView = ReturnType<typeof fileViewOf>;
+
 /** The parts of the view that depend only on the policy file, and can therefore be cached. */
 const partsOf = memoized((policy: ApprovalPolicy) => ({
-  text: policy.text,
+  hash: policy.hash,
   people: Array.from(policy.people, ([name, { passkeys, asks }]) => ({
     name,
     asks,
@@ -104,16 +122,6 @@ const partsOf = memoized((policy: ApprovalPolicy) => ({
     fingerprints: passkeys.map((passkey) => enrolmentId(name, passkey)),
   })),
   groups: [...policy.groups.keys()],
-  payeeLists: payeeLists(policy),
-  lists: Array.from(namedLists(policy), ([name, items]) => ({
-    name,
-    items: items.map((item) => {
-      const text = typeof item === 'string' ? item : item.address;
-      const address = normalizedAddress(text);
-      const { name: called, notBefore } = typeof item === 'string' ? {} : item;
-      return { text: visible(text), name: called, notBefore, isAddress: address !== undefined };
-    }),
-  })),
   tokens: policy.tokens.map((token) => ({ ...token, chainName: chainText(token.chain, policy) })),
   contracts: policy.contracts.map(({ functions, ...contract }) => ({
     ...contract,
