@@ -6,6 +6,7 @@ import { nearestNames } from '#src/core/similar.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { type AccountCommands, checkFile } from '#src/service/payment-file/checks.js';
 import { readPaymentFile } from '#src/service/payment-file/reader.js';
+import { manyPayees } from '../support/approvals/many-payees.js';
 import { DaemonsWithKey, nobody } from '../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
 import { TOKEN } from '../support/network/ledger.js';
@@ -78,4 +79,31 @@ test('the nearest name is found despite accents, legal forms and the order of wo
     ['Ltd'],
   ])
     assert.deepEqual(nearestNames(typed!, names), nearest, typed);
+});
+
+test('only the first payment under a policy looks at all payees', async () => {
+  const payees = manyPayees(20);
+  const budgets = [{ name: 'all', assets: [{ chain: 1, asset: 'ETH' }], to: '@payees', perDay: '100' }];
+  const policy = JSON.stringify({ ...JSON.parse(paymentsPolicy(RULES, budgets)), lists: { payees } });
+  const cluster = await PayingDaemons.start(shared, { policy });
+  const pay = async (id: string, to: string): Promise<void> => {
+    await cluster.pay('alice', id, '0.1', { to });
+    await cluster.reaches('alice', id, 'paid');
+  };
+  await pay('first', payees[0]!.name);
+  const walks: unknown[] = [];
+  const note = <T>(result: T): T => {
+    walks.push(new Error('a walk').stack);
+    return result;
+  };
+  for (const self of ['alice', 'bob', 'charlie']) {
+    const { names, lists } = cluster.at(self).context.service.context.policyApprovals.file.policy!;
+    for (const map of [names, lists.holds!, lists.payees!] as Map<string, unknown>[])
+      for (const method of [Symbol.iterator, 'keys', 'values', 'entries'] as const)
+        Object.assign(map, { [method]: () => note(Map.prototype[method].call(map)) });
+    Object.defineProperty(lists.get('payees'), 10, { get: () => note(payees[10]!.address) });
+  }
+  await pay('by name', payees[1]!.name.toUpperCase());
+  await pay('by address', payees[2]!.address);
+  assert.deepEqual(walks, []);
 });

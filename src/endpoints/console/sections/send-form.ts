@@ -6,6 +6,7 @@ import { payeeLists } from '../../../approvals/authoring/lookups.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { decimal, MAX_DECIMALS, roundedUp, unitsOf } from '../../../content/amount.js';
 import { listingText } from '../../../content/names.js';
+import { groupBy } from '../../../core/collections.js';
 import { MpcError } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
 import type { Payment } from '../../../core/payment.js';
@@ -68,18 +69,23 @@ export function recipients({ service: { context } }: ConsoleCall): { readonly re
   };
 }
 
+const payeesByName = memoized(({ names }: ApprovalPolicy) =>
+  groupBy(
+    [...names].flatMap(([address, { name }]) => (name === undefined ? [] : { address, name })),
+    ({ name }) => name.normalize().toLowerCase(),
+  ),
+);
+
 /** Returns the address of `to`, and what stands for it in the id of an invoice. `to` may be a name. */
 function payeeOf(
   { policyApprovals, formerPayees }: PublicContext,
   to: string,
 ): { readonly address: string; readonly name: string } {
-  const { names = [] } = policyApprovals.file.policy ?? {};
+  const { policy } = policyApprovals.file;
   const wanted = to.normalize().toLowerCase();
-  const matches = [...names].flatMap(([address, { name }]) =>
-    name !== undefined && (address === wanted || name.normalize().toLowerCase() === wanted)
-      ? { address, name }
-      : [],
-  );
+  const name = policy?.names.get(wanted)?.name;
+  if (name !== undefined) return { address: wanted, name };
+  const matches = (policy && payeesByName(policy).get(wanted)) ?? [];
   const unlisted = { address: wanted, name: formerPayees.nameOf(wanted) ?? wanted };
   return matches.find(({ name }) => name === to) ?? matches[0] ?? unlisted;
 }
