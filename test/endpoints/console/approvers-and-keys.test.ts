@@ -285,6 +285,25 @@ test('a signed-in approver can enrol only under their own name; a spare passkey 
   );
 });
 
+test('two approvers invite a colleague, each at their own console', { skip: NO_BROWSER }, async () => {
+  const dora = await Approver.arrive('dora', faults);
+  for (const [inviter, step] of [
+    [ann, 'Create'],
+    [ben, 'Confirm'],
+  ] as const) {
+    const { page } = inviter;
+    await inviter.goTo('Approvers and rules');
+    await page.getByLabel('Name of a new colleague').fill('dora');
+    await page.getByRole('button', { name: 'Invite', exact: true }).click();
+    const link = await page.getByRole('dialog').getByLabel('Link').inputValue();
+    await assertUsable(page);
+    await page.getByRole('button', { name: 'Close' }).click();
+    await dora.accept(link, step);
+  }
+  await ann.page.getByText('Invited by ann and ben').waitFor();
+  await ann.page.getByRole('button', { name: 'Add dora…' }).waitFor();
+});
+
 test('a key is found by its address, frozen, and unfrozen through a proposal', {
   skip: NO_BROWSER,
 }, async () => {
