@@ -8,6 +8,7 @@ import { listProblems, textsIn } from '#src/approvals/lists.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { enrolmentId } from '#src/approvals/people/enrolments.js';
 import { type ApprovalPolicy, approvalPolicySchema } from '#src/approvals/policy.js';
+import { parsePeriod } from '#src/core/duration.js';
 import { Authenticator, PAYEE, PEOPLE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 import { RULE_VALUES } from '../support/approvals/rule-values.js';
 import { either } from '../support/torture.js';
@@ -128,6 +129,7 @@ const SECTIONS = {
     }),
   ),
   groups: named(several(one('ann', 'bea'))),
+  holdNewPayees: one('24h', '48h'),
   lists: named(
     several(
       fc.oneof(
@@ -223,6 +225,7 @@ function unchecked(sections: object): {
       hash: '',
       paymentHash: '',
       lists: textsIn(file.lists),
+      holdNewPayeesMillis: parsePeriod(file.holdNewPayees ?? ''),
       names: new Map(),
       payees: new Set(),
     },

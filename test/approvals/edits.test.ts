@@ -5,6 +5,7 @@ import * as edits from '#src/approvals/authoring/edits.js';
 import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
 import { appendAt, removeAt, setAt } from '#src/approvals/authoring/json-edits.js';
 import * as limits from '#src/approvals/authoring/limit-edits.js';
+import type { NewPayee } from '#src/approvals/authoring/payee-edits.js';
 import { enrolmentId } from '#src/approvals/people/enrolments.js';
 import { Authenticator, CONSOLES, PAYEE } from '../support/approvals/approvals.js';
 import { addPayee, removePayee } from '../support/approvals/payee-edits.js';
@@ -146,7 +147,7 @@ test("removing an approver substitutes an approver with the same permissions in 
 test('a new recipient needs a valid address, an unambiguous list and a unique name', () => {
   const text = addPayee(fileWith(), { address: PAYEE, name: 'Acme' });
   const add =
-    (payee: edits.NewPayee, base = text) =>
+    (payee: NewPayee, base = text) =>
     () =>
       addPayee(base, payee);
   assert.throws(add({ address: PAYEE.toLowerCase() }), /is in the list payees already/);

@@ -20,7 +20,7 @@ import type { Token } from '../../content/catalog.js';
 import { describe } from '../../content/content.js';
 import { countOf } from '../../content/message-type.js';
 import { MpcError } from '../../core/errors.js';
-import { terminalSafe } from '../../core/untrusted.js';
+import { quotedText, terminalSafe } from '../../core/untrusted.js';
 import { displayPath, exists, PUBLIC, putInPlace, readBytes } from '../../storage/files/files.js';
 import { warn } from '../backup-warnings.js';
 import { askDaemon, noDaemon } from '../daemon.js';
@@ -135,6 +135,10 @@ export async function importPayees(
 ): Promise<void> {
   const { MAX_PAYEE_FILE_BYTES, readPayeeFile } = await import('../../service/payment-file/payee-file.js');
   const file = readPayeeFile(readBytes(path, {}, MAX_PAYEE_FILE_BYTES), displayPath(path));
+  if (file.ignored.length > 0)
+    process.stderr.write(
+      `ignored columns: ${file.ignored.map((title) => quotedText(title, 40)).join(', ')}\n`,
+    );
   await change(options, context, (draft) => {
     const { edits, unchanged, ...found } = importOf(draft, file.rows, how);
     const problems = [...file.problems, ...found.problems];
