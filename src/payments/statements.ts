@@ -71,13 +71,17 @@ export class Statements {
     if (chains.length === 0)
       throw new MpcError('USAGE', `${self} has no node for any chain`, { hint: ADD_NODE_HINT });
     const compute: Compute = (stopped, tell) => {
-      let calls = 0;
+      let progress = { message: '', percent: 0, calls: 0 };
+      const update = (changes: Partial<typeof progress>): void => {
+        progress = { ...progress, ...changes };
+        tell(progress);
+      };
       return this.#compute(account, chains, {
         payer,
         period,
         signal: stopped,
-        count: () => void calls++,
-        report: (message, fraction) => tell({ message, percent: Math.floor(100 * fraction), calls }),
+        count: () => update({ calls: progress.calls + 1 }),
+        report: (message, fraction) => update({ message, percent: Math.floor(100 * fraction) }),
       });
     };
     // The times are compared as they were written, because `7d` means a later one at each poll.

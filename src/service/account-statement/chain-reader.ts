@@ -8,6 +8,7 @@ import type { TransactionFields } from '../../content/ethereum/unsigned.js';
 import { MpcError } from '../../core/errors.js';
 import { askNumber, type ChainNode, hexOf, NodeRefusal } from '../ethereum/chain-node.js';
 import { finalBlock, type Receipt, receiptOf, receiptSchema } from '../ethereum/chain-queries.js';
+import { isVerdict } from '../ethereum/evm-errors.js';
 
 export interface StatementNode extends ChainNode {
   pause(millis: number): Promise<void>;
@@ -16,9 +17,6 @@ export interface StatementNode extends ChainNode {
 /** The pauses before a read is repeated. A node that does not work gets only the first few. */
 const PAUSES = [200, 400, 800, 1_600, 3_200];
 const PAUSES_IN_OUTAGE = 3;
-
-/** How nodes say that a contract has failed. Old contracts have no `revert`, and fail in the other ways. */
-const CONTRACT_FAILURE = /revert|invalid ?(fe)?(opcode|jump)|VM execution error/i;
 
 const big = z
   .string()
@@ -194,7 +192,7 @@ export class ChainReader {
         const code = await this.#node.call('eth_getCode', to, hexOf(block));
         return { units: code === '0x' ? 0n : undefined };
       } catch (error) {
-        if (error instanceof NodeRefusal && CONTRACT_FAILURE.test(error.message)) return { units: undefined };
+        if (isVerdict(error)) return { units: undefined };
         throw error;
       }
     });

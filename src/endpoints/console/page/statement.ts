@@ -175,13 +175,19 @@ function chainPart(
   );
 }
 
-const figure = (number: string | undefined, plus = ''): DomContent =>
-  number &&
-  element(
+/** Decimals after the fourth are small, so that an exact amount fits on one line. */
+function figure(number: string | undefined, plus = ''): DomContent {
+  if (number === undefined) return undefined;
+  const sign = number.startsWith('-') ? '−' : number === '0' ? '' : plus;
+  const [large, small] = amount(number.replace('-', '')).split(/(?<=\.\d{4})(?=\d)/);
+  return element(
     'span',
     { class: 'amount' },
-    number.startsWith('-') ? `−${amount(number.slice(1))}` : `${number === '0' ? '' : plus}${amount(number)}`,
+    sign,
+    large,
+    small && element('span', { class: 'small' }, small),
   );
+}
 
 function assetTable({ opening, closing, rows }: AssetStatement, endsAt: string): HTMLElement {
   const balance = (title: string, when: DomContent, number: string | undefined): { cells: DomContent[] } => ({

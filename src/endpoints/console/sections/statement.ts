@@ -47,12 +47,13 @@ export const STATEMENT: ConsoleSection = {
 #statement-period > .field { flex: 0 1 11rem; }
 .statement h2 { margin: 1.5rem 0 0.5rem; }
 .statement .amount { font-variant-numeric: tabular-nums; }
+.statement .amount .small { font-size: 0.6875rem; font-weight: 400; }
 .statement .badge { margin: 0.125rem 0.25rem 0.125rem 0; }
 .statement .hash { display: block; color: var(--quiet); font-size: 0.75rem; }
 .statement p { margin: 0; }
 @media (min-width: 40.01rem) {
   .statement table { table-layout: fixed; }
-  .statement th:first-child { width: 17%; }
+  .statement th:first-child { width: 20%; }
   .statement th:nth-child(n + 3) { width: 21%; }
   .statement :is(th, td):nth-child(n + 3) { text-align: right; }
 }
