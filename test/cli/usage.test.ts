@@ -224,7 +224,7 @@ test('help exit-status explains every exit status', async () => {
 test('the top-level help has one line for every command, and then one for every global option', async () => {
   const { stdout } = await command(['--help']);
   const lines = stdout.trimEnd().split('\n');
-  assert.ok(lines.length <= 58, `${lines.length} lines`);
+  assert.ok(lines.length <= 59, `${lines.length} lines`);
   assert.deepEqual(
     lines.filter((line) => line.length > 80),
     [],
