@@ -29,7 +29,10 @@ export async function reviewBasket(
   previewed?: Previewed,
 ): Promise<void> {
   const changes = basketOf(pageContext.person);
-  await askToPropose(previewed ?? (await previewAll(changes, view)), pageContext, {
+  const shown = previewed ?? (await previewAll(changes, view));
+  // A second tap during a slow preview must not lead to a second proposal.
+  if (document.querySelector('dialog[open]') !== null) return;
+  await askToPropose(shown, pageContext, {
     intro: changes.flatMap(({ kind, text }) => (kind === 'import' ? notice('plain', `${text}.`) : [])),
     dismissal: 'Add more changes',
     done: () => saveBasket(pageContext.person, []),
@@ -46,10 +49,12 @@ async function collect(
   if (!view.mayChangeBudgets && budgetEditsOf(changes, view.budgets).length > 0)
     throw new Error('a budget names this payee, so only an approver can propose to remove it');
   const previewed = await previewAll(changes, view);
-  saveBasket(person, changes);
+  // The user may have made another change during the preview.
+  const earlier = basketOf(person);
+  saveBasket(person, withChange(earlier, change));
   refresh();
-  if (changes.length === 1) return previewed;
-  tell(`${changes.length} changes are ready for review.`);
+  if (earlier.length === 0 && changes.length === 1) return previewed;
+  tell(`Added to the changes: ${change.text}.`);
   return undefined;
 }
 

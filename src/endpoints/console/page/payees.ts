@@ -6,7 +6,7 @@ import { ask } from './client.js';
 import { address, badge, button, buttons, card, empty, field, head, quiet, rows } from './components.js';
 import { confirm } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
-import { money } from './money.js';
+import { money, withCents } from './money.js';
 import { addressOf, type ConsolePage, type PageContext } from './page.js';
 import { pageLinks } from './paging.js';
 import {
@@ -177,7 +177,7 @@ function row(payee: PayeeView, view: PayeesView, changes: readonly PayeeChange[]
     { id: `payee-${payee.address}`, class: 'payee' },
     element(
       'p',
-      { class: 'badges' },
+      { class: 'name' },
       name === undefined ? quiet('No name') : element('strong', {}, readable(name)),
       lists.map(({ list, heldUntil }) => [
         view.lists.length > 1 ? badge(list) : undefined,
@@ -196,7 +196,7 @@ function row(payee: PayeeView, view: PayeesView, changes: readonly PayeeChange[]
       ? undefined
       : buttons(
           action('Change address', 'address', 'Change address of'),
-          view.mayChangeBudgets ? action(capVerb, 'cap', `${capVerb} of`) : undefined,
+          view.mayChangeBudgets ? action('Cap', 'cap', `${capVerb} of`) : undefined,
           action('Remove', 'remove', 'Remove'),
         ),
   );
@@ -208,16 +208,18 @@ const capLines = ({ name, fields: { to = [] }, limits }: BudgetView): DomContent
       'p',
       {},
       quiet(to.length > 1 ? ['Shared cap “', readable(name), '”: '] : 'Cap: '),
-      element('strong', {}, left),
-      ` of ${most} ${unit} left ${period === 'month' ? 'this month' : 'in 24 hours'}`,
+      element('strong', {}, withCents(left)),
+      ` of ${withCents(most)} ${unit} left ${period === 'month' ? 'this month' : 'in 24 hours'}`,
     ),
   );
 
-function lastPayment({ lastPayment: last, address: search }: PayeeView): DomContent {
+function lastPayment({ lastPayment: last, hasPaidAddress }: PayeeView): DomContent {
   if (last === undefined) return quiet('No payment on record');
+  const sum = money(last.amount, last.asset);
+  const href = addressOf('payments/receipt', { key: last.key, id: last.id });
   return [
-    quiet('Last paid: '),
-    element('a', { href: addressOf('payments', { key: last.key, search }) }, money(last.amount, last.asset)),
+    quiet(hasPaidAddress ? 'Last paid: ' : 'Last paid, at the old address: '),
+    last.isDerived ? sum : element('a', { href }, sum),
     ', ',
     element('time', { datetime: last.since }, DAY.format(new Date(last.since))),
   ];

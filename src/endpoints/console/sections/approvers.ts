@@ -73,6 +73,7 @@ export const PEOPLE: ConsoleSection = {
 .bullets { padding-left: 1.25rem; list-style: disc; }
 .bullets > li::marker { color: var(--edge); }
 .rule h3 { font-size: 1em; }
+.rule .line .buttons { margin-inline: -0.5rem; }
 .rule .bullets { color: var(--quiet); }
 .limits { display: grid; grid-template-columns: repeat(auto-fill, minmax(min(100%, 20rem), 1fr)); gap: 0.5rem 2rem; margin-top: 0.75rem; }
 .limits p { margin: 0.25rem 0; }

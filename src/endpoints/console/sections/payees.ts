@@ -37,11 +37,16 @@ export interface PayeeView {
   readonly lists: readonly { readonly list: string; readonly heldUntil: string | undefined }[];
   /** The exact names of the budgets that name the payee or its address. */
   readonly caps: readonly string[];
+  /** Unless `hasPaidAddress`, it went to the payee's former address. */
   readonly lastPayment: LastPayment | undefined;
+  readonly hasPaidAddress: boolean;
 }
 
 interface LastPayment {
   readonly key: string;
+  readonly id: string;
+  /** Whether a derived key has paid. Another payment of the key itself may then have the same id. */
+  readonly isDerived: boolean;
   readonly amount: string;
   readonly asset: string;
   /** When it was submitted, which is the order of the ledger. */
@@ -119,8 +124,9 @@ function lastPaymentTo({ daemon, context }: Service, address: string): LastPayme
       store.progressOf(name)?.mined?.state === 'paid' ? store.get(name)?.order : undefined,
     );
     if (order === undefined) continue;
-    const { key, units, decimals, asset, since } = order;
-    return { key, amount: decimal(BigInt(units), decimals), asset, since: new Date(since).toISOString() };
+    const { key, id, path, units, decimals, asset, since } = order;
+    const amount = decimal(BigInt(units), decimals);
+    return { key, id, isDerived: path !== '', amount, asset, since: new Date(since).toISOString() };
   }
   return undefined;
 }
@@ -136,6 +142,8 @@ const recipientsOf = memoized(({ budgets }: ApprovalPolicy) =>
 function payeeViewOf(service: Service, policy: ApprovalPolicy, entry: Entry): PayeeView {
   const { address, normalized, name } = entry;
   const now = service.context.clock.now().getTime();
+  const last = lastPaymentTo(service, normalized);
+  const former = service.context.formerPayees.changeTo(normalized)?.old;
   return {
     address,
     name,
@@ -148,7 +156,8 @@ function payeeViewOf(service: Service, policy: ApprovalPolicy, entry: Entry): Pa
     caps: recipientsOf(policy)
       .filter(({ to }) => to.has(normalized) || to.has(name ?? normalized))
       .map((budget) => budget.name),
-    lastPayment: lastPaymentTo(service, normalized),
+    lastPayment: last ?? (former === undefined ? undefined : lastPaymentTo(service, former)),
+    hasPaidAddress: last !== undefined,
   };
 }
 
@@ -188,13 +197,17 @@ export const PAYEES: ConsoleSection = {
   routes: { 'GET /payees': [EVERYBODY, describe] },
   style: `
 #payee-search > .field:has(select) { flex: 0 1 12rem; }
-.payee { display: grid; grid-template: 'name name actions' 'address caps last' / 25rem minmax(0, 1fr) minmax(0, 1fr); gap: 0.125rem 1rem; align-items: baseline; }
+.payee {
+  display: grid; grid-template: 'name name actions actions' 'address caps caps last' / 25rem 5.5rem 5.5rem minmax(0, 1fr);
+  gap: 0.125rem 1rem; align-items: baseline;
+}
 .payee p { margin: 0; }
-.payee > .badges { grid-area: 1 / 1 / 2 / 2; }
+.payee time { white-space: nowrap; }
+.payee > .name { grid-area: name; display: flex; flex-wrap: wrap; align-items: baseline; gap: 0.125rem 0.375rem; }
 .payee > .where { grid-area: address; }
 .payee > .caps { grid-area: caps; }
 .payee > .last { grid-area: last; text-align: right; }
-.payee > .buttons { grid-area: 1 / 2 / 2 / 4; justify-content: end; gap: 0.25rem; margin: 0 -0.5rem 0 0; }
+.payee > .buttons { grid-area: actions; justify-content: end; gap: 0.25rem; margin: 0 -0.5rem 0 0; }
 .payee button.plain, .basket button.plain { flex: none; min-height: 2rem; font-size: 0.875rem; }
 .basket { position: sticky; top: calc(var(--bar-height) + 0.25rem); z-index: 1; padding-block: 0.75rem; border-color: var(--accent); background: var(--accent-wash); }
 .basket button.plain { background: none; }
@@ -205,6 +218,9 @@ export const PAYEES: ConsoleSection = {
   .payee { display: block; }
   .payee > .last { text-align: left; }
   .payee > .buttons { justify-content: start; margin: 0 -0.5rem; }
+}
+@media (max-width: 40rem) {
+  #payee-search:has(select) > .field { flex: 1 1 12rem; }
 }
 `,
 };
