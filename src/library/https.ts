@@ -19,6 +19,7 @@ import { TRANSACTION_STATES } from '../core/sent-transaction.js';
 import { printable } from '../core/untrusted.js';
 import { CURVE_NAMES } from '../crypto/curve/names.js';
 import { isUnanswered, MAX_UNREACHABLE_MILLIS, pollUntilEnded, unanswered } from '../endpoints/poll.js';
+import { connectOptions } from '../network/connect-options.js';
 import { checkArgument } from './arguments.js';
 import {
   type ApiAddress,
@@ -278,6 +279,7 @@ export class HttpsEndpoint implements Endpoint {
     };
     const agent = this.#agentFor?.(new URL(this.base), signal);
     const options = {
+      ...connectOptions(),
       method,
       headers,
       agent,

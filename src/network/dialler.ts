@@ -2,12 +2,14 @@
  * Dials one peer (opens a connection to it) whenever there is no connection. Each new connection is attached
  * to the peer's `Link`, the object that delivers messages to that peer across reconnections.
  */
+
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls';
 import { afterRunning, systemClock } from '../core/clock.js';
 import { MpcError } from '../core/errors.js';
+import { connectOptions } from './connect-options.js';
 import type { Connection } from './connection.js';
 import { HandshakeError } from './handshake.js';
 import type { TransportLimits } from './limits.js';
@@ -105,7 +107,7 @@ export class Dialler {
   /** Dials once, and waits until the connection has ended. Returns whether the handshake succeeded. */
   async #dial(): Promise<boolean> {
     const { host, port, tls } = this.#route();
-    const socket = connect({ ...tls, host, port });
+    const socket = connect({ ...tls, ...connectOptions(), host, port });
     const millis = this.#limits.handshakeMillis * 2 ** Math.min(this.#slowAttempts, MAX_DOUBLINGS);
     let isSlow = false;
     const timer = afterRunning(systemClock, millis, () => {

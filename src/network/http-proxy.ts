@@ -5,10 +5,12 @@
  * A refusal of the proxy is a connection error, and never a response. Otherwise the proxy could confirm a
  * webhook's message in the receiver's name.
  */
+
 import { type AgentOptions, type ClientRequestArgs, Agent as HttpAgent, request as plain } from 'node:http';
 import { Agent as HttpsAgent, request as secure } from 'node:https';
 import { isIP, type Socket } from 'node:net';
 import type { Secret } from '../core/bytes.js';
+import { connectOptions } from './connect-options.js';
 import { isListed, type ProxyAddress } from './proxy-address.js';
 
 /** How long the proxy may take to open a tunnel. */
@@ -52,6 +54,7 @@ export class HttpProxy implements Disposable {
       }
       const request = (isTls ? secure : plain)({
         ...{ host, port: this.#address.port, method: 'CONNECT', path: target, headers, signal },
+        ...connectOptions(),
         agent: false,
         // By default Node.js expects the name in the Host header, which here is that of the destination.
         servername: isIP(host) === 0 ? host : '',
@@ -92,7 +95,7 @@ export function agentFor(
   options?: AgentOptions,
 ): HttpAgent {
   const isTls = url.protocol === 'https:';
-  const agent = new (isTls ? HttpsAgent : HttpAgent)(options);
+  const agent = new (isTls ? HttpsAgent : HttpAgent)({ ...connectOptions(), ...options });
   if (!proxy?.serves(url)) return agent;
   const startTls = (Reflect.get(agent, 'createConnection') as (options: object) => Socket).bind(agent);
   return Object.assign(agent, {
