@@ -6,8 +6,10 @@
  * stored state does not fit that number, or whose block may have become final. If the node cannot tell what
  * has become of a payment, the round asks the holders.
  */
+
 import { z } from 'zod';
 import { readTransfer } from '../content/ethereum/transfer.js';
+import { backoff, FINALITY_MILLIS, maxPauseFor, Pace } from '../core/backoff.js';
 import { asMpcError } from '../core/errors.js';
 import type { Explanation } from '../core/payment.js';
 import { boundOf, type Claim, type NonceBinding, type Order } from '../daemon/claims/claim.js';
@@ -31,13 +33,11 @@ import { nodeOf, type PaymentParts, waitsForText } from './parts.js';
 
 /**
  * The pause between two rounds is `FIRST_MILLIS` after a new payment, and grows to `QUICK_MILLIS`. It is
- * `SLOW_MILLIS` after a minute, or once all payments are mined. Final blocks are checked at the slow pace.
+ * `SLOW_MILLIS` after a minute, or once all payments are mined. Final blocks are checked at the slow pace,
+ * which backs off while nothing changes.
  */
 const [FIRST_MILLIS, QUICK_MILLIS, SLOW_MILLIS] = [500, 3_000, 15_000];
 const [MINUTE_MILLIS, HOUR_MILLIS] = [60_000, 3_600_000];
-
-/** If the node cannot tell a payment's outcome, the next try waits this fraction of the time so far. */
-const BACKOFF = 1 / 8;
 
 /** Few calls at a time leave the node to new payments, even while a recovered party reads thousands. */
 const PARALLEL_READS = 4;
@@ -56,6 +56,8 @@ interface Followed {
   /** Set while the node cannot tell its outcome: since when, and when to ask again. */
   retry?: { readonly since: number; readonly at: number } | undefined;
   remark?: string | undefined;
+  /** Backs off the looks of callers that wait for it. */
+  readonly looks: Pace;
 }
 
 interface FollowedAccount {
@@ -66,8 +68,9 @@ interface FollowedAccount {
   final: number;
   /** Why the node has not answered, or that it is behind. */
   trouble?: string | undefined;
-  /** The monotonic times of the latest payment, and of the next question for final blocks. */
+  /** The monotonic times of the latest payment, of the latest change, and of the next slow round. */
   activeAt: number;
+  changedAt: number;
   slowAt: number;
   timer?: { readonly at: number; readonly handle: Disposable } | undefined;
   round: Promise<void>;
@@ -158,6 +161,7 @@ export class Follower {
     if (payment !== undefined) {
       payment.retry = undefined;
       payment.account.activeAt = service.context.clock.millis();
+      this.#noteChange(payment);
       this.#schedule(payment.account, FIRST_MILLIS);
     } else if (claim?.isChosen) this.#events.changed(name, true).catch(warn);
     this.#reopenIfListed(name).catch(warn);
@@ -184,6 +188,12 @@ export class Follower {
       );
   }
 
+  /** Reads a payment for a caller that asks every `millis` while it waits, unless that is backed off. */
+  async poll(name: string, millis: number): Promise<void> {
+    const payment = this.#add(name);
+    if (payment?.looks.takeTurn(millis, maxPauseFor(payment.account.payments.size))) await this.look([name]);
+  }
+
   /** Takes a receipt from the outbox, so that the node is not asked for it twice. */
   async saw(name: string, fresh: Receipt): Promise<void> {
     const payment = this.#add(name);
@@ -206,18 +216,27 @@ export class Follower {
     const nonce = boundOf(claim)?.nonce;
     if (claim === undefined || nonce === undefined || isCertain(mined)) return undefined;
     if (this.#payments.has(name)) return this.#payments.get(name);
-    const { order } = claim;
+    const [{ order }, { clock }] = [claim, this.#parts.service.context];
     const account = this.#accounts.get(nameOfAccount(order)) ?? {
       ...{ order, payments: new Set(), round: Promise.resolve() },
-      ...{ final: -1, activeAt: Number.NEGATIVE_INFINITY, slowAt: 0 },
+      ...{ final: -1, activeAt: Number.NEGATIVE_INFINITY, changedAt: clock.millis(), slowAt: 0 },
     };
     const block = mined?.isReported ? undefined : mined?.block;
-    const payment = { name, account, nonce, changed: store.changeOf(name), block };
+    const payment = { name, account, nonce, changed: store.changeOf(name), block, looks: new Pace(clock) };
     this.#accounts.set(nameOfAccount(order), account);
     this.#payments.set(name, payment);
     account.payments.add(payment);
     this.#schedule(account, SLOW_MILLIS);
     return payment;
+  }
+
+  /** Ends the back-off of a payment and its account. */
+  #noteChange({ account, looks }: Followed): void {
+    looks.restart();
+    account.changedAt = this.#parts.service.context.clock.millis();
+    if (account.slowAt <= account.changedAt + SLOW_MILLIS) return;
+    account.slowAt = account.changedAt + SLOW_MILLIS;
+    this.#schedule(account, SLOW_MILLIS);
   }
 
   #drop(payment: Followed | undefined): void {
@@ -275,7 +294,7 @@ export class Follower {
     const isOpen = (each: Followed): boolean =>
       each.block === undefined ? !isExpected(each) : each.block <= account.final;
     if (payments.size === 0 || (!isSlow && ![...payments].some(isOpen))) return account.slowAt - now;
-    if (isSlow) account.slowAt = now + SLOW_MILLIS;
+    if (isSlow) account.slowAt = now + slowPauseOf(account, now);
     const view = await this.#view(account, false, isSlow);
     const due = [...payments]
       .filter((each) => isBehind(each, view) && (each.retry?.at ?? 0) <= now && (isSlow || !isExpected(each)))
@@ -287,7 +306,8 @@ export class Follower {
     // A forged claim would otherwise have its account polled for ever.
     const unmined = quiet > MINUTE_MILLIS && [...payments].find(({ nonce }) => nonce >= view.next);
     if (unmined && !(await this.#isProven(unmined))) this.#drop(unmined);
-    return quiet > MINUTE_MILLIS ? SLOW_MILLIS : Math.min(Math.max(quiet, FIRST_MILLIS), QUICK_MILLIS);
+    if (quiet > MINUTE_MILLIS) return Math.max(account.slowAt - now, SLOW_MILLIS);
+    return Math.min(Math.max(quiet, FIRST_MILLIS), QUICK_MILLIS);
   }
 
   async #view(account: FollowedAccount, isAsked: boolean, asksFinal = false): Promise<View> {
@@ -359,7 +379,7 @@ export class Follower {
     const now = service.context.clock.millis();
     for (const each of payments) {
       const since = each.retry?.since ?? now;
-      const at = now + Math.min(Math.max((now - since) * BACKOFF, 2 * FIRST_MILLIS), HOUR_MILLIS);
+      const at = now + backoff(now - since, 2 * FIRST_MILLIS, HOUR_MILLIS);
       each.retry = isBehind(each, view) ? { since, at } : undefined;
     }
   }
@@ -484,6 +504,7 @@ export class Follower {
     if (isCertain(mined)) otherNonces.setFinal(payment.account.order, payment.nonce, store.keepUntil);
     const current = this.#payments.get(payment.name) ?? payment;
     current.block = mined?.isReported ? undefined : mined?.block;
+    if (hasChanged) this.#noteChange(current);
     if (isOver) this.#drop(current);
     if (hasChanged || isOver) await this.#events.changed(payment.name, isOver);
     await this.#reopenIfListed(payment.name);
@@ -491,6 +512,11 @@ export class Follower {
 }
 
 const nameOfAccount = (order: Order): string => `${order.key} ${accountOf(order)}`;
+
+function slowPauseOf({ payments, changedAt }: FollowedAccount, now: number): number {
+  const isAnyMined = [...payments].some(({ block }) => block !== undefined);
+  return backoff(now - changedAt - (isAnyMined ? FINALITY_MILLIS : 0), SLOW_MILLIS);
+}
 
 /** The journal keeps neither undefined fields nor their order. */
 const textOf = (mined: Mined | undefined): string =>

@@ -4,6 +4,7 @@
  */
 
 import { z } from 'zod';
+import { backoff } from '../core/backoff.js';
 import { Condition } from '../core/condition.js';
 import { asMpcError, type ErrorCode, type MpcError } from '../core/errors.js';
 import type { Explanation, Payment, PaymentCause } from '../core/payment.js';
@@ -139,6 +140,8 @@ export class Job {
   waitsSince: number | undefined;
   /** The gas with which it was last checked. The stored gas is that for which its ceiling was planned. */
   latestGas: bigint | undefined;
+  /** The monotonic times of the first of its tries that have failed in a row, and of the next try. */
+  failures: { readonly since: number; readonly next: number } | undefined;
   /** When the first of its failed signings began. */
   triedAt: number | undefined;
   /** When a peer was last seen to lead the payment. */
@@ -356,12 +359,7 @@ export async function unlessFailing<T>(
     if (code === 'BUG' || code === 'FILE' || context.signal.aborted) throw error;
     for (const job of jobs.filter(({ state, signed }) => state.is !== 'signing' || signed !== undefined))
       if (LASTING_ERRORS.includes(code)) store.move(job, { is: 'failed', cause: 'error', reason: message });
-      else
-        pause(
-          job,
-          { cause, reason: `cannot go on for now: ${message}` },
-          context.clock.millis() + TICK_MILLIS,
-        );
+      else retryLater(job, { cause, reason: `cannot go on for now: ${message}` }, context.clock.millis());
     return undefined;
   }
 }
@@ -373,6 +371,19 @@ export const deadlineOf = ({ service }: PaymentParts, { stored: { since, until }
 /** Lets a job wait until the monotonic time `until`. */
 export function pause(job: Job, obstacle: Explanation | undefined, until: number): void {
   [job.obstacle, job.pausedUntil, job.isPlaced] = [obstacle, until, true];
+}
+
+/** A failure that comes this long after the pause of the previous one begins a new back-off. */
+const UNRELATED_MILLIS = 120_000;
+
+/** Lets a job pause after a try that has failed. */
+function retryLater(job: Job, obstacle: Explanation, now: number): void {
+  const { since, next } =
+    job.failures && now < job.failures.next + UNRELATED_MILLIS ? job.failures : { since: now, next: now };
+  // A failure during the pause is that of another job's try, or of a poll, and must not postpone this job.
+  const isPaused = now < job.pausedUntil && now + TICK_MILLIS < next;
+  job.failures = { since, next: isPaused ? next : now + backoff(now - since, TICK_MILLIS) };
+  pause(job, obstacle, job.failures.next);
 }
 
 export function tagOf({ stored, order }: Job, request?: string): Draft['tag'] {

@@ -143,10 +143,15 @@ export class Lookup {
     ].map(({ name }) => name);
   }
 
-  /** Returns the payment, after asking the holders and the node as far as they could know more. */
-  async current(name: string): Promise<Payment> {
+  /**
+   * Returns the payment, after asking the holders and the node as far as they could know more. For a caller
+   * that `waits`, and so keeps asking, the calls to the node back off.
+   */
+  async current(name: string, waits = false): Promise<Payment> {
+    const { follower } = this.#tracker;
     const remarks = await this.#askHolders([name]);
-    if (this.#parts.claims.store.get(name)?.isChosen) await this.#tracker.follower.look([name]);
+    if (this.#parts.claims.store.get(name)?.isChosen)
+      await (waits ? follower.poll(name, POLL_MILLIS) : follower.look([name]));
     return await this.#describe(name, remarks.get(name));
   }
 
@@ -174,7 +179,7 @@ export class Lookup {
       const before = stateOf();
       // A job or the outbox says when something changes. So an early answer needs no question to the node.
       const isFollowed = millis > 0 && this.#isFollowed(name) && !isOver();
-      const payment = isFollowed ? await this.#describe(name) : await this.current(name);
+      const payment = isFollowed ? await this.#describe(name) : await this.current(name, millis > 0);
       if (isAwaited(payment) || (isOver() && !isFollowed)) return payment;
       const left = Math.min(POLL_MILLIS, end - clock.millis());
       const hasChanged = await this.news(
@@ -182,7 +187,7 @@ export class Lookup {
         left,
         signal,
       );
-      if (!hasChanged && isFollowed) await this.current(name);
+      if (!hasChanged && isFollowed) await this.current(name, true);
     }
   }
 

@@ -4,6 +4,7 @@
  */
 
 import { nodeCapOf } from '../content/ethereum/fee-cap.js';
+import { fromHex } from '../core/bytes.js';
 import { boundsOf } from '../core/clock.js';
 import { groupsOf } from '../core/collections.js';
 import type { Explanation } from '../core/payment.js';
@@ -11,6 +12,7 @@ import { legible } from '../core/untrusted.js';
 import { type Binding, boundOf, chosenOf, isSameOrder, withDecisionsOf } from '../daemon/claims/claim.js';
 import { closingOf } from '../daemon/claims/stored-causes.js';
 import { MAX_REASON } from '../daemon/control-messages.js';
+import { frozenHolders } from '../service/describe-frozen.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
 import { withAsked } from './asked.js';
 import type { Asking } from './asking.js';
@@ -55,6 +57,8 @@ export class Queue {
   /** Why no payment of this key could be signed in the latest round. */
   #held: Explanation | undefined;
   #timer: Disposable | undefined;
+  /** See `#endBackoffs`. */
+  #circumstances = '';
   /** The monotonic times of the latest poll of the node, and until which new jobs are gathered. */
   #polledAt: number;
   #gathersUntil: number | undefined;
@@ -130,6 +134,7 @@ export class Queue {
       for (const job of this.#jobs) jobs.remove(job, 'this party no longer holds the key');
       return;
     }
+    this.#endBackoffs();
     const isPollDue = this.#now >= this.#polledAt + TICK_MILLIS;
     if (isPollDue) this.#polledAt = this.#now;
     const held = whyPaymentsWait(parts, this.#account.key);
@@ -164,6 +169,26 @@ export class Queue {
       clear('unsigned').filter(({ name }) => !claims.hasBallot(name) || !jobs.get(name)!.isPlaced),
     );
     await this.#finishChosen();
+  }
+
+  /** Failed jobs return to the full pace when the key's connected holders, its state or the policy change. */
+  #endBackoffs(): void {
+    const { claims, service } = this.#with.parts;
+    const { store, isUp, policyApprovals } = service.context;
+    const failed = this.#open().filter(({ failures }) => failures !== undefined && failures.next > this.#now);
+    if (failed.length === 0) return;
+    const [key] = store.list([fromHex(this.#account.key)!]);
+    const circumstances = JSON.stringify([
+      claims.copies.holdersOf(this.#account.key).filter(isUp),
+      key && [key.terms.state, frozenHolders(store, key)],
+      policyApprovals.file.policy?.hash,
+    ]);
+    if (circumstances === this.#circumstances) return;
+    this.#circumstances = circumstances;
+    for (const job of failed) {
+      if (job.pausedUntil > this.#now + TICK_MILLIS) job.pausedUntil = 0;
+      job.failures = undefined;
+    }
   }
 
   /** The wait for an operator who must confirm a loss of ids does not count towards a payment's expiry. */

@@ -9,6 +9,7 @@ import { larger, roundedUp } from '../content/amount.js';
 import { cancellableCap, nodeCapOf } from '../content/ethereum/fee-cap.js';
 import { capOf, contentOf, readTransfer, transferOf } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
+import { backoff, maxPauseFor } from '../core/backoff.js';
 import { groupsOf } from '../core/collections.js';
 import { asMpcError } from '../core/errors.js';
 import type { Explanation } from '../core/payment.js';
@@ -37,8 +38,6 @@ import { grantOf, type State } from './state.js';
 const QUOTE_MILLIS = 5_000;
 /** The time between two new tries of waiting rows. A thousand of them must not use up a provider's quota. */
 const SLOT_MILLIS = 250;
-/** A row that has waited for long is tried this often. */
-const SLOW_MILLIS = 60_000;
 
 export const recentQuoteOf = ({ service }: PaymentParts, { quote, state }: Job): Funds | undefined =>
   quote && !grantOf(state)?.asked && service.context.clock.millis() < quote.at + QUOTE_MILLIS
@@ -89,6 +88,8 @@ export class Readiness {
   readonly #jobs: Jobs;
   /** The monotonic time of the latest try that has been planned. */
   #lastSlot = 0;
+  /** How many of the account's rows have had to wait, as of the latest turn. */
+  #waiting = 0;
   /** The ceiling with which a speed-up would let a row be paid, or 0, until a monotonic time. */
   readonly #prospects = new WeakMap<Job, { readonly ceiling: bigint; readonly until: number }>();
 
@@ -104,6 +105,9 @@ export class Readiness {
   async prepare(jobs: readonly Job[], node: ChainNode, first: number, funds: Funds): Promise<Prepared[]> {
     const [parts, head] = [this.#parts, jobs[0]!];
     const unmined = await unminedOf(parts, head.order, funds.latest, first);
+    this.#waiting = this.#jobs.all.filter(
+      ({ order, waitsSince }) => waitsSince !== undefined && accountOf(order) === accountOf(head.order),
+    ).length;
     const file = this.#fileOf(head);
     const ahead = file?.hasBegun ? [] : runningFiles(parts, this.#jobs, head);
     const means = { funds, unmined, reserved: reservedBy(parts, ahead, funds, unmined) };
@@ -393,7 +397,9 @@ export class Readiness {
     for (const job of jobs) job.waitsSince ??= now;
     const since = jobs[0]?.waitsSince ?? now;
     this.#lastSlot = Math.max(this.#lastSlot + SLOT_MILLIS, now + TICK_MILLIS);
-    const millis = Math.max(this.#lastSlot - now, Math.min((now - since) / 8, SLOW_MILLIS));
+    // The rows of a file are tried together, and each other row takes a call.
+    const most = maxPauseFor(jobs.length > 1 ? 1 : this.#waiting);
+    const millis = Math.max(this.#lastSlot - now, backoff(now - since, TICK_MILLIS, most));
     // Rows wake at whole ticks, so that many share the calls to the node.
     for (const job of jobs) pause(job, obstacle, now + Math.floor(millis / TICK_MILLIS) * TICK_MILLIS);
     return [];

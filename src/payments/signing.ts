@@ -4,6 +4,7 @@
  * transaction leaves this party only in its claim.
  */
 
+import { backoff, MAX_NONCE_PAUSE_MILLIS, Pace } from '../core/backoff.js';
 import { boundsOf } from '../core/clock.js';
 import { groupsOf } from '../core/collections.js';
 import type { ErrorCode } from '../core/errors.js';
@@ -42,7 +43,7 @@ const RENEWAL_MILLIS = RESERVATION_MILLIS / 3;
  * for a signer to restart.
  */
 const GRACE_MILLIS = 10_000;
-/** While the account has as many unmined payments as it may have, the node is asked this often. */
+/** While the account has as many unmined payments as it may have, the node is at first asked this often. */
 const FULL_MILLIS = 1_000;
 /** The errors of a signing that another one would get, too. */
 const LASTING_ERRORS: readonly ErrorCode[] = ['PROTOCOL', 'EQUIVOCATION', 'CONTENT'];
@@ -81,6 +82,11 @@ export class Signer {
   #pending: number | undefined;
   /** The account's count of mined transactions, when it was last read. */
   #latest = Infinity;
+  /** The count of mined transactions at which the account was last full, and since which monotonic time. */
+  #full: { readonly latest: number; readonly since: number } | undefined;
+  /** Backs off the polls while all jobs wait. It restarts when one of them gets a new state. */
+  readonly #polls: Pace;
+  readonly #states = new WeakSet<State>();
 
   constructor(
     parts: PaymentParts,
@@ -96,6 +102,7 @@ export class Signer {
     this.#readiness = new Readiness(parts, jobs);
     this.#nonces = parts.transactions.nonces;
     this.#account = account;
+    this.#polls = new Pace(parts.service.context.clock);
   }
 
   /** Takes the results of the signings that have ended, and gives up those that make no progress. */
@@ -139,7 +146,7 @@ export class Signer {
     const isBusy = (): boolean =>
       jobs.some((job) => isSigning(job) && job.signed === undefined && this.#jobs.has(job));
     const due = isBusy() ? [] : this.#due(jobs);
-    if (jobs.length === 0 || !(isPollDue || due.length > 0 || jobs.some(({ signed }) => signed))) return;
+    if (jobs.length === 0 || !this.#needsNode(jobs, due, isPollDue)) return;
     const node = await this.#askNode(jobs);
     await this.#nonces.dropForged(this.#account, this.#pending!);
     for (const job of jobs.filter(isSigning))
@@ -161,6 +168,22 @@ export class Signer {
       this.#turn = undefined;
       this.#jobs.wake(due[0]!);
     }
+  }
+
+  #needsNode(jobs: readonly Job[], due: readonly Job[], isPollDue: boolean): boolean {
+    for (const { state } of jobs) {
+      if (!this.#states.has(state)) this.#polls.restart();
+      this.#states.add(state);
+    }
+    if (jobs.some(({ signed }) => signed) || due.some((job) => !this.#waitsForTool(job))) return true;
+    return (isPollDue || due.length > 0) && this.#polls.takeTurn(TICK_MILLIS);
+  }
+
+  /** Whether a job still waits behind an unsigned transaction of JSON-RPC, which may take hours. */
+  #waitsForTool({ behind }: Job): boolean {
+    if (behind === undefined || behind.payment !== undefined) return false;
+    const next = this.#nonces.firstUnsigned(this.#account, this.#pending!);
+    return next === behind.nonce && this.#nonces.isKeptByTool(this.#account, next);
   }
 
   /** Has the holders keep the nonces of this party's signings and of its turn, and no others. */
@@ -230,7 +253,11 @@ export class Signer {
       if (lag) throw lag;
       this.#pending = pending;
       answers.delete(accountOf(this.#account));
-      if (this.nodeDownSince !== undefined) for (const job of jobs) job.obstacle = undefined;
+      if (this.nodeDownSince !== undefined)
+        for (const job of jobs) {
+          job.obstacle = undefined;
+          if (job.pausedUntil > service.context.clock.millis() + TICK_MILLIS) this.#jobs.tryAgain(job);
+        }
       this.nodeDownSince = undefined;
       return node;
     } catch (error) {
@@ -327,8 +354,10 @@ export class Signer {
     if (first >= this.#latest + MAX_UNMINED) this.#latest = (await minedCountOf(parts, this.#account)).latest;
     if (first >= this.#latest + MAX_UNMINED) {
       const payment = this.#nonces.paymentWith(this.#account, this.#latest)?.order.id;
+      if (this.#full?.latest !== this.#latest) this.#full = { latest: this.#latest, since: clock.millis() };
+      const millis = backoff(clock.millis() - this.#full.since, FULL_MILLIS, MAX_NONCE_PAUSE_MILLIS);
       for (const job of due) {
-        pause(job, undefined, clock.millis() + FULL_MILLIS);
+        pause(job, undefined, clock.millis() + millis);
         job.behind = { nonce: this.#latest, payment };
       }
       return;

@@ -1,6 +1,7 @@
 import { roundedUp } from '../content/amount.js';
 import { cancellableCap } from '../content/ethereum/fee-cap.js';
 import { capOf, tipOf } from '../content/ethereum/transfer.js';
+import { maxPauseFor, Pace } from '../core/backoff.js';
 import { groupsOf } from '../core/collections.js';
 import type { Condition } from '../core/condition.js';
 import { MAX_ITEMS } from '../crypto/signatures/fields.js';
@@ -59,6 +60,8 @@ export class StuckPayments {
   readonly #accounts = new Set<string>();
   /** For each unmined transaction, the monotonic times of its first check and of the next. */
   readonly #times = new WeakMap<TrackedTransaction, { readonly since: number; next: number }>();
+  /** By account, the back-off of its checks. It restarts with each new transaction. */
+  readonly #paces = new Map<string, Pace>();
   /** By chain, the node's latest block number, and the monotonic time at which it was read. */
   readonly #heights = new Map<number, { readonly height: bigint; readonly at: number }>();
 
@@ -87,15 +90,16 @@ export class StuckPayments {
     return [...newest.values()];
   }
 
+  #isCandidate({ head }: TrackedTransaction): boolean {
+    return !head.stopped && !this.#replacer.isBeingReplaced(nameOfHead(head));
+  }
+
   /** Returns the payments that this party is sending, and that are neither stopped nor being replaced. */
   async #unmined(account: string, isWanted: (tracked: TrackedTransaction) => boolean): Promise<Unmined[]> {
     const all: Unmined[] = [];
     for (const tracked of this.#pending(account)) {
-      const name = nameOfHead(tracked.head);
-      const sent =
-        tracked.head.stopped || this.#replacer.isBeingReplaced(name) || !isWanted(tracked)
-          ? undefined
-          : await sentOf(this.#parts, name);
+      const isChecked = this.#isCandidate(tracked) && isWanted(tracked);
+      const sent = isChecked ? await sentOf(this.#parts, nameOfHead(tracked.head)) : undefined;
       if (sent !== undefined && !sent.binding.stops)
         all.push({ ...sent, nodeError: tracked.nodeError, since: this.#times.get(tracked)?.since });
     }
@@ -114,6 +118,7 @@ export class StuckPayments {
       await this.#replaceStuck(account).catch((cause: unknown) => isFault(cause) && warn(cause));
       this.#accounts.delete(account);
       if (this.#pending(account).length > 0) this.watch(account);
+      else this.#paces.delete(account);
     });
   }
 
@@ -129,6 +134,11 @@ export class StuckPayments {
   async #replaceStuck(account: string): Promise<void> {
     const parts = this.#parts;
     const now = parts.service.context.clock.millis();
+    const pending = this.#pending(account);
+    const pace = this.#paces.get(account) ?? new Pace(parts.service.context.clock);
+    this.#paces.set(account, pace);
+    if (pending.some((each) => !this.#times.has(each) && this.#isCandidate(each))) pace.restart();
+    if (!pace.takeTurn(TICK_MILLIS, maxPauseFor(pending.length))) return;
     const due = await this.#unmined(account, (tracked) => {
       const times = this.#times.get(tracked);
       if (times === undefined) this.#times.set(tracked, { since: now, next: now });

@@ -111,6 +111,15 @@ export class NonceTable {
     return { first, count };
   }
 
+  /** Whether something other than a payment has the nonce, as far as that is known without the node. */
+  isKeptByTool(account: KeyAccount, nonce: number): boolean {
+    return (
+      this.#isOfPeer(account, nonce) ||
+      this.#tracked(account, nonce).some((each) => each.head.paymentId === undefined && holdsNonce(each)) ||
+      this.#requestedByPeers(account).has(nonce)
+    );
+  }
+
   /**
    * Whether the payment `name` must give up its nonce. If a peer has chosen that for another transaction at
    * the same moment, the payment gives way, because it can move.

@@ -7,7 +7,8 @@
  * - It cancels the signing request of an unsigned transaction whose nonce has been used on the chain.
  *
  * The outbox works in rounds. Each round reads the account's next nonce from the node, and then handles each
- * nonce separately. `transaction-store.ts` stores the state that must survive a restart.
+ * nonce separately. While nothing changes, its calls back off (core/backoff.ts). `transaction-store.ts`
+ * stores the state that must survive a restart.
  *
  * Terms in this file:
  *
@@ -17,6 +18,7 @@
  * - A transaction is `queued` if it is signed, but the node is not known to have it.
  * - A transaction is `offered` once it may have been sent to a node.
  */
+import { FINALITY_MILLIS, MAX_NONCE_PAUSE_MILLIS, maxPauseFor, Pace } from '../../core/backoff.js';
 import { fromHex } from '../../core/bytes.js';
 import { Semaphore } from '../../core/condition.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
@@ -90,7 +92,7 @@ interface ChainView {
   readonly latest: bigint;
   /** Like `latest`, but also counts the unmined transactions in the node's mempool. */
   readonly pending: bigint;
-  /** The number of the newest final block. It is queried once a minute, and is undefined in other rounds. */
+  /** The number of the newest final block. It is queried at most once a minute, and otherwise undefined. */
   readonly final: number | undefined;
   readonly isResendDue: boolean;
 }
@@ -134,11 +136,9 @@ export class TransactionOutbox {
    * does not delay the others.
    */
   readonly #busy = new Map<bigint, Promise<unknown>>();
-  /** The nonces whose transaction was resent in the current tick. */
+  /** The nonces whose transaction was looked up or resent, and must wait for the next turn of `lookups`. */
   readonly #resent = new Set<bigint>();
-  /**
-   * The nonces that were searched for on the chain in this minute. Each is searched at most once a minute.
-   */
+  /** The nonces that were searched for on the chain since the last turn of `finality`. */
   readonly #searched = new Set<bigint>();
   /**
    * For each unsigned transaction whose nonce is used: the tick since which the outbox has waited for the
@@ -150,6 +150,9 @@ export class TransactionOutbox {
   /** The account's next nonce on the chain, as of the last round. */
   #latest = 0n;
   #ticks = 0;
+  readonly #paces: Readonly<Record<'polls' | 'lookups' | 'resends' | 'finality', Pace>>;
+  /** The state of each transaction at the latest tick. */
+  readonly #states = new WeakMap<TrackedTransaction, string>();
   /** The tick in which `#latest` has last grown. */
   #advancedAt = 0;
   #quickPoll: Disposable | undefined;
@@ -169,11 +172,23 @@ export class TransactionOutbox {
   constructor(options: TransactionOutboxOptions) {
     this.#options = options;
     this.#store = transactionsOf(options.service.context);
+    const pace = (): Pace => new Pace({ millis: () => this.#ticks * TICK_MILLIS });
+    this.#paces = { polls: pace(), lookups: pace(), resends: pace(), finality: pace() };
     this.#scheduleTick();
   }
 
-  /** Starts a round as soon as the current round has finished. */
+  /** Starts a round for a new or repeated transaction, and returns to the full pace. */
   wake(): void {
+    this.#restartPaces();
+    this.#startRound();
+  }
+
+  #restartPaces(): void {
+    for (const pace of Object.values(this.#paces)) pace.restart();
+  }
+
+  /** Starts a round as soon as the current round has finished. */
+  #startRound(): void {
     this.#nextRound ??= this.#lastRound.then(() => {
       this.#nextRound = undefined;
       this.#lastRound = this.#round().catch((cause: unknown) => {
@@ -226,17 +241,33 @@ export class TransactionOutbox {
       this.#ticks += 1;
       this.#alert(watched.filter((each) => isToSend(each) && BigInt(each.head.nonce) >= this.#latest));
       if (watched.length === 0) return this.#options.emptied();
-      this.#resent.clear();
-      if (this.#ticks % TICKS_PER_MINUTE === 0) {
-        this.#searched.clear();
-        this.#isFinalityDue = true;
-      }
-      if (this.#ticks % RESEND_TICKS === 0) this.#isResendDue = true;
-      // A poll fails only when the daemon stops, so its error can be ignored.
-      if (watched.some((each) => isToSend(each) || isOpen(each)) || this.#ticks % IDLE_TICKS === 0)
-        this.#poll().catch(() => {});
+      this.#doWhatIsDue(watched);
       this.#scheduleTick();
     });
+  }
+
+  #doWhatIsDue(watched: readonly TrackedTransaction[]): void {
+    for (const each of watched) {
+      const { state = 'unsigned' } = each.head;
+      if (this.#states.get(each) !== state) this.#restartPaces();
+      this.#states.set(each, state);
+    }
+    const { polls, lookups, resends, finality } = this.#paces;
+    const isDue = (pace: Pace, ticks: number, most?: number, usual?: number): boolean =>
+      this.#ticks % ticks === 0 && pace.takeTurn(ticks * TICK_MILLIS, most, usual);
+    const unmined = watched.filter((each) => isToSend(each) || isOpen(each)).length;
+    if (isDue(lookups, 1)) this.#resent.clear();
+    if (isDue(finality, TICKS_PER_MINUTE, undefined, FINALITY_MILLIS)) {
+      this.#searched.clear();
+      this.#isFinalityDue = true;
+    }
+    if (isDue(resends, RESEND_TICKS, maxPauseFor(unmined))) this.#isResendDue = true;
+    const isPollDue =
+      unmined > 0
+        ? isDue(polls, 1, MAX_NONCE_PAUSE_MILLIS)
+        : isDue(polls, IDLE_TICKS, undefined, FINALITY_MILLIS);
+    // A poll fails only when the daemon stops, so its error can be ignored.
+    if (isPollDue) this.#poll().catch(() => {});
   }
 
   async #poll(): Promise<void> {
@@ -244,7 +275,7 @@ export class TransactionOutbox {
     this.#waitsToPoll = true;
     using _turn = await this.#options.node()?.turn('polls');
     this.#waitsToPoll = false;
-    this.wake();
+    this.#startRound();
   }
 
   async #round(): Promise<void> {
@@ -263,10 +294,9 @@ export class TransactionOutbox {
     // The mempool matters only for a transaction that comes after another unmined one.
     const isAnyBehind = this.#active.some((each) => isPending(each) && BigInt(each.head.nonce) > latest);
     const pooled = isAnyBehind ? await transactionCountOf(node, from, 'pending') : 0n;
-    if (latest > this.#latest) {
-      this.#advancedAt = this.#ticks;
-      this.#resent.clear();
-    }
+    if (latest > this.#latest) this.#advancedAt = this.#ticks;
+    if (latest > this.#latest || this.#nodeFailure !== undefined) this.#resent.clear();
+    if (latest !== this.#latest) this.#restartPaces();
     const isMoving = this.#ticks - this.#advancedAt < IDLE_TICKS;
     const pending = pooled > latest ? pooled : latest;
     const view: ChainView = { node, latest, pending, final, isResendDue: isResendDue && !isMoving };
@@ -462,7 +492,7 @@ export class TransactionOutbox {
     else if (isDue)
       return this.#reportDelay(tracked, `the node answers with the error ${error.number}`, error.message);
     // One round after the last payment of a line serves them all.
-    if (!isPayment(tracked) || !this.#busy.has(BigInt(tracked.head.nonce) + 1n)) this.wake();
+    if (!isPayment(tracked) || !this.#busy.has(BigInt(tracked.head.nonce) + 1n)) this.#startRound();
   }
 
   /**

@@ -254,6 +254,17 @@ export class PayingDaemons {
     }
   }
 
+  /** Like {@link pass}, but fast enough for hours. */
+  async passQuickly(millis: number): Promise<void> {
+    for (let left = millis; left > 0; left -= 5_000) {
+      this.clock.pass(5_000);
+      const activity = (): number => this.ledger.calls.length + this.sent.length;
+      const before = activity();
+      for (let turn = 0; turn < 3; turn += 1) await new Promise(setImmediate);
+      if (activity() !== before) await settled();
+    }
+  }
+
   /** Lets this many milliseconds pass, in the steps of the daemons' timers. */
   async pass(millis: number): Promise<void> {
     const end = this.clock.now().getTime() + millis;
