@@ -80,6 +80,18 @@ groups:
       - alert: TransactionsStuck
         expr: ecdsa_mpc_outbox_problems > 0
         for: 5m
+      # Payments on this chain are refused or wait. `ecdsa-mpc nodes` says why.
+      - alert: NoWorkingNode
+        expr: max without (node) (ecdsa_mpc_node_up) == 0
+        for: 5m
+      # Another node of the chain still works.
+      - alert: NodeDown
+        expr: ecdsa_mpc_node_up == 0 and ignoring (node) max without (node) (ecdsa_mpc_node_up) == 1
+        for: 30m
+      # Send the chain's coin to the address that `ecdsa-mpc status` names.
+      - alert: GasLow
+        expr: ecdsa_mpc_gas_payments_left < 10
+        for: 5m
       # A party keeps a limit reserved, spend totals are missing after a recovery, or this party runs on an old copy of
       # its state folder. `ecdsa-mpc status` names the parties and the remedy.
       - alert: LimitProblems

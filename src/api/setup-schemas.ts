@@ -8,7 +8,7 @@ import { MAX_POLICY_BYTES } from '../core/policy-size.js';
 const party = z.string();
 
 /** A node of the settings. It has either the number of its latest `block`, or a `problem`. */
-const nodeHealth = z.strictObject({
+export const nodeHealth = z.strictObject({
   number: z.int(),
   chain: z.int(),
   /** The URL without the parts that may be secret. */

@@ -5,6 +5,7 @@ import { NETWORK_NAMES } from '../core/bitcoin-networks.js';
 import { sharingFields } from '../party/operations/results.js';
 import { KEY_STATES } from '../storage/keystore/attributes.js';
 import { frozenDescription } from './freeze-schemas.js';
+import { nodeHealth } from './setup-schemas.js';
 import { sharesStatus } from './share-schemas.js';
 
 const party = z.string();
@@ -89,6 +90,28 @@ export const keyList = {
 };
 export const MAX_DESCRIBED = 100;
 
+/** The latest check of a node. One that has stopped following its chain has a `block` and a `problem`. */
+const nodeStatus = nodeHealth.extend({ chainName: z.string(), checked: time });
+export type NodeStatus = z.output<typeof nodeStatus>;
+
+/** The latest known balances of a key on one chain. */
+const accountStatus = z.strictObject({
+  key: z.string(),
+  keyName: z.string().optional(),
+  address: z.string(),
+  chain: z.int(),
+  chainName: z.string(),
+  /** The coin comes first. A token has either an `amount` or a `problem`. */
+  balances: z.array(
+    z.strictObject({ asset: z.string(), amount: z.string().optional(), problem: z.string().optional() }),
+  ),
+  /** For how many payments the coin covers the fees, up to a million. Missing if the key is unused there. */
+  paymentsLeft: z.int().optional(),
+  isGasLow: z.boolean(),
+  checked: time,
+});
+export type AccountStatus = z.output<typeof accountStatus>;
+
 export const status = z.strictObject({
   event: z.literal('status'),
   party,
@@ -157,6 +180,9 @@ export const status = z.strictObject({
   waitingHere: z.int(),
   ...keyList,
   ...sharesStatus,
+  /** Both are missing if they are empty. Sent only with `limits`, and never to clients. */
+  nodes: z.array(nodeStatus).optional(),
+  accounts: z.array(accountStatus).optional(),
   /**
    * Messages about Ethereum accounts whose transactions are stuck. The list is limited in length. Missing if
    * there are none, and never shown to clients.

@@ -27,6 +27,10 @@ export const EVENTS = [
   'paid',
   'payment-failed',
   'payment-undecided',
+  'gas-low',
+  'gas-restored',
+  'nodes-down',
+  'nodes-restored',
 ] as const;
 export type NotificationEvent = (typeof EVENTS)[number];
 

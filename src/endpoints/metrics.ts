@@ -189,6 +189,33 @@ export class Metrics implements Disposable {
       'Ethereum accounts with a nonce gap or a stuck transaction',
       (status) => status.outboxProblems?.length ?? 0,
     );
+    gauge('node_up', 'Whether an Ethereum node works', ['chain', 'node'], ({ nodes = [] }, set) => {
+      for (const { chain, number, problem } of nodes)
+        set(Number(problem === undefined), { chain: `${chain}`, node: `${number}` });
+    });
+    gauge('node_block', 'The latest block of an Ethereum node', ['chain', 'node'], ({ nodes = [] }, set) => {
+      for (const { chain, number, block } of nodes)
+        if (block !== undefined) set(block, { chain: `${chain}`, node: `${number}` });
+    });
+    gauge(
+      'balance',
+      'The balance of a key, in whole coins or tokens',
+      ['key', 'name', 'chain', 'asset'],
+      ({ accounts = [] }, set) => {
+        for (const { key, keyName: name = '', chain, balances } of accounts)
+          for (const { asset, amount } of balances)
+            if (amount !== undefined) set(Number(amount), { key, name, chain: `${chain}`, asset });
+      },
+    );
+    gauge(
+      'gas_payments_left',
+      'For how many payments the coin of a key covers the fees',
+      ['key', 'name', 'chain'],
+      ({ accounts = [] }, set) => {
+        for (const { key, keyName: name = '', chain, paymentsLeft } of accounts)
+          if (paymentsLeft !== undefined) set(paymentsLeft, { key, name, chain: `${chain}` });
+      },
+    );
     single(
       'limit_problems',
       'Reasons why the limits of the rules do not work normally',

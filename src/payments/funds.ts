@@ -13,7 +13,7 @@ import { transactionCountOf } from '../service/ethereum/chain-queries.js';
 import { asOutage, isVerdict, runContract } from '../service/ethereum/evm-errors.js';
 import { currentFees } from './fees.js';
 import { type Asset, assetsOf } from './orders.js';
-import { type Account, nodeOf, type PaymentParts } from './parts.js';
+import { type Account, type ChainAccount, nodeOf, type PaymentParts } from './parts.js';
 
 export const coinOfChain = ({ service }: PaymentParts, chain: number): Asset => {
   const { cluster } = service.context;
@@ -58,36 +58,40 @@ export async function balanceOf(
   return balance;
 }
 
-export async function balancesOf(
+/** Returns an account's balances on one chain, with the coin first. */
+export async function balancesOn(
   parts: PaymentParts,
-  { from }: Account,
+  { from, chain }: ChainAccount,
 ): Promise<PaymentResult<'balances'>['balances']> {
   const { cluster } = parts.service.context;
-  const ofChain = async (chain: number): Promise<PaymentResult<'balances'>['balances']> => {
-    const tokens = assetsOf(chain, cluster).filter(({ token }) => token !== undefined);
-    const balances: PaymentResult<'balances'>['balances'] = [];
-    let outage: string | undefined;
-    // The calls go one at a time, because a policy may list more tokens than a node answers in a second.
-    for (const asset of [coinOfChain(parts, chain), ...tokens]) {
-      const head = { chain, chainName: chainName(chain, cluster), asset: asset.asset };
-      try {
-        const units = outage === undefined ? await balanceOf(nodeOf(parts, chain), from, asset) : undefined;
-        balances.push(
-          units === undefined
-            ? { ...head, problem: outage }
-            : { ...head, amount: decimal(units, asset.decimals) },
-        );
-      } catch (cause) {
-        const { code, message } = asMpcError(cause);
-        if (code === 'BUG') throw cause;
-        if (code !== 'USAGE') outage = message;
-        balances.push({ ...head, problem: message });
-      }
+  const tokens = assetsOf(chain, cluster).filter(({ token }) => token !== undefined);
+  const balances: PaymentResult<'balances'>['balances'] = [];
+  let outage: string | undefined;
+  // The calls go one at a time, because a policy may list more tokens than a node answers in a second.
+  for (const asset of [coinOfChain(parts, chain), ...tokens]) {
+    const head = { chain, chainName: chainName(chain, cluster), asset: asset.asset };
+    try {
+      const units = outage === undefined ? await balanceOf(nodeOf(parts, chain), from, asset) : undefined;
+      balances.push(
+        units === undefined
+          ? { ...head, problem: outage }
+          : { ...head, amount: decimal(units, asset.decimals) },
+      );
+    } catch (cause) {
+      const { code, message } = asMpcError(cause);
+      if (code === 'BUG') throw cause;
+      if (code !== 'USAGE') outage = message;
+      balances.push({ ...head, problem: message });
     }
-    return balances;
-  };
-  return (await Promise.all(parts.nodes.chains.map(ofChain))).flat();
+  }
+  return balances;
 }
+
+export const balancesOf = async (
+  parts: PaymentParts,
+  account: Account,
+): Promise<PaymentResult<'balances'>['balances']> =>
+  (await Promise.all(parts.nodes.chains.map((chain) => balancesOn(parts, { ...account, chain })))).flat();
 
 /** The `GasPriceOracle` of the OP Stack, and its `getL1Fee(bytes)` and `getOperatorFee(uint256)`. */
 const [ORACLE, L1_FEE, OPERATOR_FEE] = [`0x42${'0'.repeat(37)}f`, '0x49948e0e', '0x275aedd2'];

@@ -48,6 +48,7 @@ import { withdraw } from './requests.js';
 import { Statements } from './statements.js';
 import { Submission } from './submission.js';
 import { type EndListener, Tracker } from './tracker.js';
+import { AccountWatch, type Finding, type NodeChecks } from './watch.js';
 
 export type { ChainNodes };
 
@@ -82,6 +83,7 @@ export class Payments {
   readonly #statements: Statements;
   /** The accounts whose JSON-RPC transactions are about to be checked for a gap. */
   readonly #closingGaps = new Set<string>();
+  #watch: AccountWatch | undefined;
 
   constructor({ context, nodes, most = 1_000, warn: log }: PaymentsOptions) {
     const { service } = context;
@@ -129,6 +131,14 @@ export class Payments {
   /** Registers the listener for an approved payment request that has been held up for a while. */
   onHeld(listener: OpenRequests['held']): void {
     this.#queues.requests.held = listener;
+  }
+
+  /** Begins to check the nodes and the balances. `found` gets the result of each check. */
+  watch(checks: NodeChecks, found: (finding: Finding) => void): AccountWatch {
+    const watch = new AccountWatch(this.#parts, this.#jobs, checks, found);
+    this.onEnd((payment) => payment.hash !== undefined && watch.paid(payment));
+    this.#watch = watch;
+    return watch;
   }
 
   /** Continues the stored transactions and payments. Call it after the durable requests are resumed. */
@@ -235,11 +245,13 @@ export class Payments {
         keyName: storedName(this.#parts.service.context.store, key),
         path: path || undefined,
       };
+      const balances = await balancesOf(this.#parts, account);
+      this.#watch?.sawBalances(account, balances);
       return {
         ...this.#head('balances'),
         ...names,
         address: await checksummed(from),
-        balances: await balancesOf(this.#parts, account),
+        balances,
       };
     },
   };

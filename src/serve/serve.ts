@@ -56,6 +56,7 @@ import { AutoBackup } from '../party/backups/auto-backup.js';
 import { freezesOf } from '../party/freezes/freezes.js';
 import { type Party, type PartyOptions, withParty } from '../party/party.js';
 import { sharesSince } from '../party/share-age.js';
+import type { AccountWatch } from '../payments/watch.js';
 import { capacityOf } from '../service/capacity.js';
 import { Clients } from '../service/clients/clients.js';
 import { describeStatus, stateOfKey } from '../service/describe/describe.js';
@@ -188,6 +189,7 @@ class DaemonServer implements ServiceControl {
   /** The audit records of the start, such as that of a policy file which was replaced while no daemon ran. */
   readonly #earlyRecords: AuditEvent[] = [];
   #clients: Clients | undefined;
+  #watch: AccountWatch | undefined;
   #schedule: RefreshSchedule | undefined;
   #reloaded: Promise<unknown> = Promise.resolve();
 
@@ -252,6 +254,9 @@ class DaemonServer implements ServiceControl {
     );
     await daemon.durable.resume(endpointContext.service.clients);
     endpointContext.payments.resume();
+    this.#watch = endpointContext.payments.watch(this.#nodes, (found) =>
+      this.#notifications?.onFinding(found),
+    );
     for await (const endpoint of openEndpoints(settings, endpointContext)) this.#endpoints.push(endpoint);
     this.#party.prepareSetups(1);
     becomeService(this);
@@ -346,7 +351,11 @@ class DaemonServer implements ServiceControl {
         await this.#reloadInTurn();
         return unlessEmpty([...this.#settingsWarnings(), ...(this.#certificateProblems() ?? [])]);
       },
-      nodes: () => this.#nodes.health(),
+      nodes: async () => {
+        const health = await this.#nodes.health();
+        this.#watch?.sawNodes(health);
+        return health;
+      },
       consoleLink: settings.console && ((invited) => consoleLink(settings, context, sessions, invited)),
     });
     const { service } = clientsContext;
@@ -386,6 +395,7 @@ class DaemonServer implements ServiceControl {
     this.#proxy = proxy;
     this.#notifications?.use(receiver);
     this.#nodes.use(nodesOf(settings));
+    this.#watch?.restart();
     for (const apply of changes) apply?.();
     this.#schedule?.start();
     for (const reason of this.#settingsWarnings()) this.#options.logger.warn({ reason }, 'settings');
@@ -419,6 +429,8 @@ class DaemonServer implements ServiceControl {
       keySetProblems: unlessEmpty(keySetProblems(context.store, settings.api?.publicJwks)),
       notifications: settings.notifications && { problem: this.#notifications?.problem },
       certificateProblems: this.#certificateProblems(),
+      nodes: unlessEmpty(this.#watch?.nodes ?? []),
+      accounts: unlessEmpty(this.#watch?.accounts ?? []),
     };
   }
 

@@ -8,6 +8,7 @@ const KEY = 'ab'.repeat(16);
 const KEYS: MetricsSnapshot['allKeys'] = [
   { keyId: KEY, share: 'complete', epoch: 7, ageSeconds: 90, backedUp: '2030-01-02T00:00:00.000Z' },
 ];
+const CHECK = { chain: 1, chainName: 'Ethereum', checked: '2030-01-01T00:00:00.000Z' };
 const STATUS: MetricsSnapshot = {
   event: 'status',
   party: 'alice',
@@ -15,6 +16,19 @@ const STATUS: MetricsSnapshot = {
   version: '1.2.3',
   approval: 'manual',
   outboxProblems: ['a gap'],
+  nodes: [
+    { ...CHECK, number: 1, url: 'https://*.example.com/*', inUse: true, block: 9 },
+    { ...CHECK, number: 2, url: 'http://127.0.0.1:8545', inUse: false, problem: 'cannot be reached' },
+  ],
+  accounts: [
+    {
+      ...{ ...CHECK, key: KEY, keyName: 'treasury', address: '0x', paymentsLeft: 3, isGasLow: true },
+      balances: [
+        { asset: 'ETH', amount: '0.002' },
+        { asset: 'USDC', problem: 'there is no token' },
+      ],
+    },
+  ],
   limitProblems: ['an old copy', 'figures differ'],
   paymentIdProblems: [{ kind: 'lost', message: '' }],
   differentAttributes: [{ key: '00', parties: ['bob'], message: '', hint: '' }],
@@ -87,6 +101,10 @@ const TYPES = {
   key_attribute_differences: 'gauge',
   disk_stalled: 'gauge',
   outbox_problems: 'gauge',
+  node_up: 'gauge',
+  node_block: 'gauge',
+  balance: 'gauge',
+  gas_payments_left: 'gauge',
   limit_problems: 'gauge',
   payment_id_problems: 'gauge',
   keys_frozen: 'gauge',
@@ -121,6 +139,11 @@ const GAUGES = [
   'key_attribute_differences 1',
   'disk_stalled 1',
   'outbox_problems 1',
+  'node_up{chain="1",node="1"} 1',
+  'node_up{chain="1",node="2"} 0',
+  'node_block{chain="1",node="1"} 9',
+  `balance{key="${KEY}",name="treasury",chain="1",asset="ETH"} 0.002`,
+  `gas_payments_left{key="${KEY}",name="treasury",chain="1"} 3`,
   'limit_problems 2',
   'payment_id_problems 1',
   'keys_frozen 1',

@@ -37,7 +37,8 @@ for (const [what, open] of Object.entries({
   test(`a connection to ${what} waits 2 seconds for each address`, async (t) => {
     const { mock } = t.mock.method(Socket.prototype, 'connect');
     await open().catch(() => {});
-    const [options] = [mock.calls[0]!.arguments[0]].flat() as { autoSelectFamilyAttemptTimeout?: number }[];
+    const given: unknown[] = [mock.calls[0]!.arguments[0]];
+    const [options] = given.flat() as { autoSelectFamilyAttemptTimeout?: number }[];
     assert.equal(options!.autoSelectFamilyAttemptTimeout, 2_000);
     assert.equal(getDefaultAutoSelectFamilyAttemptTimeout(), usual);
   });

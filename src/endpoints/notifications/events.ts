@@ -55,6 +55,10 @@ const PAGES: Readonly<Record<NotificationEvent, string>> = {
   paid: 'payments',
   'payment-failed': 'payments',
   'payment-undecided': 'payments',
+  'gas-low': 'cluster',
+  'gas-restored': 'cluster',
+  'nodes-down': 'cluster',
+  'nodes-restored': 'cluster',
 };
 
 const MAX_LISTED_PAYMENTS = 5;

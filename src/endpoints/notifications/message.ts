@@ -68,6 +68,13 @@ export interface Notification {
   readonly note?: string | undefined;
   readonly key?: string | undefined;
   readonly keyName?: string | undefined;
+  /** The chain whose nodes, or on which a key's gas, the message is about. */
+  readonly chain?: number | undefined;
+  readonly chainName?: string | undefined;
+  /** The key's address, its coin with the symbol, and for how many payments that covers the fees. */
+  readonly address?: string | undefined;
+  readonly balance?: string | undefined;
+  readonly paymentsLeft?: number | undefined;
   /** The approvers who can approve a waiting request. */
   readonly approvers?: readonly string[] | undefined;
   /** The approver who rejected the request, froze the key, or was suspended. */
@@ -139,6 +146,10 @@ const HEADINGS: Readonly<Record<Notification['event'], string>> = {
   paid: 'Payment made',
   'payment-failed': 'Payment failed',
   'payment-undecided': 'Payment undecided',
+  'gas-low': 'Gas is running out',
+  'gas-restored': 'Enough gas again',
+  'nodes-down': 'No node works',
+  'nodes-restored': 'A node works again',
   test: 'Test notification',
 };
 
@@ -275,6 +286,10 @@ export function chatText(notification: Notification): string {
     ...(paymentFile ? fileLines(paymentFile) : []),
     line('Replaces the request', notification.replaces?.slice(0, 16)),
     line('Key', notification.keyName ?? notification.key),
+    line('Chain', notification.chainName),
+    line('Address', notification.address),
+    line('Balance', notification.balance),
+    line('Payments that it covers', notification.paymentsLeft?.toString()),
     line('Requested by', client ? `${client} at ${from}` : from),
     line('Asked for by (unverified)', [...people].join(', ')),
     line("Requester's note (unverified)", notification.note),

@@ -5,6 +5,7 @@
  *
  * This folder implements notifications for approvers and operators.
  */
+
 import { randomUUID } from 'node:crypto';
 import { z } from 'zod';
 import { EVENTS, type NotificationEvent } from '../../config/notification-settings.js';
@@ -17,6 +18,7 @@ import type { ApprovalRequest } from '../../daemon/approvals/approval-request.js
 import { Notifier } from '../../daemon/approvals/notify.js';
 import type { CurrentProxy } from '../../network/http-proxy.js';
 import type { TransportLogger } from '../../network/log.js';
+import type { Finding } from '../../payments/watch.js';
 import { firstBackupProblem } from '../../service/backups/backup-status.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
@@ -40,6 +42,7 @@ import { GIVE_UP_MILLIS, NotificationQueue, type QueuedNotification } from './qu
 import type { ChatWebhook } from './receiver.js';
 import { type CallForApproval, Reminders } from './reminders.js';
 import { ReportedRequests, reportedRequestSchema } from './reported-requests.js';
+import { WatchEvents } from './watch-events.js';
 
 /**
  * The interval between checks of the backups and the limits. A change between working and failing counts only
@@ -66,6 +69,7 @@ export class Notifications implements Disposable {
   readonly #scripts = new Map<NotificationEvent, Notifier>();
   readonly #requests: ReportedRequests;
   readonly #reminders: Reminders;
+  readonly #watchEvents: WatchEvents;
   /** The approvers who are known to be suspended somewhere. The lifting of no suspension is no news. */
   readonly #suspended = new Set<string>();
   readonly #proxy: CurrentProxy | undefined;
@@ -117,6 +121,11 @@ export class Notifications implements Disposable {
       marks: this.#stored,
       post: (reminder) => this.#callForApproval(reminder, true),
       guard: (act) => this.#runAndLogErrors(act),
+    });
+    this.#watchEvents = new WatchEvents(source, {
+      marks: this.#stored,
+      isWanted: (event) => this.#isWanted(event),
+      announce: (...message) => this.#announce(...message),
     });
     statements.prohibitions.frozenByPeer = (key, operator, isFrozen) =>
       this.#runAndLogErrors(() =>
@@ -254,6 +263,10 @@ export class Notifications implements Disposable {
   /** Posts that an approved payment request waits for a signer. Its approvers would take it for paid. */
   onHeld(id: string, reason: string, cause: PaymentCause): void {
     this.#runAndLogErrors(() => this.#hasReceiver && this.#requests.held(id, reason, cause));
+  }
+
+  onFinding(finding: Finding): void {
+    this.#runAndLogErrors(() => this.#watchEvents.found(finding));
   }
 
   [Symbol.dispose](): void {

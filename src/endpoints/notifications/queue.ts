@@ -34,7 +34,10 @@ export interface QueuedNotification {
   readonly id: string;
   /** When the event occurred, milliseconds since 1970. */
   readonly at: number;
-  readonly about: Pick<Notification, 'id' | 'state' | 'key' | 'approver' | 'payment' | 'omitted'> & {
+  readonly about: Pick<
+    Notification,
+    'id' | 'state' | 'key' | 'approver' | 'payment' | 'chain' | 'omitted'
+  > & {
     readonly event: NotificationEvent;
   };
   readonly message: () => ChatMessage;
@@ -53,10 +56,11 @@ export interface NotificationQueueOptions {
 }
 
 /** Returns what a message is about. Two messages with a common subject keep their order. */
-const subjectsOf = ({ about: { event, id, key, approver, payment } }: QueuedNotification): string[] =>
+const subjectsOf = ({ about: { event, id, key, approver, payment, chain } }: QueuedNotification): string[] =>
   [
     id && `request ${id}`,
     payment && `payment ${payment.id}`,
+    chain && `chain ${chain} ${key}`,
     ['frozen', 'unfrozen'].includes(event) ? `freeze ${key}` : !id && approver && `approver ${approver}`,
   ].filter((subject) => typeof subject === 'string');
 

@@ -18,6 +18,9 @@ export class PaymentConsoles {
   /** Called before each audit record is written. */
   recording: (self: PartyName, record: AuditEvent) => void = () => {};
 
+  /** The notifications of each party's present daemon. */
+  readonly notifications = new Map<PartyName, Notifications>();
+
   private constructor(readonly cluster: PayingDaemons) {}
 
   static async start(shared: DaemonsWithKey, settings: DaemonSettings = {}): Promise<PaymentConsoles> {
@@ -59,6 +62,7 @@ export class PaymentConsoles {
       { debug: ignore, info: ignore, warn: ignore, error: ignore },
       { post, [Symbol.dispose]: ignore } as unknown as ChatWebhook,
     );
+    this.notifications.set(self, notifications);
     for (const act of early) tell(act);
     const { payments } = cluster.at(self);
     payments.onEnd((payment, _, returns, file) => tell((to) => to.onPaymentEnd(payment, returns, file)));

@@ -2,8 +2,10 @@
  * The Cluster page. It shows the parties and their connections, charts of signatures and signing times, and
  * the newest audit records.
  */
+
 import type { Chart, ChartSpan } from '../sections/cluster.js';
 import type { ConsoleState } from '../state.js';
+import { accountSections, accountWarnings } from './accounts.js';
 import { charts, duration, number } from './chart.js';
 import { ask } from './client.js';
 import { badge, card, empty, head, notice, quiet, rows, section, table } from './components.js';
@@ -44,12 +46,14 @@ export const CLUSTER: ConsolePage<Chart> = {
       status.peerProblems?.map((problem) => notice('caution', problem)),
       status.outboxProblems?.map((problem) => notice('caution', problem)),
       status.paymentIdProblems?.map(({ message }) => notice('caution', message)),
+      accountWarnings(status),
       figures(
         figure('Parties online', `${up + 1} of ${links.length + 1}`, up < links.length),
         figure(`Signed in ${SPAN_WORDS[span]}`, chart ? number(chart.whole.signed) : '…'),
         figure('Median time', chart ? duration(chart.whole.median) : '…'),
       ),
       section('Parties', card(parties(status))),
+      accountSections(status),
       titled('Signatures', spans(span), chart && signatures(chart, status.party)),
       operations.length === 0
         ? undefined

@@ -29,6 +29,8 @@ const isFiltered = (query: URLSearchParams): boolean => FILTERS.some((name) => q
 /** The balances of each key, or the text of the error that the daemon gave instead. */
 const knownBalances = new Map<string, Balances | string>();
 const loadingBalances = new Set<string>();
+/** The visit of the page for which the balances were last loaded. */
+let balancesVisit: AbortSignal | undefined;
 /** The ids of the payments whose details are open. */
 const expanded = new Set<string>();
 /** A search may read all payments, so it is repeated only for open payments, and after an action. */
@@ -63,7 +65,7 @@ async function load(pageContext: PageContext, signal: AbortSignal): Promise<Page
   lastSearch = isFiltered(query) ? { signal, view } : undefined;
   const { key, payments = [], files = [] } = view.account ?? {};
   // A slow node must not hold back the rest of the page.
-  if (key !== undefined) void loadBalances(key, refresh);
+  if (key !== undefined) void loadBalances(key, refresh, signal);
   const isMoving = payments.some(isOpen) || files.some(({ states }) => states.waiting ?? states.sent);
   loadAgain(pageContext, signal, isMoving);
   return view;
@@ -179,10 +181,12 @@ const withId = (view: PaymentsView | undefined, id: string): ShownPayment =>
 const sentences = ({ message, hint }: NonNullable<AccountView['problem']>): string =>
   `${capital(message)}.${hint ? ` ${capital(hint)}` : ''}`;
 
-async function loadBalances(key: string, refresh: () => void): Promise<void> {
+async function loadBalances(key: string, refresh: () => void, visit: AbortSignal): Promise<void> {
   if (loadingBalances.has(key)) return;
+  const query = visit === balancesVisit ? '?again' : '';
+  balancesVisit = visit;
   loadingBalances.add(key);
-  const loaded = await ask<{ balances: Balances }>(`/balances/${key}`).then(
+  const loaded = await ask<{ balances: Balances }>(`/balances/${key}${query}`).then(
     ({ balances }) => balances,
     (error) => (error instanceof ResponseError ? errorText(error) : 'The balances could not be loaded.'),
   );

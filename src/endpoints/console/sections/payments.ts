@@ -9,12 +9,14 @@ import {
 import { mayChangePayment } from '../../../approvals/people/users.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { chainName } from '../../../content/ethereum/assets.js';
+import { backoff } from '../../../core/backoff.js';
 import { asMpcError, MpcError } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
 import { type FileProgress, hasEnded, type Payment } from '../../../core/payment.js';
 import type { PublicContext } from '../../../daemon/context.js';
 import { chooseKey } from '../../../party/choose-key.js';
 import { inForce, isPending } from '../../../party/sharings.js';
+import { WATCH_MILLIS } from '../../../payments/watch.js';
 import { printId } from '../../../protocol/key-share.js';
 import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { hasSend, senderOf } from '../../../service/approvers/sender.js';
@@ -120,7 +122,12 @@ const cacheOf = memoized(
   (
     _: Service,
     _key: string,
-  ): { mined?: string; latest?: { until: number; readonly balances: Promise<Balances> } | undefined } => ({}),
+  ): {
+    mined?: string;
+    /** When somebody last opened the page, and when the answer came. */
+    openedAt?: number;
+    latest?: { at: number; readonly balances: Promise<Balances> } | undefined;
+  } => ({}),
 );
 
 type Page = Pick<AccountView, 'files' | 'next'> & { readonly payments: readonly Payment[] };
@@ -251,20 +258,26 @@ function csv({ service, input, user, check }: ConsoleCall): Download {
   return csvDownload(pieces);
 }
 
-/** A failure is cached too, so that open windows add no load to a node that has trouble. */
-async function balances({ service, params }: ConsoleCall): Promise<{ readonly balances: Balances }> {
+/**
+ * A failure is cached too, so that open windows add no load to a node that has trouble. A window that only
+ * refreshes itself says `again`, and gets older answers the longer it has been left open.
+ */
+async function balances({ service, params, input }: ConsoleCall): Promise<{ readonly balances: Balances }> {
   const { store, clock, signal } = service.context;
   const key = printId(chooseKey(store, params.key).keyId);
   const cache = cacheOf(service, key);
-  if (cache.latest === undefined || cache.latest.until <= clock.millis()) {
+  const now = clock.millis();
+  cache.openedAt = input.again === undefined ? now : (cache.openedAt ?? now);
+  const lifetime = backoff(now - cache.openedAt, BALANCES_MILLIS, WATCH_MILLIS);
+  if (cache.latest === undefined || cache.latest.at + lifetime <= now) {
     // Other windows share the answer, so closing this one must not abort the call.
     const asked = service.run('balances', { key }, { emit: () => {}, signal });
     const latest = {
-      until: Number.POSITIVE_INFINITY,
+      at: Number.POSITIVE_INFINITY,
       balances: asked
         .then(({ balances }) => balances)
         .finally(() => {
-          latest.until = clock.millis() + BALANCES_MILLIS;
+          latest.at = clock.millis();
         }),
     };
     cache.latest = latest;

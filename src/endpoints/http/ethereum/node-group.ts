@@ -52,6 +52,8 @@ interface Answer {
 
 export class NodeGroup implements SharedNode {
   readonly chain: number;
+  /** How many of the daemon's own calls no node has answered. */
+  failures = 0;
   readonly #context: NodeContext;
   readonly #warn: (reason: string) => void;
   readonly #turns = new Lanes(MAX_TURNS);
@@ -95,6 +97,7 @@ export class NodeGroup implements SharedNode {
     try {
       return valueIn(await this.callRaw(method, JSON.stringify(params)));
     } catch (error) {
+      if (!(error instanceof NodeRefusal)) this.failures += 1;
       if (method !== SEND || !this.#members.some(({ node }) => node.limit.isPaused)) throw error;
       if (!isPassedOver(error)) throw error;
       throw new NodeBusy('UNREACHABLE', `the node of chain ${this.chain} ${whatOf(error)}`, {

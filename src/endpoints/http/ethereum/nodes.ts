@@ -4,13 +4,14 @@ import type { NodeHealth } from '../../../api/setup-schemas.js';
 import { isNodeUrl, type NodeAddress } from '../../../config/node-list.js';
 import { MpcError } from '../../../core/errors.js';
 import type { ChainNodes } from '../../../payments/payments.js';
+import type { NodeChecks } from '../../../payments/watch.js';
 import { type Attempt, HttpNode, type NodeContext, NodeFailure, shownUrl } from './node.js';
 import { NodeGroup } from './node-group.js';
 
 /** How long a check waits for a node. It is shorter than for other calls, because an operator waits. */
 export const CHECK_MILLIS = 10_000;
 
-export class Nodes implements ChainNodes {
+export class Nodes implements ChainNodes, NodeChecks {
   readonly #context: NodeContext;
   readonly #warn: (reason: string) => void;
   #groups: ReadonlyMap<number, NodeGroup> = new Map();
@@ -41,9 +42,14 @@ export class Nodes implements ChainNodes {
     this.#groups = groups;
   }
 
-  /** Checks all nodes at once, and returns them in the order of the settings. */
-  async health(): Promise<NodeHealth[]> {
-    const checks = [...this.#groups.values()].flatMap(({ chain, inTurn }) =>
+  failuresOf(chain: number): number {
+    return this.of(chain)?.failures ?? 0;
+  }
+
+  /** Checks the nodes of one chain or of all, and returns them in the order of the settings. */
+  async health(only?: number): Promise<NodeHealth[]> {
+    const groups = [...this.#groups.values()].filter(({ chain }) => chain === (only ?? chain));
+    const checks = groups.flatMap(({ chain, inTurn }) =>
       inTurn.map(async ({ number, url, node }, at): Promise<NodeHealth> => {
         const found = await check(this.#context, (attempt) => node.probe(attempt));
         const [block, problem] = typeof found === 'number' ? [found] : [undefined, found];
