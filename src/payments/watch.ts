@@ -300,7 +300,7 @@ export class AccountWatch {
       const gas = await (token === undefined
         ? ofCoin()
         : estimateGas(node, from, contentOf({ token, to: SOME_PAYEE, units: '1' })).catch(ifFailing(ofCoin)));
-      const wei = gas * capOf(await currentFees(node)) + (await dataFeeOf(node, token !== undefined));
+      const wei = gas * capOf(await currentFees(node)) + (await dataFeeOf(node, token !== undefined, gas));
       account.cost = { token, wei, at };
       return wei;
     } catch (cause) {

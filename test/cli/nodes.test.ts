@@ -106,6 +106,8 @@ test('running daemons with default settings take a node without a restart, and p
       /^✓ Added node 1 for chain 31337.*\n.* uses it\n$/,
     );
   assert.match(await nodes(0, []), /✓ at block 0, in use/);
+  const watched = /^Node: +1 for .* works, at block 0.*\nBalance: +treasury on .*: \d/m;
+  await until(async () => watched.test((await daemons.run('alice', 'status')).stdout), 'the lines in status');
   await pay('first');
   await daemons.approve(['bob']);
   assert.equal((await paid('first')).hash, (await paid('first', 'bob')).hash);
