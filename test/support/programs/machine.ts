@@ -2,10 +2,12 @@
  * Disposable copies of this machine, built from Linux namespaces and an overlay file system. They are for
  * tests that install software, or need their own users and network addresses.
  */
+import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
 import { REPOSITORY, type Running, start } from '../processes/command.js';
 
 /**
@@ -54,4 +56,27 @@ export function onCopy(script: string, folder: string): Running {
   // The mounts in this folder disappear when the last process exits, so it can be removed then.
   void running.ended.finally(() => rmSync(copy, { recursive: true }));
   return running;
+}
+
+/**
+ * Declares the only test of `file`, and runs it on a copy. So it can use fixed ports and change /etc, and the
+ * `program` that it starts reaches nothing but loopback.
+ */
+export function testOnCopy(
+  name: string,
+  file: string,
+  program: string,
+  body: (context: TestContext) => Promise<void>,
+): void {
+  const isMissing = spawnSync('sh', ['-c', 'command -v "$0"', program]).status !== 0;
+  test(name, { skip: isMissing ? `there is no ${program} here` : NO_COPY }, async (context) => {
+    if (process.env.TEST_IS_ON_COPY) {
+      assert.deepEqual(Object.keys(networkInterfaces()), ['lo']);
+      return await body(context);
+    }
+    const script = `unset NODE_TEST_CONTEXT \${!http*} \${!HTTP*}
+      TEST_IS_ON_COPY=1 TMPDIR=/run '${process.execPath}' '${file}'`;
+    const { status, stdout, stderr } = await onCopy(script, REPOSITORY).ended;
+    assert.equal(status, 0, stdout + stderr);
+  });
 }
