@@ -69,6 +69,31 @@ test('refuses a change of address that is ambiguous or would merge payees', () =
   refuses({}, /also a listed token or contract/, policyOf({ contracts }));
 });
 
+test('a known name in another spelling does not get in beside its payee, outside the budget', () => {
+  const policy = policyOf({ budgets: [CAP] });
+  for (const name of ['ACME LTD', 'Acme, Ltd.']) {
+    assert.throws(
+      () => edited(policy, { edit: 'add-payee', address: NEW, name }),
+      /"Acme Ltd" is the name of/,
+    );
+    assert.match(importOf(policy, [{ line: 2, address: NEW, name }], {}).problems.join(), /has the address/);
+  }
+  assert.ok(edited(policy, { edit: 'add-payee', address: NEW, name: 'Acme Labs' }).names.has(NEW));
+  const both = policyOf({ lists: { payees: [...PAYEES, { address: NEW, name: 'ACME LTD' }], vips: [] } });
+  edited(both, { edit: 'add-payee', address: NEW, name: 'ACME LTD', list: 'vips' });
+});
+
+test('a change of address does not end a running hold', () => {
+  const holdAfter = (hours: number, notBefore?: string): string | undefined => {
+    const before = policyOf({ lists: { payees: [{ ...PAYEES[0], notBefore: inHours(hours) }] } });
+    return fileOf(edited(before, { ...MOVE, notBefore })).lists.payees[0].notBefore;
+  };
+  assert.equal(holdAfter(72), inHours(72));
+  assert.equal(holdAfter(72, inHours(1)), inHours(72));
+  assert.equal(holdAfter(72, inHours(96)), inHours(96));
+  assert.equal(holdAfter(-1), undefined);
+});
+
 test('a series of edits is applied in its order, and keeps the layout of the rest', () => {
   const before = policyOf({ budgets: [CAP] });
   const after = edited(

@@ -6,8 +6,9 @@ import { hasWrongChecksum } from '../../content/checksums.js';
 import { chainsWithCoin, chainText, coinOf } from '../../content/ethereum/assets.js';
 import { normalName } from '../../core/display-name.js';
 import { MpcError } from '../../core/errors.js';
-import { didYouMean } from '../../core/similar.js';
+import { didYouMean, looseName } from '../../core/similar.js';
 import { listedOf } from '../checks.js';
+import { seenAs } from '../lists.js';
 import type { ApprovalPolicy, Budget } from '../policy.js';
 import { joined } from '../wording.js';
 
@@ -81,6 +82,9 @@ export function assetsNamed(
 
 export const isSameName = (one?: string, other?: string): boolean =>
   one !== undefined && other !== undefined && normalName(one) === normalName(other);
+
+/** "ACME LTD." is the known "Acme Ltd", and must not get in beside it, outside its budget. */
+export const spellingKeyOf = (name: string): string => looseName(seenAs(name)).replace(/[.,](?= |$)/g, '');
 
 export function checkAddress(address: string): void {
   if (normalizedAddress(address) === undefined)

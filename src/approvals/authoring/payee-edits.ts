@@ -5,7 +5,6 @@
 import { show } from '../../config/json-file.js';
 import { normalizedAddress } from '../../content/addresses.js';
 import { getOrInsert } from '../../core/collections.js';
-import { normalName } from '../../core/display-name.js';
 import type { MpcError } from '../../core/errors.js';
 import { didYouMean } from '../../core/similar.js';
 import type { ListItem } from '../lists.js';
@@ -15,7 +14,7 @@ import { namedLists } from './changes.js';
 import { checkUnused, edit, listNamed, type PolicyTextEdit } from './edits.js';
 import { leastHoldEndOf } from './holds.js';
 import { appendAll, replaceItems, replaceStrings, setAt } from './json-edits.js';
-import { checkAddress, payeeLists, refusal } from './lookups.js';
+import { checkAddress, isSameName, payeeLists, refusal, spellingKeyOf } from './lookups.js';
 
 export interface NewPayee {
   readonly address: string;
@@ -143,11 +142,13 @@ class EditedLists {
       return error;
     }
     // Approvers recognise a payee by its name, so a name must belong to one address only.
-    const namesake = this.#withName(name).find((each) => keyOf(each.address) !== keyOf(address));
-    if (namesake !== undefined)
+    const isKnown = this.#withAddress(address).some((each) => isSameName(each.name, name));
+    const namesake = this.#withNameLike(name).find((each) => keyOf(each.address) !== keyOf(address));
+    if (namesake !== undefined && !isKnown)
       throw refusal(
-        `${show(name)} is the name of ${keyOf(namesake.address)} already`,
-        'if that payee has a new address, change it, which keeps its budgets: add --replace, or use the Payees page',
+        `${show(namesake.name)} is the name of ${keyOf(namesake.address)} already`,
+        'if that payee has a new address, change it, which keeps its budgets: add --replace, or use the Payees page. ' +
+          'Another payee needs a name that tells the two apart',
       );
     this.#put({ list, address, name, notBefore: this.#holdFor(address, notBefore) });
     return undefined;
@@ -177,12 +178,14 @@ class EditedLists {
     // The entry says which code runs at the address, and that does not move with a payee.
     if ([...this.#policy.tokens, ...this.#policy.contracts].some((each) => keyOf(each.address) === old))
       throw refusal(`${old} is also a listed token or contract`, 'remove that entry first');
-    const notBefore = this.#holdFor(address, change.notBefore);
+    const wanted = this.#holdFor(address, change.notBefore);
     const entries = this.#withAddress(old);
     const name = entries.find((each) => each.name !== undefined)?.name;
     for (const entry of entries) {
       this.#delete(entry);
-      const next = { ...entry, address, notBefore };
+      const heldUntil = Date.parse(entry.notBefore ?? '');
+      const keepsHold = heldUntil > (wanted === undefined ? this.#now.getTime() : Date.parse(wanted));
+      const next = { ...entry, address, notBefore: keepsHold ? entry.notBefore : wanted };
       this.#put(next);
       if (entry.index !== undefined)
         this.#replacements.set(this.#originalAddressOf(entry), { ...next, name });
@@ -267,8 +270,12 @@ class EditedLists {
     return [...(this.#byAddress.get(keyOf(address)) ?? [])];
   }
 
+  #withNameLike(name: string | undefined): ListEntry[] {
+    return name === undefined ? [] : [...(this.#byName.get(spellingKeyOf(name)) ?? [])];
+  }
+
   #withName(name: string | undefined): ListEntry[] {
-    return name === undefined ? [] : [...(this.#byName.get(normalName(name)) ?? [])];
+    return this.#withNameLike(name).filter((each) => isSameName(each.name, name));
   }
 
   /** Returns all entries of a payee, including those that leave out its name. */
@@ -285,12 +292,12 @@ class EditedLists {
     this.#entries.add(entry);
     getOrInsert(this.#byAddress, keyOf(entry.address), () => new Set()).add(entry);
     if (entry.name !== undefined)
-      getOrInsert(this.#byName, normalName(entry.name), () => new Set()).add(entry);
+      getOrInsert(this.#byName, spellingKeyOf(entry.name), () => new Set()).add(entry);
   }
 
   #delete(entry: ListEntry): void {
     this.#entries.delete(entry);
     this.#byAddress.get(keyOf(entry.address))!.delete(entry);
-    if (entry.name !== undefined) this.#byName.get(normalName(entry.name))!.delete(entry);
+    if (entry.name !== undefined) this.#byName.get(spellingKeyOf(entry.name))!.delete(entry);
   }
 }

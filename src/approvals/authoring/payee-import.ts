@@ -3,10 +3,10 @@ import { show } from '../../config/json-file.js';
 import { normalizedAddress } from '../../content/addresses.js';
 import { groupBy } from '../../core/collections.js';
 import { MpcError } from '../../core/errors.js';
-import { namedItemSchema, seenAs } from '../lists.js';
+import { namedItemSchema } from '../lists.js';
 import type { ApprovalPolicy } from '../policy.js';
 import { titled } from '../wording.js';
-import { refusal } from './lookups.js';
+import { refusal, spellingKeyOf } from './lookups.js';
 import { listFor, type NewPayee, type PayeeEdit, replacedAmong } from './payee-edits.js';
 
 export interface ImportedPayee extends Omit<NewPayee, 'notBefore'> {
@@ -36,14 +36,13 @@ export function importOf(
   const listed = new Set(
     [...policy.lists].flatMap(([list, items]) => items.map((item) => `${list} ${normalizedAddress(item)}`)),
   );
-  // "ACME LTD" at a new address is the known payee, and must not get in beside it, outside its budget.
-  const namesakes = groupBy([...policy.names], ([, { name = '' }]) => seenAs(name));
+  const namesakes = groupBy([...policy.names], ([, { name = '' }]) => spellingKeyOf(name));
   const replaced = new Set<string>();
 
   const editsOf = ({ address, name, ...row }: ImportedPayee): PayeeEdit[] => {
     const [list, key] = [lists.get(row.list ?? defaultList)!, normalizedAddress(address)!];
     const known = policy.names.get(key)?.name;
-    const others = name === undefined ? [] : (namesakes.get(seenAs(name)) ?? []);
+    const others = name === undefined ? [] : (namesakes.get(spellingKeyOf(name)) ?? []);
     if (others.length > 0 && !policy.names.has(key)) {
       const its = others[0]![1].name!;
       const addresses = others.map(([each]) => each);
@@ -61,7 +60,7 @@ export function importOf(
         edits.push({ edit: 'add-payee', address, name: its, list, notBefore });
       return edits;
     }
-    if (name !== undefined && policy.names.has(key) && seenAs(known ?? '') !== seenAs(name))
+    if (name !== undefined && policy.names.has(key) && spellingKeyOf(known ?? '') !== spellingKeyOf(name))
       throw refusal(
         `${address} is listed ${known === undefined ? 'without a name' : `as ${titled(known)}`}, and the file calls it ${show(name)}`,
         'correct the file, or remove that payee first',
