@@ -71,7 +71,8 @@ export function askToPropose(
       changeList(fields, marks),
       help(
         'The change needs approval under the current rules. If another one takes effect first, this one is ' +
-          'proposed again. Waiting payments keep their approvals if only payees, budgets, viewers or clerks change.',
+          'proposed again if it still applies: look for it under Requests. Waiting payments keep their approvals ' +
+          'if only payees, budgets, viewers or clerks change.',
       ),
     ],
     verb: 'Propose',
