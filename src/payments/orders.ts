@@ -85,7 +85,7 @@ function assetOf(parts: PaymentParts, { asset, chain }: OrderParams): Asset {
 type Payee = readonly [address: string, name: string];
 
 /** Indexes the Ethereum payees that an approval policy names, so that no payment looks at all of them. */
-const payeesIn = memoized((listed: ApprovalPolicy['names']) => {
+export const payeesIn = memoized((listed: ApprovalPolicy['names']) => {
   const all = [...listed].flatMap(([address, { name }]): Payee[] =>
     address.startsWith('0x') && name !== undefined ? [[address, name]] : [],
   );

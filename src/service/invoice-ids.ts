@@ -25,15 +25,26 @@ export const invoicePrefixOf = (payee: string): string =>
   `${partOf(normalName(payee), /^[A-Za-z0-9]+( [A-Za-z0-9]+)*$/)}:`;
 
 /** Case, the style of dashes, invisible characters and a leading `#` do not tell invoices apart. */
-export function invoiceIdOf(payee: string, invoice: string): string {
-  const number = normalName(normalName(invoice).toUpperCase())
+const numberIn = (invoice: string): string =>
+  normalName(normalName(invoice).toUpperCase())
     .replace(/[\u00ad\u200b-\u200f\u202a-\u202e\u2060-\u2069\ufeff]/g, '')
     .replace(/[\u2010-\u2015\u2212]/g, '-')
     .replace(/\s+/g, ' ')
     .replace(/^[ #]+| $/g, '');
-  if (number === '')
+
+export const invoiceSuffixOf = (invoice: string): string =>
+  partOf(numberIn(invoice), /^[A-Z0-9][A-Z0-9./_-]*$/);
+
+/** Returns the ids under which a file or a command may have paid an invoice. They use the number alone. */
+export function bareIdsOf(invoice: string): string[] {
+  const number = numberIn(invoice);
+  return [number, number.toLowerCase(), invoice.trim()];
+}
+
+export function invoiceIdOf(payee: string, invoice: string): string {
+  if (numberIn(invoice) === '')
     throw new MpcError('USAGE', 'the invoice number is empty', {
       hint: 'without an invoice, say what the payment is for, such as rent-2027-01',
     });
-  return invoicePrefixOf(payee) + partOf(number, /^[A-Z0-9][A-Z0-9./_-]*$/);
+  return invoicePrefixOf(payee) + invoiceSuffixOf(invoice);
 }

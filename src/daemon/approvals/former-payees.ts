@@ -71,6 +71,13 @@ export class FormerPayees {
     return this.#changes.get(address);
   }
 
+  /** Returns an address, and then all those that its payee has had before. */
+  lineageOf(address: string): string[] {
+    const all = new Set([address]);
+    for (const each of all) all.add(this.#changes.get(each)?.old ?? each);
+    return [...all];
+  }
+
   #put(address: string, former: FormerPayee): void {
     this.#remember(address, former);
     // A full disk must not keep a policy from coming into force.

@@ -10,6 +10,7 @@ import { boundOf, nameOf, type Order } from '../../daemon/claims/claim.js';
 import type { ClaimStore } from '../../daemon/claims/claim-store.js';
 import { bindsOrder } from '../../daemon/claims/votes.js';
 import { unlessFileFails } from '../../storage/files/files.js';
+import { invoicePrefixOf, invoiceSuffixOf } from '../invoice-ids.js';
 
 const WINDOW_MILLIS = 30 * 86_400_000;
 
@@ -32,6 +33,16 @@ const stemOf = (id: string): string => id.replace(/#[2-9]$/, '');
 
 /** What the attempts to pay one invoice from several accounts have in common. */
 const invoiceOf = ({ id, to }: Pick<Row, 'id' | 'to'>): string => `invoice ${to} ${stemOf(id)}`.toLowerCase();
+
+/** Send puts the payee before the number of an invoice, while a file has the number alone as its id. */
+const sentText = (row: Row, suffix: string): string => `sent ${TEXTS.content(row)} ${suffix}`;
+
+function sentTextOf(order: Order): string | undefined {
+  const prefix = order.id.includes(':') && invoicePrefixOf(order.payee ?? order.to);
+  return prefix && order.id.startsWith(prefix)
+    ? sentText(rowOf(order), stemOf(order.id).slice(prefix.length))
+    : undefined;
+}
 
 const rowOf = ({ from, id, chain, asset, units, decimals, to }: Order): Row => ({
   from,
@@ -75,7 +86,7 @@ export class Duplicates {
           isOther(order) && (same === 'id' || order.since > (row.usualUntil ?? -1));
         const before = earlier.get(text);
         const other =
-          (same === 'id' ? this.#inOtherAccount(row, isOther) : undefined) ??
+          (same === 'id' ? this.#inOtherAccount(row, isOther) : this.#sentAsInvoice(row, isOther)) ??
           (before && isNear(before.since) ? before : this.#find(same, text, isNear, isUnusual));
         earlier.set(text, { from: row.from.toLowerCase(), id: row.id, since });
         const from = other?.from === row.from.toLowerCase() ? undefined : other?.from;
@@ -125,6 +136,18 @@ export class Duplicates {
     return undefined;
   }
 
+  /** Returns the equal payment that Send has made for the invoice with the row's id, however long ago. */
+  #sentAsInvoice(row: Row, isOther: (order: Order) => boolean): Order | undefined {
+    const text = sentText(row, invoiceSuffixOf(stemOf(row.id)));
+    let read = 0;
+    for (const [position] of this.#index.find(text)) {
+      if (++read > MAX_READ) break;
+      const order = unlessFileFails(() => this.#unlessFailed(this.#names[position!]!));
+      if (order && isOther(order) && sentTextOf(order) === text) return order;
+    }
+    return undefined;
+  }
+
   #unlessFailed(name: string): Order | undefined {
     const claim = this.#store.get(name);
     if (claim === undefined || !bindsOrder(claim) || (claim.isChosen && !boundOf(claim))) return undefined;
@@ -141,6 +164,8 @@ export class Duplicates {
     const position = this.#names.push(name) - 1;
     this.#index.add(id, [position, check]);
     this.#index.add(invoiceOf(row), [position, 0]);
+    const sent = sentTextOf(order);
+    if (sent !== undefined) this.#index.add(sent, [position, 0]);
     // The window of a request that has waited for approvers begins earlier than today's.
     if (order.since > this.#clock.now().getTime() - 2 * WINDOW_MILLIS)
       this.#index.add(content, [position, Math.floor(order.since / 1000)]);

@@ -201,6 +201,46 @@ test('an invoice keeps its id after a failure, and when its payee gets another a
   await assert.rejects(idOf({ invoice: '7', to: MOVED }), /already submitted/);
 });
 
+test('Send knows an invoice that a file has paid under its bare number, also at a former address', async () => {
+  const { cluster, install, idOf } = await start();
+  await cluster.pay('alice', 'INV-7');
+  await cluster.reaches('alice', 'INV-7', 'paid');
+  await cluster.pay('alice', 'INV-8', '2');
+  await cluster.run('alice', 'cancel-payment', { id: 'INV-8' });
+  const other = { address: OTHER, name: 'Other' };
+  for (const to of [ACME, addressOf(52), MOVED]) {
+    await install(policyWith([{ address: to, name: 'Acme Ltd' }, other]));
+    for (const invoice of ['INV-7', ' #inv-7'])
+      await assert.rejects(idOf({ invoice, to }), /already submitted on .* as "INV-7"/);
+    assert.equal(await idOf({ invoice: 'INV-8', to }), 'INV-8#2');
+  }
+  assert.equal(await idOf({ invoice: 'INV-7', to: OTHER }), 'Other:INV-7');
+});
+
+test('an invoice has one id however its payee is typed, and after it was listed and has moved', async () => {
+  const { cluster, install, idOf, send } = await start();
+  await send({ id: await idOf({ invoice: '7', to: OTHER }), to: OTHER });
+  await cluster.reaches('alice', `${OTHER}:7`, 'paid');
+  for (const address of [OTHER, MOVED]) await install(policyWith([{ address, name: 'O’Brien' }]));
+  assert.equal(await idOf({ invoice: '8', to: "O'Brien" }), await idOf({ invoice: '8', to: MOVED }));
+  await assert.rejects(idOf({ invoice: '7', to: MOVED }), /already submitted/);
+});
+
+test('a row that repeats an invoice from Send is a likely duplicate, however long ago that was', async () => {
+  const { cluster, send } = await start();
+  await send({ id: 'Acme-Ltd:INV-7' });
+  await cluster.pay('alice', 'january:rent');
+  for (const id of ['Acme-Ltd:INV-7', 'january:rent']) await cluster.reaches('alice', id, 'paid');
+  cluster.clock.pass(40 * DAY);
+  const duplicateOf = async (id: string) => {
+    const payments = [{ id, to: ACME, amount: '0.5', asset: 'ETH' }];
+    return (await cluster.run('alice', 'pay-dry-run', { payments })).requests[0]!.payments[0]!.duplicateOf
+      ?.id;
+  };
+  assert.equal(await duplicateOf('inv-7'), 'Acme-Ltd:INV-7');
+  for (const id of ['INV-8', 'rent']) assert.equal(await duplicateOf(id), undefined);
+});
+
 test('Send uses up no id on a held payee or a full budget, also if they come after the review', async () => {
   const acme = { address: ACME, name: 'Acme Ltd' };
   const rules = RULES.map((rule) => ({ ...rule, to: '@payees' }));

@@ -6,17 +6,17 @@ import { payeeLists } from '../../../approvals/authoring/lookups.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { decimal, MAX_DECIMALS, roundedUp, unitsOf } from '../../../content/amount.js';
 import { listingText } from '../../../content/names.js';
-import { groupBy } from '../../../core/collections.js';
 import { MpcError } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
 import type { Payment } from '../../../core/payment.js';
 import { quotedId } from '../../../core/payment-error.js';
 import type { PublicContext } from '../../../daemon/context.js';
+import { payeesIn } from '../../../payments/orders.js';
 import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { senderOf } from '../../../service/approvers/sender.js';
-import { invoiceIdOf, invoicePrefixOf } from '../../../service/invoice-ids.js';
+import { bareIdsOf, invoiceIdOf, invoicePrefixOf } from '../../../service/invoice-ids.js';
 import { parse } from '../../../service/parse.js';
-import { attemptsOf, findPayment, firstAttemptOf } from '../../../service/payment-attempts.js';
+import { type Attempts, attemptsOf, findPayment, firstAttemptOf } from '../../../service/payment-attempts.js';
 import { checkNotPaidElsewhere } from '../../../service/payment-file/checks.js';
 import { BY_NAME } from './keys.js';
 import { orderSchema } from './sending.js';
@@ -69,33 +69,18 @@ export function recipients({ service: { context } }: ConsoleCall): { readonly re
   };
 }
 
-const payeesByName = memoized(({ names }: ApprovalPolicy) =>
-  groupBy(
-    [...names].flatMap(([address, { name }]) => (name === undefined ? [] : { address, name })),
-    ({ name }) => name.normalize().toLowerCase(),
-  ),
-);
-
 /** Returns the address of `to`, and what stands for it in the id of an invoice. `to` may be a name. */
 function payeeOf(
   { policyApprovals, formerPayees }: PublicContext,
   to: string,
 ): { readonly address: string; readonly name: string } {
   const { policy } = policyApprovals.file;
-  const wanted = to.normalize().toLowerCase();
-  const name = policy?.names.get(wanted)?.name;
-  if (name !== undefined) return { address: wanted, name };
-  const matches = (policy && payeesByName(policy).get(wanted)) ?? [];
-  const unlisted = { address: wanted, name: formerPayees.nameOf(wanted) ?? wanted };
-  return matches.find(({ name }) => name === to) ?? matches[0] ?? unlisted;
+  const address = (policy && payeesIn(policy.names).named(to)[0]?.[0]) ?? to.toLowerCase();
+  return { address, name: policy?.names.get(address)?.name ?? formerPayees.nameOf(address) ?? address };
 }
 
-/** Returns the id with which `given` goes on. Throws `USAGE` unless all its attempts have failed. */
-async function retryOf(
-  given: Payment,
-  ask: Parameters<typeof attemptsOf>[1],
-): Promise<{ readonly id: string; readonly failed: Payment }> {
-  const { latest, retryId } = await attemptsOf(given, ask);
+/** Returns the id with which a payment goes on. Throws `USAGE` unless all its attempts have failed. */
+function retryOf({ latest, retryId }: Attempts): { readonly id: string; readonly failed: Payment } {
   if (latest.state === 'failed') return { id: retryId(), failed: latest };
   const { id, state, amount, asset, since } = latest;
   throw new MpcError(
@@ -110,24 +95,29 @@ async function idFor(
   { key, to, id, invoice, retry }: z.output<typeof reviewSchema>,
 ): Promise<{ readonly id: string; readonly failed?: Payment }> {
   const ask = (id: string) => service.run('payment', { key, id }, user);
-  const nextFor = async (first: string): ReturnType<typeof idFor> => {
+  const attemptsAt = async (first: string): Promise<Attempts | undefined> => {
     const payment = await findPayment(ask, first);
-    return payment === undefined ? { id: first } : await retryOf(payment, ask);
+    return payment && (await attemptsOf(payment, ask));
   };
   const { name, address } = payeeOf(service.context, to);
+  const { formerPayees } = service.context;
+  const addresses = formerPayees.lineageOf(address);
+  /** Any of the `others` that has gone to this payee is the same invoice as `first`. */
+  const nextFor = async (first: string, others: readonly string[] = []): ReturnType<typeof idFor> => {
+    const [own, ...more] = await Promise.all([...new Set([first, ...others])].map(attemptsAt));
+    const found = [own, ...more.filter((each) => each && addresses.includes(each.latest.to.toLowerCase()))];
+    // Each of them must have failed, and not only the one that goes on.
+    return found.flatMap((each) => (each ? retryOf(each) : []))[0] ?? { id: first };
+  };
   if (id === undefined) {
-    // The invoice may have been sent before the address got its present name.
-    const { formerPayees } = service.context;
-    const addresses = [address, formerPayees.changeTo(address)?.old];
-    for (const earlier of new Set([formerPayees.nameOf(address) ?? address, address])) {
-      const payment = earlier === name ? undefined : await findPayment(ask, invoiceIdOf(earlier, invoice!));
-      if (payment && addresses.includes(payment.to.toLowerCase())) return await retryOf(payment, ask);
-    }
-    return await nextFor(invoiceIdOf(name, invoice!));
+    // The invoice may have been sent before the payee got its present name.
+    const earlier = addresses.flatMap((each) => [formerPayees.nameOf(each) ?? each, each]);
+    const others = [...earlier.map((each) => invoiceIdOf(each, invoice!)), ...bareIdsOf(invoice!)];
+    return await nextFor(invoiceIdOf(name, invoice!), others);
   }
   if (!retry) return { id };
   const { payment } = await ask(id);
-  const next = await retryOf(payment, ask);
+  const next = retryOf(await attemptsOf(payment, ask));
   if (next.failed.id !== id)
     throw new MpcError('USAGE', `its retry ${quotedId(next.failed.id)} has failed too`, {
       hint: 'tap Retry on that payment',
