@@ -80,7 +80,7 @@ groups:
       - alert: TransactionsStuck
         expr: ecdsa_mpc_outbox_problems > 0
         for: 5m
-      # Payments on this chain are refused or wait. `ecdsa-mpc nodes` says why.
+      # Payments on this chain are refused or wait. `ecdsa-mpc status` says why.
       - alert: NoWorkingNode
         expr: max without (node) (ecdsa_mpc_node_up) == 0
         for: 5m

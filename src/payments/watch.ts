@@ -6,7 +6,7 @@ import type { PaymentResult } from '../api/payment-schemas.js';
 import type { NodeHealth } from '../api/setup-schemas.js';
 import type { AccountStatus, NodeStatus } from '../api/status-schemas.js';
 import { unitsOf } from '../content/amount.js';
-import { chainName } from '../content/ethereum/assets.js';
+import { chainName, coinOf } from '../content/ethereum/assets.js';
 import { capOf, contentOf } from '../content/ethereum/transfer.js';
 import { backoff } from '../core/backoff.js';
 import { addressOf } from '../daemon/claims/proof.js';
@@ -14,6 +14,7 @@ import { storedName } from '../party/choose-key.js';
 import { inForce, isPending } from '../party/sharings.js';
 import { printId } from '../protocol/key-share.js';
 import { hasSend } from '../service/approvers/sender.js';
+import { blockTimeOf, isDevelopmentNode } from '../service/ethereum/chain-queries.js';
 import { unlessFileFails } from '../storage/files/files.js';
 import type { ListedKey } from '../storage/keystore/keystore.js';
 import { checksummed } from './describe.js';
@@ -33,6 +34,8 @@ const COST_MILLIS = 30 * MINUTE;
 /** How soon a chain is checked again after a failure or a payment. */
 const SOON_MILLIS = 15_000;
 const TICK_MILLIS = 1_000;
+/** The built-in chains get a block every few seconds, so a node whose latest is this old has stopped. */
+const HALT_MILLIS = 5 * MINUTE;
 /** A party can have thousands of keys. Each that is considered must be read from the disk once. */
 const [MAX_WATCHED_KEYS, MAX_CONSIDERED_KEYS] = [20, 100];
 /** The gas is low if it covers fewer payments than this. */
@@ -71,6 +74,8 @@ interface WatchedChain {
   nodesDueAt: number;
   accountsDueAt: number;
   checkedAt: number;
+  /** When the highest block of its nodes was last seen to grow. */
+  movedAt: number;
   failures: number;
   /** Since when no node has worked, and since when one has. */
   downSince?: number | undefined;
@@ -154,7 +159,7 @@ export class AccountWatch {
       for (const chain of nodes.chains) {
         const watched = this.#chains.get(chain) ?? {
           ...{ chain, nodes: [], accounts: [], isBusy: false },
-          ...{ nodesDueAt: 0, accountsDueAt: 0, checkedAt: 0, failures: 0 },
+          ...{ nodesDueAt: 0, accountsDueAt: 0, checkedAt: 0, movedAt: 0, failures: 0 },
         };
         this.#chains.set(chain, watched);
         if (!watched.isBusy) this.#check(watched).catch(warn);
@@ -193,7 +198,12 @@ export class AccountWatch {
     [watched.nodesDueAt, watched.checkedAt] = [now + WATCH_MILLIS, now];
     watched.failures = this.#checks.failuresOf(chain);
     const found = await this.#checks.health(chain);
-    const nodes = now >= checkedAt + WATCH_MILLIS ? withStalls(found, watched.nodes) : found;
+    const hasMoved = highestOf(found) > highestOf(watched.nodes);
+    if (hasMoved) watched.movedAt = now;
+    const isStale = !hasMoved && (await this.#isStale(chain, highestOf(found)));
+    const compared = now >= checkedAt + WATCH_MILLIS ? withStalls(found, watched.nodes) : found;
+    // This party's clock may be wrong, so it must also have seen for itself that no block comes.
+    const nodes = isStale && now >= watched.movedAt + HALT_MILLIS ? found.map(asStopped) : compared;
     const head = { chainName: chainName(chain, cluster), checked: clock.now().toISOString() };
     watched.nodes = nodes.map((node) => ({ ...node, ...head }));
     const checkIn = (millis: number): void => {
@@ -211,7 +221,24 @@ export class AccountWatch {
     watched.downSince = undefined;
     watched.upSince ??= now;
     if (now < watched.upSince + SOON_MILLIS) checkIn(SOON_MILLIS);
-    else this.#found({ chain, nodes, isBad: false });
+    else if (!isStale) this.#found({ chain, nodes, isBad: false });
+  }
+
+  /**
+   * Whether the nodes' highest block is too old, as after a fork that they have missed. Development nodes,
+   * and chains that are not built in, may make a block only for a transaction.
+   */
+  async #isStale(chain: number, block: number): Promise<boolean> {
+    if (block === 0 || coinOf(chain) === undefined) return false;
+    try {
+      const node = nodeOf(this.#parts, chain);
+      if (await isDevelopmentNode(node)) return false;
+      const { time } = (await blockTimeOf(node, block, undefined)) ?? {};
+      return time !== undefined && time + HALT_MILLIS <= this.#parts.service.context.clock.now().getTime();
+    } catch (cause) {
+      if (isFault(cause)) throw cause;
+      return false;
+    }
   }
 
   async #checkAccounts(watched: WatchedChain): Promise<void> {
@@ -322,9 +349,17 @@ const mayPay = (key: ListedKey): boolean =>
 const amountsOf = (balances: AccountStatus['balances'] = []): string =>
   balances.map(({ amount }) => amount).join();
 
+const highestOf = (nodes: readonly NodeHealth[]): number =>
+  Math.max(0, ...nodes.map(({ block = 0 }) => block));
+
+const asStopped = (node: NodeHealth): NodeHealth => ({
+  ...node,
+  problem: node.problem ?? `has stopped at block ${node.block}`,
+});
+
 /** Marks the nodes that have got no block since the last check, although another node has. */
 function withStalls(nodes: readonly NodeHealth[], before: readonly NodeHealth[]): NodeHealth[] {
-  const highest = Math.max(...nodes.map(({ block = 0 }) => block));
+  const highest = highestOf(nodes);
   return nodes.map((node) => {
     const { block = highest, number } = node;
     const isStalled =

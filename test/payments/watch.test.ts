@@ -35,6 +35,8 @@ async function start(funds = { coin: ETHER, token: 0n }) {
   const consoles = await PaymentConsoles.start(shared);
   const { cluster } = consoles;
   cluster.ledger.funds = funds;
+  // The ledger gets no blocks by itself.
+  cluster.ledger.client = 'anvil/v1.0.0';
   const nodes = { blocks: [100] as (number | undefined)[], failures: 0, checks: 0 };
   const checks: NodeChecks = {
     failuresOf: () => nodes.failures,
@@ -167,6 +169,27 @@ test('a node that has stopped at a block is shown as failing', async () => {
     ['Node', '1 for Ethereum (https://node.example.com/*) has stopped at block 100, while another is at 150'],
     ['Node', '2 for Ethereum (https://node.example.com/*) works, at block 150'],
   ]);
+});
+
+test('an only node that has stopped at an old block does not work, unless it is for developers', async () => {
+  const party = await start();
+  const { cluster, nodes, hears } = party;
+  const { ledger } = cluster;
+  assert.deepEqual(await hears(WATCH_MILLIS + 2 * MINUTE), []);
+  ledger.client = 'Geth/v1.17.12';
+  assert.deepEqual(await hears(WATCH_MILLIS), ['nodes-down']);
+  assert.match(party.posts[0]!.text, /Reason: `node 1 has stopped at block 100`/);
+  await party.restart();
+  assert.deepEqual(await hears(WATCH_MILLIS + 2 * MINUTE), []);
+  const latest = (): object => ({
+    number: '0x65',
+    timestamp: `0x${Math.floor(cluster.clock.now().getTime() / 1_000).toString(16)}`,
+  });
+  const fresh = Object.assign(new Ledger(), { answer: latest });
+  ledger.divert = (method, [block]) =>
+    method === 'eth_getBlockByNumber' && block === '0x65' ? fresh : undefined;
+  nodes.blocks = [101];
+  assert.deepEqual(await hears(2 * MINUTE), ['nodes-restored']);
 });
 
 test('an idle daemon makes at most 2,000 calls a day, with two nodes, an open console and Prometheus', async (t) => {
