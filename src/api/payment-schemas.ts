@@ -101,7 +101,13 @@ export const paymentSchema = z.strictObject({
   behind: z.strictObject({ nonce: z.int(), payment: text }).optional(),
   nodeIsDown: z.literal(true).optional(),
   duplicateOf: z
-    .strictObject({ id: z.string(), from: text, since: z.iso.datetime(), same: z.enum(['content', 'id']) })
+    .strictObject({
+      id: z.string(),
+      from: text,
+      since: z.iso.datetime(),
+      same: z.enum(['content', 'id']),
+      isInvoice: z.literal(true).optional(),
+    })
     .optional(),
   replacement: z
     .strictObject({

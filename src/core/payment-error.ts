@@ -5,12 +5,16 @@ import { legible, quoted } from './untrusted.js';
 
 export const quotedId = (id: string): string => quoted(id, Number.POSITIVE_INFINITY);
 
-export function duplicateText(id: string, { id: other, from, since, same }: Duplicate): string {
-  const sameId =
-    from === undefined ? 'whose id differs only in case' : 'another account that has used this id';
-  const why = same === 'id' ? sameId : 'which has the same payee, asset and amount';
+function commonText({ from, same, isInvoice }: Duplicate): string {
+  if (isInvoice) return 'which has the same payee and invoice number';
+  if (same === 'content') return 'which has the same payee, asset and amount';
+  return from === undefined ? 'whose id differs only in case' : 'another account that has used this id';
+}
+
+export function duplicateText(id: string, duplicate: Duplicate): string {
+  const { id: other, from, since } = duplicate;
   const account = from === undefined ? '' : ` from ${from}`;
-  return `the payment ${quotedId(id)} may be a duplicate of ${quotedId(other)}${account} (${since.slice(0, 10)}), ${why}`;
+  return `the payment ${quotedId(id)} may be a duplicate of ${quotedId(other)}${account} (${since.slice(0, 10)}), ${commonText(duplicate)}`;
 }
 
 /** Says that a payment has been accepted and is not paid: it has failed, is undecided, or is still open. */

@@ -80,6 +80,8 @@ export interface Duplicate {
    * account `from` has used this id for the same payee.
    */
   readonly same: 'content' | 'id';
+  /** Set beside `id` if the console's Send has used this id as an invoice number of the same payee. */
+  readonly isInvoice?: true | undefined;
 }
 
 export interface PaymentTotal {

@@ -19,7 +19,7 @@ const MAX_READ = 3_000;
 
 /** A payment without `since` is made now. Equal payments up to `usualUntil` were earlier salaries. */
 type Row = Pick<Payment, 'from' | 'id' | 'chain' | 'asset' | 'amount' | 'to'> &
-  Partial<Pick<Payment, 'since' | 'state'>> & { readonly usualUntil?: number | undefined };
+  Partial<Pick<Payment, 'since' | 'state' | 'payee'>> & { readonly usualUntil?: number | undefined };
 
 /** What duplicates have in common. An id belongs to one account, but any can pay an invoice. */
 const TEXTS = {
@@ -34,15 +34,8 @@ const stemOf = (id: string): string => id.replace(/#[2-9]$/, '');
 /** What the attempts to pay one invoice from several accounts have in common. */
 const invoiceOf = ({ id, to }: Pick<Row, 'id' | 'to'>): string => `invoice ${to} ${stemOf(id)}`.toLowerCase();
 
-/** Send puts the payee before the number of an invoice, while a file has the number alone as its id. */
-const sentText = (row: Row, suffix: string): string => `sent ${TEXTS.content(row)} ${suffix}`;
-
-function sentTextOf(order: Order): string | undefined {
-  const prefix = order.id.includes(':') && invoicePrefixOf(order.payee ?? order.to);
-  return prefix && order.id.startsWith(prefix)
-    ? sentText(rowOf(order), stemOf(order.id).slice(prefix.length))
-    : undefined;
-}
+/** What the attempts to pay one invoice from Send have in common. Their ids begin with the payee. */
+const sentText = (id: string): string => `sent ${stemOf(id)}`;
 
 const rowOf = ({ from, id, chain, asset, units, decimals, to }: Order): Row => ({
   from,
@@ -85,12 +78,20 @@ export class Duplicates {
         const isUnusual = (order: Order): boolean =>
           isOther(order) && (same === 'id' || order.since > (row.usualUntil ?? -1));
         const before = earlier.get(text);
+        const invoice = same === 'id' ? this.#sentAsInvoice(row, isOther) : undefined;
         const other =
-          (same === 'id' ? this.#inOtherAccount(row, isOther) : this.#sentAsInvoice(row, isOther)) ??
+          invoice ??
+          (same === 'id' ? this.#inOtherAccount(row, isOther) : undefined) ??
           (before && isNear(before.since) ? before : this.#find(same, text, isNear, isUnusual));
         earlier.set(text, { from: row.from.toLowerCase(), id: row.id, since });
         const from = other?.from === row.from.toLowerCase() ? undefined : other?.from;
-        found[at] ??= other && { id: other.id, from, since: new Date(other.since).toISOString(), same };
+        found[at] ??= other && {
+          id: other.id,
+          from,
+          since: new Date(other.since).toISOString(),
+          same,
+          ...(invoice && { isInvoice: true }),
+        };
       }
     return found;
   }
@@ -136,14 +137,15 @@ export class Duplicates {
     return undefined;
   }
 
-  /** Returns the equal payment that Send has made for the invoice with the row's id, however long ago. */
-  #sentAsInvoice(row: Row, isOther: (order: Order) => boolean): Order | undefined {
-    const text = sentText(row, invoiceSuffixOf(stemOf(row.id)));
-    let read = 0;
-    for (const [position] of this.#index.find(text)) {
-      if (++read > MAX_READ) break;
-      const order = unlessFileFails(() => this.#unlessFailed(this.#names[position!]!));
-      if (order && isOther(order) && sentTextOf(order) === text) return order;
+  /** Returns the open or paid payment that Send has made to this payee, with the row's id as its invoice. */
+  #sentAsInvoice({ id, to, payee }: Row, isOther: (order: Order) => boolean): Order | undefined {
+    const number = invoiceSuffixOf(stemOf(id));
+    for (const name of [to.toLowerCase(), ...(payee === undefined ? [] : [payee])]) {
+      const text = sentText(invoicePrefixOf(name) + number);
+      for (const [position] of this.#index.find(text)) {
+        const order = unlessFileFails(() => this.#unlessFailed(this.#names[position!]!));
+        if (order && isOther(order) && sentText(order.id) === text) return order;
+      }
     }
     return undefined;
   }
@@ -164,8 +166,7 @@ export class Duplicates {
     const position = this.#names.push(name) - 1;
     this.#index.add(id, [position, check]);
     this.#index.add(invoiceOf(row), [position, 0]);
-    const sent = sentTextOf(order);
-    if (sent !== undefined) this.#index.add(sent, [position, 0]);
+    if (order.id.includes(':')) this.#index.add(sentText(order.id), [position, 0]);
     // The window of a request that has waited for approvers begins earlier than today's.
     if (order.since > this.#clock.now().getTime() - 2 * WINDOW_MILLIS)
       this.#index.add(content, [position, Math.floor(order.since / 1000)]);

@@ -7,7 +7,7 @@ import type { OrderParams, PaymentResult } from '../../api/payment-schemas.js';
 import { withoutFullStop } from '../../approvals/wording.js';
 import { Semaphore } from '../../core/condition.js';
 import { MpcError } from '../../core/errors.js';
-import type { Payment } from '../../core/payment.js';
+import type { Duplicate, Payment } from '../../core/payment.js';
 import { duplicateText, quotedId } from '../../core/payment-error.js';
 import { searchForm } from '../../core/search.js';
 import { looseName } from '../../core/similar.js';
@@ -120,13 +120,24 @@ const ELSEWHERE = {
   hint: 'an id belongs to one paying address: retry with the key of that payment, or leave it out. To pay both, use a new id',
 } as const satisfies Refusal;
 
-/** Returns the new payments whose id is open or paid in another account. */
-const paidElsewhere = ({ requests }: DryRun): { readonly id: string; readonly message: string }[] =>
+const SENT_ALREADY = {
+  code: 'DISAGREEMENT',
+  hint: 'that invoice was sent from the console: delete its row. To pay it once more, use another id',
+} as const satisfies Refusal;
+
+type Repeat = { readonly id: string; readonly message: string };
+
+/** Returns the new payments that have a duplicate of one kind. */
+const repeatsIn = ({ requests }: DryRun, isOfKind: (other: Duplicate) => boolean): Repeat[] =>
   requests
     .flatMap(({ payments }) => payments)
     .flatMap(({ id, duplicateOf: other }) =>
-      other?.same === 'id' && other.from !== undefined ? { id, message: duplicateText(id, other) } : [],
+      other && isOfKind(other) ? { id, message: duplicateText(id, other) } : [],
     );
+
+/** Returns the new payments whose id is open or paid in another account. */
+const paidElsewhere = (dryRun: DryRun): Repeat[] =>
+  repeatsIn(dryRun, ({ same, from }) => same === 'id' && from !== undefined);
 
 export function checkNotPaidElsewhere(dryRun: DryRun): void {
   const [paid] = paidElsewhere(dryRun);
@@ -164,9 +175,11 @@ async function checkRows(commands: AccountCommands, file: PaymentFile, retry: bo
   for (let runs = 0; runs < MAX_DRY_RUNS && rows.length > 0; runs += 1)
     try {
       const dryRun = await commands.dryRun(rows.map(({ order }) => order));
-      for (const { id, message } of retry ? paidElsewhere(dryRun) : []) {
+      const sent = repeatsIn(dryRun, ({ isInvoice }) => isInvoice === true);
+      const repeated = sent.length > 0 || !retry ? sent : paidElsewhere(dryRun);
+      for (const { id, message } of repeated) {
         problems.push({ row: rows.find(({ order }) => order.id === id)!.row, message });
-        refusal ??= ELSEWHERE;
+        refusal ??= sent.length > 0 ? SENT_ALREADY : ELSEWHERE;
       }
       problems.push(...(await deniedRows(commands, dryRun, rows)));
       if (problems.length === 0) return { dryRun, retries: [] };

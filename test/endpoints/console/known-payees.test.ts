@@ -13,6 +13,7 @@ import type { Review } from '#src/endpoints/console/sections/send-form.js';
 import { rowsOfRequest } from '#src/payments/review.js';
 import type { NonceChallenge } from '#src/service/approvers/nonces.js';
 import { findRequest } from '#src/service/open-requests.js';
+import { type AccountCommands, checkFile } from '#src/service/payment-file/checks.js';
 import { CONSOLES, PEOPLE } from '../../support/approvals/approvals.js';
 import { DaemonsWithKey, nobody } from '../../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
@@ -226,19 +227,32 @@ test('an invoice has one id however its payee is typed, and after it was listed 
   await assert.rejects(idOf({ invoice: '7', to: MOVED }), /already submitted/);
 });
 
-test('a row that repeats an invoice from Send is a likely duplicate, however long ago that was', async () => {
-  const { cluster, send } = await start();
+test('a file is refused if Send has paid a row, however long ago and at whichever address', async () => {
+  const { cluster, install, send } = await start();
   await send({ id: 'Acme-Ltd:INV-7' });
   await cluster.pay('alice', 'january:rent');
   for (const id of ['Acme-Ltd:INV-7', 'january:rent']) await cluster.reaches('alice', id, 'paid');
   cluster.clock.pass(40 * DAY);
-  const duplicateOf = async (id: string) => {
-    const payments = [{ id, to: ACME, amount: '0.5', asset: 'ETH' }];
-    return (await cluster.run('alice', 'pay-dry-run', { payments })).requests[0]!.payments[0]!.duplicateOf
-      ?.id;
+  await install(
+    policyWith([
+      { address: MOVED, name: 'Acme Ltd' },
+      { address: OTHER, name: 'Other' },
+    ]),
+  );
+  const commands: AccountCommands = {
+    dryRun: (payments) => cluster.run('alice', 'pay-dry-run', { payments }),
+    payment: (id) => cluster.run('alice', 'payment', { id }),
+    signal: new AbortController().signal,
   };
-  assert.equal(await duplicateOf('inv-7'), 'Acme-Ltd:INV-7');
-  for (const id of ['INV-8', 'rent']) assert.equal(await duplicateOf(id), undefined);
+  const problemsOf = async (id: string, to = 'Acme Ltd'): Promise<string[]> => {
+    const rows = [{ row: 2, order: { id, to, amount: '0.4', asset: 'ETH' } }];
+    const checked = await checkFile(commands, { rows, problems: [], ignored: [], namesChains: false });
+    return 'problems' in checked ? checked.problems.map(({ message }) => message) : [];
+  };
+  for (const to of ['Acme Ltd', MOVED])
+    assert.match(`${await problemsOf('inv-7', to)}`, /"Acme-Ltd:INV-7" .* same payee and invoice number/);
+  for (const id of ['INV-8', 'rent']) assert.deepEqual(await problemsOf(id), []);
+  assert.deepEqual(await problemsOf('INV-7', 'Other'), []);
 });
 
 test('Send uses up no id on a held payee or a full budget, also if they come after the review', async () => {

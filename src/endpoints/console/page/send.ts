@@ -1,7 +1,7 @@
 /** The dialogs in which a sender confirms a payment, speeds it up or cancels it. */
 
 import type { PaymentResult } from '../../../api/payment-schemas.js';
-import type { Payment } from '../../../core/payment.js';
+import type { Duplicate, Payment } from '../../../core/payment.js';
 import type { NonceChallenge } from '../../../service/approvers/nonces.js';
 import type { AccountView } from '../sections/payments.js';
 import type { Review } from '../sections/send-form.js';
@@ -155,11 +155,7 @@ export function confirmToSend(
           notice(
             'caution',
             `This may be a duplicate of the payment ${duplicateOf.id} of ${duplicateOf.since.slice(0, 10)}, `,
-            duplicateOf.same === 'id'
-              ? duplicateOf.from
-                ? 'for which another account has used this id.'
-                : 'whose id differs only in case.'
-              : 'which has the same payee, asset and amount.',
+            commonText(duplicateOf),
           ),
         verdict.decision === 'approved'
           ? notice('caution', 'This payment needs no approval. It is sent at once, and cannot be undone.')
@@ -275,4 +271,10 @@ export function askToWithdraw(
     },
     pageContext,
   );
+}
+
+function commonText({ from, same, isInvoice }: Duplicate): string {
+  if (isInvoice) return 'which has the same payee and invoice number.';
+  if (same === 'content') return 'which has the same payee, asset and amount.';
+  return from ? 'for which another account has used this id.' : 'whose id differs only in case.';
 }
