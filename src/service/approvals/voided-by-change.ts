@@ -68,7 +68,7 @@ function effectOn(
   const { decisions } = context.statements;
   const named = (): string => `${id.slice(0, 16)} (${legible(titleOf(request, valid), MAX_SUMMARY)})`;
   if (operation.name === 'approvals')
-    return `this change voids the open proposal ${named()}; one from a form or an editing command is made again, if it still applies`;
+    return `this change voids the open proposal ${named()}, which is proposed again if it is an edit that still applies`;
   const isPaymentRequest = paymentRequestOf(content) !== undefined;
   if (isPaymentRequest && valid && next) {
     const { failing, others } = unsignedRowsOf(context, valid, next);
