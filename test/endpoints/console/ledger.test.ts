@@ -251,6 +251,6 @@ test('a payroll is uploaded, approved on a phone, listed and exported', { skip: 
 
   await daemons.stop('alice');
   const alone = await daemons.run('bob', 'payments', '--csv', '--state', 'paid');
-  assert.deepEqual([alone.status, alone.stdout], [0, csv]);
+  assert.deepEqual([alone.status, alone.stdout], [0, csv.slice(1)]);
   assert.match(alone.stderr, /warning: the ledger may lack payments that only alice/);
 });

@@ -421,7 +421,7 @@ test('non-English names, titles, notes and reasons appear the same in the consol
 
   await assertPrints([`closest rule "${RULE}"`], 'sign', '--kind', 'text', '--message', 'hello');
   const added = assertPrints(
-    ['(Müller GmbH)'],
+    ['adds "Müller GmbH" to the list payees'],
     'approvals',
     'add-payee',
     `0x${'12'.repeat(20)}`,
