@@ -132,13 +132,13 @@ async function followManual(
   await shell.run('shopt -s expand_aliases');
   for (const words of ['alias', 'export', 'cd'])
     await shell.run(quickstart.next(words).command.replace('FOLDER', `"${folder}"`));
-  await runApproved(quickstart.next('pay'), /0\.3\sETH/);
+  await runApproved(quickstart.next('pay'), /0\.30\sETH/);
   const denied = quickstart.next('too-much');
   assertPrinted(await shell.type(denied.command), denied.output);
 
   const payments = new Transcript('docs/develop/payments.md');
   await run(payments.next('--dry-run'));
-  await runApproved(payments.next('pay'), /0\.5\sETH/);
+  await runApproved(payments.next('pay'), /0\.50\sETH/);
   await until(
     async () => /" paid/.test(await shell.type('ecdsa-mpc payments acme-2041 --self bob')),
     'the payment at bob',
@@ -178,7 +178,7 @@ test("the tour ends with a paid payment and no warning, and its commands and the
     .filter({ visible: true });
   await until(async () => (await states.count()) >= 5, 'five paid payments');
   await ann.goTo('Approvers and rules');
-  await assertCalm(ann, /large payments/, /bea/);
+  await assertCalm(ann, /Large payments/, /bea/);
   await ann.goTo('Keys');
   await assertCalm(ann, /6 of 6/, /taproot/);
   await ann.goTo('Cluster');

@@ -117,7 +117,7 @@ test('bad input is refused with its cause, and leaves the id free', async () => 
   ] as const)
     await assert.rejects(cluster.pay('alice', 'id', '1', fields), { code: 'USAGE', message });
   await assert.rejects(cluster.pay('alice', 'id', '1', { asset: 'USDT' }), {
-    hint: /add-token USDT --chain 1 .* a rule with "asset": "USDT" .* approvals propose FILE/,
+    hint: /add-token USDT --chain 1 .* --per-day AMOUNT`, which also adds a rule/,
   });
   await assert.rejects(cluster.pay('alice', 'id', '1', { asset: '$(id)' }), { hint: /add-token SYMBOL / });
   cluster.ledger.fails = (method) =>
@@ -589,10 +589,10 @@ test('a token is not paid if its contract has other decimals than the list', asy
   const cluster = await start();
   const { ledger } = cluster;
   ledger.decimals = 18n;
-  // An error of the node must not pass for a contract without the function.
+  // An error of the node must not pass for a contract without the function. The call is repeated once.
   let asked = 0;
   ledger.divert = (method, [call]) => {
-    if (method === 'eth_call' && (call as { data: string }).data === DECIMALS_CALL && ++asked === 1)
+    if (method === 'eth_call' && (call as { data: string }).data === DECIMALS_CALL && ++asked <= 2)
       throw new NodeRefusal(-32005, 'busy', undefined);
     return undefined;
   };
@@ -601,7 +601,7 @@ test('a token is not paid if its contract has other decimals than the list', asy
   await assert.rejects(cluster.pay('alice', 'id', '250', { asset: 'USDC' }), { code: 'USAGE', message });
   const { balances } = await cluster.run('alice', 'balances', {});
   assert.match(balances[1]!.problem!, message);
-  assert.deepEqual([balances[1]!.amount, asked, ledger.offered], [undefined, 2, []]);
+  assert.deepEqual([balances[1]!.amount, asked, ledger.offered], [undefined, 3, []]);
 });
 
 test('a reorganisation takes a payment back to sent, and a refused one is offered until the node takes it', async () => {

@@ -489,7 +489,9 @@ test('a speed-up of a row that waits neither fails it at a used-up limit, nor ke
   for (let minutes = 0; minutes < 10; minutes += 2) await cluster.pass(120_000);
   const before = cluster.ledger.calls.filter((each) => each === 'eth_estimateGas').length;
   await cluster.pass(120_000);
-  assert.ok(cluster.ledger.calls.filter((each) => each === 'eth_estimateGas').length <= before + 3);
+  const estimates = cluster.ledger.calls.filter((each) => each === 'eth_estimateGas').length - before;
+  // A token transfer is estimated twice: to its payee, and to an unused address.
+  assert.ok(estimates <= 2 * 3, `${estimates} estimates`);
 });
 
 test('a token whose balance cannot be read holds up no other asset of its file', async () => {
