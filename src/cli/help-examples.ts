@@ -230,7 +230,10 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   $ ecdsa-mpc approvals remove-passkey ann 3f9a61c07be2d845`,
   'approvals add-payee': `
   # With the address of the payee in ADDRESS
-  $ ecdsa-mpc approvals add-payee "$ADDRESS" "Acme Ltd"`,
+  $ ecdsa-mpc approvals add-payee "$ADDRESS" "Acme Ltd"
+  # Change its address, and keep its budgets
+  $ ecdsa-mpc approvals add-payee "$ADDRESS" "Acme Ltd" --replace`,
+  'approvals import-payees': '$ ecdsa-mpc approvals import-payees suppliers.csv --hold 24h',
   'approvals remove-payee': '$ ecdsa-mpc approvals remove-payee "Acme Ltd"',
   'approvals add-token': `
   # With the address of the token contract in ADDRESS
@@ -242,6 +245,8 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
       --to "Acme Ltd" --per-month 20000
   $ ecdsa-mpc approvals add-budget stablecoins --asset USDC,USDT \\
       --chain ethereum,base --per-day 50000`,
+  'approvals change-budget': '$ ecdsa-mpc approvals change-budget Acme --per-month 25000',
+  'approvals remove-budget': '$ ecdsa-mpc approvals remove-budget Acme',
   'approvals add-party': '$ ecdsa-mpc approvals add-party erin https://erin.mpc.example.org',
   'approvals remove-party': '$ ecdsa-mpc approvals remove-party dave',
   'approvals move-consoles': `

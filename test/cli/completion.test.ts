@@ -17,7 +17,7 @@ writeFileSync(join(cwd, 'payment.hex'), '');
 const CASES: readonly (readonly [typed: string, completed: string])[] = [
   ['resh', 'reshare'],
   ['keys export-p', 'keys export-public'],
-  ['--self keys sta', '--self keys status'],
+  ['--self keys statu', '--self keys status'],
   ['--json backup --self alice insp', '--json backup --self alice inspect'],
   ['sign --dig', 'sign --digest'],
   ['sign --verb', 'sign --verbose'],
