@@ -17,7 +17,7 @@ import { usersOf } from '../../approvals/people/users.js';
 import type { ApprovalPolicy, PasskeySite } from '../../approvals/policy.js';
 import type { Settings } from '../../config/settings.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { enrol, type PersonsPasskeys, passkeysOf } from '../../service/approvals/approvals.js';
+import { enrol, mayInvite, type PersonsPasskeys, passkeysOf } from '../../service/approvals/approvals.js';
 import { forbidden } from '../../service/approvers/call.js';
 import { challengeFor, checkOwnName, policyOf } from '../../service/approvers/challenge.js';
 import { parse } from '../../service/parse.js';
@@ -57,14 +57,15 @@ export function consoleLink(
 
 /** Creates an invitation from a signed-in approver, at the console with the address `origin`. */
 export function inviteColleague(
-  { context: { self, policyApprovals } }: Service,
+  service: Service,
   sessions: ConsoleSessions,
   origin: string,
   inviter: SignedInApprover,
   input: unknown,
 ): { readonly link: string } {
+  const { self, policyApprovals } = service.context;
   const { person } = parse(z.strictObject({ person: approverField }), input);
-  if (!policyApprovals.people.mayInvite(inviter.person, person))
+  if (!mayInvite(service, inviter.person, person))
     throw forbidden(
       `${person} is in the approval policy already`,
       'choose another name. A user adds a spare passkey while signed in; after a loss, two operators invite them',

@@ -21,6 +21,7 @@ import type { ConsoleAddress } from '../../config/settings.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
 import { connectionName, UnauthenticatedConnections } from '../../network/unauthenticated.js';
+import { mayInvite } from '../../service/approvals/approvals.js';
 import { challengeFor, freezableKeys, freezeChallengeFor } from '../../service/approvers/challenge.js';
 import { parse } from '../../service/parse.js';
 import type { User } from '../../service/parts.js';
@@ -94,8 +95,7 @@ function signInOf({ address, sessions, service }: ConsoleOptions): SignIn | unde
     watchers.add(() => {
       sessions.keepOnly((holder) => signIn.mayStay(holder));
       sessions.keepOnlyInvitations(
-        (inviter, person) =>
-          signIn.mayStay(inviter) && policyApprovals.people.mayInvite(inviter.person, person),
+        (inviter, person) => signIn.mayStay(inviter) && mayInvite(service, inviter.person, person),
       );
     });
   return signIn;

@@ -207,6 +207,15 @@ export function passkeysOf({ context }: DaemonView, person: string, rpId: string
   };
 }
 
+export const invitedPasskeysOf = ({ context }: DaemonView): Pick<Enrolment, 'fingerprint' | 'inviters'>[] =>
+  context.policyApprovals.people.enrolments().map(({ fingerprint, inviters }) => ({ fingerprint, inviters }));
+
+export const mayInvite = ({ context }: DaemonView, inviter: string, person: string): boolean =>
+  context.policyApprovals.people.mayInvite(inviter, person);
+
+/** Whether this party still has the copy of a request that its approvers saw. */
+export const isKept = ({ kept }: DaemonView['context'], id: string): boolean => kept.has(id);
+
 export function installApprovals(
   { context: { self, policyApprovals, statements } }: DaemonView,
   { text }: CommandParams<'install-approvals'>,

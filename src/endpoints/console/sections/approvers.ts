@@ -1,7 +1,9 @@
 /** The routes and CSS of the "Approvers and rules" page. */
+
 import type { Enrolment } from '../../../approvals/people/enrolments.js';
 import { MpcError } from '../../../core/errors.js';
 import { NoPolicyError } from '../../../daemon/approvals/policy-file.js';
+import { invitedPasskeysOf } from '../../../service/approvals/approvals.js';
 import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { preview, proposeChange, proposeLifting, readPayees } from '../../../service/approvers/proposals.js';
 import { proposerOf } from '../../../service/approvers/proposer.js';
@@ -33,12 +35,12 @@ export function whyNoProposals(asked: ConsoleCall, scope: 'payees' | 'any' = 'an
 }
 
 function describe(asked: ConsoleCall): ApproversView {
-  const { file, isInForce, people } = asked.service.context.policyApprovals;
+  const { file, isInForce } = asked.service.context.policyApprovals;
   return {
     policy: file.policy && viewOf(file.policy, asked.service),
     isInForce,
     noProposals: whyNoProposals(asked),
-    invited: people.enrolments().map(({ fingerprint, inviters }) => ({ fingerprint, inviters })),
+    invited: invitedPasskeysOf(asked.service),
   };
 }
 

@@ -17,7 +17,9 @@ import type { PublicContext } from '../../../daemon/context.js';
 import type { KeptRequest } from '../../../daemon/history/kept-requests.js';
 import { storedName } from '../../../party/choose-key.js';
 import { operationOf } from '../../../party/operations/table.js';
+import { isKept } from '../../../service/approvals/approvals.js';
 import { transactionsOf } from '../../../service/ethereum/transaction-store.js';
+import { formerNameOf } from '../../../service/ledger/payee-past.js';
 import { isOutdatedProposal, proposerIn } from '../../../storage/audit/proposal.js';
 import {
   actionText,
@@ -94,10 +96,12 @@ export interface HistoryDetails extends HistoryRow, Omit<StoredHistoryEntry, key
 const escapeUntruncated = (text: string): string => legible(text, Number.POSITIVE_INFINITY);
 
 /** Returns the name that the approval policy gives to an address, or else the one that it has lost. */
-export function nameOf({ policyApprovals, formerPayees }: PublicContext, text: string): string | undefined {
+export function nameOf(context: PublicContext, text: string): string | undefined {
   const address = normalizedAddress(text) ?? text;
-  const former = formerPayees.nameOf(address);
-  return listingText(policyApprovals.file.policy?.names.get(address)) ?? (former && `formerly ${former}`);
+  const former = formerNameOf(context, address);
+  return (
+    listingText(context.policyApprovals.file.policy?.names.get(address)) ?? (former && `formerly ${former}`)
+  );
 }
 
 /** Returns the key's name as recorded in the history entry, or otherwise its current name. */
@@ -140,7 +144,7 @@ export function storedHeadingOf(
   entry: StoredHistoryEntry,
 ): StoredHeading | undefined {
   const known = headingsOfChanges(context.kept);
-  if (entry.people && known.has(entry.id) && context.kept.has(entry.id)) return known.get(entry.id);
+  if (entry.people && known.has(entry.id) && isKept(context, entry.id)) return known.get(entry.id);
   const copy = storedCopyOf(context, entry);
   if (copy === undefined) return undefined;
   const heading = {

@@ -3,16 +3,15 @@ import { z } from 'zod';
 import { payeeLists } from '../../../approvals/authoring/lookups.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { normalizedAddress } from '../../../content/addresses.js';
-import { decimal } from '../../../content/amount.js';
 import { durationText } from '../../../content/duration.js';
 import { memoized } from '../../../core/memoized.js';
 import { searchForm } from '../../../core/search.js';
 import { budgetFiguresOf } from '../../../service/approvals/limits.js';
 import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { indexesOf } from '../../../service/ledger/indexes.js';
+import { formerAddressesOf, type LastPayment, lastPaymentTo } from '../../../service/ledger/payee-past.js';
 import { parse } from '../../../service/parse.js';
 import type { Service } from '../../../service/service.js';
-import { unlessFileFails } from '../../../storage/files/files.js';
 import { listQuerySchema } from '../paging.js';
 import { whyNoProposals } from './approvers.js';
 import { BY_NAME } from './keys.js';
@@ -40,17 +39,6 @@ export interface PayeeView {
   /** Unless `hasPaidAddress`, it went to the payee's former address. */
   readonly lastPayment: LastPayment | undefined;
   readonly hasPaidAddress: boolean;
-}
-
-interface LastPayment {
-  readonly key: string;
-  readonly id: string;
-  /** Whether a derived key has paid. Another payment of the key itself may then have the same id. */
-  readonly isDerived: boolean;
-  readonly amount: string;
-  readonly asset: string;
-  /** When it was submitted, which is the order of the ledger. */
-  readonly since: string;
 }
 
 export interface PayeesView {
@@ -116,21 +104,6 @@ function search(entries: readonly Entry[], find: string): readonly Entry[] {
   return [...entries.filter(isInName), ...entries.filter((each) => !isInName(each) && isInAddress(each))];
 }
 
-/** A reorganisation can undo a payment after the index has seen it paid, so its state is read again. */
-function lastPaymentTo({ daemon, context }: Service, address: string): LastPayment | undefined {
-  const { store } = daemon.claims;
-  for (const name of indexesOf(daemon, context).ledger.recentToAddress(address)) {
-    const order = unlessFileFails(() =>
-      store.progressOf(name)?.mined?.state === 'paid' ? store.get(name)?.order : undefined,
-    );
-    if (order === undefined) continue;
-    const { key, id, path, units, decimals, asset, since } = order;
-    const amount = decimal(BigInt(units), decimals);
-    return { key, id, isDerived: path !== '', amount, asset, since: new Date(since).toISOString() };
-  }
-  return undefined;
-}
-
 /** Returns for each budget the names and the normalised addresses in its `to`. */
 const recipientsOf = memoized(({ budgets }: ApprovalPolicy) =>
   budgets.map(({ name, to = [] }) => ({
@@ -143,7 +116,7 @@ function payeeViewOf(service: Service, policy: ApprovalPolicy, entry: Entry): Pa
   const { address, normalized, name } = entry;
   const now = service.context.clock.now().getTime();
   const last = lastPaymentTo(service, normalized);
-  const former = service.context.formerPayees.changeTo(normalized)?.old;
+  const [former] = formerAddressesOf(service.context, normalized);
   return {
     address,
     name,

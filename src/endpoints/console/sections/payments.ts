@@ -1,4 +1,5 @@
 /** The routes and CSS of the Payments page, which shows the Ethereum account of one key. */
+
 import { z } from 'zod';
 import {
   ledgerFilterSchema,
@@ -21,6 +22,7 @@ import { printId } from '../../../protocol/key-share.js';
 import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { hasSend, senderOf } from '../../../service/approvers/sender.js';
 import { ledgerCsv } from '../../../service/ledger/csv.js';
+import { formerNameOf } from '../../../service/ledger/payee-past.js';
 import { parse } from '../../../service/parse.js';
 import type { Service } from '../../../service/service.js';
 import { nameOf } from '../../../storage/keystore/attributes.js';
@@ -167,8 +169,7 @@ function labelled(context: PublicContext, payment: Payment): LabelledPayment {
   const { policy } = context.policyApprovals.file;
   const address = payment.to.toLowerCase();
   const label = labelOf(context, address);
-  const former =
-    label === undefined ? context.formerPayees.nameOf(address, Date.parse(payment.since)) : undefined;
+  const former = label === undefined ? formerNameOf(context, address, Date.parse(payment.since)) : undefined;
   return {
     ...payment,
     payee: label ?? former,

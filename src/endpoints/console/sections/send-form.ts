@@ -1,4 +1,5 @@
 /** Serves the Send form: the payees to choose from, and the review, which finds the id of the payment. */
+
 import { z } from 'zod';
 import type { PaymentResult } from '../../../api/payment-schemas.js';
 import { listingsAt } from '../../../approvals/authoring/holds.js';
@@ -15,6 +16,7 @@ import { payeesIn } from '../../../payments/orders.js';
 import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { senderOf } from '../../../service/approvers/sender.js';
 import { bareIdsOf, invoiceIdOf, invoicePrefixOf } from '../../../service/invoice-ids.js';
+import { formerAddressesOf, formerNameOf } from '../../../service/ledger/payee-past.js';
 import { parse } from '../../../service/parse.js';
 import { type Attempts, attemptsOf, findPayment, firstAttemptOf } from '../../../service/payment-attempts.js';
 import { checkNotPaidElsewhere } from '../../../service/payment-file/checks.js';
@@ -64,19 +66,16 @@ export function recipients({ service: { context } }: ConsoleCall): { readonly re
     recipients: (policy ? sortedPayeesOf(policy) : []).map((address) => ({
       name: listingText(listings?.get(address)) ?? '',
       address,
-      replaces: context.formerPayees.changeTo(address)?.old,
+      replaces: formerAddressesOf(context, address)[0],
     })),
   };
 }
 
 /** Returns the address of `to`, and what stands for it in the id of an invoice. `to` may be a name. */
-function payeeOf(
-  { policyApprovals, formerPayees }: PublicContext,
-  to: string,
-): { readonly address: string; readonly name: string } {
-  const { policy } = policyApprovals.file;
+function payeeOf(context: PublicContext, to: string): { readonly address: string; readonly name: string } {
+  const { policy } = context.policyApprovals.file;
   const address = (policy && payeesIn(policy.names).named(to)[0]?.[0]) ?? to.toLowerCase();
-  return { address, name: policy?.names.get(address)?.name ?? formerPayees.nameOf(address) ?? address };
+  return { address, name: policy?.names.get(address)?.name ?? formerNameOf(context, address) ?? address };
 }
 
 /** Returns the id with which a payment goes on. Throws `USAGE` unless all its attempts have failed. */
@@ -100,8 +99,7 @@ async function idFor(
     return payment && (await attemptsOf(payment, ask));
   };
   const { name, address } = payeeOf(service.context, to);
-  const { formerPayees } = service.context;
-  const addresses = formerPayees.lineageOf(address);
+  const addresses = [address, ...formerAddressesOf(service.context, address)];
   /** Any of the `others` that has gone to this payee is the same invoice as `first`. */
   const nextFor = async (first: string, others: readonly string[] = []): ReturnType<typeof idFor> => {
     const [own, ...more] = await Promise.all([...new Set([first, ...others])].map(attemptsAt));
@@ -111,7 +109,7 @@ async function idFor(
   };
   if (id === undefined) {
     // The invoice may have been sent before the payee got its present name.
-    const earlier = addresses.flatMap((each) => [formerPayees.nameOf(each) ?? each, each]);
+    const earlier = addresses.flatMap((each) => [formerNameOf(service.context, each) ?? each, each]);
     const others = [...earlier.map((each) => invoiceIdOf(each, invoice!)), ...bareIdsOf(invoice!)];
     return await nextFor(invoiceIdOf(name, invoice!), others);
   }
