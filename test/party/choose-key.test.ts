@@ -53,6 +53,6 @@ test('refuses a name that matches no key or several, and lists the keys', () => 
   refuses(keys, '1f6c', /^several keys begin with 1f6c$/, list);
   refuses(keys, '1f6c9', /^there is no key "1f6c9"$/, list);
   refuses(keys, '1f6', /^"1f6" is too short for a key id: give its first 4 digits$/, list);
-  refuses(keys, `${A}00`, /^there is no key /, list);
+  refuses(keys, `${A}00`, /^there is no key /, new RegExp(`^did you mean ${A}\\? the keys in`));
   refuses(storeOf({}), undefined, /holds no key yet/, /keygen/);
 });
