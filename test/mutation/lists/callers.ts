@@ -55,7 +55,7 @@ export const mutants: readonly Mutant[] = [
     name: 'a retry pays what another account has paid',
     file: 'service/payment-file/checks',
     test: 'payments/ids',
-    edits: [['retry ? paidElsewhere(dryRun) : []', '[]']],
+    edits: [['? sent : paidElsewhere(dryRun)', '? sent : []']],
     named: 'open or paid in another account',
   },
   {
