@@ -23,8 +23,9 @@ export const NO_PEOPLE_TEXT =
 export const NEW_ID_HINT = 'if it should be paid without approvers, pay it under a new id';
 
 /**
- * Orders from before version 0.7 have no `asked`. They count as asked if people have decided on them, or if
- * they have been in a payment request, and people decide on such payments.
+ * Whether people were asked about the order. Orders from before version 0.7 have no `asked`. Such an order
+ * counts as asked if people have approved or rejected it, or if it has been in a payment request and a rule
+ * with approvers, or a peer's operator, could decide on it.
  */
 function wasAsked(parts: PaymentParts, order: Order): boolean {
   const claim = parts.claims.store.get(nameOf(order));
@@ -61,9 +62,9 @@ export const earlierAttemptsOf = ({ key, path, id }: PaymentRef): PaymentRef[] =
   );
 
 /**
- * Returns the new orders of a call with what they inherit from their previous attempts, whose claims must
- * have been read from a majority. A correction may change the sum of a file, so only an unchanged call
- * inherits that.
+ * Returns the new orders of a call with the `asked` and `sum` of their previous attempts. The caller must
+ * have read those claims from a majority. If any row differs from its previous attempt, no row inherits
+ * `sum`, because the correction may have changed the file's total.
  */
 export function withInherited(
   parts: PaymentParts,
@@ -77,7 +78,8 @@ export function withInherited(
   };
   const earlier = orders.map((order): Order | undefined => {
     const [first, previous = first] = earlierAttemptsOf(order).map(find);
-    // A shop may number its orders like retries. `order#42` is none if there is no `order`, or #41 is paid.
+    // An id such as `order#42` may be a shop's order number. So it counts as a retry only if `order` exists,
+    // and the previous attempt is not known to be paid.
     return first && store.progressOf(nameOf(previous!))?.mined?.state !== 'paid' ? previous : undefined;
   });
   const isUnchanged = earlier.every((before, at) => !before || isSameOrder(before, orders[at]!));

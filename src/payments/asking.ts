@@ -36,7 +36,7 @@ const UNKNOWN_GAS = 100_000n;
 
 type JobRow = Row & { readonly job: Job };
 
-/** Explains a denial of a row that a rule might allow alone. */
+/** Returns what a denial adds if the row was judged by the sum of its file, and not by its own amount. */
 const sumText = (order: Order): string =>
   isPartOfSum(order)
     ? `; a rule must allow the ${decimal(judgedSumOf(order), order.decimals)} ${order.asset} that were submitted together, or else it needs a new id`
@@ -45,7 +45,7 @@ const sumText = (order: Order): string =>
 /** A payment request that is about to be made. */
 interface PlannedRequest {
   readonly pieces: readonly Piece<JobRow>[];
-  /** Undefined if its rows need people, and no quorum would ask any. */
+  /** Undefined if its rows need people, but no available quorum would ask a person. */
   readonly signers: readonly PartyName[] | undefined;
   readonly isForPeople: boolean;
 }
@@ -77,10 +77,12 @@ export class Asking {
   async plan(first: Job): Promise<void> {
     const all = this.#jobs.ofCall(first);
     const [{ call }, own] = [first.stored, all.filter(({ state }) => state.is === 'new')];
-    // A row that the call has repeated is planned first, with its own call, to see whether it needs people.
+    // If this call repeats a new row of an earlier call, that call is planned first. Only its plan shows
+    // whether the row needs people, and so whether this call does.
     const isReady = own.every(({ isClear, stored }) => isClear && stored.call === call);
     if (own.length === 0 || this.#planning.has(call) || !isReady) return;
-    // A part of a file may need fewer approvers than the whole, so the rows that a peer leads count, too.
+    // The rows that a peer leads are planned too. Without them the file's sum would be smaller, and might fit
+    // a rule with fewer approvers.
     const rows = all.filter(({ state }) => state.is === 'new' || state.is === 'watching');
     this.#planning.add(call);
     await unlessFailing(this.#parts, this.#jobs, own, () => this.#plan(rows, own)).finally(() =>
@@ -98,11 +100,12 @@ export class Asking {
     const hasAskedRows = this.#jobs.ofCall(first).some(({ order }) => order.asked);
     const pieces = await this.#piecesOf(rows, {
       client: clientOf(parts, first.stored.owner),
-      // A new retry is asked too, but has no claim yet.
+      // A new retry inherits `asked`, but has not been in a request. It differs in that it has no claim yet.
       hadRequest: all.some(({ order, name }) => order.asked && parts.claims.store.get(name)),
       hasAskedRows,
     });
-    // The queue of another chain may meanwhile have learnt that people were asked.
+    // If an order has changed during the planning, the plan is outdated. The queue of another chain may have
+    // learnt that people were asked about it.
     if (rows.some(({ job, order }) => job.order !== order)) return this.#jobs.wake(first);
     for (const job of own) job.waitsSince = undefined;
     const { requests, free } = requestsFor(
@@ -111,7 +114,8 @@ export class Asking {
     );
     const planned = requests.map((each) => this.#withSigners(each));
     for (const request of planned) this.#noteDecision(request);
-    // The holders store `asked` and `sum` with their promise, so whoever takes the payment over has both.
+    // The holders' promises come before the request, because they store `asked` and `sum` with them. A party
+    // that takes the payment over then knows both.
     const leading = requests.flat().flatMap((piece) => piece.rows.filter(isNew));
     if (!(await this.#leading.lead(leading.map(({ job }) => job)))) return;
     const until =
@@ -138,7 +142,8 @@ export class Asking {
       operators = [],
     } = (jobs.find(({ state }) => state.is === 'new') ?? jobs[0]!).stored;
     const [isForApprovers, isRefused] = [pieces.some(needsApprovers), pieces.some(isDenied)];
-    // Without rules of its own, this party learns only from a peer's refusal that approvers are needed.
+    // If only the peers have rules, `mustAsk` means that one of them has refused to sign without approvers.
+    // This party has no other way to learn that people are needed.
     const wasAsked = jobs.some(
       (job) => job.order.asked || (mustAsk(job) && hasRulesOnlyAtPeers(parts, order.key)),
     );
@@ -149,7 +154,8 @@ export class Asking {
       (!wasAsked || isForApprovers || parts.claims.copies.holdersOf(order.key).some(isAway))
     )
       throw tooFewSigners();
-    // The operator who was asked before can be asked again once that party is back.
+    // If no rule with approvers fits, but an operator who was asked before is disconnected, the rows wait
+    // instead of failing. That operator can be asked again later.
     if (pieces.some(({ lacksPeople }) => lacksPeople) && operators.some(isAway)) throw tooFewSigners();
     return { pieces, signers, isForPeople: wasAsked || isForApprovers || hasOperator(parts, signers ?? []) };
   }
@@ -190,7 +196,8 @@ export class Asking {
       this.#jobs.learn(job);
       const { order, maxFee, tip, state } = job.stored;
       const earlierCeiling = state.is === 'new' ? state.earlierCeiling : undefined;
-      // A fork can raise the gas while a row waits, and a ceiling for the old gas would be too low again.
+      // If the row's latest check found other gas, as after a hard fork, plan with that. A ceiling for the
+      // old gas could be too low again.
       if (job.latestGas !== undefined && String(job.latestGas) !== job.stored.gas)
         this.#jobs.change(job, { gas: String(job.latestGas) });
       else if (job.stored.gas === undefined) {
@@ -255,7 +262,8 @@ export class Asking {
         ...fields,
         operators,
       });
-      // The caller of a denied payment gets its failure as the answer, which follows at once.
+      // If the rules deny the request, `pay` does not answer yet. The failure follows at once, and is the
+      // answer.
       job.isPlaced ||= !pieces.some(isDenied);
     }
     submit(parts, request, owner);
@@ -267,7 +275,7 @@ function denialOf({ pieces, signers }: PlannedRequest, isAlone: boolean): string
   const [{ verdict, lacksPeople, rows }] = pieces as [Piece<JobRow>];
   const { order } = rows[0]!;
   if (lacksPeople || signers === undefined) return `${NO_PEOPLE_TEXT}; ${NEW_ID_HINT}`;
-  // A new single payment that the rules deny becomes a request all the same, so that the denial is on record.
+  // If the rules deny a new single payment, it still becomes a request, so that the audit log has the denial.
   if (verdict?.is !== 'deny' || (isAlone && !order.asked && !isPartOfSum(order))) return undefined;
   const isOverLimit = verdict.judgement.nearest[0]?.failures[0]?.total !== undefined;
   return reasonOf(verdict.refusal) + (isOverLimit ? '' : sumText(order));

@@ -10,12 +10,16 @@ export interface FailedRow extends Explanation {
   readonly isBesideSigned?: boolean;
 }
 
-/** Before version 0.7, orders had no `call`, and only those of a file can be told apart. */
+/**
+ * Identifies the call of an order. Orders from before version 0.7 have no `call`, so their file stands in.
+ */
 export const callOf = ({ call, file }: Order): string | undefined => call ?? file?.id;
 
 /**
- * Ends the `rows` of a call that cannot go on without the `failed` one. A rejection ends them all. Rows that
- * need nobody were waiting for the approvers of the others, so they also end if no approval is coming.
+ * Ends the `rows` of a call that cannot go on without the `failed` one. After a rejection, all rows end.
+ * After any other failure of an asked row, the rows that need nobody end, because they were waiting for its
+ * approval. They go on only if that one row was cancelled or has lost its payee, and the call has another
+ * asked row.
  */
 export function endWith(jobs: Jobs, failed: FailedRow, rows: readonly Job[]): void {
   const { order, cause, reason } = failed;
@@ -36,13 +40,14 @@ export function endWith(jobs: Jobs, failed: FailedRow, rows: readonly Job[]): vo
         cause: 'withdrawn',
         reason: `it waited for the approval of ${idText(order.id)}, which has failed: ${reason}`,
       });
-    // The file may have waited for funds or room that it no longer needs.
+    // A row that goes on is tried again at once, because its file now needs less of the funds and limits.
     else if (job.waitsSince !== undefined) jobs.tryAgain(job);
 }
 
 /**
  * Ends the `rows` of a repeated call that should have ended with its `failed` rows. Their leader may have
- * been lost before it could see to that. A row that was added later, and that people decide on, goes on.
+ * been lost before it could end them. A row that a later call has added ends only after a rejection, and only
+ * if people are not asked about it.
  */
 export function endRepeated(jobs: Jobs, failed: readonly FailedRow[], rows: readonly Job[]): void {
   for (const each of distinct(failed))
@@ -55,7 +60,10 @@ export function endRepeated(jobs: Jobs, failed: readonly FailedRow[], rows: read
     );
 }
 
-/** Keeps one of the rows that have failed alike, so that a file of a thousand is gone through only once. */
+/**
+ * Keeps one failed row for each call, value of `asked` and cause. Each costs a pass over its call, which may
+ * have a thousand rows.
+ */
 export const distinct = <T extends FailedRow>(failed: readonly T[]): T[] => [
   ...new Map(
     failed.toReversed().map((each) => [`${callOf(each.order)} ${each.order.asked} ${each.cause}`, each]),

@@ -36,7 +36,8 @@ export async function planCall<R extends Row>(
     terms.hasAskedRows || pieces.some(needsApprovers) || rows.some(({ order }) => order.asked);
   if (automatic.length === 0 || !needsPeople) return pieces;
 
-  // Rows that could do without approvers come last, so that they take no room in a limit from the others.
+  // Rows that an automatic rule also allows are planned last, so that they use up no limit that the other
+  // rows need.
   const optional = new Set(automatic.flatMap((piece) => piece.rows).filter(({ order }) => !order.asked));
   const denied = new Set(deniedRowsOf(pieces));
   const required = rows.filter((row) => !optional.has(row) && !denied.has(row));
@@ -86,7 +87,8 @@ export function requestsFor<R extends Row>(
     const [row] = piece.rows as [R];
     const needsNobody =
       !isDenied(piece) && !needsApprovers(piece) && !piece.rows.some(({ order }) => order.asked);
-    // A rule may cover an asset on all chains. If one piece needs it, it cannot be left out for the other.
+    // A part of a file shares no request with the same asset on another chain. One rule may cover both
+    // chains, and a request cannot leave it out for one piece while the other needs it.
     const fits = (other: Piece<R>): boolean =>
       !isDenied(other) &&
       needsApprovers(other) === needsApprovers(piece) &&
@@ -103,10 +105,10 @@ export function requestsFor<R extends Row>(
 }
 
 /**
- * Returns the rules that a payment request must leave out. They have refused all its pieces, but could allow
- * the request, which is judged without limits, budgets and hours. With `isPart`, the request has only some of
- * the rows, so a rule could also allow its smaller sum. A request for approvers leaves out all automatic
- * rules, also those that are added later.
+ * Returns the rules that a payment request must leave out. A request is judged without limits, budgets and
+ * hours, so a rule that has refused all its pieces could still allow it. If the request has only some of the
+ * rows (`isPart`), a rule could also allow that smaller sum. A request for approvers also leaves out all
+ * automatic rules, including those that are added later.
  */
 export function rulesLeftOut(
   { service }: PaymentParts,

@@ -105,7 +105,7 @@ export class Changes {
   /** Asks again for the unsigned rows of a job's payment request, with the present fees and signers. */
   async #askAgain(job: Job, wishes: FeeWishes, signal: AbortSignal): Promise<Payment> {
     const { name, state } = job;
-    // An earlier highest fee may be what holds the payment up.
+    // A speed-up without `maxFee` clears the earlier one, which may be what holds the payment up.
     const given = { maxFee: wishes.maxFee, ...(wishes.tip && { tip: wishes.tip }) };
     const request = grantOf(state)?.asked?.request;
     if (state.is === 'new') this.#jobs.change(job, given);
@@ -137,7 +137,8 @@ export class Changes {
     const sent = names.filter((_, at) => states[at]!.state === 'sent' && states[at]!.block === undefined);
     const nonceOf = (name: string): number => boundOf(claims.store.get(name))?.nonce ?? 0;
     await Promise.all(sent.map((name) => this.#replacements.stop(name, true)));
-    // A mined cancellation would clear the way for the rows behind it, so the last nonce is cancelled first.
+    // The highest nonce is cancelled first. Once a lower cancellation is mined, the rows behind it can be
+    // mined too.
     for (const name of sent.sort((a, b) => nonceOf(b) - nonceOf(a)))
       if (!claims.store.progressOf(name)?.mined) await this.#replace('cancel', name, payer, {}, sent);
     const isSigned = (name: string): boolean =>
@@ -175,9 +176,9 @@ export class Changes {
   }
 
   /**
-   * Closes a payment whose request at the peer `from` an approver has rejected. That peer does so itself if
-   * it is running, and still leads the payment. Otherwise a repeated call would ask the other approvers
-   * again.
+   * Closes a payment because an approver has rejected its request at the peer `from`. If that peer is
+   * connected and still leads the payment, it gets some time to do so itself. Left open, the payment could be
+   * repeated, and the other approvers would be asked again.
    */
   closeForPeer(name: string, from: PartyName, closing: string): void {
     const { claims, service } = this.#parts;

@@ -1,6 +1,7 @@
 /**
- * Finds out whether a replacement needs people. Only a party that has signed the original has the stored row
- * that covers it (daemon/approvals/payment-rows.ts), and it loses that row with its state folder.
+ * Finds out whether a replacement needs people. A party that has signed the original has stored a row for it
+ * (daemon/approvals/payment-rows.ts), which *covers* replacements up to the ceiling. Other parties have no
+ * such row, and neither has a signer that has lost its state folder.
  */
 
 import { rulesNamed } from '../approvals/rules/payment-rules.js';
@@ -57,7 +58,8 @@ export async function coveringSigners(
 ): Promise<readonly PartyName[] | undefined> {
   if (!hasRows(parts, request, payments)) return undefined;
   const { signers } = parts.service.context.rows.find(request, payments[0]!.id)!;
-  // A peer that has not signed could otherwise have itself named in every request, and then refuse.
+  // Only the answers of the original's signers count. Otherwise any peer could claim to have the rows, be
+  // named in every request, and then refuse to sign.
   const among = (peers: readonly PartyName[]): readonly PartyName[] | undefined =>
     signersFor(parts, payments[0]!.key, (peer) => signers.includes(peer) && peers.includes(peer));
   return among(
@@ -73,8 +75,9 @@ export function storedRuleFee({ service }: PaymentParts, { order, binding }: Sen
 }
 
 /**
- * Builds the request of replacements. It names the covering signers if they need nobody for it, and signers
- * at which people decide if only those can allow it. Otherwise any quorum may sign.
+ * Builds and judges one request of replacements. If the covering signers would sign it without people, it
+ * names them. If the rules deny it, but a quorum at which people decide would not, it names that quorum.
+ * Otherwise any quorum may sign.
  */
 export async function judge(
   parts: PaymentParts,
@@ -134,7 +137,10 @@ function raiseOf(count: SpendCount, { messages }: ApprovalRequest): SpendCount {
   return { ...count, amount: decimal(larger(0n, left), MAX_DECIMALS) };
 }
 
-/** With a link that finds no rows, the messages are judged here as at a signer that lacks those rows. */
+/**
+ * Clears each message's reference to its payment request, so that this party judges it as a signer without
+ * the stored rows would.
+ */
 const withoutRows = (request: ApprovalRequest): ApprovalRequest => ({
   ...request,
   messages: request.messages.map((each) => ({ ...each, payment: { ...each.payment!, request: '' } })),
@@ -169,7 +175,10 @@ export async function judgeInGroups(
   return batches;
 }
 
-/** Whether a signer accepts what is allowed here. Its operator is asked unless the ceiling `isApproved`. */
+/**
+ * Whether a signer is sure to accept what this party's rules allow. In the mode `manual`, that holds only if
+ * the original's approval covers the replacement (`isApproved`).
+ */
 function decidesAlike(parts: PaymentParts, party: PartyName, isApproved: boolean): boolean {
   const { context, daemon } = parts.service;
   const { mode } = signerOf(parts, party) ?? {};

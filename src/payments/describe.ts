@@ -200,7 +200,10 @@ export function briefOf(parts: PaymentParts, name: string, job: Job | undefined)
   };
 }
 
-/** A holder can see a cancellation on the chain before it learns that the whole file was withdrawn. */
+/**
+ * Returns why a mined payment has its outcome. A row that was cancelled with its file counts as `withdrawn`.
+ * That is decided here, because a holder may store the outcome before it learns about the file.
+ */
 function whyMined({ isWithFile }: NonceBinding, mined: Mined): Pick<Mined, 'cause' | 'reason'> {
   const cause = causeOf(mined);
   return { cause: cause === 'cancelled' && isWithFile ? 'withdrawn' : cause, reason: mined.reason };
@@ -312,7 +315,8 @@ async function endOf(binding: Binding, { mined, replacement }: StoredProgress = 
   if ('closed' in binding) return { ...closedOutcomeOf(binding), request: binding.request };
   const { nonce, approvers, firstRequest: request = binding.request } = binding;
   const { state, hash, block, time, fee: wei, final } = mined!;
-  // Version 0.5 has stored `paid` for any equal transaction.
+  // If a payment is `paid` by a transaction that is not on record, its reason says so. Version 0.5 stored
+  // `paid` for any transaction with equal content.
   const isListed = (await hashesOf(binding)).includes(hash);
   const { reason, cause } =
     (state !== 'paid' ? whyMined(binding, mined!) : isListed ? undefined : UNLISTED) ?? {};
@@ -414,7 +418,10 @@ export function peerRequests({ service }: PaymentParts): Known['peerRequestOf'] 
   };
 }
 
-/** The gate must not depend on a node, so a signed amount counts whatever the chain makes of it. */
+/**
+ * Explains why a payment that has failed on the chain still uses up limits. The gate counts an amount when it
+ * is signed, and never asks a node what became of it.
+ */
 const COUNTED_TEXT = 'it was signed, so its amount stays counted against limits and budgets';
 
 function isLimited({ service }: PaymentParts, { chain, asset }: Order): boolean {

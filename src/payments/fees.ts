@@ -56,7 +56,7 @@ export const ifFailing =
 
 export const smaller = (a: bigint, b: bigint): bigint => (a < b ? a : b);
 
-/** Returns fees of the form of `like`. A single price is paid in full, so it is the tip. */
+/** Returns fees of the same type as `like`. A legacy gas price is paid in full, so it is set to the tip. */
 export const feesLike = (like: Fees, cap: bigint, tip: bigint): Fees =>
   'gasPrice' in like
     ? { gasPrice: smaller(tip, cap) }

@@ -38,11 +38,12 @@ export class Files {
     if (file === undefined) return undefined;
     await this.#parts.indexes.scan.finish();
     const rows = this.#parts.indexes.ledger.rowsOf(file.id);
-    // All rows of a rejected file end at once, and each asks here.
+    // When a file is rejected, all its rows end at once and each calls this method, so the result is cached.
     const [count, known] = this.#final.get(rows) ?? [];
     if (count === rows.length) return known;
     const { store } = this.#parts.claims;
-    // The last rows end last, so this search is short while the file goes on.
+    // The search for an open row begins at the end. Rows are paid in order, so it finds one at once while the
+    // file goes on.
     const isOpen = ({ name }: LedgerEntry): boolean =>
       !closingOf(chosenOf(store.get(name))) && !hasEnded(this.#briefOf(name)?.state ?? 'failed');
     if (rows.findLast(isOpen)) return undefined;

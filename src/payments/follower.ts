@@ -42,7 +42,9 @@ const [MINUTE_MILLIS, HOUR_MILLIS] = [60_000, 3_600_000];
 /** Few calls at a time leave the node to new payments, even while a recovered party reads thousands. */
 const PARALLEL_READS = 4;
 
-/** The first reading pauses after this many claims, for long enough that the daemon's start gets on. */
+/**
+ * At the start, claims are read in batches of this size, with pauses that let the rest of the daemon start.
+ */
 const [SCANNED_AT_ONCE, PAUSE_MILLIS] = [256, 20];
 
 interface Followed {
@@ -56,7 +58,7 @@ interface Followed {
   /** Set while the node cannot tell its outcome: since when, and when to ask again. */
   retry?: { readonly since: number; readonly at: number } | undefined;
   remark?: string | undefined;
-  /** Backs off the looks of callers that wait for it. */
+  /** Limits how often callers that wait for this payment make the follower ask the node. */
   readonly looks: Pace;
 }
 
@@ -87,7 +89,10 @@ interface View {
   readonly isAsked: boolean;
   /** A receipt that the node has just given to the outbox. */
   readonly fresh?: Receipt | undefined;
-  /** Cleared when a search has failed. A pruned node would fail for all lower nonces, too. */
+  /**
+   * Whether the chain may be searched for the transaction of a nonce. Cleared after one failed search,
+   * because a pruned node would fail for all lower nonces too.
+   */
   maySearch: boolean;
 }
 
@@ -106,7 +111,10 @@ export class Follower {
   /** Has one entry, a time. All claims that last changed before then are final, so a restart skips them. */
   readonly #finished: JournalTable<number>;
   #latestChange = 0;
-  /** Cleared until the claims are read at the start, and while the entry waits to be written. */
+  /**
+   * Whether a write of `#finished` may be scheduled. False until the claims are read, and while one is
+   * pending.
+   */
   #maySave = false;
 
   constructor(parts: PaymentParts, events: FollowerEvents) {
@@ -124,7 +132,8 @@ export class Follower {
       for (const name of names.splice(-SCANNED_AT_ONCE))
         try {
           this.follow(name);
-          // A crash may have come between an outcome and its report.
+          // The daemon may have crashed after it stored an outcome and before it reported it, so report it
+          // now.
           if (this.#payments.has(name)) this.#events.changed(name, false).catch(warn);
         } catch (cause) {
           warn(cause);
@@ -149,7 +158,8 @@ export class Follower {
     const { claims, service, warn } = this.#parts;
     this.#latestChange = Math.max(this.#latestChange, claims.store.changeOf(name));
     const [known, claim] = [this.#payments.get(name), claims.store.get(name)];
-    // Until a binding is chosen, another one can take its place.
+    // If the claim now has another nonce or account, forget the old one. A binding can change until it is
+    // chosen.
     if (
       known &&
       (known.nonce !== boundOf(claim)?.nonce ||
@@ -167,7 +177,10 @@ export class Follower {
     this.#reopenIfListed(name).catch(warn);
   }
 
-  /** Reads a payment again if a holder that was away has told of the speed-up that was mined. */
+  /**
+   * Reads a payment again if the unknown transaction that used its nonce turns out to be its own speed-up. A
+   * holder that was disconnected may report that speed-up late.
+   */
   async #reopenIfListed(name: string): Promise<void> {
     const { store } = this.#parts.claims;
     const [binding, mined] = [boundOf(store.get(name)), store.progressOf(name)?.mined];
@@ -248,7 +261,8 @@ export class Follower {
     const { clock, signal } = this.#parts.service.context;
     if (!this.#maySave || this.#latestChange === 0) return;
     this.#maySave = false;
-    // The latest changes are left out, because their reports may not be written yet.
+    // The time is taken now and written a minute later, so that the reports of all earlier changes are stored
+    // by then.
     let upTo = this.#latestChange;
     for (const { changed } of this.#payments.values()) upTo = Math.min(upTo, changed - 1);
     clock.after(MINUTE_MILLIS, () => {
@@ -286,7 +300,8 @@ export class Follower {
     const { order, payments } = account;
     const now = service.context.clock.millis();
     const isSlow = now >= account.slowAt;
-    // The outbox hands over the receipts of what it sends.
+    // If this party's outbox is sending a payment, quick rounds skip it, because the outbox passes on its
+    // receipt.
     const isExpected = ({ nonce }: Followed): boolean =>
       transactionsOf(service.context)
         .withNonce(accountOf(order), BigInt(nonce))
@@ -303,7 +318,8 @@ export class Follower {
     if (isSlow && view.node !== undefined) await this.#events.reached(order, view.next);
     const quiet = service.context.clock.millis() - account.activeAt;
     if (due.length > MAX_BATCH) return 0;
-    // A forged claim would otherwise have its account polled for ever.
+    // If a payment stays unmined, its signature is checked. Otherwise a forged claim would keep its account
+    // polled for ever.
     const unmined = quiet > MINUTE_MILLIS && [...payments].find(({ nonce }) => nonce >= view.next);
     if (unmined && !(await this.#isProven(unmined))) this.#drop(unmined);
     if (quiet > MINUTE_MILLIS) return Math.max(account.slowAt - now, SLOW_MILLIS);
@@ -371,7 +387,8 @@ export class Follower {
     const { missing = [] } = isHolder ? await claims.read(orders, true) : {};
     for (const payment of [...untold.keys()].sort((a, b) => b.nonce - a.nonce)) {
       const claim = claims.store.get(payment.name);
-      // A claim that is not chosen has lost its nonce. It is followed again if it changes.
+      // If a claim is not chosen and its nonce is unused, it can still be chosen. If the nonce is used, the
+      // claim is dropped, and is followed again only when it changes.
       if (!claim?.isChosen && payment.nonce >= view.next) continue;
       if (!claim?.isChosen || !(await this.#isProven(payment))) this.#drop(payment);
       else if (!(await read(payment, missing))) await this.#takeReports(payment, view);
@@ -385,8 +402,9 @@ export class Follower {
   }
 
   /**
-   * Reads a payment from the node. Returns false if the node cannot tell. `missing` is given once the holders
-   * have been asked. Only then may a transaction count that is not on record.
+   * Reads a payment from the node. Returns false if the node cannot tell its outcome. The first try has no
+   * `missing`, and looks only for the transactions on record. The second comes after the holders were asked,
+   * and `missing` names those that a majority lacks. Only then may another transaction decide the outcome.
    */
   async #read(payment: Followed, view: View, missing?: readonly string[]): Promise<boolean> {
     const { claims } = this.#parts;
@@ -404,12 +422,14 @@ export class Follower {
     if (nonce >= next && payment.block === undefined) return !view.lags;
     if (!claim.isChosen) return false;
     const confirmed = confirmedIn(reports, claims.copies.holdersOf(claim.order.key));
-    // Showing that a block is final takes many calls. In a round, all payments first get their state.
+    // Proving that a block is final takes many calls. So a round only stores a payment's first outcome, and
+    // leaves the proof to a later round, unless a caller waits or the holders confirm the outcome.
     const isFinal = async ({ hash, block, blockHash }: Mined): Promise<boolean> =>
       (block <= account.final && confirmed?.hash === hash && confirmed.block === block) ||
       ((isAsked || (block <= account.final && before !== undefined)) &&
         (await isInFinalBlock(node, { blockNumber: block, blockHash })));
-    // The receipt of a block that is known by its hash cannot have changed, and the node may have dropped it.
+    // If a paid payment's block is final under its stored hash, the receipt is not read again. It cannot have
+    // changed, and the node may have pruned it.
     const isKept = before?.state === 'paid' && before.blockHash !== undefined && (await isFinal(before));
     let mined = isKept ? before : undefined;
     if (mined === undefined) {
@@ -455,7 +475,8 @@ export class Follower {
     receipt: Receipt,
   ): Promise<Mined | undefined> {
     const [latest] = await hashesOf(binding);
-    // The hash fixes the content, and the chain has checked the signature.
+    // If the receipt is that of the claim's own transaction, the node need not be asked for its content. The
+    // hash fixes the content, and the chain has checked the signature.
     const transfer =
       receipt.hash === latest && receipt.from !== undefined
         ? await readTransfer(binding.transaction, receipt.from)
@@ -469,8 +490,9 @@ export class Follower {
     const { mined: before, reports = [] } = claims.store.progressOf(payment.name) ?? {};
     const holders = claims.copies.holdersOf(payment.account.order.key);
     const isUsed = node !== undefined && payment.nonce < next;
-    // One peer can make a healthy node count as behind, so its report alone must not outrank that node.
-    // Nor may a holder confirm it that only repeats it, for lack of a node.
+    // If this party's node answers and shows the nonce as unused, reports count only when a majority has seen
+    // that nonce final on their own nodes. One peer can make a healthy node count as behind, and holders
+    // without a node may merely repeat that peer's report.
     const seen = reports.filter(({ party }) =>
       claims.otherNonces.isFinalAt(party, payment.account.order, payment.nonce),
     );
@@ -492,7 +514,8 @@ export class Follower {
     const stored = store.progressOf(payment.name)?.mined;
     if (isCertain(stored) || (textOf(stored) !== textOf(before) && !isCertain(mined))) return;
     const hasChanged = textOf(stored) !== textOf(mined);
-    // The records have state, hash and fee, so a change of any of them is reported again.
+    // If state, hash or fee has changed, the payment is reported again, because the audit record has all
+    // three.
     const isNews =
       stored?.state !== mined?.state || stored?.hash !== mined?.hash || stored?.fee !== mined?.fee;
     if (hasChanged)
@@ -518,11 +541,13 @@ function slowPauseOf({ payments, changedAt }: FollowedAccount, now: number): num
   return backoff(now - changedAt - (isAnyMined ? FINALITY_MILLIS : 0), SLOW_MILLIS);
 }
 
-/** The journal keeps neither undefined fields nor their order. */
+/** Serializes an outcome for comparison. The journal drops undefined fields and may reorder the others. */
 const textOf = (mined: Mined | undefined): string =>
   JSON.stringify(mined ?? {}, Object.keys(mined ?? {}).sort());
 
-/** Whether the chain has, or may have, moved on from what is stored for the payment. */
+/**
+ * Whether a payment must be read again, because the chain has, or may have, moved on from its stored state.
+ */
 const isBehind = ({ nonce, block, account }: Followed, { node, next, lags = false }: View): boolean =>
   node === undefined ||
   (block === undefined ? lags || nonce < next : nonce >= next || block <= account.final);

@@ -121,8 +121,8 @@ export async function dataFeeOf(node: ChainNode, isToken: boolean, gas = 0n): Pr
 async function askOracle(node: ChainNode, isToken: boolean): Promise<DataFee> {
   const oracle = oracleAt(node);
   if (oracle.isMissing) return NO_DATA_FEE;
-  // An oracle from before the operator fee reverts. An address without code answers with no bytes, but the
-  // nodes of other chains may have an error of their own for it.
+  // A revert counts as no fee, because an oracle from before the operator fee lacks that function. On a chain
+  // without a known data fee, so does any refusal: its nodes may refuse a call to an address without code.
   const ask = (data: string): Promise<unknown> =>
     runContract(node, 'eth_call', { to: ORACLE, data }, 'latest').catch((error: unknown) =>
       isVerdict(error) || (error instanceof NodeRefusal && !hasDataFee(node.chain))
@@ -130,7 +130,8 @@ async function askOracle(node: ChainNode, isToken: boolean): Promise<DataFee> {
         : Promise.reject(asOutage(node, error)),
     );
   const size = ENVELOPE_BYTES + (isToken ? TRANSFER_BYTES : 0);
-  // The fee depends on the compressed size, and the output of a hash does not compress.
+  // The sample data is the output of a hash, which does not compress. The fee depends on the compressed size,
+  // so this gives an upper bound.
   const filler = createHash('shake128', { outputLength: size }).digest('hex');
   const l1Fee = await ask(`${L1_FEE}${wordOf(32)}${wordOf(size)}${filler}`);
   oracle.isMissing = l1Fee === '0x';
@@ -191,7 +192,8 @@ async function readFunds(node: ChainNode, from: string, assets: ReadonlyMap<stri
     askOracle(node, assets.size > 1),
     ...balances,
   ]);
-  // The count is read after the balances. A transaction that is mined in between then is not counted twice.
+  // The nonce is read after the balances. If a transaction is mined in between, its cost is then not
+  // subtracted twice.
   const latest = Number(await transactionCountOf(node, from, 'latest'));
   return { fees, dataFee, balances: new Map(entries), latest };
 }

@@ -148,7 +148,9 @@ export class Job {
   followedAt: number | undefined;
   /** The ballot of a leader that has stopped working on the payment. Any later ballot means a new leader. */
   seen: Ballot | undefined;
-  /** Set once this party has taken the payment back from a peer that was working on it. */
+  /**
+   * Set once this party has taken the payment from a peer that was working on it. See `roleOf` in leading.ts.
+   */
   hasOusted = false;
   /** Set once `pay` can answer: the holders have recorded the payment, or it has a reason to wait. */
   isPlaced = false;
@@ -167,7 +169,10 @@ export class Job {
     return this.stored.state;
   }
 
-  /** The nonce that a signer may have stored for it. With any other, it would need new approvals. */
+  /**
+   * The nonce of an interrupted signing of an approved row. A signer may have stored it, and then signs the
+   * row with no other nonce without new approvals.
+   */
   get tried(): number | undefined {
     return this.state.is === 'unsigned' && this.state.grant.asked ? this.state.tried : undefined;
   }
@@ -229,10 +234,14 @@ export class Jobs {
     return [...new Set(calls.flatMap((call) => [...(this.#byCall.get(call) ?? [])]))];
   }
 
-  /** Makes the jobs of earlier calls rows of `call` too, unless one call has all of them already. */
+  /**
+   * Records that `call` has repeated these jobs, so that they are decided on together. Does nothing if an
+   * earlier call has all of them already.
+   */
   join(jobs: readonly Job[], call: string): void {
     if (jobs[0]?.calls.some((other) => jobs.every(({ calls }) => calls.includes(other)))) return;
-    // A caller may repeat a waiting payment for days, so the repeats that this one includes are forgotten.
+    // An earlier repeat is forgotten if this call has all its rows. Otherwise `repeatedIn` would keep growing
+    // while a caller repeats a waiting payment for days.
     const all = new Set(jobs);
     const included = [...new Set(jobs.flatMap(({ stored }) => stored.repeatedIn ?? []))].filter((other) =>
       [...this.#byCall.get(other)!].every((job) => all.has(job) && job.stored.call !== other),
@@ -295,7 +304,8 @@ export class Jobs {
   ): void {
     const [before, state] = [job.state, next(job.state, change)];
     if (state === before || !this.has(job)) return;
-    // A caller may still cancel the payment by a request that the daemon has given up.
+    // If the job leaves its request, it remembers the id, because a caller may still cancel the payment by
+    // that id.
     const left = grantOf(before) && (!grantOf(state) || requestOf(state) !== requestOf(before));
     const request = left ? requestOf(before) : undefined;
     // Only a request that the daemon withdraws is listed as a predecessor. One that has already ended may
@@ -322,8 +332,9 @@ export class Jobs {
   }
 
   /**
-   * Withdraws a payment request with its last row. A signing is withdrawn with any row, whose nonce would
-   * otherwise be a gap before the others. If that is too late, the row's transaction is signed, but not sent.
+   * Withdraws the requests that a job has left. A payment request is withdrawn when its last row leaves. A
+   * signing is withdrawn when any row leaves, because that row's nonce would be a gap before the others. If
+   * the signing cannot be stopped any more, the row's transaction is signed, but never sent.
    */
   #leave(job: Job, before: State, kept: readonly string[], why: string): void {
     for (const id of requestsOf(before).filter((each) => !kept.includes(each))) {
@@ -380,7 +391,8 @@ const UNRELATED_MILLIS = 120_000;
 function retryLater(job: Job, obstacle: Explanation, now: number): void {
   const { since, next } =
     job.failures && now < job.failures.next + UNRELATED_MILLIS ? job.failures : { since: now, next: now };
-  // A failure during the pause is that of another job's try, or of a poll, and must not postpone this job.
+  // If the job is still pausing, the failure comes from another job's try or from a poll, and does not extend
+  // the pause.
   const isPaused = now < job.pausedUntil && now + TICK_MILLIS < next;
   job.failures = { since, next: isPaused ? next : now + backoff(now - since, TICK_MILLIS) };
   pause(job, obstacle, job.failures.next);

@@ -6,7 +6,10 @@ import type { SharedNode } from '../service/ethereum/chain-node.js';
 import { isDevelopmentNode, transactionCountOf } from '../service/ethereum/chain-queries.js';
 import { type ChainAccount, nodeOf, type PaymentParts } from './parts.js';
 
-/** Where each block is final at once, a healthy node often lacks a final nonce, but not for this long. */
+/**
+ * How long a node may lack a final nonce before it counts as behind. On chains with instant finality, even a
+ * healthy node often lacks one for a moment.
+ */
 const LAG_MILLIS = 10_000;
 
 /** By account: a final nonce that its node lacks, and the monotonic time from which that is too long. */
@@ -35,7 +38,10 @@ export async function minedCountOf(parts: PaymentParts, account: ChainAccount): 
 const isOverdue = (parts: PaymentParts, account: ChainAccount): boolean =>
   parts.service.context.clock.millis() >= (lagsOf(parts).get(nonceNameOf(account, ''))?.dueAt ?? Infinity);
 
-/** Returns the error if the node is behind. It asks the node only if an earlier count gives reason to. */
+/**
+ * Returns the error if the node is behind. It asks the node only if an earlier count has lacked a final nonce
+ * for too long.
+ */
 export const lagOf = async (parts: PaymentParts, account: ChainAccount): Promise<MpcError | undefined> =>
   isOverdue(parts, account) ? (await minedCountOf(parts, account)).lag : undefined;
 

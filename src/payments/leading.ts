@@ -37,7 +37,8 @@ function roleOf(
 ): Role {
   const { state } = job;
   const last = claim?.promised.party;
-  // A signed transaction wins over a peer's request. If the peer has one too, the names decide.
+  // If this party has a signed transaction, it keeps the payment even if a peer works on it. If the peer has
+  // then taken it back, both have one, and the party whose name sorts first keeps it.
   const isOutranked = job.hasOusted && leader !== undefined && leader < self;
   const isOwn =
     (job.signed !== undefined && !isOutranked) || (requestOf(state) !== undefined && last === self);
@@ -159,7 +160,8 @@ export class Leading {
         this.disagree(job, leadership);
       }
     }
-    // An earlier leader may have had a binding chosen. `decide` then proposes that one, and ignores `closed`.
+    // If a holder has accepted a binding from an earlier leader, that binding may be chosen, and must be
+    // proposed again. `decide` does so, and ignores the `closed` given here.
     const bound = jobs.filter((job, at) => each[at] === 'bound' && claims.hasBallot(job.name));
     await this.decide(new Map(bound.map((job) => [job, { closed: 'it has not been signed' }])));
     return (
@@ -170,7 +172,8 @@ export class Leading {
   /** Tries to have these bindings chosen. */
   async decide(wishes: ReadonlyMap<Job, Binding>): Promise<void> {
     const { claims } = this.#parts;
-    // Whoever has had the transaction signed is also a sender of its replacements.
+    // The person who submitted the payment here is added to its senders, so that `excludeSender` also applies
+    // to them when it is replaced.
     const orderOf = ({ order, stored: { by } }: Job): Order => withDecisionsOf(order, { ...order, by });
     const missing = await claims.decide(
       Array.from(wishes, ([job, binding]) => ({ order: orderOf(job), binding })),
@@ -190,7 +193,8 @@ export class Leading {
   /** Ends a job whose id belongs to another `order`. */
   disagree(job: Job, order: Order): void {
     job.error = otherOrderError(order);
-    // No failure is reported, because a caller would then pay under a new id what the other order pays.
+    // The job ends with a warning, and not as `failed`. A caller that saw `failed` would pay again under a
+    // new id, although the other order may pay the same invoice.
     if (job.isPlaced) this.#parts.warn(job.error);
     this.#jobs.remove(job, 'the id belongs to another payment');
   }

@@ -90,12 +90,13 @@ export class Lookup {
   }
 
   /**
-   * Returns the payments of the file that a caller means, by their names. Each month's payroll may have the
-   * same name, which therefore stands for the file that has open rows, or else for the latest.
+   * Returns the payments of the file that a caller means, by their names. Several files may have one name,
+   * such as each month's payroll. The name then means the file with open rows, or else the latest.
    */
   async findFile(params: PaymentParams<'cancel-file'>, payer: Payer): Promise<Map<string, Payment>> {
     const [isSelected, title] = [payer.filter(params), quotedText(params.file, 200)];
-    // A party that is cut off can still stop the rows that it knows, so only a fruitless search fails.
+    // If this party cannot catch up with the holders, it can still stop the rows that it knows. So that error
+    // is thrown only if no open file is found.
     const gap = await this.#catchUp(payer.keys(params)).catch(asMpcError);
     await this.#tracker.files.indexAll();
     const files = this.#parts.indexes.ledger.filesCalled(params.file).flatMap((entries) => {
@@ -131,8 +132,9 @@ export class Lookup {
   }
 
   /**
-   * Returns the rows that a file has repeated, and which keep their first file. Every holder knows its
-   * earlier versions. Rows from elsewhere show only in the jobs of the party that got the call.
+   * Returns the rows that a file repeats from earlier submissions. Those still name their first file. Every
+   * holder can find the rows of the file's earlier versions. Other repeated rows are known only from the jobs
+   * of the party that got the call.
    */
   #repeatedBy(rows: readonly string[]): string[] {
     const { earlier, continues = [] } = this.#orderOf(rows[0]!)?.file ?? {};
@@ -177,7 +179,8 @@ export class Lookup {
     };
     for (;;) {
       const before = stateOf();
-      // A job or the outbox says when something changes. So an early answer needs no question to the node.
+      // While a job or the outbox follows the payment, it signals each change, so the node is not asked
+      // before the wait.
       const isFollowed = millis > 0 && this.#isFollowed(name) && !isOver();
       const payment = isFollowed ? await this.#describe(name) : await this.current(name, millis > 0);
       if (isAwaited(payment) || (isOver() && !isFollowed)) return payment;
@@ -273,7 +276,10 @@ export class Lookup {
     };
   }
 
-  /** A party that was down, or is cut off, would otherwise leave payments out without a word. */
+  /**
+   * Waits until this party has copied the holders' claims, and throws if it cannot. A party that was down or
+   * is cut off would otherwise leave payments out silently.
+   */
   async #catchUp(keys: readonly string[]): Promise<void> {
     const { clock, signal, isUp } = this.#parts.service.context;
     for (const since = clock.millis(); ; await pause(clock, COPY_POLL_MILLIS, signal)) {
@@ -291,7 +297,10 @@ export class Lookup {
     }
   }
 
-  /** The ledger is made from the claims, so it is lost with them. A confirmation does not bring it back. */
+  /**
+   * Throws if the period begins before a loss of ids. The ledger is built from the claims, so those payments
+   * are missing from it, even after the operator has confirmed the loss.
+   */
   #checkNoneLost(keys: readonly string[], since: string | undefined): void {
     const { claims, service } = this.#parts;
     const lostBefore = Math.max(0, ...keys.map((key) => claims.copies.lostBefore(key)));
@@ -340,7 +349,8 @@ export class Lookup {
       const orders = open.map(({ order }) => order).filter((order) => order.key === key);
       const { missing, each: leaders } = await claims.read(orders);
       const orphans = missing.length > 0 ? [] : orders.filter((_, at) => leaders[at]!.length === 0);
-      // A leader has failed between the votes and their count. The same value can be chosen without it.
+      // If a binding is accepted, but no party leads it, its leader has failed before counting the votes.
+      // This party proposes the same binding, so that it is chosen.
       const accepted = orphans.flatMap((order) => {
         const binding = claims.store.get(nameOf(order))?.accepted?.binding;
         return binding === undefined ? [] : { order, binding };

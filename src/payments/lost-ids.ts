@@ -53,16 +53,17 @@ export async function prepareConfirmation(
     const accounts = new Map(known.map((each) => [accountOf(each), each]));
     for (const account of accounts.values()) await checkUnmined(parts, account);
   }
-  // The operator vouches only for the payments that go on, and not for those that have begun to close.
+  // Jobs that are already closing end as `undecided`. The operator compares only the waiting payments with
+  // the chain, so a closing one may have been paid before the loss.
   for (const job of jobs.all)
     if (job.state.is === 'closing' && keys.includes(job.order.key)) jobs.change(job, { mayBePaid: true });
   return parts.nodes.chains;
 }
 
 /**
- * Throws if the account may have an unmined payment whose id is lost. The operator does not find it on the
- * chain, and its repeat would take the next nonce. A transaction of JSON-RPC explains no nonce, because it
- * may be the replacement of such a payment, and either of the two can still be mined.
+ * Throws if the account may have an unmined payment whose id is lost. The operator would not find that
+ * payment on the chain, and its repeat would pay again with the next nonce. A known JSON-RPC transaction with
+ * that nonce is no excuse: it may be replacing such a payment, and either of the two can still be mined.
  */
 async function checkUnmined({ nodes, claims }: PaymentParts, account: KeyAccount): Promise<void> {
   const { chain, from } = account;
@@ -78,7 +79,8 @@ async function checkUnmined({ nodes, claims }: PaymentParts, account: KeyAccount
         },
       );
     });
-  // With this order, a transaction that is mined between the two calls is noticed, too.
+  // `latest` is read before `pending`, so that a transaction that is mined between the two calls is still
+  // checked.
   const [mined, pending] = [await countAt('latest'), await countAt('pending')];
   for (let nonce = mined; nonce < pending; nonce += 1)
     if (boundOf(claims.holderOf(account, nonce))?.nonce !== nonce)

@@ -38,7 +38,7 @@ const AWAITED: Readonly<Partial<Record<PaymentCause, string>>> = {
 interface Watch {
   /** The causes that `held` has been called for. */
   readonly told: Set<PaymentCause>;
-  /** The monotonic time since which another cause has held the request up. */
+  /** The monotonic time since which a cause that is not in `told` has held the request up. */
   heldSince?: number | undefined;
 }
 
@@ -49,7 +49,9 @@ export class OpenRequests {
   readonly #jobs: Jobs;
 
   readonly #watched = new WeakMap<OwnRequest, Watch>();
-  /** What last held up a row in that state. Its job forgets that when the approvals expire. */
+  /**
+   * By a row's state, what last held it up, for the text of its expiry. The job has forgotten that by then.
+   */
   readonly #obstacles = new WeakMap<State, PaymentCause>();
 
   constructor(parts: PaymentParts, jobs: Jobs) {
@@ -57,10 +59,14 @@ export class OpenRequests {
     this.#jobs = jobs;
   }
 
-  /** Applies each change of the policy at once, because the next could undo it and so revive approvals. */
+  /**
+   * Applies each change of the policy as soon as it arrives. If a second change undid it first, the approvals
+   * that it has voided would count again.
+   */
   resume(): void {
     const [jobs, { policyApprovals }] = [this.#jobs, this.#parts.service.context];
-    // The daemon may have caught up on missed changes before its payments are resumed.
+    // If the policy has already changed since the start, all open requests are replaced. The daemon can catch
+    // up on missed changes before this watcher exists.
     if (policyApprovals.isInForce && policyApprovals.paymentHashes.size > 1)
       for (const request of new Set(jobs.all.flatMap(({ state }) => grantOf(state)?.asked?.request ?? [])))
         unlessFileFails(() => this.#void(request));
@@ -98,7 +104,10 @@ export class OpenRequests {
     return !isSame && appliesRules(this.#parts, signers);
   }
 
-  /** Whether the signers have approved an asked payment by themselves, as after a change of their modes. */
+  /**
+   * Whether the signers have approved an asked payment without any person, which can happen after their
+   * approval modes have changed.
+   */
   #lacksPeople({ state, order }: Job): boolean {
     const [parts, asked] = [this.#parts, grantOf(state)!.asked!];
     const { initiator } = parts.service.daemon;
@@ -119,7 +128,8 @@ export class OpenRequests {
     for (const job of unsigned) {
       const { order, state } = job;
       const request = grantOf(state)?.asked?.request;
-      // A request that has just ended may have been rejected, which must be the cause that its rows get.
+      // If the request has just ended, `#ended` handles its rows. It may have been rejected, and they must
+      // then get that cause.
       if (request !== undefined && !this.#parts.service.daemon.durable.isOpen(request)) continue;
       const wasListed = order.listed ?? order.payee !== undefined;
       if (policy.names.has(order.to)) {
@@ -147,7 +157,10 @@ export class OpenRequests {
     );
   }
 
-  /** A party that takes a payment over may not yet have the policy that has added its payee. */
+  /**
+   * Whether the payee may be missing only because this party is behind. It may have taken the payment over
+   * before it has got the policy change that added the payee.
+   */
   #mayLackPayee({ order }: Job): boolean {
     const { self, policyApprovals } = this.#parts.service.context;
     return order.party !== self && policyApprovals.isBehind(self);
@@ -158,7 +171,8 @@ export class OpenRequests {
     const { daemon, context } = this.#parts.service;
     const [first] = jobs as [Job];
     const asked = grantOf(first.state)?.asked;
-    // The end of another request of their call has just ended these rows.
+    // The rows have no request any more if another request of their call has ended them earlier in this
+    // round.
     if (asked === undefined) return;
     const { request, signers } = asked;
     const own = daemon.durable.isOpen(request) ? daemon.initiator.find(request) : undefined;
@@ -200,7 +214,10 @@ export class OpenRequests {
     this.#replace(request, ({ state }) => state.is === 'unsigned', why, wishes);
   }
 
-  /** A request that has ended is left alone, because it may have been rejected. */
+  /**
+   * Has the rows that `isMoved` selects planned again. If the request has ended, nothing happens, because it
+   * may have been rejected.
+   */
   #replace(request: string, isMoved: (job: Job) => boolean, why: string, wishes?: FeeWishes): void {
     if (!this.#parts.service.daemon.durable.isOpen(request)) return;
     for (const job of this.#jobs.ofRequest(request))
@@ -229,7 +246,8 @@ export class OpenRequests {
   #ended(jobs: readonly Job[]): void {
     const [first] = jobs as [Job];
     const failure = failureOf(this.#parts, requestOf(first.state)!);
-    // After a long outage, the end of the request may be forgotten.
+    // Rows past their deadline also expire if their request's end is unknown. After a long outage, the daemon
+    // may have deleted it.
     if (failure?.cause === 'expired' || (this.#isLate(first) && (failure?.cause ?? 'error') === 'error')) {
       for (const job of jobs) this.#jobs.move(job, { is: 'failed', ...this.#expiryOf(job) });
       return;
@@ -242,7 +260,8 @@ export class OpenRequests {
     const { cause, reason } = failure!;
     for (const job of jobs)
       if (cause !== 'rejected') this.#jobs.move(job, { is: 'failed', cause, reason });
-      // A rejection also holds against a peer that has taken over, and shows that people were asked.
+      // After a rejection the rows are `cancelled`, which closes them even if a peer has taken over. They are
+      // also marked as asked, so that a retry needs people.
       else
         this.#jobs.move(job, { is: 'cancelled', cause, reason }, reason, {
           order: { ...job.order, asked: true },
@@ -251,7 +270,10 @@ export class OpenRequests {
       endWith(this.#jobs, { order: first.order, cause, reason }, this.#jobs.ofAllCalls(first));
   }
 
-  /** Returns undefined if another request would not help. Otherwise, it says which peers to pass over. */
+  /**
+   * Decides whether a failed request is made again. Returns undefined if that would not help, and otherwise
+   * the peers that the new request must not name as signers.
+   */
   #nextTry(
     { state, order, stored }: Job,
     { cause, error, refusal }: Failure,

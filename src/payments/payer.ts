@@ -40,7 +40,10 @@ export class Payer {
       throw new MpcError('FORBIDDEN', 'the client was removed');
   }
 
-  /** Returns the person in whose place the operator makes a dry run. A client must not learn who can send. */
+  /**
+   * Returns a payer for the person `by`, so that the operator can make a dry run as that person. Clients may
+   * not, because they would learn who can send.
+   */
   asSender(by: string): Payer {
     if (this.client !== undefined) throw forbidden(this.client, 'name a sender');
     checkSender(this.#service.context.policyApprovals.file.policy, by);
@@ -93,7 +96,8 @@ export class Payer {
       throw forbidden(client, 'have ethereum signed with this key');
     }
     const all = this.#keys;
-    // The state of a key does not matter here. Else disabling one key would send a retry to another account.
+    // Disabled keys count too. Otherwise, after one key is disabled, a repeated call would pay again from
+    // another key's account.
     const [only, another] = all;
     if (only !== undefined && another === undefined) return store.key(only.keyId)!;
     if (only !== undefined)

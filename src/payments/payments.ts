@@ -150,7 +150,8 @@ export class Payments {
     this.#replacements.resume();
     new Orphans(this.#parts, this.#jobs).resume();
     claims.store.watchers.add((_, claim) => {
-      // The payment may have given up a nonce, for which a transaction of JSON-RPC is waiting.
+      // If a claim holds no nonce, it may just have given one up. A JSON-RPC transaction may be waiting
+      // behind that gap.
       const account = accountOf(claim.order);
       if (noncesOf(claim).length > 0 || this.#closingGaps.has(account)) return;
       this.#closingGaps.add(account);
@@ -160,7 +161,7 @@ export class Payments {
         .then(() => this.transactions.closeGap(claim.order))
         .catch(warn);
     });
-    // A crash can come between the end of a payment and that of its request.
+    // If a request has no job or replacement left, the daemon has crashed before it could withdraw it.
     const { durable } = service.daemon;
     for (const { id } of [...durable.after()].filter(({ until }) => until === undefined))
       if (
@@ -286,7 +287,8 @@ export class Payments {
             hint: 'repeat the call when some have been sent, or cancel some',
           },
         );
-      // Another caller's payments must not wait for this caller's rows, nor end when those are cancelled.
+      // If the call repeats a row that this caller may not change, that row gets a separate call. Otherwise
+      // it would wait for this caller's rows, and end when those are cancelled.
       const callFor = (order: Order): string => (payer.mayChange(order) ? call : `${call} others`);
       const rows = [
         ...fresh.map((each) => this.#queues.submit(each, payer, call)),
@@ -313,7 +315,8 @@ export class Payments {
       const claim = claims.store.get(name);
       if (payments[at]!.state !== 'sent' || claim === undefined || jobs.some((job) => job.name === name))
         continue;
-      // The party that has sent the transaction may be gone. This caller also wants to hear of the end.
+      // If the call repeats a payment that is already sent, this party sends it too, because the first sender
+      // may be gone. The owner is stored so that this caller is told when it ends.
       claims.store.setProgress(name, { owner: claims.store.progressOf(name)?.owner ?? payer.owner });
       await this.#tracker.send(claim, payer.owner);
     }

@@ -42,8 +42,9 @@ import { hasRulesOnlyAtPeers, signerOf, signersFor, tooFewSigners } from './sign
 const DEFAULT_CEILING = 10n;
 
 /**
- * No account gets this far. With a nonce that has been used, the limits would take a row for a replacement
- * or a repeat of a counted transaction, and allow what its signing is then denied.
+ * The provisional nonce of rows that are only being judged. No account reaches it. With a nonce that was
+ * used, the limits would take a row for a replacement or a repeat, and not count it. The plan would then
+ * allow a row whose signing is denied.
  */
 export const UNUSED_NONCE = 2 ** 48;
 
@@ -72,11 +73,14 @@ export interface Piece<R extends Row> {
   readonly ceilings: ReadonlyMap<R, Fees>;
   /** The sum for which its rules were chosen, in the asset's smallest unit. */
   readonly sum: bigint;
-  /** Whether its rules were chosen for what may be a larger sum. No other rule may then allow it. */
+  /**
+   * Whether its rows add up to less than `sum`. A rule that allows only the smaller total must not apply
+   * then.
+   */
   readonly isPart: boolean;
   /** Whether a limit, a budget or the present fee would deny it in a new call. */
   readonly mustWait: boolean;
-  /** The limits of its rule on fees without which it would have more rows. */
+  /** The fee limits of its rule that have cut it off from other rows, as names of the rule's fields. */
   readonly cutBy: readonly string[];
   /** Whether it is denied only because people were asked about it, so that automatic rules do not count. */
   readonly lacksPeople?: boolean;
@@ -85,8 +89,8 @@ export interface Piece<R extends Row> {
 export interface PlanTerms {
   readonly client: string | undefined;
   /**
-   * Whether the rows have had a payment request. If only a limit, a budget or the present fee denies such
-   * rows, they are planned all the same, because they would have waited in that request.
+   * Whether the rows have been in a payment request. Such rows are planned even if a limit, a budget or the
+   * present fee denies them now, because in that request they would have waited and not failed.
    */
   readonly hadRequest: boolean;
   /** Whether only the rules with approvers count. */
@@ -131,7 +135,10 @@ const withoutFees = memoized(
   }),
 );
 
-/** Removes what an approved row waits for: the budgets, and the limits of rules with approvers. */
+/**
+ * Returns the policy without the budgets, and without the limits of rules with approvers. An approved row
+ * waits for those, and is not denied by them.
+ */
 const withRoom = (policy: ApprovalPolicy): ApprovalPolicy => ({
   ...policy,
   rules: policy.rules.map((rule) => (rule.approvals > 0 ? withoutLimits(rule) : rule)),
@@ -150,15 +157,18 @@ const earlierSumOf = (rows: readonly Row[]): bigint =>
   rows.reduce((most, { order }) => larger(most, judgedSumOf(order)), 0n);
 
 /**
- * Keeps rows of one asset apart if they were asked for with different sums. A row that is new is judged with
- * all the others.
+ * Groups the rows of one asset by the sum that they were judged with before. If any row has no sum yet, all
+ * rows form one group.
  */
 const earlierGroupsOf = <R extends Row>(rows: R[]): R[][] =>
   haveSums(rows) ? groupsOf(rows, ({ order }) => order.sum!) : [rows];
 
 const haveSums = (rows: readonly Row[]): boolean => rows.every(({ order }) => order.sum !== undefined);
 
-/** Removes the rules that would not allow what these rows of one asset were submitted with. */
+/**
+ * Keeps only the rules whose caps allow the sum that these rows of one asset were submitted with, and with
+ * `isForApprovers` only those with approvers.
+ */
 function eligibleFor(rows: readonly Row[], policy: ApprovalPolicy, isForApprovers: boolean): ApprovalPolicy {
   const sum = unitsOf(decimal(earlierSumOf(rows), rows[0]!.order.decimals));
 
@@ -193,7 +203,8 @@ export async function planPieces<R extends Row>(
     const coin = coinName(group[0]!.order.chain, parts.service.context.cluster);
     let best: { made: Piece<R>[]; denied: number; asked: number; ahead: readonly SpendCount[] } | undefined;
     for (const { pricing, under, mustWait } of attempts) {
-      // Ceilings below the present fees are better than a denial, but worse than a further request.
+      // If an attempt denies no row, only the one with low fees is still tried, and only if it could save
+      // approvals. The later attempts make rows wait for lower fees, which is worse than a further request.
       if (best?.denied === 0 && (pricing !== lowFees || best.asked <= fewestApprovalsFor(group, under!)))
         break;
       const priced = await judgeAt(pricing);
@@ -204,7 +215,8 @@ export async function planPieces<R extends Row>(
         const rule = verdict && expectedRuleOf(policy!, verdict.judgement);
         const gas = some.reduce((all, each) => all + each.gas, 0n);
         const ceilings = some.map((row) => {
-          // Rules that only the peers know may allow no more than the usual fee.
+          // If only the peers have rules, the ceiling is just the usual fee, because their rules may allow no
+          // more.
           const isTight = verdict ? verdict.is === 'deny' : isBlind && row.maxFee === undefined;
           return [row, isTight ? pricing(row) : ceilingOf(row, pricing(row), rule, gas, coin)] as const;
         });
@@ -246,9 +258,11 @@ export async function planPieces<R extends Row>(
   };
 
   for (const alike of groupsOf(rows, assetKeyOf).flatMap(earlierGroupsOf)) {
-    // Parts of a file that are merged could fall under another rule, which may have no room.
+    // If the rows were judged before, no group may exceed their earlier sum. Merged parts of a file could
+    // fall under another rule, whose limit may be used up.
     const most = haveSums(alike) ? earlierSumOf(alike) : undefined;
-    // No sum bounds rows of which only some were asked for. The limits divide them, as in a new call.
+    // If only some rows were judged before, no earlier sum bounds them all. They are then divided by the
+    // limits as in a new call, provided that this denies none.
     const isMixed = most === undefined && earlierSumOf(alike) > 0n;
     const ignoresLimits = hadRequest && !(isMixed && fitAsNew(alike));
     const widest = policy && withoutFees(ignoresLimits ? withRoom(policy) : policy);
@@ -340,7 +354,10 @@ async function judgeFor<R extends Row>(
     );
 }
 
-/** Yields the largest runs up to the sum `most` that `judge` does not deny, and each other row alone. */
+/**
+ * Divides rows into the longest runs that `judge` does not deny and whose sum is at most `most`. A row that
+ * fits no run is yielded alone.
+ */
 function* cut<R extends Row, V extends Verdict | undefined>(
   rows: readonly R[],
   judge: (some: readonly R[]) => V,
@@ -369,8 +386,8 @@ const rulesOf = ({ judgement }: Verdict): string =>
 
 /**
  * Returns the fees at a row's ceiling. The rows of a piece share the rule's `feesPerFile`, or else its `fee`,
- * in proportion to their gas, of which `gas` is the total. A large share is lowered to where approvers get no
- * warning of a high fee, but not below the default ceiling.
+ * in proportion to their gas, of which `gas` is the total. If a share is so large that approvers would be
+ * warned of a high fee, it is lowered to just below that warning, but not below the default ceiling.
  */
 function ceilingOf(row: Row, least: Fees, rule: Rule | undefined, gas: bigint, coin: string): Fees {
   const ample = DEFAULT_CEILING * priceOf(row.usual, row.tip);

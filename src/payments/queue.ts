@@ -103,11 +103,12 @@ export class Queue {
       await synced().catch(() => {});
       [this.#isDue, began] = [false, this.#now];
       await this.#round().catch((cause: unknown) => {
-        // The round would fail again at once.
+        // After a failed round, the next waits for the timer, because it would probably fail in the same way.
         this.#isDue = false;
         parts.warn(cause);
       });
-      // Peers take over from a party whose node stays down.
+      // If the node stays down, this party stops telling peers that it leads these payments, so that they
+      // take over.
       const until = (this.#signer.nodeDownSince ?? Infinity) + TAKEOVER_MILLIS;
       for (const { name } of this.#open()) if (parts.claims.led.has(name)) parts.claims.led.set(name, until);
       jobs.news.changed();
@@ -130,7 +131,8 @@ export class Queue {
     const { parts, jobs, leading, asking, requests } = this.#with;
     const { claims } = parts;
     if (claims.copies.holdersOf(this.#account.key).length === 0) {
-      // Only the holders can decide on these payments, so they are not reported as failed here.
+      // If this party no longer holds the key, its jobs are dropped without an outcome. The new holders may
+      // still pay them.
       for (const job of this.#jobs) jobs.remove(job, 'this party no longer holds the key');
       return;
     }
@@ -140,12 +142,13 @@ export class Queue {
     const held = whyPaymentsWait(parts, this.#account.key);
     if (this.#held) for (const job of this.#open()) if (job.obstacle === this.#held) this.#hold(job, held);
     this.#held = held;
-    // While ids may be lost, a payment may already have been made, so it must not expire.
+    // While ids may be lost, jobs neither fail nor expire, because such a payment may already have been made.
     if (held === undefined) await this.#signer.readResults(this.#open());
     await this.#finishChosen();
     if (held === undefined) this.#review();
     await leading.clear(this.#open());
-    // The holders may just have told of a rejection, which must end its call before this round signs a row.
+    // `clear` may just have learnt of a rejection. The rest of that call must end before this round signs any
+    // of it.
     this.#endCalls();
     const clear = (...states: State['is'][]): Job[] =>
       this.#open().filter(({ isClear, state }) => isClear && states.includes(state.is));
@@ -159,7 +162,8 @@ export class Queue {
       groupsOf(clear('new'), ({ stored }) => stored.call).map(([first]) => asking.plan(first!)),
     );
     await this.#close(clear('closing'));
-    // A job that pauses must still give its nonce back, and notice that the node is down.
+    // Jobs that pause are included if this party leads them. They must still give up their nonces, and notice
+    // that the node is down.
     const active = this.#open().filter(
       (job) => grantOf(job.state) && (job.isClear || claims.hasBallot(job.name)),
     );
@@ -191,7 +195,10 @@ export class Queue {
     }
   }
 
-  /** The wait for an operator who must confirm a loss of ids does not count towards a payment's expiry. */
+  /**
+   * Sets or clears the hold of a job. When a hold ends, the job gets at least a full `requestTimeout` again,
+   * because the operator may have taken days to confirm a loss of ids.
+   */
   #hold(job: Job, held: Explanation | undefined): void {
     const { parts, jobs } = this.#with;
     const { clock, settings } = parts.service.context;
@@ -229,7 +236,8 @@ export class Queue {
       const { owner, state } = job.stored;
       const obstacle = job.obstacle ?? waitBehind(parts, job.order, job.behind);
       if (owner !== '' && clients.withId(owner) === undefined) {
-        // Another party's caller may still want the payment.
+        // If the job's client was removed while a peer leads the payment, only the job is dropped. That
+        // peer's caller may still want the payment.
         if (state.is === 'watching') jobs.remove(job, '');
         else jobs.move(job, { is: 'failed', cause: 'client-removed', reason: 'its client was removed' });
       } else if (state.is === 'unsigned' && state.grant.asked) asked.push(job);
@@ -281,7 +289,7 @@ export class Queue {
         continue;
       }
       if (binding !== undefined && !isForPeer) await tracker.send(claim, owner, isOwn, predecessors);
-      // A forged claim has just been deleted.
+      // If `send` has found the claim to be forged, it has deleted it, and the job goes on.
       if (claims.store.get(job.name) === undefined) continue;
       const ceiling = binding?.request === requestOf(job.state) ? grantOf(job.state)?.ceiling : undefined;
       if (!isForPeer)
@@ -291,7 +299,8 @@ export class Queue {
           ...(BigInt(maxFee ?? 0) > nodeCapOf(job.order.chain) && { maxFee }),
         });
       await tracker.report(job.name);
-      // Rows that need nobody may have waited for this one.
+      // If a peer has finished this row, another round is due: rows of its call that need nobody may have
+      // waited for it.
       if (job.state.is === 'watching') this.wake();
       jobs.remove(
         job,

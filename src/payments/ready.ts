@@ -36,7 +36,10 @@ import { grantOf, type State } from './state.js';
  * For this long, a payment without approvers reuses the balances and fees that were read at its submission.
  */
 const QUOTE_MILLIS = 5_000;
-/** The time between two new tries of waiting rows. A thousand of them must not use up a provider's quota. */
+/**
+ * Waiting rows are tried again at least this far apart, so that a thousand of them do not use up a node
+ * provider's quota.
+ */
 const SLOT_MILLIS = 250;
 
 export const recentQuoteOf = ({ service }: PaymentParts, { quote, state }: Job): Funds | undefined =>
@@ -90,7 +93,10 @@ export class Readiness {
   #lastSlot = 0;
   /** How many of the account's rows have had to wait, as of the latest turn. */
   #waiting = 0;
-  /** The ceiling with which a speed-up would let a row be paid, or 0, until a monotonic time. */
+  /**
+   * Caches, until a monotonic time, the ceiling that each row would get from a speed-up. It is 0 if the row
+   * would still wait or be denied.
+   */
   readonly #prospects = new WeakMap<Job, { readonly ceiling: bigint; readonly until: number }>();
 
   constructor(parts: PaymentParts, jobs: Jobs) {
@@ -121,7 +127,8 @@ export class Readiness {
       means,
       headroom,
     );
-    // If one row of an interrupted signing has dropped out, the later ones must not slip off their nonces.
+    // When an interrupted signing is repeated, only the rows that get their earlier nonces go on. If one has
+    // dropped out, the later ones would move to other nonces, and need new approvals.
     const rows = payable.filter(({ job }, at) => jobs[0]!.tried !== first || job.tried === first + at);
     const prepared: Prepared[] = [];
     const next = { nonce: first, ahead: [] as readonly SpendCount[] };
@@ -166,18 +173,22 @@ export class Readiness {
       { ...funds, balances },
       unmined,
     );
-    // A single payment gets a more exact reason from the checks of its signing.
+    // A file that has begun is not held back as a whole. Nor is a single payment, which gets a more exact
+    // reason from the checks of its signing.
     if (hasBegun || (jobs.length === 1 && reserved.needs.length === 0)) return headroom;
-    // A row with its own highest fee waits alone, because its sender has asked for that.
+    // If one row's fee is above its ceiling, the whole file waits. A row with its own `maxFee` is the
+    // exception: its sender has set that limit, so it waits alone.
     const dear = jobs.find(
       (job) =>
         job.stored.maxFee === undefined &&
         job.tried === undefined &&
         lowestFeeOf(job, usual) > highestFeeOf(job),
     );
-    // The limits may already count the rows of an interrupted signing, which count only once.
+    // After an interrupted signing, the limits may already count some rows. The shortfall would count them
+    // twice, so it is ignored.
     const mayBeCounted = jobs.some(({ tried }) => tried !== undefined);
-    // Rows that no person has approved wait for no limit. If they do not fit, they are judged anew.
+    // If people were asked about none of the rows, they do not wait for a limit. Those that do not fit are
+    // planned again.
     const ignoresLimits = mayBeCounted || !jobs.some(({ order }) => order.asked);
     const obstacle = dear
       ? this.#highFees(dear, lowestFeeOf(dear, usual))
@@ -227,7 +238,8 @@ export class Readiness {
       jobs.map(async (job) => {
         const { order, gas, tip } = job.stored;
         const isKnown = gas !== undefined && recentQuoteOf(parts, job) !== undefined;
-        // A fee that is far too high needs no estimate to be seen.
+        // If the fee with the stored gas is over twice what the row may pay, it will wait anyway, so the
+        // estimate is skipped.
         const isTooDear = gas !== undefined && BigInt(gas) * priceOf(usual, tip) > 2n * highestFeeOf(job);
         return isKnown || isTooDear
           ? BigInt(gas)
@@ -244,20 +256,23 @@ export class Readiness {
         gas: units,
         maxFee: units * capOf(feesOf({ job, state, gas: units, usual, headroom }, USUAL_CAP)),
       });
-      // The node's own words for a lack of funds are less clear, so that check comes first.
+      // Funds are checked before a failed estimate is reported, because the node's own message for a lack of
+      // funds is less clear.
       const known = typeof gas === 'bigint' ? gas : BigInt(job.stored.gas ?? 1);
       const open = [...unmined.map((each) => costOf(each, known)), ...taken];
       const lack = lackOf(parts, funds, [costOf(order, known)], open);
       if (lack !== undefined)
         return this.#wait([job], { cause: 'funds', reason: `waits for funds: ${lack.message}` });
-      // The node's usual words would read as if a transaction had been mined, and had reverted.
+      // If the estimate has failed, "execution reverted" is cut from its text. It would read as if a
+      // transaction had been mined.
       if (typeof gas !== 'bigint')
         return this.#wait([job], {
           cause: 'would-revert',
           reason: `waits, because ${gas.message.replace(/: execution reverted/i, '')}`,
         });
-      // A transaction at its ceiling cannot be replaced, so a rise of the base fee would stop the account.
-      // That risk is taken for a caller's own highest fee at the first try, and to keep a stored nonce.
+      // Normally the ceiling must have room for a rise of the base fee. A transaction at its ceiling cannot
+      // be replaced, so a rise would hold up the account. The present price is enough in two cases: to keep a
+      // nonce that a signer may have stored, and at the first try with a caller's own `maxFee`.
       const isPressing = job.tried === first + at || (maxFee !== undefined && job.waitsSince === undefined);
       const fee = gas * (isPressing ? priceOf(usual, tip) : capOf(feesAt(usual, LOW_CAP, tip)));
       job.latestGas = gas;
@@ -289,7 +304,8 @@ export class Readiness {
         hadRequest: asked !== undefined,
         hasAskedRows: false,
       }).catch((cause: unknown) => (asMpcError(cause).code === 'BUG' ? Promise.reject(cause) : []));
-      // Planning decodes all rows of the request, so one plan serves a try of each.
+      // The plan is kept until each of its rows has had a try, because planning decodes all rows of the
+      // request.
       const until = now + rows.length * SLOT_MILLIS;
       for (const row of rows) this.#prospects.set(row.job, { ceiling: 0n, until });
       for (const { ceilings } of pieces.filter((piece) => !piece.mustWait && !isDenied(piece)))
@@ -333,7 +349,8 @@ export class Readiness {
       return false;
     });
     for (let [percent, size] = [USUAL_CAP, rows.length]; rows.length > 0; ) {
-      // Decoding costs more than judging, so a draft has only a few rows more than the last signing.
+      // Each draft has one row more than the previous signing, and not all that are left, because decoding a
+      // row costs more than judging it.
       const some = rows.slice(0, size + Number(size > 0));
       const request = await draftOf(some, percent);
       const whole = approvalRequest(request);
@@ -367,7 +384,10 @@ export class Readiness {
     }
   }
 
-  /** A payment that needed nobody is judged anew. It may then ask approvers, or fail. */
+  /**
+   * Handles a row whose signing the rules do not allow now. A row that needed nobody is planned again, and
+   * may then go to approvers or fail. A row that people have approved waits, unless its nonce was refused.
+   */
   async #refused(row: ReadyRow, verdict: Verdict): Promise<void> {
     const { job } = row;
     if (job.state !== row.state) return;
@@ -397,7 +417,8 @@ export class Readiness {
     for (const job of jobs) job.waitsSince ??= now;
     const since = jobs[0]?.waitsSince ?? now;
     this.#lastSlot = Math.max(this.#lastSlot + SLOT_MILLIS, now + TICK_MILLIS);
-    // The rows of a file are tried together, and each other row takes a call.
+    // The longest pause grows with the number of waiting rows, because each try costs a call to the node. The
+    // rows of a file are tried together, and count as one.
     const most = maxPauseFor(jobs.length > 1 ? 1 : this.#waiting);
     const millis = Math.max(this.#lastSlot - now, backoff(now - since, TICK_MILLIS, most));
     // Rows wake at whole ticks, so that many share the calls to the node.
@@ -440,7 +461,10 @@ const highestFeeOf = (job: Job): bigint => smaller(ceilingOf(job), capFor(job) ?
 const lowestFeeOf = (job: Job, usual: Fees): bigint =>
   openRowOf(job).gas * capOf(feesAt(usual, LOW_CAP, job.stored.tip));
 
-/** Leaves out the rows that the rule's `fee` has no room for, because each costs a call to the node. */
+/**
+ * Returns about as many rows as fit into one signing under the rule's `fee`. Checking the others would cost a
+ * call to the node each, in vain.
+ */
 function oneSigningOf(jobs: readonly Job[], usual: Fees): readonly Job[] {
   const [head] = jobs as [Job];
   const { ruleFee } = grantOf(head.state)!;
@@ -462,7 +486,8 @@ function feesOf({ job, gas, usual, headroom }: ReadyRow, percent: bigint): Fees 
   const limits = [
     highestFeeOf(job),
     headroom === undefined ? undefined : gas * (lowest + headroom),
-    // A cancellation above the ceiling would need people. That of a token takes less gas, and so fits.
+    // An asked payment of the coin leaves room below its ceiling, because a cancellation above it would need
+    // people. A token transfer needs no such room, since its cancellation takes less gas.
     isForCoin && order.asked && maxFee === undefined
       ? gas * larger(lowest, cancellableCap(ceilingOf(job), gas))
       : undefined,

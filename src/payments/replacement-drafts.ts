@@ -112,7 +112,8 @@ export function whyAboveCap(
   { gas, fees, content }: Draft,
 ): string | undefined {
   const [fee, cap] = [gas * capOf(fees), feeCapOf(sent)];
-  // A cancellation takes no highest fee, so it may outbid what was offered above the nodes' cap on purpose.
+  // If the original was already above the nodes' cap, its cancellation may be too. It must outbid the
+  // original, and the caller cannot give it a `maxFee`.
   const isLifted =
     isSameContent(content!, cancellationOf(sent.order.from)) &&
     sent.proven.gas * capOf(sent.proven.fees) > nodeCapOf(sent.order.chain);
@@ -143,7 +144,8 @@ export async function draftOf(
 ): Promise<Draft> {
   const { order, binding, proven, progress } = sent;
   const content = kind === 'cancel' ? cancellationOf(order.from) : contentOf(order);
-  // The estimate fails if the node counts the original as made, and the account cannot pay twice.
+  // If the estimate fails, the original's gas is used. The node may count the original as made, and find that
+  // the account cannot pay twice.
   const estimate = await estimateGas(node, order.from, content).catch(ifFailing(() => proven.gas));
   const gas = kind === 'cancel' ? estimate : larger(estimate, proven.gas);
   const tip = larger(tipOf(wanted), raised(tipOf(proven.fees)));
@@ -151,7 +153,8 @@ export async function draftOf(
   const fees = feesLike(wanted, larger(least, capOf(wanted) - tipOf(wanted) + tip), tip);
   const ceiling = gas * least <= BigInt(progress.ceiling ?? 0) ? progress.ceiling : undefined;
   const room = ruleFee === undefined ? undefined : gas * larger(least, cancellableCap(ruleFee, gas));
-  // A cancellation below the present price is still of use, because it takes the payment out of the pool.
+  // A cancellation need only outbid the original. Even below the present price, it takes the payment out of
+  // the node's pool.
   const needed = kind === 'cancel' ? raised(capOf(proven.fees)) : least;
   const cap = feeCapOf(sent);
   const most = maxFee ?? gas * larger(needed, kind === 'cancel' ? cap / gas : cancellableCap(cap, gas));

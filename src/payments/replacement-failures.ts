@@ -24,7 +24,8 @@ export function whyUnsigned(
   if (failure === undefined) return { cause: 'error', reason: 'the daemon stopped before it had asked' };
   const { cause, reason, error } = failure;
   if (cause !== 'rejected' || kind === 'cancel') return { cause, reason };
-  // Whoever rejects a speed-up may believe that this ends the payment.
+  // If a speed-up was rejected, the reason says what happens to the original. The approver may believe that
+  // the rejection has ended the payment.
   const original = binding?.stops
     ? 'The original stays stopped, but a node may have it'
     : 'The original stands, and may still be paid';

@@ -66,20 +66,23 @@ export async function planReplacement(
     throw new MpcError('USAGE', `the payment ${idText(order.id)} is being cancelled`, {
       hint: 'to raise the fees of the cancellation, cancel the payment again',
     });
-  // A peer must not be able to prevent a cancellation by naming a false final nonce.
+  // A node that is behind holds up a speed-up, but not a cancellation. Otherwise a peer could prevent a
+  // cancellation by reporting a false final nonce.
   const lag = kind === 'speed-up' && (await lagOf(parts, order));
   if (lag) throw lag;
   const funds = await fundsFor(parts, [
     kind === 'cancel' ? { ...order, ...coinOfChain(parts, order.chain), token: undefined } : order,
   ]);
-  // The rules may allow the payment only for its client. Whoever may change it here acts in that name.
+  // If the operator or a person replaces a client's payment at its own party, they act in that client's name.
+  // The rules may allow the payment only for that client.
   const isOriginal = payer.client === undefined && order.party === parts.service.context.self;
   const owner = isOriginal && clientOf(parts, progress.owner ?? '') ? progress.owner! : payer.owner;
   const client = isOriginal && kind === 'cancel' ? order.client : clientOf(parts, owner);
   const covering = await coveringSigners(parts, originOf(binding), [order]);
   const terms = { ...wishes, kind, funds, by: payer.by, client, covering, percent: USUAL_CAP };
   const choice = await chooseFees(parts, sent, terms);
-  // A node would refuse the speed-up, and the transaction that it replaces is not sent again.
+  // If the account cannot pay for the speed-up, it is not signed. Nodes would refuse it, and the original
+  // would no longer be sent either.
   const lack = kind === 'speed-up' && (await poolOf(parts, order, funds)).replace(choice.draft);
   if (lack) throw lack;
   return { ...choice, sent, owner };
@@ -121,8 +124,9 @@ async function chooseFees(parts: PaymentParts, sent: Sent, usual: Terms): Promis
       `a replacement needs a highest fee of at least ${feeText(parts, order.chain, draft.gas * least)}`,
       { hint: 'nodes take it only if it raises the fees: give a higher --max-fee or `maxFee`' },
     );
-  // The rules may allow no higher fee than the stopped transaction has. If the node lacks that one, nothing
-  // needs to be outbid, and its nonce would otherwise hold up the account for ever.
+  // If higher fees are not allowed and the node has dropped the original, the cancellation gets the
+  // original's fees. Nothing needs to be outbid then, and the unused nonce would otherwise hold up the
+  // account for ever.
   const isFirstCancellation = usual.kind === 'cancel' && !proven.isCancellation;
   const aboveCap = (): string | undefined =>
     usual.maxFee ? undefined : whyAboveCap(parts, sent, best.draft);
@@ -137,10 +141,11 @@ async function chooseFees(parts: PaymentParts, sent: Sent, usual: Terms): Promis
 }
 
 /**
- * Returns the requests of a plan. A speed-up takes along the payments of the same request and asset whose
- * fees are too low, and a cancellation that needs people those in `file`. Each request must fit the rule's
- * `fee`, so the payments get less headroom if people are then asked less often, or if a limit then has room
- * for more of them.
+ * Returns the requests of a plan. A speed-up also replaces the other payments of the same request and asset
+ * whose fees are too low. A cancellation that needs people also cancels the payments in `file`.
+ *
+ * Each request must fit the rule's `fee`. So the payments get less headroom if that means fewer requests for
+ * people, or lets more of them fit a limit.
  */
 export async function batchesOf(
   parts: PaymentParts,
@@ -163,7 +168,8 @@ export async function batchesOf(
       : !each.binding.stops && isUnderpriced(each, terms.funds.fees));
   const others = (await sentFrom(parts, sent.order, terms.funds.latest)).filter(isAlike);
   if (others.length === 0) return alone;
-  // A mined cancellation clears the way for the rows behind it, so the last nonce is cancelled first.
+  // Cancellations go from the highest nonce down. Once a lower one is mined, the rows behind it can be mined
+  // too.
   const all = [sent, ...(isCancellation ? others.reverse() : others)].slice(0, MAX_ITEMS);
   let best = await batchesAt(parts, plan, all, terms.percent);
   if (terms.percent > LOW_CAP && (rowsIn(best) < all.length || decisionsIn(best) > 1)) {
@@ -177,7 +183,10 @@ const rowsIn = (batches: readonly Batch[]): number => batches.flatMap(({ all }) 
 const decisionsIn = (batches: readonly Batch[]): number =>
   batches.filter(({ judged }) => !judged.needsNobody).length;
 
-/** If the plan's own payment needs nobody, a payment that needs people waits for its own speed-up. */
+/**
+ * Divides `payments` into requests, with a cap of `percent` of the base fee. If the plan's own payment needs
+ * nobody, no request for people is made: a payment that needs them must be sped up separately.
+ */
 async function batchesAt(
   parts: PaymentParts,
   { sent, terms, judged: { needsNobody } }: ReplacementPlan,
@@ -189,9 +198,10 @@ async function batchesAt(
   for (const each of payments) {
     const own = each === sent ? terms.tip : undefined;
     const plain = await draftFor(parts, each, { ...terms, percent, tip: own });
-    // A payment that stays within its ceiling must not take up room in a request for people.
+    // Payments that need nobody go into separate requests, so that they take up no room in a request for
+    // people.
     const isFree = needsNobody || (each !== sent && (await judge(parts, [plain], terms)).needsNobody);
-    // The caller has named a tip for one payment, so others pay it only if people see that.
+    // The caller's tip was given for one payment. The others get it only in a request that people decide on.
     const draft = isFree || own === terms.tip ? plain : await draftFor(parts, each, { ...terms, percent });
     if (!terms.maxFee && whyAboveCap(parts, each, draft)) continue;
     if (pool.replace(draft)) break;

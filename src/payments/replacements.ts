@@ -39,7 +39,10 @@ import { type Signing, signingSchema } from './state.js';
 import { StuckPayments } from './stuck.js';
 import type { Tracker } from './tracker.js';
 
-/** A request that needs nobody names its signers, so it must not wait for long if one of them goes away. */
+/**
+ * The timeout of a replacement that needs nobody. Its request names its signers, so it would otherwise wait
+ * for long if one of them went away.
+ */
 const SIGNING_MILLIS = 60_000;
 /** The longest `by` that the tag of a payment takes. */
 const MAX_CALLER_LENGTH = 64;
@@ -146,13 +149,18 @@ export class Replacements {
     for (const batch of batches) this.#submit(batch, kind, owner);
   }
 
-  /** Returns whether the party that has had the payment signed has replaced it, which needs nobody there. */
+  /**
+   * Asks the party that had the original signed to replace it, because the replacement may need nobody there.
+   * Returns whether it has done so.
+   */
   async #delegate({ sent, judged }: ReplacementPlan, question: Delegation): Promise<boolean> {
     if (judged.needsNobody || sent.progress.ceiling !== undefined) return false;
     const [peer] = await this.#parts.claims.ask([sent.order], question, (peers) => peers.length > 0);
     if (peer === undefined) return false;
     if (await this.#isReplacedByPeer(sent, question.is)) return true;
-    // A peer's promise must not keep the approvers from being asked. But a denial would hide that promise.
+    // The peer has agreed, but has not delivered in time. This party then makes its own request, so that a
+    // peer cannot keep approvers from being asked. If that would be denied, the caller is told about the peer
+    // instead.
     if (!judged.denial) return false;
     throw new MpcError('TIMEOUT', `${peer} has asked for the replacement, which is not signed yet`, {
       hint: `look at the payment at ${peer}`,
@@ -173,7 +181,8 @@ export class Replacements {
   ): Promise<boolean> {
     if (this.#parts.claims.store.progressOf(name)?.ceiling === undefined || this.#served.has(peer))
       return false;
-    // A peer may not withdraw a request on which approvers are deciding, except by cancelling the payment.
+    // If a replacement of this kind is already open, a peer cannot change its fees. That would withdraw a
+    // request on which approvers may be deciding.
     if (this.#open.get(name)?.kind === kind) return (wishes.maxFee ?? wishes.tip) === undefined;
     const who = `${by ?? (client ? `the client ${client}` : 'the operator')} via ${peer}`.slice(
       -MAX_CALLER_LENGTH,
@@ -201,7 +210,8 @@ export class Replacements {
     const sent = isReplaced() ? await sentOf(this.#parts, name) : undefined;
     if (sent?.proven.isCancellation !== (kind === 'cancel')) return false;
     claims.store.setProgress(name, { replacement: { kind, state: 'sent', request: sent.binding.request } });
-    // The peer's node may be the reason why the caller has come to this party.
+    // This party sends the replacement too, because the caller may have come here when the peer's node
+    // failed.
     await this.#tracker.send(claims.store.get(name)!, '');
     return true;
   }
@@ -322,9 +332,11 @@ export class Replacements {
       }
       const binding = boundOf(claim)!;
       if (binding.transaction !== before.binding.transaction) return await this.#finish(request);
-      // A cancellation has equal fees on purpose if the node had dropped this very transaction.
+      // If the original is still the transaction that the cancellation was planned for, its fees are not
+      // checked. They are equal on purpose if the node had dropped the original.
       const isAsPlanned = kind === 'cancel' && replacement.replaces === before.proven.hash;
-      // Nodes would keep the present transaction, and a later cancellation would outbid the wrong one.
+      // If another replacement has raised the fees meanwhile, this one is dropped. Nodes would refuse it, and
+      // a later cancellation would be priced against the wrong transaction.
       if (binding.transaction !== signed && !isAsPlanned && !outbids(plain!.fees, before.proven.fees)) {
         this.#end(name, { state: 'failed', ...OUTBID });
         if (kind === 'cancel' && !before.proven.isCancellation)

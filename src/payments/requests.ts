@@ -149,7 +149,10 @@ export function verdictOn(
   return { ...verdict, after };
 }
 
-/** Whether a request needs no more than the end of another request, which has reserved a part of a limit. */
+/**
+ * Whether a request needs no person. It may still wait for the end of another request that has reserved a
+ * part of a limit.
+ */
 export const isAllowed = (verdict: Verdict | undefined): boolean =>
   verdict === undefined ||
   verdict.is === 'allow' ||
@@ -192,7 +195,8 @@ export function failureOf({ service }: PaymentParts, request: string): Failure |
   // If a rejection has arrived while the daemon was starting, only the audit log says that it was one.
   const { audit, self } = service.context;
   const refusal = audit.begun(self).rejections.has(request) ? 'person' : end?.refusal;
-  // The advice for an unknown outcome does not apply, because only a claimed transaction is sent.
+  // For `UNDECIDED`, the hint is left out. Even if a signature exists, a payment's transaction is sent only
+  // once it is claimed.
   return {
     error,
     refusal,
@@ -203,7 +207,8 @@ export function failureOf({ service }: PaymentParts, request: string): Failure |
 
 function causeOfEnd(refusal: string | undefined, { code }: MpcError, hasExpired: boolean): PaymentCause {
   if (refusal === 'person' || refusal === 'operator') return 'rejected';
-  // A peer at which the request has expired first reports that as a refusal.
+  // Expiry is checked before the refusal, because a peer at which the request expires first reports that as a
+  // refusal.
   if (hasExpired) return 'expired';
   if (refusal !== undefined || code === 'REJECTED') return 'denied';
   return code === 'TIMEOUT' ? 'expired' : code === 'INTERRUPTED' ? 'withdrawn' : 'error';

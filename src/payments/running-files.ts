@@ -11,7 +11,10 @@ import type { Job, Jobs } from './jobs.js';
 import type { PaymentParts } from './parts.js';
 import { grantOf } from './state.js';
 
-/** A file that has got no nonce for this long is stuck. It may never go on, so it holds nobody up. */
+/**
+ * If none of a file's rows has got a nonce for this long, the file counts as stuck. Nothing is then reserved
+ * for it, because it may never go on.
+ */
 const STUCK_MILLIS = 60_000;
 
 export interface OpenRow {

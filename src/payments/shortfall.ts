@@ -75,13 +75,15 @@ export function coverageOf(
   const needs = needsOf(parts, file, funds, reserved.needs);
   const own = rows.map((row) => costOf(row, funds));
   const others = [...unmined.map((order) => ({ ...own[0]!, order })), ...reserved.costs];
-  // A limit counts what a transaction offers, so its last quarter stays free for later transactions.
+  // Headroom may not use the last quarter of a limit on fees. The limit counts what a transaction offers, not
+  // what it pays, so headroom could otherwise leave nothing for later transactions.
   const spare = needs
     .filter(({ sum }) => sum === 'fee')
     .map(({ needed, left, limit }) => (left - needed - limit / 4n) / WEI)
     .reduce(smaller, spareCoinOf(funds, [...own, ...others]));
   const headroom = larger(0n, spare) / total(rows.map(({ gas }) => gas));
-  // A token whose balance cannot be read waits by itself.
+  // If a token's balance could not be read, its rows are left out here. They wait by themselves, and the
+  // others go on.
   const lack = lackOf(
     parts,
     funds,
@@ -102,7 +104,10 @@ export function budgetShortfallOf(
   return needs.length === 0 ? undefined : shortfallIn(budgetNeedsOf(parts, signing, needs, ahead), 1);
 }
 
-/** A rule's limit that is smaller than the file would never have room. Such a file takes several days. */
+/**
+ * Whether the rows must wait for this limit. If a rule's whole limit is smaller than the file, they do not:
+ * it would never have room, so the file is paid over several periods.
+ */
 const isShort = ({ sum, needed, left, limit }: Need): boolean =>
   needed > left && (sum === 'budget' || needed <= limit);
 

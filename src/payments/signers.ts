@@ -111,8 +111,8 @@ export function areSigners({ service }: PaymentParts, key: string, signers: read
 }
 
 /**
- * Returns a named signer with a slow disk, if the key has a quorum without one. A signing with it would keep
- * its nonce for a minute or more, and the payments of that quorum would wait.
+ * Returns a named signer with a slow disk, if the key has a quorum without one. A signing with that signer
+ * would hold its nonce for a minute or more, and so delay the payments that the faster quorum could sign.
  */
 export function slowSignerOf(parts: PaymentParts, { request, signers }: Asked): PartyName | undefined {
   const { context, daemon } = parts.service;
@@ -186,6 +186,6 @@ export function sendersExcludedFrom({ service }: PaymentParts, { request: id }: 
   return request ? excludedSenders(policy, request, policyApprovals.judge(request)) : [];
 }
 
-/** Only a row that a person has had to approve waits for a used-up limit. */
+/** Whether an approver or a peer's operator has had to approve the payment request. */
 export const isByPeople = (parts: PaymentParts, asked: Asked): boolean =>
   approversOf(parts, asked) !== undefined;

@@ -113,7 +113,8 @@ export class Signer {
       const states = alike.map(({ state }) => state);
       const { request } = states[0]!.signing;
       if (service.daemon.durable.isOpen(request)) {
-        // A signing of 0.5 would lose its approvals, so it waits while too few holders are upgraded.
+        // A signing that version 0.5 has opened is kept while this party has no ballot, as when too few
+        // holders are upgraded. Giving it up would lose its approvals.
         const isKept = states[0]!.grant.ceiling === undefined && !claims.hasBallot(alike[0]!.name);
         const { asked } = states[0]!.grant;
         const getsOn = this.#getsOn(request) && !(asked && slowSignerOf(this.#parts, asked));
@@ -156,11 +157,13 @@ export class Signer {
     if (isBusy() || due.length === 0) return;
     const holder = claims.holderOf(this.#account, next);
     const isFree = (await this.#nonces.freeForPayments(node, this.#account, next)).first === next;
-    // The node counts nothing after a stopped payment that it lacks, so that one needs the operator first.
+    // If the node's next nonce belongs to a stopped payment, the jobs are shown as waiting behind that one.
+    // Nothing after it can be mined until it is cancelled or sped up.
     const nonce = boundOf(claims.holderOf(this.#account, this.#pending!))?.stops ? this.#pending! : next;
     const payment = claims.holderOf(this.#account, nonce)?.order.id;
     for (const job of due) job.behind = isFree ? undefined : { nonce, payment };
-    // A peer's signing is soon over, so a turn may queue behind it. JSON-RPC may keep a nonce for hours.
+    // If another payment holds the next nonce, the turn reserves the nonces behind it, because a signing is
+    // soon over. If JSON-RPC holds it, nothing is reserved, because that can take hours.
     if (this.#turn === undefined && (isFree || holder !== undefined)) await this.#reserve(jobs, due, node);
     const first = this.#turn?.signings[0]?.nonce;
     if (first === next) this.#open(this.#turn!.signings);
@@ -225,8 +228,9 @@ export class Signer {
   }
 
   /**
-   * A payment whose time has run out during an outage must not be paid weeks later. It fails only once the
-   * clock is trusted, which takes some minutes after a start, and waits until then.
+   * Whether a payment without a request is still before its deadline. One that has expired during an outage
+   * must not be paid weeks later. It is not signed from then on, but fails only once the clock is trusted,
+   * some minutes after a start.
    */
   #isInTime(job: Job): boolean {
     const { clock } = this.#parts.service.context;
@@ -238,17 +242,22 @@ export class Signer {
     return false;
   }
 
-  /** This party's node must not hold up its peers, so signed transactions are claimed even if it is down. */
+  /**
+   * Reads the account's pending nonce, and returns the node. If the node is down or behind, it throws, but
+   * first claims the signed transactions, whose nonces would otherwise hold up the peers.
+   */
   async #askNode(jobs: readonly Job[]): Promise<ChainNode> {
     const { answers, claims, service } = this.#parts;
     try {
       const node = nodeOf(this.#parts, this.#account.chain);
       const pending = Number(await transactionCountOf(node, this.#account.from, 'pending'));
       const { nonce, party } = claims.otherNonces.highestFinal(this.#account);
-      // The count is raised first, so that a failure below claims no transaction with a final nonce.
+      // `#pending` is raised above the final nonces before anything can throw. Otherwise the `catch` below
+      // could claim a transaction whose nonce is already used.
       this.#pending = Math.max(pending, nonce + 1);
       if (pending <= nonce && !(await isDevelopmentNode(node))) throw leaveNode(node, nonce, party);
-      // A node that has stopped following the chain may still count final transactions in its pool.
+      // The count of mined transactions is checked too. A node that has stopped following the chain may still
+      // have the final transactions in its pool, so that its pending count looks right.
       const lag = await lagOf(this.#parts, this.#account);
       if (lag) throw lag;
       this.#pending = pending;
@@ -302,8 +311,8 @@ export class Signer {
   }
 
   /**
-   * A policy change that this party has missed may have removed a payee, or voided approvals. A signed
-   * transaction waits for it only briefly, because its nonce holds up the payments of all parties.
+   * Whether signed transactions are held back because this party has missed a policy change, which may have
+   * removed a payee or voided approvals. They wait only briefly, because their nonces hold up all parties.
    */
   #awaitsPolicy(): boolean {
     const { policyApprovals, self, clock } = this.#parts.service.context;
@@ -445,7 +454,10 @@ export class Signer {
     for (const job of jobs) this.#interrupt(job, why, millis);
   }
 
-  /** One crash must not stop the account, so a nonce that stays unsigned becomes free again. */
+  /**
+   * Whether a signing has outlasted its reservation, and has made no progress for a while. Its nonce is then
+   * freed, so that one crashed signer cannot stop the account.
+   */
   #hasStalled(state: State, getsOn: boolean): boolean {
     const now = this.#parts.service.context.clock.millis();
     const progress = this.#progress.get(state) ?? { since: now, at: now };
@@ -461,7 +473,8 @@ export class Signer {
     const isRefused = refusal === 'hook' || refusal === 'operator' || refusal === 'person';
     const isDenied =
       refusal === 'policy' && asked && this.#requests.isApproved(job) && !isByPeople(this.#parts, asked);
-    // Only the peers can tell whether a rule with approvers allows what their automatic rule does not.
+    // If a peer's rules have denied the signing and this party has none, the row gets a request for
+    // approvers. Only the peers can tell whether a rule with approvers allows it.
     if (isDenied && hasRulesOnlyAtPeers(this.#parts, job.order.key))
       this.#jobs.move(job, { is: 'void', mustAsk: true });
     else if (

@@ -84,7 +84,8 @@ export class Statements {
         report: (message, fraction) => update({ message, percent: Math.floor(100 * fraction) }),
       });
     };
-    // The times are compared as they were written, because `7d` means a later one at each poll.
+    // A job is identified by the times as the caller wrote them, because `7d` resolves to a later time at
+    // each poll.
     const query = JSON.stringify([account, chains, params.since, params.until]);
     const { job, after, wait = 0 } = params;
     return await this.#jobs.poll(payer.owner, query, { job, after, wait }, compute, signal);
@@ -126,7 +127,8 @@ export class Statements {
       recordOf: await records.finderFor(found.movements),
       checksummed: (address) => getOrInsert(checksums, address, () => addr.addChecksum(address)),
     });
-    // Wrong decimals or a wrong address in the list of tokens would give wrong amounts that add up.
+    // Each listed token is checked against its contract. With wrong decimals or a wrong address, the
+    // statement would add up, but show wrong amounts.
     for (const token of tokens)
       await balanceOf(node, from, token).catch((cause: unknown) => {
         const { code, message } = asMpcError(cause);

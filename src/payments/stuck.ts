@@ -122,7 +122,10 @@ export class StuckPayments {
     });
   }
 
-  /** A stalled node has old fees. Those keep the payment unmined, so no final nonce would ever reveal it. */
+  /**
+   * Has the next node take over if this one gets no new blocks. A stalled node reports old fees, which keep
+   * the payment unmined. So no nonce becomes final, and the check in lag.ts would never notice.
+   */
   async #leaveIfStalled(node: SharedNode, now: number): Promise<void> {
     const before = this.#heights.get(node.chain);
     if (before !== undefined && now < before.at + STALLED_MILLIS) return;
@@ -176,7 +179,8 @@ export class StuckPayments {
       const fee = draft.gas * capOf(draft.fees);
       const aboveCap = whyAboveCap(parts, each, draft);
       const remark = (text: string): void => void parts.remarks.set(nameOf(order), text);
-      // More gas needs a higher tip, too. Tips are really paid, so the price must stay near the estimate.
+      // Even a replacement that only adds gas must raise the tip, and tips are paid in full. So these
+      // replacements stop at twice the present price.
       if (!lacksFees && priceOf(usual, String(tipOf(draft.fees))) > 2n * priceOf(usual, undefined))
         remark(
           isOutbid
@@ -204,7 +208,8 @@ export class StuckPayments {
     for (const tracked of this.#pending(account)) {
       const times = this.#times.get(tracked);
       const { progress } = stuck.find(({ order }) => order.id === tracked.head.paymentId) ?? {};
-      // A hook that has refused a replacement must not be asked twice a minute for ever.
+      // After a failed replacement the pause grows, so that a hook that refuses is not asked twice a minute
+      // for ever.
       if (times !== undefined && progress !== undefined)
         times.next =
           now + Math.max(STUCK_MILLIS, progress.replacement?.state === 'failed' ? now - times.since : 0);

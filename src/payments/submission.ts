@@ -134,7 +134,10 @@ export class Submission {
     return this.failed.find(({ cause }) => cause === 'rejected');
   }
 
-  /** Returns the new orders to submit. In a call with a rejected id, only people can let them go on. */
+  /**
+   * Returns the new orders to submit. If the call repeats a rejected id, those that go to people are marked
+   * as asked. The others then end with that id (call-ends.ts).
+   */
   toSubmit(): NewOrder[] {
     if (this.#rejected === undefined) return this.fresh;
     const asked = new Set(
@@ -153,8 +156,8 @@ export class Submission {
 
   /**
    * Makes the checks, and then calls `accept` without an `await` in between, so that two calls cannot both
-   * take an id or the last funds. A refusal must not pass for the outcome of a payment that a peer has made.
-   * So before this method throws one, it asks the holders about the ids.
+   * take an id or the last funds. If a check fails, it asks the holders about the ids before it throws. A
+   * peer may have made the payment already, and the caller would take the error to mean that it is unpaid.
    */
   async check<T>(accept: () => T, isDryRun = false): Promise<T> {
     let hasAsked = this.#params.length > 1 || isDryRun || this.#openAttempts().length > 0;
@@ -221,7 +224,8 @@ export class Submission {
       });
       const verdict = await parts.service.dryRunAfter(pieces[0]!.ahead, request, user);
       verdict.warnings = unlessEmpty([...(verdict.warnings ?? []), ...feeWarningsOf(pieces)]);
-      // Alone, a row may fit a rule that the sum of its file does not. Only the plan knows why it is denied.
+      // If the plan denies a row and the dry run names no rule, the plan's verdict is shown. The row may be
+      // denied only for the sum of its file, which the dry run of one request does not see.
       const { verdict: planned } = pieces[0]!;
       if (planned?.is === 'deny' && verdict.rules.length === 0)
         Object.assign(
@@ -301,7 +305,8 @@ export class Submission {
       await this.#about(params, async () => {
         const earlier = known[at];
         const isRepeated = earlier !== undefined && repeats(params, earlier);
-        // The address of a payee may have been corrected. That must be noticed while the payment still waits.
+        // If a waiting payment is repeated with a payee's name, the name is resolved again. Its address may
+        // have been corrected, and the caller must learn that the payment still has the old one.
         if (
           isRepeated &&
           (params.to.startsWith('0x') || this.#parts.claims.store.get(this.names[at]!)?.isChosen)
@@ -337,7 +342,8 @@ export class Submission {
     this.#chains = await Promise.all(
       chains.map((chain) => this.#readChain(fresh.filter((order) => order.chain === chain))),
     );
-    // A single payment that the rules deny becomes a request all the same, so that the denial is on record.
+    // A single payment is not checked against the rules here. If they deny it, it still becomes a request, so
+    // that the audit log has the denial.
     if (this.#params.length === 1 && !isDryRun) return;
     this.#pieces = await planCall(this.#parts, this.fresh, {
       client: this.#payer.client?.name,
@@ -351,8 +357,9 @@ export class Submission {
   }
 
   /**
-   * Returns the files of which this one repeats rows, and that have its name or no other rows. Sharing a row
-   * is not enough, or withdrawing this file would withdraw a colleague's.
+   * Returns the earlier versions of this file: files with which it shares a row, and that have its name or no
+   * other rows. Withdrawing this file withdraws them too, so one shared row with a colleague's file is not
+   * enough.
    */
   #earlierVersions(known: readonly (Order | undefined)[]): string[] {
     const { id, name } = this.#file!;
@@ -368,7 +375,8 @@ export class Submission {
     const node = nodeOf(this.#parts, chain);
     const funds = await fundsFor(this.#parts, orders);
     const quote = { ...funds, at: this.#parts.service.context.clock.millis() };
-    // The node's own words for a lack of funds are less clear, so check the amounts before the estimates.
+    // The amounts are checked before the estimates, because the node's own message for a lack of funds is
+    // less clear.
     const lack = lackOf(
       this.#parts,
       funds,
@@ -413,7 +421,8 @@ export class Submission {
       if (order === undefined) break;
       open.set(order.id, order);
     }
-    // An invoice that nobody decides on must not hold the funds. Once approved, it waits for them.
+    // Payments with a payment request are not counted, because an invoice that nobody decides on would block
+    // the funds. Once approved, such a payment waits for funds itself.
     for (const { order, state } of this.#jobs.all)
       if (order.from === account.from && order.chain === account.chain)
         if (state.is === 'new' || (state.is === 'unsigned' && !state.grant.asked)) open.set(order.id, order);

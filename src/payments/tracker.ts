@@ -109,8 +109,8 @@ export class Tracker {
       this.#parts.remarks.delete(name);
       const tracked = trackedOf(this.#parts, claim.order, binding.nonce);
       if (tracked === undefined) return;
-      // A peer may have stopped or replaced the transaction. This party must not go on sending it. A stopped
-      // transaction can be that of a removed client, who does not own its replacement.
+      // If a peer has stopped or replaced the transaction, the outbox must stop sending the old one. The
+      // replacement of a stopped transaction gets no owner, because that may be a client that was removed.
       if (binding.stops) this.#stopInOutbox(claim);
       else this.send(claim, tracked.head.stopped ? '' : tracked.head.owner).catch(warn);
     });
@@ -164,7 +164,8 @@ export class Tracker {
       isOwn,
     );
     this.#stopInOutbox(claims.store.get(nameOf(claim.order)));
-    // The payment may have become final meanwhile, and only the follower ends the outbox's watch.
+    // The follower is told again, because only it ends the outbox's watch. It may have dropped the payment as
+    // final while this method waited.
     this.follower.follow(nameOf(claim.order));
   }
 
@@ -184,11 +185,13 @@ export class Tracker {
       const proven = await claims.prove(claim);
       if (claims.store.get(name) !== claim) continue;
       if (proven?.isCancellation !== false) return [];
-      // A payment that was first stopped by itself stays so, and is not retried with its file.
+      // Only the first stop sets `isWithFile`. A payment that was cancelled by itself must not be retried
+      // with its file, even if the file is cancelled later.
       const { stops = 0 } = binding;
       claims.replace(claim, { ...(stops ? binding : { ...binding, isWithFile }), stops: stops + 1 });
       marked = binding.transaction;
-      // A holder answers this only after it has stored the stop. The answers may also show a later speed-up.
+      // This read confirms the stop, because a holder answers it only after storing the stop. If the answers
+      // show a newer speed-up, the loop stops that one too.
       const { missing } = await claims.read([claim.order]);
       if (missing.length > 0) return missing;
     }
@@ -324,14 +327,18 @@ export class Tracker {
     if (this.#stalled.get(account)?.next !== next) this.#stalled.set(account, { next, since: now });
     const waited = now - this.#stalled.get(account)!.since;
     if (waited >= STUCK_MILLIS) await this.#remarkOnFees(first);
-    // A leader with a slow disk may take minutes to count the votes for its transaction.
+    // If the claim is not chosen and its leader has a slow disk, this party goes on at once. That leader may
+    // take minutes to count the votes.
     const isStranded = !first.isChosen && service.context.disks.conditionOf(first.promised.party) !== 'ok';
     if (waited < STALLED_MILLIS && !isStranded) return;
     for (let nonce = next; boundAt(nonce) && !boundOf(boundAt(nonce))!.stops; nonce += 1)
       await this.continueAt(order, nonce);
   }
 
-  /** The party that knows the payment's ceiling has its own remarks, in `stuck.ts`. */
+  /**
+   * Notes that a peer's payment has too low fees. If this party knows the ceiling, `stuck.ts` does that
+   * instead.
+   */
   async #remarkOnFees(claim: Claim): Promise<void> {
     const { answers, claims, remarks } = this.#parts;
     const [{ order }, name] = [claim, nameOf(claim.order)];

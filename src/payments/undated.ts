@@ -1,6 +1,6 @@
 /**
- * Adds the time of its block to a final outcome that has none, as those of version 0.5. A holder that reads
- * the payment anew gets that time, so the two would otherwise list it in different months.
+ * Adds the time of the block to final outcomes that lack it, such as those of version 0.5. A holder that
+ * reads the payment anew has that time, so two holders could otherwise list the payment in different months.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { MpcError } from '../core/errors.js';
@@ -10,7 +10,10 @@ import { isFault, type PaymentParts } from './parts.js';
 
 /** The pause between two tries doubles, because a pruned node may never have the blocks. */
 const [FIRST_RETRY_MILLIS, LAST_RETRY_MILLIS] = [15_000, 3_600_000];
-/** A payment is taken to be mined within this time, so that later periods can be exported in any case. */
+/**
+ * An undated payment is assumed to be mined within this time of its submission, so that it does not block the
+ * export of later periods.
+ */
 const MINED_WITHIN_MILLIS = 31 * 86_400_000;
 
 export class UndatedPayments {

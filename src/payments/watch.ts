@@ -27,7 +27,10 @@ import { type Account, type ChainAccount, isFault, nodeOf, type PaymentParts } f
 const MINUTE = 60_000;
 /** The time between two checks of a chain. With it, an idle daemon fits a provider's free quota. */
 export const WATCH_MILLIS = 10 * MINUTE;
-/** Many keys and tokens stretch that time for the balances, up to an hour, by this much for each call. */
+/**
+ * With many keys and tokens, balances are read less often: the pause is this long for each call, up to an
+ * hour.
+ */
 const [BALANCE_MILLIS, MAX_BALANCES_MILLIS] = [2 * MINUTE, 60 * MINUTE];
 /** The cost of a payment takes more calls than the balances, so it is kept for this long. */
 const COST_MILLIS = 30 * MINUTE;
@@ -202,14 +205,16 @@ export class AccountWatch {
     if (hasMoved) watched.movedAt = now;
     const isStale = !hasMoved && (await this.#isStale(chain, highestOf(found)));
     const compared = now >= checkedAt + WATCH_MILLIS ? withStalls(found, watched.nodes) : found;
-    // This party's clock may be wrong, so it must also have seen for itself that no block comes.
+    // An old block is not enough to call the nodes stopped, because this party's clock may be wrong. It must
+    // also have seen no new block for that long.
     const nodes = isStale && now >= watched.movedAt + HALT_MILLIS ? found.map(asStopped) : compared;
     const head = { chainName: chainName(chain, cluster), checked: clock.now().toISOString() };
     watched.nodes = nodes.map((node) => ({ ...node, ...head }));
     const checkIn = (millis: number): void => {
       watched.nodesDueAt = Math.min(watched.nodesDueAt, now + millis);
     };
-    // A change counts only if it lasts, so it is checked again soon.
+    // When the nodes go down or come back, they are checked again soon. The change is reported only if it
+    // lasts.
     if (nodes.every(({ problem }) => problem !== undefined)) {
       watched.downSince ??= now;
       watched.upSince = undefined;
@@ -304,7 +309,8 @@ export class AccountWatch {
     };
     if (before !== undefined && amountsOf(balances) !== amountsOf(before.balances))
       this.#wake(chain, 'funds');
-    // Fees swing each day. So without a top-up, the warning ends only once the gas covers twice as much.
+    // Without a top-up, a warning of low gas ends only once the balance covers twice as many payments.
+    // Otherwise the daily swing of the fees would turn it on and off.
     if (left === undefined || (!isGasLow && left < 2 * LOW_PAYMENTS && coin <= (account.lowAt ?? -1n)))
       return;
     account.lowAt = isGasLow ? coin : undefined;
