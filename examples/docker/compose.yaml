@@ -1,4 +1,6 @@
 # Four parties. docs/deploy/services.md says how to use this file.
+# Here each party's address is its service's name. A container that other machines reach through a published port
+# does not have that address, and needs "listen": "0.0.0.0:8001" in state/NAME/settings.json.
 x-party: &party
   image: ecdsa-mpc
   # The image comes from `docker build`: a registry may have another image of that name.

@@ -4,9 +4,11 @@ kind: ConfigMap
 metadata:
   name: alice-settings
 data:
+  # The address in cluster.json belongs to the load balancer, so the pod needs `listen`.
   # The console and the monitor stay inside the pod. `kubectl port-forward` reaches them.
   settings.json: |
     {
+      "listen": "0.0.0.0:8001",
       "approval": "policy",
       "console": { "address": "127.0.0.1:9001", "signIn": true },
       "monitor": "127.0.0.1:9561",
@@ -70,8 +72,6 @@ spec:
       enableServiceLinks: false
       # The period is longer than the daemon's stopTimeout plus 5 s.
       terminationGracePeriodSeconds: 40
-      # A daemon listens on its address in cluster.json, which belongs to the load balancer. Inside the pod the name means any address.
-      hostAliases: [{ ip: 0.0.0.0, hostnames: [mpc-a.example.org] }]
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000

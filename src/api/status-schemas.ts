@@ -120,6 +120,12 @@ export const status = z.strictObject({
   since: time,
   address: z.string(),
   /**
+   * The setting `listen`, or else why the peers may not reach `address`. Sent only with `limits`, and never
+   * to clients.
+   */
+  listen: z.string().optional(),
+  addressProblem: z.string().optional(),
+  /**
    * The SHA-256 of the cluster file that the daemon has loaded, in hex. Sent only with `limits`, and never to
    * clients.
    */

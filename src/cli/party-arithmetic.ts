@@ -1,18 +1,26 @@
-/** Chooses the arithmetic of a command that acts as a party. */
+/** Chooses the arithmetic of a command that acts as a party, and the address on which it listens. */
 import { existsSync } from 'node:fs';
+import type { Settings } from '../config/settings.js';
 import { type ArithmeticName, chooseArithmetic } from '../core/arithmetic-choice.js';
 import type { SharedOptions } from './options.js';
 
+/** A party of the ceremony seldom has settings, and should not wait for their schemas to load. */
+export const partySetting = async <F extends 'arithmetic' | 'listen'>(
+  { settings: file }: SharedOptions,
+  stateFolder: string,
+  field: F,
+): Promise<Settings[F] | undefined> =>
+  existsSync(file ?? stateFolder)
+    ? (await import('../config/settings.js')).settingIfReadable({ stateFolder, file }, field)
+    : undefined;
+
 /** `--arithmetic` outranks the setting of the party with this state folder, and that outranks `otherwise`. */
 export async function choosePartyArithmetic(
-  { arithmetic, settings: file }: SharedOptions,
+  options: SharedOptions,
   stateFolder: string,
   otherwise: ArithmeticName,
 ): Promise<void> {
-  // A party of the ceremony seldom has settings, and should not wait for their schemas to load.
-  const setting = async (): Promise<ArithmeticName | undefined> =>
-    existsSync(file ?? stateFolder)
-      ? (await import('../config/settings.js')).arithmeticSetting({ stateFolder, file })
-      : undefined;
-  chooseArithmetic(arithmetic ?? (await setting()) ?? otherwise);
+  chooseArithmetic(
+    options.arithmetic ?? (await partySetting(options, stateFolder, 'arithmetic')) ?? otherwise,
+  );
 }

@@ -123,6 +123,7 @@ export async function withStoredKeys<T>(
         // that other commands do not load that code.
         const party = {
           ...partyOptions({ self, cluster, emit }, options, context),
+          listen: loadSetting(source, 'listen'),
           store,
           version: programVersion(),
           autoBackup,

@@ -26,6 +26,9 @@ const listenField = (example: string) =>
     )
     .describe(`\`HOST:PORT\` to listen on, such as \`${example}\``);
 
+/** The schema of the setting `listen`. */
+export const peerListenSchema = listenField('0.0.0.0:8001').transform((text) => parseListenAddress(text)!);
+
 const isLoopback = (address: string): boolean =>
   // Treat an invalid address as loopback, so that it causes no second error. `listenField` already reports
   // it.

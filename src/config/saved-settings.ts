@@ -23,6 +23,7 @@ const WITHOUT_SECRETS: ReadonlyMap<string, readonly string[]> = new Map(
     arithmetic: [],
     backup: [],
     refreshEvery: [],
+    listen: [],
     monitor: ['token'],
     api: [],
     console: ['cert'],
@@ -38,16 +39,19 @@ const WITHOUT_SECRETS: ReadonlyMap<string, readonly string[]> = new Map(
 export interface SavedSettings {
   /** The settings that a recovery restores. */
   readonly settings: Record<string, unknown>;
-  /** The other settings by name. The value is null if it may hold a secret. */
+  /** The other settings by name. The value is null if it may hold a secret, or fits only this machine. */
   readonly omitted: Record<string, unknown>;
 }
+
+/** Only a wildcard address is sure to exist on the machine that replaces a lost one. */
+const isPortable = (listen: unknown): boolean => /^(0\.0\.0\.0|\[::\]):/.test(String(listen));
 
 export function savedSettings(json: Readonly<Record<string, unknown>>): SavedSettings {
   const { settings, omitted }: SavedSettings = { settings: {}, omitted: {} };
   for (const [name, value] of Object.entries(json)) {
     // The arguments of an approval hook may hold a secret.
     const files = name === 'approval' && typeof value === 'string' ? [] : WITHOUT_SECRETS.get(name);
-    if (files === undefined) omitted[name] = null;
+    if (files === undefined || (name === 'listen' && !isPortable(value))) omitted[name] = null;
     else if (files.some((field) => field in Object(value))) omitted[name] = value;
     else settings[name] = value;
   }

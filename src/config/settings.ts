@@ -10,7 +10,7 @@
 
 import { dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
-import { ARITHMETICS, type ArithmeticName } from '../core/arithmetic-choice.js';
+import { ARITHMETICS } from '../core/arithmetic-choice.js';
 import { MAX_PERIOD_DAYS, parsePeriod } from '../core/duration.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { checkProgram, displayPath, exists, isPlainFile, readText } from '../storage/files/files.js';
@@ -21,6 +21,7 @@ import {
   consoleSchema,
   consoleSendSchema,
   monitorSchema,
+  peerListenSchema,
   pkcs11Schema,
   sshAgentSchema,
 } from './endpoint-settings.js';
@@ -234,6 +235,12 @@ export const settingsSchema = (folder: string) =>
       .describe(
         'the daemon asks for a refresh of all keys whose shares are older, such as `"30d"`; see docs/operate/resharing.md. Run `backup setup` at every party',
       ),
+    listen: peerListenSchema
+      .optional()
+      .describe(
+        '`HOST:PORT` on which this party listens for its peers, such as `0.0.0.0:8001` or `[::]:8001`. Default: its `address` in ' +
+          'cluster.json. A change needs a restart',
+      ),
     monitor: z
       .preprocess((value) => (typeof value === 'string' ? { address: value } : value), monitorSchema(folder))
       .optional()
@@ -338,10 +345,13 @@ function readSettingsFile(path: string): unknown {
 }
 
 /**
- * Returns the setting `arithmetic`, and throws `CONFIG` if its value is unknown. A file that cannot be read
+ * Returns the setting `field`, and throws `CONFIG` if its value is invalid. A file that cannot be read
  * counts as one without this setting, so that it stops no command that needs nothing else from it.
  */
-export function arithmeticSetting({ stateFolder, file }: SettingsSource): ArithmeticName | undefined {
+export function settingIfReadable<F extends 'arithmetic' | 'listen'>(
+  { stateFolder, file }: SettingsSource,
+  field: F,
+): Settings[F] | undefined {
   const path = resolve(file ?? join(stateFolder, SETTINGS_FILE));
   let json: unknown;
   try {
@@ -349,8 +359,8 @@ export function arithmeticSetting({ stateFolder, file }: SettingsSource): Arithm
   } catch {
     return undefined;
   }
-  if (!(json instanceof Object && 'arithmetic' in json)) return undefined;
-  return settingsOf({ arithmetic: json.arithmetic }, path, stateFolder).arithmetic;
+  if (!(json instanceof Object && field in json)) return undefined;
+  return settingsOf(withOnly(json, field), path, stateFolder)[field];
 }
 
 /** Warns about periods such as "3m". That means 3 minutes, but the user may have meant 3 months. */
@@ -367,7 +377,9 @@ const minuteWarnings = (json: Record<string, unknown>): string[] =>
  * Loads a single setting, for a command that needs no other settings. This works even if other settings are
  * invalid, or name executables that are missing.
  */
-export const loadSetting = <F extends 'control' | 'backup' | 'approval' | 'notifications' | 'proxy'>(
+export const loadSetting = <
+  F extends 'control' | 'listen' | 'backup' | 'approval' | 'notifications' | 'proxy',
+>(
   source: SettingsSource,
   field: F,
 ): Settings[F] => loadSettings(source, field)[field];

@@ -151,7 +151,8 @@ export class Host implements Disposable {
    */
   async reload(cluster: ClusterConfig, settings: Settings): Promise<void> {
     const { self, party } = this.#options;
-    checkChange(party.cluster, cluster, self);
+    checkChange(party.cluster, cluster);
+    checkSameListener([party.cluster, this.#settings], [cluster, settings], self);
     const files = readOperatorFiles(cluster, settings);
     const backups = new Backups(settings.backup, cluster, self, this.context, files);
     const usePolicy = this.context.policyApprovals.reread();
@@ -250,14 +251,25 @@ export const restartNeededError = (what: string): MpcError =>
   new MpcError('CONFIG', what, { hint: 'restart the daemon to use the new files' });
 
 /** Throws `CONFIG` if changing the cluster file from `current` to `next` requires a restart of the daemon. */
-function checkChange(current: ClusterConfig, next: ClusterConfig, self: PartyName): void {
+function checkChange(current: ClusterConfig, next: ClusterConfig): void {
   const file = displayPath(next.path);
   const removed = partiesOf(current).filter((name) => !partiesOf(next).includes(name));
   if (removed.length > 0) throw restartNeededError(`${file} does not list ${removed.join(', ')} any more`);
   for (const field of ['security', 'multiplication'] as const)
     if (next[field] !== current[field]) throw restartNeededError(`\`${field}\` has changed in ${file}`);
-  if (clusterParty(next, self).address !== clusterParty(current, self).address)
-    throw restartNeededError(`the address of ${self} itself has changed in ${file}`);
+}
+
+type Files = readonly [ClusterConfig, Settings];
+
+/** Throws `CONFIG` if the party would have to listen elsewhere. With `listen`, its own address may change. */
+function checkSameListener(current: Files, next: Files, self: PartyName): void {
+  const addressIn = ([cluster, { listen }]: Files): string => (listen ?? clusterParty(cluster, self)).address;
+  if (addressIn(current) === addressIn(next)) return;
+  throw restartNeededError(
+    current[1].listen || next[1].listen
+      ? '`listen` of the settings has changed'
+      : `the address of ${self} itself has changed in ${displayPath(next[0].path)}`,
+  );
 }
 
 const runsAsDaemonError = (self: PartyName): MpcError =>

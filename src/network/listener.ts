@@ -60,8 +60,11 @@ export class Listener {
     });
   }
 
-  /** Starts to listen on the address of `party`. Throws `PORT` when that is impossible. */
-  async open(address: ListenAddress, party: PartyName): Promise<void> {
+  /**
+   * Starts to listen on `address`, which is that of `party`, or else the setting `listen`. Throws `PORT` when
+   * that is impossible.
+   */
+  async open(address: ListenAddress, party?: PartyName): Promise<void> {
     try {
       await new Promise<void>((resolve, reject) => {
         this.#server.once('error', reject);
@@ -94,33 +97,39 @@ export class Listener {
   }
 }
 
-const PORT_PROBLEMS: Readonly<Record<string, readonly [problem: string, hint: string]>> = {
-  EADDRINUSE: [
-    'is in use already',
-    'end the other process that listens there (is this party running already?), or change the address in cluster.json',
-  ],
-  EACCES: [
-    'may not be listened on by this user',
-    'choose a port from 1024 up, for all parties, in cluster.json',
-  ],
-  EADDRNOTAVAIL: [
-    'is not an address of this machine',
-    "in this machine's cluster.json, give this party an address that this machine has",
-  ],
-  ENOTFOUND: ['has a host name that cannot be resolved', 'correct the address in cluster.json'],
-  EAI_AGAIN: [
-    'has a host name that cannot be resolved at present',
-    'check the name service, or give an IP address in cluster.json',
-  ],
+const PORT_PROBLEMS: Readonly<Record<string, string>> = {
+  EADDRINUSE: 'is in use already',
+  EACCES: 'may not be listened on by this user',
+  EADDRNOTAVAIL: 'is not an address of this machine',
+  ENOTFOUND: 'has a host name that cannot be resolved',
+  EAI_AGAIN: 'has a host name that cannot be resolved at present',
 };
 
-function portError(error: NodeJS.ErrnoException, address: ListenAddress, party: PartyName): MpcError {
-  const [problem, hint] = PORT_PROBLEMS[error.code ?? ''] ?? [
-    `cannot be listened on (${error.code ?? error.message})`,
-    'correct the address in cluster.json',
-  ];
-  return new MpcError('PORT', `the address of ${party}, ${formatAddress(address)}, ${problem}`, {
-    hint,
+/** Says why listening has failed, as the end of a sentence whose subject is the address. */
+export const hostProblem = ({ code, message }: NodeJS.ErrnoException): string =>
+  PORT_PROBLEMS[code ?? ''] ?? `cannot be listened on (${code ?? message})`;
+
+/** The remedy for a party that cannot listen on `dialled`, the address that its peers dial. */
+export function listenAdvice({ host, port }: ListenAddress): string {
+  const everywhere = formatAddress({ host: host.includes(':') ? '::' : '0.0.0.0', port });
+  return `if the peers reach this machine by that address, write "listen": "${everywhere}" into settings.json; otherwise correct the address in every cluster.json`;
+}
+
+/** `party` is undefined if the address is the setting `listen`. */
+function portError(error: NodeJS.ErrnoException, address: ListenAddress, party?: PartyName): MpcError {
+  const subject = party === undefined ? 'the setting "listen"' : `the address of ${party}`;
+  const place = party === undefined ? 'settings.json' : 'every cluster.json';
+  const otherwise =
+    party === undefined
+      ? `correct it in ${place}, for example to "0.0.0.0:${address.port}"`
+      : listenAdvice(address);
+  const hints: Readonly<Record<string, string>> = {
+    EADDRINUSE: `end the other process that listens there (is this party running already?), or change the port in ${place}`,
+    EACCES: `choose a port from 1024 up in ${place}`,
+    EAI_AGAIN: `check the name service; ${otherwise}`,
+  };
+  return new MpcError('PORT', `${subject}, ${formatAddress(address)}, ${hostProblem(error)}`, {
+    hint: hints[error.code ?? ''] ?? otherwise,
     cause: error,
   });
 }

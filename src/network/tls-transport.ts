@@ -49,6 +49,8 @@ export interface TransportOptions extends TlsFiles {
   readonly self: PartyName;
   /** All parties, this one included. */
   readonly parties: readonly TransportParty[];
+  /** Where to listen, if not on this party's address in `parties`. */
+  readonly listen?: ListenAddress | undefined;
   readonly logger: TransportLogger;
   readonly limits?: Partial<TransportLimits>;
 }
@@ -111,7 +113,8 @@ export class TlsTransport implements Network {
    */
   static async start(options: TransportOptions): Promise<TlsTransport> {
     const transport = new TlsTransport(options);
-    await transport.#listener.open(transport.#address, options.self);
+    const { listen, self } = options;
+    await (listen ? transport.#listener.open(listen) : transport.#listener.open(transport.#address, self));
     return transport;
   }
 

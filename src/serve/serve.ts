@@ -52,6 +52,7 @@ import { reserveEndpoints } from '../endpoints/reserve.js';
 import { postPaymentEnd, startWebhooks } from '../endpoints/webhooks/start-webhooks.js';
 import type { Webhooks } from '../endpoints/webhooks/webhooks.js';
 import type { HttpProxy } from '../network/http-proxy.js';
+import { ownAddressWarning } from '../network/own-address.js';
 import { AutoBackup } from '../party/backups/auto-backup.js';
 import { freezesOf } from '../party/freezes/freezes.js';
 import { type Party, type PartyOptions, withParty } from '../party/party.js';
@@ -88,7 +89,7 @@ export interface ServeFiles {
   readonly settings: Settings;
 }
 
-export interface ServeOptions extends Omit<PartyOptions, 'connectTimeoutMillis'>, ServeFiles {
+export interface ServeOptions extends Omit<PartyOptions, 'connectTimeoutMillis' | 'listen'>, ServeFiles {
   /** The party's key store, already open. The caller closes it. */
   readonly store: Keystore;
   readonly version: string;
@@ -142,7 +143,13 @@ export async function serve(options: ServeOptions): Promise<void> {
   // cannot be written to disk.
   const end = new AbortController();
   await withParty(
-    { ...options, isDaemon: true, connectTimeoutMillis: 0, signal: end.signal },
+    {
+      ...options,
+      listen: options.settings.listen,
+      isDaemon: true,
+      connectTimeoutMillis: 0,
+      signal: end.signal,
+    },
     async (party) => {
       ports[Symbol.dispose]();
       recordStart(options, audit);
@@ -191,6 +198,7 @@ class DaemonServer implements ServiceControl {
   #clients: Clients | undefined;
   #watch: AccountWatch | undefined;
   #schedule: RefreshSchedule | undefined;
+  #addressProblem: string | undefined;
   #reloaded: Promise<unknown> = Promise.resolve();
 
   constructor(
@@ -260,6 +268,7 @@ class DaemonServer implements ServiceControl {
     for await (const endpoint of openEndpoints(settings, endpointContext)) this.#endpoints.push(endpoint);
     this.#party.prepareSetups(1);
     becomeService(this);
+    void this.#checkAddress();
     for (const reason of this.#settingsWarnings()) logger.warn({ reason }, 'settings');
     context.policyApprovals.warnings.log();
     const mismatch = settings.console && consoleMismatch(settings, self, context.policyApprovals.file.policy);
@@ -398,7 +407,18 @@ class DaemonServer implements ServiceControl {
     this.#watch?.restart();
     for (const apply of changes) apply?.();
     this.#schedule?.start();
+    void this.#checkAddress();
     for (const reason of this.#settingsWarnings()) this.#options.logger.warn({ reason }, 'settings');
+  }
+
+  /** Warns if the peers cannot reach the address in use. Nothing waits for this, because DNS may be slow. */
+  async #checkAddress(): Promise<void> {
+    const { self, logger } = this.#options;
+    const { cluster } = this.#party;
+    const reason = this.#host.settings.listen ? undefined : await ownAddressWarning(cluster, self);
+    if (cluster !== this.#party.cluster) return;
+    this.#addressProblem = reason;
+    if (reason !== undefined) logger.warn({ reason }, 'settings');
   }
 
   #settingsWarnings(): readonly string[] {
@@ -425,6 +445,8 @@ class DaemonServer implements ServiceControl {
     });
     return {
       ...status,
+      listen: settings.listen?.address,
+      addressProblem: this.#addressProblem,
       webhookProblems: unlessEmpty(this.#webhooks?.problems ?? []),
       keySetProblems: unlessEmpty(keySetProblems(context.store, settings.api?.publicJwks)),
       notifications: settings.notifications && { problem: this.#notifications?.problem },

@@ -138,7 +138,7 @@ test('reports invalid JSON, a value that is not an object, and an unknown field'
   refused(
     { approve: 'auto' },
     'approve is not a known field',
-    /approval, approveAlso, notify, .*requestTimeout, keepResults, .*backup, refreshEvery, monitor/,
+    /approval, approveAlso, notify, .*requestTimeout, keepResults, .*backup, refreshEvery, listen/,
   );
 });
 

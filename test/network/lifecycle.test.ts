@@ -31,9 +31,9 @@ test('an address that cannot be listened on is a PORT error with a hint', TIMEOU
       '192.0.2.1',
       8001,
       /192\.0\.2\.1:8001, is not an address of this machine/,
-      /an address that this machine has/,
+      /"listen": "0\.0\.0\.0:8001" into settings\.json/,
     ],
-    ['2001:db8::1', 8001, /\[2001:db8::1\]:8001/, /./],
+    ['2001:db8::1', 8001, /\[2001:db8::1\]:8001/, /"\[::\]:8001"/],
     ['no-such-host.invalid', 8001, /cannot be resolved/, /./],
     [HOST, 99_999, /cannot be listened on \(ERR_SOCKET_BAD_PORT\)/, /./],
   ] as const;

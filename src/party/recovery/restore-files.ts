@@ -179,11 +179,12 @@ function hostsPathOf(cluster: string, clusterPath: string): string | undefined {
   return isLocal || exists(named) ? named : hostsCopyOf(clusterPath);
 }
 
-/** What to tell the operator about a setting that is not backed up, because it may hold a secret. */
+/** What to tell the operator about a setting that is not backed up. See `SavedSettings`. */
 const HOW_TO_SET: ReadonlyMap<string, string> = new Map([
   ['approval', 'the approval hook, in the setting approval; until then the operator approves manually'],
   ['notify', 'the notification script, in the setting notify'],
   ['notifications', 'the URL of the chat webhook: ecdsa-mpc notifications setup'],
+  ['listen', "this machine's own address, in the setting listen, if `status` asks for it"],
   ['proxy', 'the URL of the proxy, in the setting proxy'],
   ['nodes', 'the URLs of the nodes: ecdsa-mpc nodes add'],
   ['api.nodes', 'the URLs of the nodes in api.nodes: ecdsa-mpc nodes add'],

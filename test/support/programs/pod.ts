@@ -38,7 +38,6 @@ const source = z.object({
   items: z.array(z.object({ key: z.string(), path: z.string() })).optional(),
 });
 const podSchema = z.object({
-  hostAliases: z.array(z.object({ ip: z.string(), hostnames: words })),
   securityContext: z.object({ runAsUser: z.int(), runAsGroup: z.int(), fsGroup: z.int() }),
   initContainers: z.tuple([containerSchema]),
   containers: z.tuple([containerSchema]),
@@ -105,7 +104,7 @@ const copies = sources.flatMap(({ configMap, secret }) => {
  */
 export const POD_FUNCTIONS = `
 mkdir -p /run/pod/state /run/pod/files
-printf '%s\\n' '127.0.0.1 localhost' ${quoted(...pod.hostAliases.map(({ ip, hostnames }) => [ip, ...hostnames].join(' ')))} >/run/pod/hosts
+echo '127.0.0.1 localhost' >/run/pod/hosts
 first_process() { awk '{ print $1 }' /proc/$CONTAINER/task/$CONTAINER/children 2>/dev/null; }
 
 # Writes the ConfigMaps and the Secret as the kubelet does: into a new folder, to which the link ..data then leads.
