@@ -8,9 +8,17 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { describe, test } from 'node:test';
+import { after, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { assertRefused, counts, Delivery, each, play, report, sample } from '../support/cheats/attacks.js';
+import {
+  assertRefused,
+  counts,
+  Delivery,
+  each,
+  play,
+  printReport,
+  sample,
+} from '../support/cheats/attacks.js';
 import { keyOf, type RoundAddress } from '../support/cheats/cheat.js';
 import { libraryScenarios } from '../support/cheats/library-scenarios.js';
 import { allScenarios, CHEAT, type Scenario } from '../support/cheats/scenarios.js';
@@ -134,6 +142,4 @@ test('every file that declares rounds has its place in the table', () => {
   assert.deepEqual(declaring.toSorted(), expected.toSorted());
 });
 
-test('what was done', (t) => {
-  for (const line of report()) t.diagnostic(line);
-});
+after(printReport);

@@ -3,7 +3,7 @@
 // header. What a peer claims when it aborts or waits is never proof: no honest party is blamed for it. A
 // control message does not affect sessions.
 import assert from 'node:assert/strict';
-import { describe, test } from 'node:test';
+import { after, describe, test } from 'node:test';
 import type { PlainData } from '#src/core/codec.js';
 import { ERROR_CODES, type ErrorCode, MpcError } from '#src/core/errors.js';
 import { decodeFrame, type Frame, header } from '#src/protocol/session/frames.js';
@@ -20,7 +20,7 @@ import {
   type Failed,
   perform,
   play,
-  report,
+  printReport,
   sample,
   VICTIM,
 } from '../support/cheats/attacks.js';
@@ -401,6 +401,4 @@ for (const option of header.options) {
   });
 }
 
-test('what was done', (t) => {
-  for (const line of report()) t.diagnostic(line);
-});
+after(printReport);

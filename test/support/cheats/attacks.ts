@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
+import type { TestContext } from 'node:test';
 import type { ErrorCode, MpcError, PartyName } from '#src/core/errors.js';
 import { decodeFrame, type Frame } from '#src/protocol/session/frames.js';
 import type { Intercept, Outcome } from '../protocol/memory-network.js';
@@ -200,10 +201,13 @@ export async function each<R extends { readonly name: string }>(
   assert.deepEqual(failures, []);
 }
 
-/** Returns the lines of a report on how many messages were altered. */
-export const report = (): readonly string[] => [
-  `messages altered: ${counts.altered} in ${counts.runs} runs`,
-  `count: messages altered ${counts.altered}`,
-  `left out, because nothing would have changed: ${counts.unchanged}`,
-  ...(TORTURE ? [] : [`the sample was chosen with TEST_SEED=${SEED}`]),
-];
+/** A hook for `after`. It prints how many messages were altered, which the runner adds up over all files. */
+export function printReport(context: object): void {
+  const lines = [
+    `messages altered: ${counts.altered} in ${counts.runs} runs`,
+    `count: messages altered ${counts.altered}`,
+    `left out, because nothing would have changed: ${counts.unchanged}`,
+    ...(TORTURE ? [] : [`the sample was chosen with TEST_SEED=${SEED}`]),
+  ];
+  for (const line of lines) (context as TestContext).diagnostic(line);
+}
