@@ -49,7 +49,7 @@ help:
 	@echo 'make build         install and compile, without checking types'
 	@echo 'make clean         delete what was built, and the certificates in certs/; backups stay'
 	@echo
-	@echo 'with CONFIG=cluster.json MESSAGE="Hello, MPC World!" ARGS="--quorum alice,bob"; SAVE_BACKUP=1 saves backups'
+	@echo 'with CONFIG=cluster.json MESSAGE="Hello, MPC World!" ARGS="--receiver all"; SAVE_BACKUP=1 saves backups'
 
 # These targets check the types anyway, and one pass costs less than two.
 check test-slow torture: BUILD_FLAGS := --check

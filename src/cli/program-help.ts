@@ -53,6 +53,9 @@ const ENDING = `Global options:
 More: ecdsa-mpc help COMMAND | options | examples | environment | exit-status
 `;
 
+/** `run` is the default command, so its options work without its name. */
+const CEREMONY_USAGE = '       ecdsa-mpc --self <name> [--message <text>]   (runs the ceremony)';
+
 function programHelp(program: Command): string {
   const summaries = new Map(program.commands.map((command) => [command.name(), command.summary()]));
   const rows = (names: readonly string[]): string =>
@@ -60,7 +63,7 @@ function programHelp(program: Command): string {
   const groups = Object.entries(GROUPS).map(([title, names]) => `${title}:${rows(names)}`);
   const listed = Object.values(GROUPS).flat();
   const rest = rows([...summaries.keys()].filter((name) => !listed.includes(name)));
-  return `Usage: ecdsa-mpc ${program.usage()}\n\n${program.description()}\n\n${groups.join('\n')}${rest}\n\n${ENDING}`;
+  return `Usage: ecdsa-mpc ${program.usage()}\n${CEREMONY_USAGE}\n\n${program.description()}\n\n${groups.join('\n')}${rest}\n\n${ENDING}`;
 }
 
 const MIN_WIDTH = 50;

@@ -224,7 +224,8 @@ test('help exit-status explains every exit status', async () => {
 test('the top-level help has one line for every command, and then one for every global option', async () => {
   const { stdout } = await command(['--help']);
   const lines = stdout.trimEnd().split('\n');
-  assert.ok(lines.length <= 59, `${lines.length} lines`);
+  assert.ok(lines.length <= 60, `${lines.length} lines`);
+  assert.match(lines[1]!, /^ +ecdsa-mpc --self <name> \[--message <text>\]/);
   assert.deepEqual(
     lines.filter((line) => line.length > 80),
     [],
@@ -232,7 +233,7 @@ test('the top-level help has one line for every command, and then one for every 
   const [commands = '', options = ''] = stdout.split('\nGlobal options:');
   const program = buildProgram({ signal: new AbortController().signal, becomeService: () => {} });
   assert.deepEqual(
-    commands.match(/^ {2}.+/gm)?.sort(),
+    commands.match(/^ {2}\S.+/gm)?.sort(),
     program.commands.map((each) => `  ${each.name().padEnd(15)}${each.summary()}`).sort(),
   );
   assert.deepEqual(

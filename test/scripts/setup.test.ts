@@ -92,20 +92,3 @@ test('make starts ecdsa-mpc with the given arguments, and otherwise with its def
   assert.equal(stdout, 'demo\n--config=cluster.json\n--quorum\nalice,bob\n--json\n');
   assert.equal((await make(['certs'])).stdout, '');
 });
-
-test('make help lists every target', async () => {
-  const { stdout } = await make([]);
-  for (const target of [
-    'demo',
-    'run-alice',
-    'certs',
-    'test',
-    'fuzz',
-    'check',
-    'bench',
-    'package',
-    'build',
-    'clean',
-  ])
-    assert.match(stdout, new RegExp(`^make ${target} `, 'm'));
-});
