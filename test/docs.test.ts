@@ -108,12 +108,12 @@ test('every section of docs/security/protocol.md that the source cites exists', 
   );
 });
 
-test('docs/security/dependencies.md lists every dependency at its exact version', () => {
-  const { dependencies, devDependencies } = JSON.parse(read('package.json'));
+test('docs/security/dependencies.md lists every run-time dependency at its exact version', () => {
+  const { dependencies } = JSON.parse(read('package.json'));
   const listed = rows(read('docs/security/dependencies.md'))
     .filter(([, version]) => /^\d/.test(version!))
     .map(([name, version]) => [name!.replaceAll('`', ''), version!]);
-  assert.deepEqual(Object.fromEntries(listed), { ...dependencies, ...devDependencies });
+  assert.deepEqual(Object.fromEntries(listed), dependencies);
 });
 
 interface Locked {

@@ -116,7 +116,7 @@ export const addSharedOptions = (program: Command): Command =>
       new Option(
         '--arithmetic <name>',
         'code for curve and Paillier arithmetic; parties may differ (default: the setting arithmetic, or ' +
-          'typescript for run and demo, and otherwise openssl, which takes constant time)',
+          'typescript for run and demo, and otherwise openssl, which is partly constant-time)',
       ).choices(ARITHMETICS),
     )
     .option('--json', 'print JSON on standard output, one object per line')

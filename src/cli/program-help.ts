@@ -47,7 +47,7 @@ const ENDING = `Global options:
   --timeout <time>          time limit for the operation, such as 90s or 10m
   --connect-timeout <time>  time limit for all parties to connect
   --multiplication <name>   ECDSA with paillier or ot (oblivious transfer)
-  --arithmetic <name>       compute in typescript or openssl (constant time)
+  --arithmetic <name>       typescript, or openssl (partly constant-time)
   -V, --version             print the version
   -h, --help                show the help of any command
 More: ecdsa-mpc help COMMAND | options | examples | environment | exit-status

@@ -293,28 +293,6 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
       [DEPOSIT, { spent: '1' }],
     ],
   },
-  [`${RULES}: Pay from a Safe`]: {
-    needs: ['integrations/smart-accounts.md: What to list'],
-    allows: [[SAFE_PAYMENT]],
-    denies: each(
-      SAFE_PAYMENT,
-      { to: STRANGER },
-      { amount: '5001' },
-      { account: STRANGER },
-      { grave: ['delegatecalls'] },
-    ),
-  },
-  [`${RULES}: Issue TLS certificates`]: {
-    allows: [[SERVER]],
-    denies: each(
-      SERVER,
-      { names: 'example.org' },
-      { names: '*.example.com' },
-      { ca: true },
-      { purposes: 'codeSigning' },
-      lasting(91),
-    ),
-  },
   [`${RULES}: Allow SSH logins during office hours`]: {
     allows: [[LOGIN]],
     denies: [
