@@ -21,6 +21,7 @@ import { FREEZE_COMMANDS } from './freeze-schemas.js';
 import { earlierRejections, historyCommands, paymentWarnings } from './history-schemas.js';
 import { LIMIT_COMMANDS, limitsParam, waitsBecause } from './limit-schemas.js';
 import { CONFIRM_PAYMENT_IDS, PAYMENT_COMMANDS } from './payment-schemas.js';
+import { PEER_KEY_COMMANDS } from './peer-key-schemas.js';
 import { SETUP_COMMANDS } from './setup-schemas.js';
 import { keyList, network, publicKey, solana, status } from './status-schemas.js';
 import { WAITING_COMMANDS } from './waiting-schemas.js';
@@ -409,6 +410,7 @@ export const COMMANDS = {
   ...APPROVAL_COMMANDS,
   ...DRY_RUN_COMMANDS,
   ...LIMIT_COMMANDS,
+  ...PEER_KEY_COMMANDS,
   ...PAYMENT_COMMANDS,
   'confirm-payment-ids': CONFIRM_PAYMENT_IDS,
   /**

@@ -5,6 +5,7 @@ import { NETWORK_NAMES } from '../core/bitcoin-networks.js';
 import { sharingFields } from '../party/operations/results.js';
 import { KEY_STATES } from '../storage/keystore/attributes.js';
 import { frozenDescription } from './freeze-schemas.js';
+import { peerKeysStatus } from './peer-key-schemas.js';
 import { nodeHealth } from './setup-schemas.js';
 import { sharesStatus } from './share-schemas.js';
 
@@ -186,6 +187,7 @@ export const status = z.strictObject({
   waitingHere: z.int(),
   ...keyList,
   ...sharesStatus,
+  ...peerKeysStatus,
   /** Both are missing if they are empty. Sent only with `limits`, and never to clients. */
   nodes: z.array(nodeStatus).optional(),
   accounts: z.array(accountStatus).optional(),

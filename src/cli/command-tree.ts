@@ -40,6 +40,7 @@ const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
   'certs request': OF_CERTIFICATE,
   'certs install': OF_CERTIFICATE,
   'certs check': OF_CERTIFICATE,
+  'certs lock': OF_KEYS,
   init: [...OF_FOLDER, '--settings', '--passphrase-file', '--multiplication'],
   serve: [...OF_KEYS, '--multiplication'],
   status: OF_DAEMON,

@@ -172,6 +172,9 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   $ ecdsa-mpc certs install alice.bundle --reload
   $ ecdsa-mpc certs install alice-cert.pem --self alice`,
   'certs check': '$ ecdsa-mpc certs check --within 30d',
+  'certs lock': `
+  $ ecdsa-mpc certs lock bob
+  $ ecdsa-mpc certs lock bob --off`,
   serve: `
   $ ecdsa-mpc serve
   $ ecdsa-mpc serve --self alice --passphrase-file /etc/ecdsa-mpc/passphrase`,

@@ -22,7 +22,7 @@ export interface KeyProperties {
 export type FindKey = (key: string | undefined, path: string | undefined) => Promise<KeyProperties>;
 
 /** The API calls of a daemon that can also run directly on a state folder. */
-export type KeyCommand = 'keys' | 'public-key' | 'backup' | 'backup-status' | 'erase' | 'freeze';
+export type KeyCommand = 'keys' | 'public-key' | 'backup' | 'backup-status' | 'erase' | 'freeze' | 'lock-key';
 
 /**
  * Access to the keys of a party. The calls go to the party's daemon, or else work directly on its state
@@ -45,8 +45,8 @@ export interface PartyAccess {
   /** Receives progress events. */
   readonly emit?: EventSink;
   /**
-   * Whether the command is the emergency stop (`keys freeze`), which must work without settings and without a
-   * cluster file.
+   * Whether the command is an emergency stop, which must work without settings. `keys freeze` needs no
+   * cluster file either.
    */
   readonly isEmergency?: boolean;
   /** Whether to create the state folder if it does not exist. */

@@ -4,7 +4,7 @@
  */
 
 import type { CommandParams, CommandResult } from '../api/schemas.js';
-import { clusterParty, loadCluster } from '../config/cluster.js';
+import { clusterParty, loadCluster, loadParties } from '../config/cluster.js';
 import { loadSetting } from '../config/settings.js';
 import { systemClock } from '../core/clock.js';
 import { AutoBackup } from '../party/backups/auto-backup.js';
@@ -13,6 +13,7 @@ import { checkDeletionDue, chooseKey } from '../party/choose-key.js';
 import { CommandLog } from '../party/key-log.js';
 import { KeyRing } from '../party/key-ring.js';
 import type { BatchOperationParams } from '../party/operations/batch-operation.js';
+import { locksIn, PeerKeys } from '../party/peer-keys.js';
 import { needsDaemon } from '../party/request-fields.js';
 import { fingerprint } from '../protocol/backup/recipient.js';
 import { recipientFromText } from '../protocol/backup/trustees-file.js';
@@ -22,6 +23,8 @@ import { freezeByOperator } from '../service/approvals/freezes.js';
 import { ownBackupStatus } from '../service/backups/backup-status.js';
 import { createBackup } from '../service/backups/create-backup.js';
 import { describeKeys, describeOutcome, describePublicKey } from '../service/describe/describe.js';
+import { lockKey } from '../service/lock-key.js';
+import { folderOnDisk } from '../storage/files/folder.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import { SHARE_CREATING_OPERATIONS, warn } from './backup-warnings.js';
 import { partyOptions } from './party-command.js';
@@ -84,6 +87,17 @@ const HANDLERS: KeyCommandHandlers = {
     using log = new CommandLog(store, programVersion(), () => {});
     return freezeByOperator(new KeyRing(store, log), params, new Date());
   },
+  async 'lock-key'(store, params, { options, self }) {
+    using log = new CommandLog(store, programVersion(), () => {});
+    const folder = folderOnDisk(store.folder);
+    const peerKeys = new PeerKeys({
+      self,
+      folder,
+      record: (event) => log.record(event),
+      sync: () => log.sync(),
+    });
+    return lockKey({ self, cluster: loadParties(options.config), peerKeys }, params, new Date());
+  },
   async erase(store, { key }) {
     const stored = chooseKey(store, key);
     checkDeletionDue(stored, new Date());
@@ -124,6 +138,7 @@ export async function withStoredKeys<T>(
         const party = {
           ...partyOptions({ self, cluster, emit }, options, context),
           listen: loadSetting(source, 'listen'),
+          locks: locksIn(folderOnDisk(store.folder)),
           store,
           version: programVersion(),
           autoBackup,

@@ -31,6 +31,10 @@ export const EVENTS = [
   'gas-restored',
   'nodes-down',
   'nodes-restored',
+  'key-locked',
+  'key-unlocked',
+  'pin-changed',
+  'two-machines',
 ] as const;
 export type NotificationEvent = (typeof EVENTS)[number];
 

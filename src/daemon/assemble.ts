@@ -6,7 +6,9 @@
 import { type ClusterConfig, partiesOf } from '../config/cluster.js';
 import type { Settings } from '../config/settings.js';
 import type { PartyName } from '../core/errors.js';
+import type { TlsKeyLock } from '../network/locks.js';
 import { KeyRing } from '../party/key-ring.js';
+import { PeerKeys } from '../party/peer-keys.js';
 import type { OperatorFiles } from '../party/recovery/configuration-file.js';
 import type { AuditLog } from '../storage/audit/log.js';
 import type { AuditEvent } from '../storage/audit/record.js';
@@ -57,6 +59,8 @@ export interface PeerNetwork
    * leaves immediately, without waiting for a disk sync.
    */
   readonly send: (to: PartyName, subject: ControlSubject, body: Uint8Array) => Promise<void>;
+  /** Refuses these TLS keys from now on, in connections and in `identity`. */
+  readonly enforce: (locks: readonly TlsKeyLock[]) => void;
 }
 
 export interface DaemonParts
@@ -158,6 +162,8 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     // A failed send is ignored here, because the network layer reports the lost connection separately.
     void (UNSYNCED_SUBJECTS.has(subject) ? send() : recorder.synced().then(send)).catch(() => {});
   };
+  // This comes before anything verifies a stored signature.
+  const peerKeys = new PeerKeys({ self, folder, record, sync, enforce: peers.enforce });
   const limits = new ClusterLimits(
     {
       ...{ self, store, audit, clock, random, isUp, post },
@@ -228,6 +234,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
       party !== self && isListed(party) ? peers.otherVersionOf?.(party) : undefined,
     fingerprintOf: (party) => (isListed(party) ? peers.fingerprintOf(party) : undefined),
     identity: peers.identity,
+    peerKeys,
     partials,
     synced,
     post,

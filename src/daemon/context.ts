@@ -13,6 +13,7 @@ import type { PartyIdentity } from '../network/party-signature.js';
 import type { EventSink } from '../party/events.js';
 import type { KeyRing } from '../party/key-ring.js';
 import type { ReshareInputs } from '../party/operation.js';
+import type { PeerKeys } from '../party/peer-keys.js';
 import type { CurveAndPolicy, SessionContext } from '../party/session.js';
 import type { Compute } from '../protocol/session/run.js';
 import type { Journal, JournalTable } from '../storage/journal/journal.js';
@@ -82,6 +83,7 @@ export interface DaemonContext extends Recording, PeerLinks {
    */
   readonly fingerprintOf: (party: PartyName) => string | undefined;
   readonly identity: PartyIdentity;
+  readonly peerKeys: PeerKeys;
   /**
    * Calls `act`, which runs the protocol sessions of one operation. `kind` is the curve and the signing
    * policy of the key. The sessions are aborted when the operation times out or `signal` is aborted.
@@ -121,6 +123,7 @@ export interface PublicContext
       | 'cluster'
       | 'settings'
       | 'disks'
+      | 'peerKeys'
       | 'isUp'
       | 'reconnectingMillis'
       | 'otherVersionOf'

@@ -375,6 +375,8 @@ export const CONTROL_SCHEMAS = {
   ...LIMIT_SCHEMAS,
   ...CLAIM_SCHEMAS,
   ...SURVEY_SCHEMAS,
+  /** The sender sees two machines under the name `party` now. */
+  'two-machines': z.strictObject({ party: partiesField.element }),
   /** The sender's disk is slow, hangs, or works again. */
   disk: z.strictObject({ condition: z.enum(DISK_CONDITIONS) }),
   /** Asks the receiver to help create presignatures now. Only the sender will use them. */

@@ -48,6 +48,7 @@ import { abortForDisk } from './requests/own-attempts.js';
 import type { OwnRequest, RequestCaller } from './requests/own-request.js';
 import { Participant } from './requests/participant.js';
 import { Reviews } from './requests/reviews.js';
+import { TwoMachines, twoMachinesText } from './two-machines.js';
 import { approvalRequest, isOutdated, type ValidRequest } from './validate-request.js';
 
 export interface DaemonOptions {
@@ -83,6 +84,7 @@ export class Daemon implements Disposable {
   readonly recovery: Recovery;
   readonly clocks: ClockReports;
   readonly claims: Claims;
+  readonly twoMachines: TwoMachines;
   readonly #options: DaemonOptions;
   readonly #losses = new Map<PartyName, number>();
   readonly #refiller: PoolRefiller;
@@ -91,6 +93,9 @@ export class Daemon implements Disposable {
     const { context, approval, logger, version, console } = options;
     this.#options = options;
     this.clocks = new ClockReports(context, logger);
+    this.twoMachines = new TwoMachines(context, (sighting) =>
+      logger.warn({ peer: sighting.party, reason: twoMachinesText(sighting) }, 'two machines'),
+    );
     this.epochs = new Epochs(context);
     this.attributes = new AttributeDifferences(context);
     const peers: PeerFacts = {
@@ -475,6 +480,7 @@ export class Daemon implements Disposable {
       await this.#refiller.help(from, body);
       this.#refiller.refillIfDue();
     },
+    'two-machines': (from, body) => this.twoMachines.reported(from, body.party),
     disk: (from, body) => this.#options.context.disks.receiveReport(from, body.condition),
     discard: (from, body) => this.#refiller.discard(from, body.presignatures),
   };

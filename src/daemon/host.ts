@@ -10,7 +10,7 @@ import { type ClusterConfig, clusterParty, partiesOf } from '../config/cluster.j
 import type { Settings } from '../config/settings.js';
 import { fromHex, randomBytes } from '../core/bytes.js';
 import { pause } from '../core/clock.js';
-import { MpcError, type PartyName } from '../core/errors.js';
+import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
 import { Throttle } from '../network/throttle.js';
 import type { PartyEvent } from '../party/events.js';
 import { ONE_SHOT } from '../party/one-shot.js';
@@ -158,6 +158,7 @@ export class Host implements Disposable {
     const usePolicy = this.context.policyApprovals.reread();
     // This is the last step that can refuse a file, and the first that changes something.
     if (await party.renew(cluster)) this.#reportRenewal();
+    this.context.peerKeys.usePins(cluster);
     usePolicy();
     const recorded = recordedSettings(settings);
     if (!isDeepStrictEqual(recorded, recordedSettings(this.#settings)))
@@ -212,9 +213,20 @@ export class Host implements Disposable {
         links.push(peer, { event: 'link', party: self, peer, up });
         if (!up) return void this.#cutAt.set(peer, clock.millis());
         this.#cutAt.delete(peer);
+        this.#rememberKey(peer);
         this.daemon.linkUp(peer);
       },
+      twoMachines: (peer) => this.daemon.twoMachines.seen(peer),
     });
+  }
+
+  #rememberKey(peer: PartyName): void {
+    const { party, end } = this.#options;
+    try {
+      this.context.peerKeys.connected(clusterParty(party.cluster, peer), party.peerFacts(peer).certificate!);
+    } catch (cause) {
+      end.abort(asMpcError(cause));
+    }
   }
 }
 
@@ -242,6 +254,7 @@ const peersOf = (party: Party, reconnectingMillis: () => number): PeerNetwork =>
   reconnectingMillis,
   otherVersionOf: (peer) => party.otherVersionOf(peer),
   roundTripTo: (peer) => party.roundTripTo(peer),
+  enforce: (locks) => party.enforce(locks),
   fingerprintOf: (name) => party.fingerprintOf(name),
   send: (to, subject, body) => party.sendControlMessage(to, subject, body),
   during: (kind, signal, act) => party.runWithSessions(kind, act, { signal }),

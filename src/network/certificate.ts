@@ -6,6 +6,7 @@
  * - It may be used both by a TLS server and by a TLS client.
  * - Exactly one of its DNS names is the name of a party. The common name (CN) is ignored.
  * - It matches that party's *pin*, if the cluster file has one: a public key, or a whole certificate.
+ * - This party's operator has not locked its key.
  *
  * Both sides of a connection run these checks after the TLS handshake, and before they read anything from the
  * peer. Node's `rejectUnauthorized` is not used. It would close the connection without a reason, and the
@@ -14,6 +15,7 @@
 import { createHash, createPublicKey, type KeyObject, type X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import type { PartyName } from '../core/errors.js';
+import { isLocked, type TlsKeyLock } from './locks.js';
 import type { ConnectionRefusal } from './refusal.js';
 
 /**
@@ -134,6 +136,8 @@ export interface PresentedCertificate {
   readonly expires: Date;
   /** SHA-256 of the certificate (DER), 64 lower-case hex digits. */
   readonly fingerprint: string;
+  /** See {@link keyFingerprint}. */
+  readonly publicKey: string;
 }
 
 export type PeerVerdict =
@@ -144,15 +148,21 @@ export type PeerVerdict =
    */
   | { readonly refusal: ConnectionRefusal; readonly claimed?: PartyName | undefined };
 
+/** What the party `self` checks its peers against. */
+export interface PeerTrust {
+  readonly self: PartyName;
+  readonly parties: readonly KnownParty[];
+  readonly authorities: readonly X509Certificate[];
+  readonly locks: readonly TlsKeyLock[];
+}
+
 /**
  * Identifies the party at the other end of `socket`, or returns the reason for refusing the connection. The
  * TLS handshake must be complete.
  */
 export function identifyPeer(
   socket: TLSSocket,
-  authorities: readonly X509Certificate[],
-  self: PartyName,
-  parties: readonly KnownParty[],
+  { self, authorities, parties, locks }: PeerTrust,
 ): PeerVerdict {
   const certificate = socket.getPeerX509Certificate();
   if (certificate === undefined) return { refusal: 'no-certificate' };
@@ -163,12 +173,11 @@ export function identifyPeer(
     problem ??
     (socket.authorized ? undefined : 'untrusted') ??
     (party === self ? 'self' : undefined);
-  return refusal === undefined && party !== undefined
-    ? {
-        party,
-        certificate: { expires: new Date(certificate.validTo), fingerprint: fingerprintOf(certificate) },
-      }
-    : { refusal: refusal ?? 'no-name', claimed: party };
+  if (refusal !== undefined || party === undefined) return { refusal: refusal ?? 'no-name', claimed: party };
+  const publicKey = keyFingerprint(certificate.publicKey);
+  if (isLocked(locks, party, publicKey)) return { refusal: 'locked', claimed: party };
+  const expires = new Date(certificate.validTo);
+  return { party, certificate: { expires, fingerprint: fingerprintOf(certificate), publicKey } };
 }
 
 function problemOfConnection(socket: TLSSocket): ConnectionRefusal | undefined {

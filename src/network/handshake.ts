@@ -13,12 +13,11 @@
  * Either side may dial. A hello describes the link at one moment, so a side must not use two handshakes that
  * overlap. If both sides dial at once, both keep the connection from the party whose name sorts later.
  */
-import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { equalBytes } from '../core/bytes.js';
 import { UndecodableError } from '../core/codec.js';
 import type { PartyName } from '../core/errors.js';
-import { identifyPeer, type KnownParty, type PresentedCertificate } from './certificate.js';
+import { identifyPeer, type PeerTrust, type PresentedCertificate } from './certificate.js';
 import { Connection } from './connection.js';
 import type { Frame } from './frame.js';
 import {
@@ -39,10 +38,7 @@ import {
   refusalOfPeer,
 } from './refusal.js';
 
-export interface HandshakeCluster {
-  readonly self: PartyName;
-  readonly parties: readonly KnownParty[];
-  readonly authorities: readonly X509Certificate[];
+export interface HandshakeCluster extends PeerTrust {
   link(peer: PartyName): Link;
 }
 
@@ -76,7 +72,7 @@ export async function handshakeAsDialler(
 ): Promise<Connection> {
   const connection = new Connection(socket);
   try {
-    const verdict = identifyPeer(socket, cluster.authorities, cluster.self, cluster.parties);
+    const verdict = identifyPeer(socket, cluster);
     if (verdict.refusal !== undefined) throw refused(verdict.refusal);
     if (verdict.party !== link.peer) throw refused('other-party');
     if (link.up) throw new HandshakeError(DIALLED_TWICE);
@@ -137,7 +133,7 @@ function callerOf(
   cluster: HandshakeCluster,
   socket: TLSSocket,
 ): { readonly link: Link; readonly certificate: PresentedCertificate } {
-  const verdict = identifyPeer(socket, cluster.authorities, cluster.self, cluster.parties);
+  const verdict = identifyPeer(socket, cluster);
   if (verdict.refusal === undefined)
     return { link: cluster.link(verdict.party), certificate: verdict.certificate };
   if (verdict.claimed !== undefined && verdict.claimed !== cluster.self) {
@@ -149,12 +145,14 @@ function callerOf(
 
 async function exchangeHellos(cluster: HandshakeCluster, link: Link, connection: Connection): Promise<void> {
   const hello = await receiveHello(cluster, link, connection);
+  const isRival = link.noteHello(hello);
   // A hello from the earlier name never replaces a connection, because its sender may have abandoned it for
   // that very connection. If the connection is dead, this side notices within seconds.
-  if (link.peer < cluster.self && isBusy(link)) throw new HandshakeError(DIALLED_TWICE);
+  if (link.peer < cluster.self && isBusy(link))
+    throw isRival ? refused('two-machines') : new HandshakeError(DIALLED_TWICE);
   link.awaitingHello?.end(DIALLED_TWICE);
   const refusal = link.acceptHello(hello);
-  if (refusal !== undefined) throw refused(refusal);
+  if (refusal !== undefined) throw refused(isRival ? 'two-machines' : refusal);
   sendHello(cluster, connection, link.introduction());
 }
 

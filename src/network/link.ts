@@ -23,6 +23,7 @@ import type { Connection } from './connection.js';
 import type { Frame } from './frame.js';
 import { type Hello, INCARNATION_BYTES, type OtherVersionError } from './hello.js';
 import type { TransportLimits } from './limits.js';
+import { isLocked, type TlsKeyLock } from './locks.js';
 import type { TransportLogger } from './log.js';
 import { Outbox } from './outbox.js';
 import {
@@ -32,6 +33,7 @@ import {
   refusalByPeer,
   refusalOfPeer,
 } from './refusal.js';
+import { RivalWatch } from './rival-watch.js';
 
 /**
  * How many earlier incarnations of the peer are remembered. A hello with one of them is refused. Otherwise,
@@ -47,7 +49,7 @@ const ACK_MILLIS = 200;
 
 /**
  * The first bytes of an incarnation stay the same as long as the process runs. They tell a peer that has
- * given up from one that has restarted. Only the error message depends on that.
+ * given up from one that has restarted, or from a second machine. Only messages to the user depend on that.
  */
 const PROCESS_BYTES = 8;
 
@@ -58,6 +60,8 @@ export interface LinkEvents {
   lost(error: MpcError): void;
   /** Called when the link goes up or down, or when a version mismatch is found. */
   changed(): void;
+  /** Called every few seconds while two machines run under the peer's name. */
+  twoMachines(): void;
 }
 
 interface ConnectionDetails {
@@ -78,10 +82,13 @@ export class Link {
   readonly #logger: TransportLogger;
   readonly #events: LinkEvents;
   readonly #outbox = new Outbox();
+  readonly #rivals = new RivalWatch();
   #incarnation = randomBytes(INCARNATION_BYTES);
   /** The peer's incarnation. Undefined before the peer's first hello, and again after the peer is lost. */
   #peerIncarnation: Uint8Array | undefined;
   #retired: string[] = [];
+  /** The fingerprint of the peer's key on the latest connection. */
+  #peerKey: string | undefined;
   /** The number of the last message that was received from the incarnation in `#peerIncarnation`. */
   #received = 0;
   #connection: Connection | undefined;
@@ -197,6 +204,14 @@ export class Link {
   }
 
   /**
+   * Notes the hello of a connection that the peer has dialled, even if it will be refused. Returns whether it
+   * is known to come from a second machine.
+   */
+  noteHello({ incarnation }: Hello): boolean {
+    return this.#rivals.greeted(toHex(processOf(incarnation)), this.#ping.number) && this.up;
+  }
+
+  /**
    * Handles the peer's hello. If the peer has a new incarnation, the link starts from the beginning.
    * Otherwise it continues after the last message that the peer has received. Returns the reason for refusing
    * the connection, or undefined if the connection can be used.
@@ -211,6 +226,7 @@ export class Link {
       this.#lose(this.#leftError(what, 'start the operation again on all parties'));
     }
     this.#peerIncarnation = hello.incarnation;
+    this.#rivals.accepted(toHex(processOf(hello.incarnation)));
     const resume = hello.resume;
     const received = resume && equalBytes(resume.incarnation, this.#incarnation) ? resume.received : 0;
     return this.#outbox.resume(received) ? undefined : 'inconsistent';
@@ -223,6 +239,7 @@ export class Link {
   attach(connection: Connection, certificate: PresentedCertificate): void {
     const previous = this.#connection;
     this.#connection = connection;
+    this.#peerKey = certificate.publicKey;
     this.#connectionDetails = { since: new Date(), certificate };
     this.#roundTripMillis = undefined;
     this.#shortestMillis = undefined;
@@ -258,6 +275,17 @@ export class Link {
     connection.end(reason);
     this.#detached(connection, reason);
     await connection.closed;
+  }
+
+  /**
+   * Gives up on the peer at once if its key is locked. That ends the operations with it, and drops the
+   * messages that wait for it.
+   */
+  enforce(locks: readonly TlsKeyLock[]): void {
+    if (this.#peerKey === undefined || !isLocked(locks, this.peer, this.#peerKey)) return;
+    if (this.#connection !== undefined) this.#refuse(this.#connection, 'locked');
+    if (this.#peerIncarnation !== undefined)
+      this.#giveUp(`the key of ${this.peer} is locked`, `go on without ${this.peer}, or replace it`);
   }
 
   /**
@@ -353,6 +381,7 @@ export class Link {
           this.#roundTripMillis = performance.now() - this.#ping.sentAt;
           this.#shortestMillis = Math.min(this.#roundTripMillis, this.#shortestMillis ?? Infinity);
         }
+        if (this.#rivals.answered(frame.number)) this.#events.twoMachines();
         break;
       case 'refusal':
         this.#refused(connection, decodeRefusal(frame.body));
@@ -437,10 +466,12 @@ export class Link {
    * Declares the peer lost. The peer may still be running, and may connect again. So this side changes its
    * incarnation, which tells the peer that the earlier messages were forgotten.
    */
-  #giveUp(message: string): void {
+  #giveUp(
+    message: string,
+    hint = `check that ${this.peer} is running and reachable, then start the operation again on all parties`,
+  ): void {
     const fresh = randomBytes(INCARNATION_BYTES - PROCESS_BYTES);
     this.#incarnation = concatBytes(processOf(this.#incarnation), fresh);
-    const hint = `check that ${this.peer} is running and reachable, then start the operation again on all parties`;
     this.#lose(new SilenceError(this.peer, message, hint));
   }
 

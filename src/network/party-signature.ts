@@ -15,7 +15,14 @@ import type { z } from 'zod';
 import type { PartyName } from '../core/errors.js';
 import { validatedKey } from '../core/validated-key.js';
 import { partySignature } from '../storage/audit/fields.js';
-import { evaluateCertificate, fingerprintOf, type KnownParty, matchesPin } from './certificate.js';
+import {
+  evaluateCertificate,
+  fingerprintOf,
+  type KnownParty,
+  keyFingerprint,
+  matchesPin,
+} from './certificate.js';
+import { isLocked, type TlsKeyLock } from './locks.js';
 
 export const partySignatureSchema = partySignature;
 export type PartySignature = z.output<typeof partySignature>;
@@ -26,7 +33,7 @@ export type PartySignature = z.output<typeof partySignature>;
  * - `current`: The signature is correct, and was made with the party's pinned key. If no key is pinned, its
  *   certificate must be valid now, and be the one that the party uses.
  * - `replaced`: The signature is correct, and the cluster's CA has issued its certificate to that party. But
- *   it is not current.
+ *   it is not current, or its key is locked.
  * - `invalid`: anything else.
  */
 export type SignatureStatus = 'current' | 'replaced' | 'invalid';
@@ -101,6 +108,7 @@ export function signingCertificate(signed: PartySignature, digest: Uint8Array): 
 export interface SignatureTrust {
   readonly authority: X509Certificate;
   readonly parties: readonly KnownParty[];
+  readonly locks: readonly TlsKeyLock[];
   /**
    * The fingerprint of the certificate that the signer currently uses, if known. If the cluster file has no
    * pins, this is the only way to tell that an unexpired certificate has been replaced.
@@ -112,7 +120,7 @@ export interface SignatureTrust {
 export function verifyPartySignature(
   signed: PartySignature,
   digest: Uint8Array,
-  { authority, parties, inUse, now }: SignatureTrust,
+  { authority, parties, locks, inUse, now }: SignatureTrust,
 ): SignatureStatus {
   const certificate = signingCertificate(signed, digest);
   if (certificate === undefined) return 'invalid';
@@ -121,6 +129,9 @@ export function verifyPartySignature(
   const unpinned = parties.map(({ name }) => ({ name }));
   const atIssue = evaluateCertificate(certificate, [authority], unpinned, new Date(certificate.validFrom));
   if (atIssue.fault !== undefined || atIssue.names[0] !== signed.party) return 'invalid';
+  // A peer that has not locked the key yet may relay whatever its thief signs.
+  if (locks.length > 0 && isLocked(locks, signed.party, keyFingerprint(certificate.publicKey)))
+    return 'replaced';
   const signer = parties.find(({ name }) => name === signed.party)!;
   // A renewal keeps the key, and must not void what the party has signed under its earlier certificates.
   if (signer.publicKey !== undefined) return matchesPin(certificate, signer) ? 'current' : 'replaced';

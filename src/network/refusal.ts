@@ -21,9 +21,11 @@ const textsOf = (certificate: string) =>
     self: `${certificate} is of the party that it was shown to`,
     'other-party': `${certificate} is of another party`,
     fingerprint: `${certificate} does not match the public_key or fingerprint that cluster.json pins`,
+    locked: `${certificate} has a key that was locked with \`certs lock\``,
     'other-name': 'the name in the first frame is not the one in the certificate',
     malformed: 'the data received do not follow the ecdsa-mpc protocol',
     superseded: 'another process has been started under the same name',
+    'two-machines': 'two machines run under the same name',
     unacknowledged: 'messages are not acknowledged',
     inconsistent: 'messages are left out or repeated, or acknowledged though never sent',
   }) as const;

@@ -34,6 +34,7 @@ import {
 import { DEFAULT_LIMITS, MAX_MESSAGE_BYTES, type TransportLimits } from './limits.js';
 import { Link } from './link.js';
 import { type ListenAddress, Listener } from './listener.js';
+import type { TlsKeyLock } from './locks.js';
 import type { TransportLogger } from './log.js';
 
 export interface TransportParty extends KnownParty, ListenAddress {}
@@ -51,6 +52,9 @@ export interface TransportOptions extends TlsFiles {
   readonly parties: readonly TransportParty[];
   /** Where to listen, if not on this party's address in `parties`. */
   readonly listen?: ListenAddress | undefined;
+  readonly locks?: readonly TlsKeyLock[] | undefined;
+  /** Called every few seconds while two machines run under the name `peer`. */
+  readonly twoMachines?: ((peer: PartyName) => void) | undefined;
   readonly logger: TransportLogger;
   readonly limits?: Partial<TransportLimits>;
 }
@@ -83,6 +87,8 @@ export class TlsTransport implements Network {
   readonly #events = new EventEmitter();
   readonly #up = new Set<PartyName>();
   #parties: readonly TransportParty[] = [];
+  #locks: readonly TlsKeyLock[];
+  readonly #twoMachines: TransportOptions['twoMachines'];
   /** Replaced when the certificates are renewed. */
   #tls: ActiveTls;
   #ticker: NodeJS.Timeout | undefined;
@@ -97,6 +103,8 @@ export class TlsTransport implements Network {
     this.#address = own;
     this.#limits = { ...DEFAULT_LIMITS, ...options.limits };
     this.#logger = logger;
+    this.#locks = options.locks ?? [];
+    this.#twoMachines = options.twoMachines;
     const { tls, listener } = withTls(options, (listening, tls) => ({
       tls,
       listener: new Listener(listening, this.#limits, logger, (...given) => this.#admit(...given)),
@@ -188,6 +196,18 @@ export class TlsTransport implements Network {
     this.#setParties(parties);
     this.#restartHandshakes('this party has read another list of parties');
     await Promise.all(links.map((link) => link.reconnect('replaced after its pin was changed')));
+  }
+
+  get locks(): readonly TlsKeyLock[] {
+    return this.#locks;
+  }
+
+  /** Replaces the locks. When this returns, nothing more is sent to a locked key, or accepted from it. */
+  enforce(locks: readonly TlsKeyLock[]): void {
+    if (locks.length + this.#locks.length === 0) return;
+    this.#locks = locks;
+    this.#restartHandshakes('this party has locked or unlocked a key');
+    for (const link of this.#links.values()) link.enforce(locks);
   }
 
   /**
@@ -314,7 +334,13 @@ export class TlsTransport implements Network {
 
   get #cluster(): HandshakeCluster {
     const { authorities } = this.#tls;
-    return { self: this.self, parties: this.#parties, authorities, link: (peer) => this.#link(peer) };
+    return {
+      self: this.self,
+      parties: this.#parties,
+      locks: this.#locks,
+      authorities,
+      link: (peer) => this.#link(peer),
+    };
   }
 
   #tick(): void {
@@ -326,6 +352,7 @@ export class TlsTransport implements Network {
       message: (body) => this.#notifyHandlers((handler) => handler.message(peer, body)),
       lost: (error) => this.#notifyHandlers((handler) => handler.lost(peer, error)),
       changed: () => this.#changed(peer),
+      twoMachines: () => this.#twoMachines?.(peer),
     });
   }
 

@@ -8,6 +8,7 @@
 import { setImmediate } from 'node:timers/promises';
 import type { Status } from '../api/schemas.js';
 import { consoleMismatch } from '../approvals/authoring/own-console.js';
+import { exposedCaKey } from '../certificates/ca-key.js';
 import { loadIdentity } from '../certificates/identity.js';
 import { type ClusterConfig, checkClusterUnalterable } from '../config/cluster.js';
 import { nodesOf } from '../config/node-list.js';
@@ -56,6 +57,7 @@ import { ownAddressWarning } from '../network/own-address.js';
 import { AutoBackup } from '../party/backups/auto-backup.js';
 import { freezesOf } from '../party/freezes/freezes.js';
 import { type Party, type PartyOptions, withParty } from '../party/party.js';
+import { locksIn } from '../party/peer-keys.js';
 import { sharesSince } from '../party/share-age.js';
 import type { AccountWatch } from '../payments/watch.js';
 import { capacityOf } from '../service/capacity.js';
@@ -89,7 +91,9 @@ export interface ServeFiles {
   readonly settings: Settings;
 }
 
-export interface ServeOptions extends Omit<PartyOptions, 'connectTimeoutMillis' | 'listen'>, ServeFiles {
+export interface ServeOptions
+  extends Omit<PartyOptions, 'connectTimeoutMillis' | 'listen' | 'locks'>,
+    ServeFiles {
   /** The party's key store, already open. The caller closes it. */
   readonly store: Keystore;
   readonly version: string;
@@ -137,6 +141,7 @@ export async function serve(options: ServeOptions): Promise<void> {
   // A previous version must still start after a failed start of this one. So everything that the operator
   // configures is checked, and every port is opened, before `recordStart` writes this version's format.
   acceptedPolicyIn(folderOnDisk(store.folder));
+  const locks = locksIn(folderOnDisk(store.folder));
   if (options.settings.backup) new AutoBackup(options.settings.backup, cluster, self);
   using ports = await reserveEndpoints(options.settings, store);
   // Aborts all remaining work if a graceful stop takes too long, or if a record, such as an audit record,
@@ -146,6 +151,7 @@ export async function serve(options: ServeOptions): Promise<void> {
     {
       ...options,
       listen: options.settings.listen,
+      locks,
       isDaemon: true,
       connectTimeoutMillis: 0,
       signal: end.signal,
@@ -250,6 +256,9 @@ class DaemonServer implements ServiceControl {
     if (settings.console) rememberReportedEnds(this.#host);
     this.#notifications = new Notifications(this.#host, logger, receiver, () => this.#proxy);
     for (const record of this.#earlyRecords.splice(0)) this.#notifications.onAuditRecord(record);
+    // This comes once the chat listens, so that its message is stored before the new pins are.
+    context.peerKeys.usePins(this.#party.cluster);
+    daemon.twoMachines.onSighting = (sighting) => this.#notifications?.onTwoMachines(sighting);
     const endpointContext = this.#endpointContext();
     this.#webhooks = startWebhooks(endpointContext.service, logger, () => this.#proxy);
     endpointContext.payments.onEnd((payment, owner, returns, file) => {
@@ -353,8 +362,9 @@ class DaemonServer implements ServiceControl {
         // runs `status` to see whether it is in use.
         await renewal.check();
         // A read from a stalled disk could block the answer that reports the stall.
-        if (!context.disks.isStalled(self)) store.verifySome(VERIFIED_BY_STATUS);
-        return this.#status();
+        if (context.disks.isStalled(self)) return this.#status();
+        store.verifySome(VERIFIED_BY_STATUS);
+        return { ...this.#status(), caKey: exposedCaKey(this.#party.cluster) };
       },
       reload: async () => {
         await this.#reloadInTurn();

@@ -293,6 +293,7 @@ test('a permission error says whether a client can be granted that permission', 
     ['delete', /^only the operator/],
     ['suspend', /^only the operator/],
     ['ignore-totals', /^only the operator/],
+    ['lock-key', /^only the operator/],
     ['nonsense', /lists the commands/],
   ] as const) {
     const { status, body: error } = await call(port, `/v1/${name}`, { headers: bearer(shop), body: '{}' });

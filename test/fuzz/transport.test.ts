@@ -184,7 +184,7 @@ test('a mutated certificate of a peer is refused with a known reason', async () 
         alpnProtocol: APPLICATION_PROTOCOL,
         authorized,
       } as unknown as TLSSocket;
-      const { refusal } = identifyPeer(socket, ca, 'alice', parties);
+      const { refusal } = identifyPeer(socket, { self: 'alice', authorities: ca, parties, locks: [] });
       assert.ok(refusal !== undefined && Object.hasOwn(REFUSALS, refusal));
     }),
     cases(),

@@ -26,11 +26,16 @@ async function brokenLink(limits: Partial<TransportLimits> = {}, beforeEnd = ():
   const link = new Link('bob', { ...DEFAULT_LIMITS, ...limits }, quiet, {
     message: () => {},
     changed: () => {},
+    twoMachines: () => {},
     lost: ({ message }) => void losses.push(message),
   });
   link.acceptHello({ version: 4, from: 'bob', incarnation: new Uint8Array(16), resume: null });
   const connection = new Connection(new StuckSocket());
-  link.attach(connection, { expires: daysFromNow(1), fingerprint: 'ab'.repeat(32) });
+  link.attach(connection, {
+    expires: daysFromNow(1),
+    fingerprint: 'ab'.repeat(32),
+    publicKey: 'cd'.repeat(32),
+  });
   beforeEnd();
   connection.destroy('EPIPE');
   await link.whenDown();

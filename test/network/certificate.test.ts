@@ -2,7 +2,14 @@ import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { before, test } from 'node:test';
 import type { TLSSocket } from 'node:tls';
-import { APPLICATION_PROTOCOL, evaluateCertificate, identifyPeer } from '#src/network/certificate.js';
+import {
+  APPLICATION_PROTOCOL,
+  evaluateCertificate,
+  identifyPeer,
+  type KnownParty,
+  keyFingerprint,
+  type PeerTrust,
+} from '#src/network/certificate.js';
 import {
   type ConnectionRefusal,
   decodeRefusal,
@@ -20,7 +27,11 @@ let ca: readonly X509Certificate[];
 let bob: X509Certificate;
 /** Rounded to whole seconds, which is the precision of a certificate. */
 const expires = new Date(Math.floor(daysFromNow(9).getTime() / 1000) * 1000);
-const shown = () => ({ expires, fingerprint: bob.fingerprint256.replaceAll(':', '').toLowerCase() });
+const shown = () => ({
+  expires,
+  publicKey: keyFingerprint(bob.publicKey),
+  fingerprint: bob.fingerprint256.replaceAll(':', '').toLowerCase(),
+});
 
 before(async () => {
   authority = await TestAuthority.create();
@@ -48,8 +59,15 @@ const socketThat = (seen: Seen): TLSSocket =>
     authorized: seen.authorized ?? true,
   }) as unknown as TLSSocket;
 
+const trustIn = (parties: readonly KnownParty[]): PeerTrust => ({
+  self: 'alice',
+  authorities: ca,
+  parties,
+  locks: [],
+});
+
 test('a valid certificate identifies its party and gives its expiry', () => {
-  assert.deepEqual(identifyPeer(socketThat({}), ca, 'alice', PARTIES), {
+  assert.deepEqual(identifyPeer(socketThat({}), trustIn(PARTIES)), {
     party: 'bob',
     certificate: shown(),
   });
@@ -64,20 +82,16 @@ test('refuses each problem of the TLS connection with the matching reason', () =
     ['untrusted', { authorized: false }],
   ];
   for (const [refusal, seen] of cases) {
-    assert.deepEqual(
-      identifyPeer(socketThat(seen), ca, 'alice', PARTIES),
-      { refusal, claimed: 'bob' },
-      refusal,
-    );
+    assert.deepEqual(identifyPeer(socketThat(seen), trustIn(PARTIES)), { refusal, claimed: 'bob' }, refusal);
   }
-  assert.deepEqual(identifyPeer(socketThat({ certificate: undefined as never }), ca, 'alice', PARTIES), {
+  assert.deepEqual(identifyPeer(socketThat({ certificate: undefined as never }), trustIn(PARTIES)), {
     refusal: 'no-certificate',
   });
 });
 
 test('a pinned fingerprint must match, ignoring colons and case', () => {
   const pinned = (fingerprint: string) =>
-    identifyPeer(socketThat({}), ca, 'alice', [{ name: 'alice' }, { name: 'bob', fingerprint }]);
+    identifyPeer(socketThat({}), trustIn([{ name: 'alice' }, { name: 'bob', fingerprint }]));
   const pin = bob.fingerprint256;
   for (const same of [pin, pin.replaceAll(':', '').toLowerCase()])
     assert.deepEqual(pinned(same), { party: 'bob', certificate: shown() });

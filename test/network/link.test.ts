@@ -570,7 +570,7 @@ test('a peer that triggers answers but never acknowledges them uses little memor
 
 /** Returns a link to bob that ignores all events and logs nothing. */
 function quietLink(): Link {
-  const events = { message: () => {}, lost: () => {}, changed: () => {} };
+  const events = { message: () => {}, lost: () => {}, changed: () => {}, twoMachines: () => {} };
   const quiet = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
   return new Link('bob', DEFAULT_LIMITS, quiet, events);
 }
@@ -578,7 +578,11 @@ function quietLink(): Link {
 test('messages that are sent together go into one write, before the sender continues', async (context) => {
   const link = quietLink();
   const connection = new Connection(new StuckSocket());
-  link.attach(connection, { expires: daysFromNow(1), fingerprint: 'ab'.repeat(32) });
+  link.attach(connection, {
+    expires: daysFromNow(1),
+    fingerprint: 'ab'.repeat(32),
+    publicKey: 'cd'.repeat(32),
+  });
   await new Promise(setImmediate);
   const writes = context.mock.method(connection, 'together');
   const frames = context.mock.method(connection, 'write');
@@ -597,7 +601,11 @@ test('stops writing to a socket whose buffer is full', async () => {
     resume: null,
   };
   assert.equal(link.acceptHello(hello), undefined);
-  link.attach(new Connection(socket), { expires: daysFromNow(1), fingerprint: 'ab'.repeat(32) });
+  link.attach(new Connection(socket), {
+    expires: daysFromNow(1),
+    fingerprint: 'ab'.repeat(32),
+    publicKey: 'cd'.repeat(32),
+  });
   for (let count = 0; count < 100; count += 1) await link.send(new Uint8Array(400));
   await settled();
   assert.ok(socket.writableLength < 3 * 400 + 1000, `${socket.writableLength} bytes in the socket`);
@@ -618,7 +626,13 @@ test('an acknowledgement is sent with the next message, or alone after a short d
   };
   const receive = (number: number) =>
     used.mock.calls[0]!.arguments[0].frame({ kind: 'message', number, body: Uint8Array.of(1) });
-  await writtenBy(() => link.attach(connection, { expires: daysFromNow(1), fingerprint: 'ab'.repeat(32) }));
+  await writtenBy(() =>
+    link.attach(connection, {
+      expires: daysFromNow(1),
+      fingerprint: 'ab'.repeat(32),
+      publicKey: 'cd'.repeat(32),
+    }),
+  );
   assert.deepEqual(await writtenBy(() => receive(1)), []);
   assert.deepEqual(await writtenBy(() => link.send(Uint8Array.of(2))), ['ack', 'message']);
   for (const number of [2, 3]) {

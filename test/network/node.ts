@@ -12,6 +12,7 @@ import { APPLICATION_PROTOCOL } from '#src/network/certificate.js';
 import { encodeFrame, type Frame, FrameDecoder } from '#src/network/frame.js';
 import { encodeHello } from '#src/network/hello.js';
 import type { TransportLimits } from '#src/network/limits.js';
+import type { TlsKeyLock } from '#src/network/locks.js';
 import type { LogFields, TransportLogger } from '#src/network/log.js';
 import { TlsTransport, type TransportParty } from '#src/network/tls-transport.js';
 import { type Credentials, TestAuthority } from '../support/network/certs.js';
@@ -77,6 +78,7 @@ export interface NodeOptions {
   readonly limits?: Partial<TransportLimits>;
   readonly credentials?: Credentials;
   readonly ca?: string;
+  readonly locks?: readonly TlsKeyLock[];
   readonly parties?: readonly TransportParty[];
   /** Overrides the ports at which this node dials certain peers, for example to go through a proxy. */
   readonly via?: Readonly<Record<PartyName, number>>;
@@ -93,6 +95,7 @@ export class TestNode {
   readonly lost: { readonly peer: PartyName; readonly error: MpcError }[] = [];
   readonly links: { readonly peer: PartyName; readonly up: boolean }[] = [];
   readonly log: LogLine[] = [];
+  readonly twoMachines: PartyName[] = [];
   transport!: TlsTransport;
 
   static async start(cluster: TestCluster, name: PartyName, options: NodeOptions = {}): Promise<TestNode> {
@@ -106,6 +109,8 @@ export class TestNode {
       parties,
       ca: options.ca ?? cluster.authority.cert,
       ...(options.credentials ?? cluster.credentials(name)),
+      locks: options.locks,
+      twoMachines: (peer) => void node.twoMachines.push(peer),
       logger: node.#logger(),
       // By default only the later name of a pair dials, so that one proxy controls the pair's connections.
       limits: { redialMillis: 10, redialMaxMillis: 200, dialBackMillis: 3_600_000, ...options.limits },

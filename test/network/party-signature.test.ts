@@ -4,6 +4,7 @@ import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:cry
 import { test } from 'node:test';
 import { gateDigest, problemOfGateRecords } from '#src/approvals/gate-records.js';
 import { keyFingerprint } from '#src/network/certificate.js';
+import type { TlsKeyLock } from '#src/network/locks.js';
 import {
   type PartySignature,
   partySignatureSchema,
@@ -25,6 +26,7 @@ const statusOf = (signature: PartySignature, trust: Partial<SignatureTrust> = {}
   verifyPartySignature(partySignatureSchema.parse(signature), gateDigest(id), {
     authority: new X509Certificate(authority.cert),
     parties,
+    locks: [],
     inUse: undefined,
     now: new Date(),
     ...trust,
@@ -62,6 +64,19 @@ test('a signature by the pinned key stays current after a renewal, and one by an
   assert.equal(statusOf(await signed('alice'), pinned), 'replaced');
   const { cert } = await TestAuthority.create();
   assert.equal(statusOf(signature, { ...pinned, authority: new X509Certificate(cert) }), 'invalid');
+});
+
+test('a signature by a locked key is not current, although that key is pinned', async () => {
+  const signature = await signed('alice');
+  const publicKey = keyFingerprint(
+    new X509Certificate(Buffer.from(signature.certificate, 'base64url')).publicKey,
+  );
+  const statusUnder = (lock: TlsKeyLock): string =>
+    statusOf(signature, { parties: [{ name: 'alice', publicKey }], locks: [lock] });
+  for (const lock of [{ peer: 'alice', publicKey }, { peer: 'bob', publicKey }, { peer: 'alice' }])
+    assert.equal(statusUnder(lock), 'replaced');
+  for (const lock of [{ peer: 'alice', publicKey: ID }, { peer: 'bob' }])
+    assert.equal(statusUnder(lock), 'current');
 });
 
 test('a signature is invalid if its certificate was never valid for the party', async () => {

@@ -5,6 +5,7 @@ import { before, mock, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Server } from 'node:tls';
 import { randomBytes } from '#src/core/bytes.js';
+import { keyFingerprint } from '#src/network/certificate.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
 import { withSession } from '#src/protocol/session/session.js';
 import { SessionRouter } from '#src/protocol/session/session-router.js';
@@ -310,10 +311,11 @@ test(
     await alice.until(() => alice.transport.peerFacts('bob').roundTripMillis !== undefined);
     const { connectedSince, roundTripMillis, ...facts } = alice.transport.peerFacts('bob');
     const fingerprint = new X509Certificate(renewal.cert).fingerprint256.replaceAll(':', '').toLowerCase();
+    const publicKey = keyFingerprint(new X509Certificate(renewal.cert).publicKey);
     assert.deepEqual(facts, {
       up: true,
       problem: undefined,
-      certificate: { expires: renewal.expires, fingerprint },
+      certificate: { expires: renewal.expires, fingerprint, publicKey },
     });
     assert(roundTripMillis! >= 0);
     assert(connectedSince!.getTime() >= start && connectedSince!.getTime() <= Date.now());

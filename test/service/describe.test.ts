@@ -35,7 +35,7 @@ const FACTS: Readonly<Record<string, PeerConnectionState>> = {
     up: true,
     roundTripMillis: 5,
     connectedSince: new Date(0),
-    certificate: { expires, fingerprint: 'ab'.repeat(32) },
+    certificate: { expires, fingerprint: 'ab'.repeat(32), publicKey: 'cd'.repeat(32) },
     problem: undefined,
   },
   charlie: {

@@ -12,6 +12,7 @@ import {
   X509Certificate,
 } from 'node:crypto';
 import { fingerprintOf, type KnownParty, keyFingerprint } from '#src/network/certificate.js';
+import { isLocked, type TlsKeyLock } from '#src/network/locks.js';
 import { type PartyIdentity, partySigner, verifyPartySignature } from '#src/network/party-signature.js';
 
 /** Derives an Ed25519 private key from `name`. The same name always gives the same key. */
@@ -82,9 +83,12 @@ export interface Bundle {
   readonly parties: readonly KnownParty[];
 }
 
-/** Whether a party with the bundle `ours` accepts a connection from a party with the bundle `theirs`. */
-export const accepts = (ours: Bundle, theirs: Bundle): boolean =>
-  ours.authority === theirs.authority && ours.parties.some((each) => each.publicKey === theirs.own.publicKey);
+/** Whether a party with the bundle `ours` and `locks` accepts a party with the bundle `theirs`. */
+export const accepts = (ours: Bundle, locks: readonly TlsKeyLock[], { authority, own }: Bundle): boolean =>
+  ours.authority === authority &&
+  ours.parties.some(
+    ({ name, publicKey }) => publicKey === own.publicKey && !isLocked(locks, name, publicKey),
+  );
 
 type Status = ReturnType<PartyIdentity['verify']>;
 
@@ -99,13 +103,20 @@ const MAX_CHECKED = 10_000;
  * Returns a party identity that signs and verifies with the bundle that `inUse` returns at the time of each
  * call.
  */
-export const identityOf = (inUse: () => Bundle): PartyIdentity => ({
+export const identityOf = (inUse: () => Bundle, locked: () => readonly TlsKeyLock[]): PartyIdentity => ({
   sign: (digest) => inUse().own.sign(digest),
   verify(signed, digest) {
     const { authority, parties } = inUse();
-    const id = JSON.stringify([authority.fingerprint, parties, signed, Buffer.from(digest).toString('hex')]);
+    const locks = locked();
+    const id = JSON.stringify([
+      authority.fingerprint,
+      parties,
+      locks,
+      signed,
+      Buffer.from(digest).toString('hex'),
+    ]);
     if (checked.size > MAX_CHECKED) checked.clear();
-    const trust = { authority: authority.certificate, parties, inUse: undefined, now: NOW };
+    const trust = { authority: authority.certificate, parties, locks, inUse: undefined, now: NOW };
     if (!checked.has(id)) checked.set(id, verifyPartySignature(signed, digest, trust));
     return checked.get(id)!;
   },

@@ -403,7 +403,18 @@ export class Machine {
           linked(peer);
           return wires.roundTrip;
         },
-        identity: deployment === undefined ? testIdentity(self) : identityOf(() => listener.bundle!),
+        identity:
+          deployment === undefined
+            ? testIdentity(self)
+            : identityOf(
+                () => listener.bundle!,
+                () => listener.locks ?? [],
+              ),
+        enforce: (locks) => {
+          const isChange = locks.length + (listener.locks?.length ?? 0) > 0;
+          listener.locks = locks;
+          if (isChange) wires.enforce(self);
+        },
         fingerprintOf: (name) =>
           name === self || wires.isUp(self, linked(name)) ? fingerprintOf(name) : undefined,
         send: async (to, subject, body) => {
@@ -432,6 +443,7 @@ export class Machine {
       fatal: (error) => isAlive() && fatal(self, error),
     });
     end.signal.addEventListener('abort', () => daemon[Symbol.dispose]());
+    if (deployment !== undefined) context.peerKeys.usePins(cluster);
     const read = daemon.validate.bind(daemon);
     const readsAt = world.time + (this.#options.resumeMillis ?? 0);
     daemon.validate = async (content) => {
@@ -448,6 +460,7 @@ export class Machine {
       cluster = next;
       listener.bundle = bundle;
       wires.reconsider(self);
+      context.peerKeys.usePins(next);
       context.policyApprovals.reread()();
       configure(context.policyApprovals);
       context.settings = settings;

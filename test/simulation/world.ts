@@ -5,6 +5,7 @@
  */
 import type { Random } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
+import { isLocked, type TlsKeyLock } from '#src/network/locks.js';
 import { type Network, type NetworkHandler, SilenceError } from '#src/protocol/session/network.js';
 import { accepts, type Bundle } from './certificates.js';
 import type { Message, Sessions } from './sessions.js';
@@ -149,6 +150,8 @@ interface Side {
 
 /** The callbacks through which a machine receives network events. */
 export interface Listener {
+  /** The TLS keys that the operator has locked. */
+  locks?: readonly TlsKeyLock[];
   readonly handlers: Set<NetworkHandler>;
   link(peer: PartyName, up: boolean): void;
   readonly sessions: Pick<Sessions, 'receive' | 'lost'>;
@@ -245,6 +248,20 @@ export class Wires {
     }
   }
 
+  /** Applies new locks of `self`. As in the real transport, it gives up on a locked peer at once. */
+  enforce(self: PartyName): void {
+    this.reconsider(self);
+    for (const peer of this.#parties) {
+      const [side, key] = [this.#side(self, peer), this.bundleOf(peer)?.own.publicKey];
+      if (side?.known === undefined || key === undefined || !isLocked(this.#locksOf(self), peer, key))
+        continue;
+      side.gone?.[Symbol.dispose]();
+      side.incarnation = {};
+      side.known = undefined;
+      this.#lose(side, 'is locked', true);
+    }
+  }
+
   /** Returns the bundle that the running daemon of `party` uses. */
   bundleOf(party: PartyName): Listener['bundle'] {
     return this.#listeners.get(party)?.bundle;
@@ -252,7 +269,12 @@ export class Wires {
 
   #areAdmitted(one: PartyName, other: PartyName): boolean {
     const [ours, theirs] = [one, other].map((party) => this.bundleOf(party));
-    return ours === undefined || theirs === undefined || (accepts(ours, theirs) && accepts(theirs, ours));
+    if (ours === undefined || theirs === undefined) return true;
+    return accepts(ours, this.#locksOf(one), theirs) && accepts(theirs, this.#locksOf(other), ours);
+  }
+
+  #locksOf(party: PartyName): readonly TlsKeyLock[] {
+    return this.#listeners.get(party)?.locks ?? [];
   }
 
   #side(self: PartyName, peer: PartyName): Side {

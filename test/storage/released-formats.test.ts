@@ -20,6 +20,7 @@ import { backupManifestSchema } from '#src/party/backups/manifest-file.js';
 import { noteSchema } from '#src/party/batch-operations/unfinished.js';
 import { freezesSchema } from '#src/party/freezes/freezes.js';
 import { requestSchema } from '#src/party/operations/table.js';
+import { peerKeysSchema } from '#src/party/peer-keys.js';
 import { configurationSchema } from '#src/party/recovery/configuration-file.js';
 import { FORMAT_VERSION as BACKUP_VERSION, backupSchema } from '#src/protocol/backup/backup-file.js';
 import { clientsSchema } from '#src/service/clients/clients.js';
@@ -53,6 +54,7 @@ for (const [name, version, schema] of [
   ['lock', LOCK_VERSION, holderSchema],
   ['losses', lossesSchema.shape.version.value, lossesSchema],
   ['unfinished-lot', noteSchema.shape.version.value, noteSchema],
+  ['peer-keys', peerKeysSchema.shape.version.value, peerKeysSchema],
   ['people', peopleSchema.shape.version.value, peopleSchema],
   ['spend-reports', reportsSchema.shape.version.value, reportsSchema],
   ['spending', spendingSchema.shape.version.value, spendingSchema],

@@ -28,6 +28,7 @@ export function certsCommand(context: CommandContext): Command {
     .addCommand(signCommand(context))
     .addCommand(installCommand())
     .addCommand(checkCommand())
+    .addCommand(lockCommand(context))
     .action(async (_options, self: Command) => (await actions()).makeCerts(self.optsWithGlobals()));
 }
 
@@ -123,6 +124,22 @@ function installCommand(): Command {
     .option('--reload', "then reload this party's daemon, if it is running")
     .action(async (file: string, _options, self: Command) =>
       (await actions()).install(file, self.optsWithGlobals()),
+    );
+}
+
+function lockCommand(context: CommandContext): Command {
+  return new Command('lock')
+    .summary("refuse a stolen party's TLS key at once, without the CA")
+    .description(
+      "Refuse a peer's present TLS key at this party, with or without a daemon. The peer counts as down, " +
+        'and majorities do not change. The key stays refused until --off, whatever a bundle pins. A ' +
+        'replacement with a new key connects without unlocking.\n\n' +
+        'Run it at every party before you install the bundles of a replacement, and freeze the keys.',
+    )
+    .argument('<party>', 'the party whose key may be stolen')
+    .option('--off', "lift this party's locks of that party")
+    .action(async (party: string, _options, self: Command) =>
+      (await import('../actions/certs-lock.js')).lock(party, self.optsWithGlobals(), context),
     );
 }
 

@@ -59,6 +59,10 @@ const PAGES: Readonly<Record<NotificationEvent, string>> = {
   'gas-restored': 'cluster',
   'nodes-down': 'cluster',
   'nodes-restored': 'cluster',
+  'key-locked': 'cluster',
+  'key-unlocked': 'cluster',
+  'pin-changed': 'cluster',
+  'two-machines': 'cluster',
 };
 
 const MAX_LISTED_PAYMENTS = 5;
@@ -234,6 +238,14 @@ export function eventOf(source: NotificationSource, record: AuditEvent): Notific
       return record.request === undefined
         ? { event: 'policy-installed', policy: record.policy, operator: self }
         : undefined;
+    case 'key-locked':
+    case 'key-unlocked':
+      return { event: record.event, peer: record.peer, publicKey: record.publicKey, operator: self };
+    case 'pin-changed': {
+      const { event, peer, formerPin, pin } = record;
+      const reason = 'unless the operators have agreed on this change, freeze the keys';
+      return { event, peer, formerPin, pin, reason };
+    }
     default:
       return undefined;
   }

@@ -68,6 +68,11 @@ export interface Notification {
   readonly note?: string | undefined;
   readonly key?: string | undefined;
   readonly keyName?: string | undefined;
+  /** The party whose TLS key or machines the message is about. */
+  readonly peer?: PartyName | undefined;
+  readonly publicKey?: string | undefined;
+  readonly formerPin?: string | undefined;
+  readonly pin?: string | undefined;
   /** The chain whose nodes, or on which a key's gas, the message is about. */
   readonly chain?: number | undefined;
   readonly chainName?: string | undefined;
@@ -150,6 +155,10 @@ const HEADINGS: Readonly<Record<Notification['event'], string>> = {
   'gas-restored': 'Enough gas again',
   'nodes-down': 'No node works',
   'nodes-restored': 'A node works again',
+  'key-locked': 'TLS key of a party locked',
+  'key-unlocked': 'TLS key of a party unlocked',
+  'pin-changed': 'Pinned TLS key changed',
+  'two-machines': 'Two machines under one name',
   test: 'Test notification',
 };
 
@@ -192,8 +201,14 @@ const POLICY_CHANGE = /^policy change: /;
 /** The summary of several messages ends with the id of the key, whose name has a line of its own. */
 const SEVERAL_MESSAGES = /^(sign \d+ \w+ \([^()]*\)) with the key [0-9a-f]+$/;
 
-/** The events whose `reason` says what the event leaves unchanged. */
-const WARNS: readonly Notification['event'][] = ['frozen', 'unfrozen', 'suspension-lifted'];
+/** The events whose `reason` says what the event leaves unchanged, or what to do about it. */
+const WARNS: readonly Notification['event'][] = [
+  'frozen',
+  'unfrozen',
+  'suspension-lifted',
+  'pin-changed',
+  'two-machines',
+];
 
 const line = (label: string, value: string | undefined): string | undefined =>
   value && `${label}: ${literal(value)}`;
@@ -286,6 +301,10 @@ export function chatText(notification: Notification): string {
     ...(paymentFile ? fileLines(paymentFile) : []),
     line('Replaces the request', notification.replaces?.slice(0, 16)),
     line('Key', notification.keyName ?? notification.key),
+    line('Party', notification.peer),
+    line('Public key', notification.publicKey),
+    event === 'pin-changed' && !omitted && line('Former pin', notification.formerPin ?? 'none'),
+    event === 'pin-changed' && !omitted && line('New pin', notification.pin ?? 'none'),
     line('Chain', notification.chainName),
     line('Address', notification.address),
     line('Balance', notification.balance),

@@ -16,6 +16,7 @@ import { jsonOf } from '../../core/json.js';
 import type { FileProgress, Payment, PaymentCause } from '../../core/payment.js';
 import type { ApprovalRequest } from '../../daemon/approvals/approval-request.js';
 import { Notifier } from '../../daemon/approvals/notify.js';
+import { type Sighting, twoMachinesText } from '../../daemon/two-machines.js';
 import type { CurrentProxy } from '../../network/http-proxy.js';
 import type { TransportLogger } from '../../network/log.js';
 import type { Finding } from '../../payments/watch.js';
@@ -49,6 +50,9 @@ import { WatchEvents } from './watch-events.js';
  * if two checks in a row see it. A single check on a busy daemon can wrongly find that the backup disk hangs.
  */
 const CHECK_MILLIS = 2_000;
+
+/** How often two machines under one name are reported, so that not even a lying peer can flood the chat. */
+const TWO_MACHINES_MILLIS = 3_600_000;
 
 /**
  * An entry in the journal, the daemon's store for state that must survive a restart. There are two kinds:
@@ -263,6 +267,15 @@ export class Notifications implements Disposable {
   /** Posts that an approved payment request waits for a signer. Its approvers would take it for paid. */
   onHeld(id: string, reason: string, cause: PaymentCause): void {
     this.#runAndLogErrors(() => this.#hasReceiver && this.#requests.held(id, reason, cause));
+  }
+
+  onTwoMachines(sighting: Sighting): void {
+    this.#runAndLogErrors(() => {
+      const mark = `two-machines ${sighting.party}`;
+      if (!this.#isWanted('two-machines') || this.#stored.has(mark)) return;
+      this.#announce({ event: 'two-machines', peer: sighting.party, reason: twoMachinesText(sighting) });
+      this.#stored.put(mark, null, this.#now + TWO_MACHINES_MILLIS);
+    });
   }
 
   onFinding(finding: Finding): void {

@@ -35,6 +35,7 @@ import type { Daemon } from '../../daemon/daemon.js';
 import type { MissingBackups } from '../../daemon/keys/backup-coverage.js';
 import type { RefreshSchedule } from '../../daemon/keys/refresh-schedule.js';
 import { notOpenError } from '../../daemon/statements/decisions.js';
+import { twoMachinesText } from '../../daemon/two-machines.js';
 import type { PeerConnectionState } from '../../network/tls-transport.js';
 import { sha256Of } from '../../party/backups/configuration-copies.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
@@ -440,6 +441,10 @@ export function describeStatus({
     outboxProblems: unlessEmpty(stuck.slice(0, MAX_LISTED_PROBLEMS)),
     diskProblems: unlessEmpty(context.disks.problems()),
     peerProblems: unlessEmpty(peerProblems.slice(0, MAX_LISTED_PROBLEMS)),
+    locks: unlessEmpty(context.peerKeys.describeLocks(cluster)),
+    twoMachines: unlessEmpty(
+      daemon.twoMachines.list().map((each) => ({ ...each, message: twoMachinesText(each) })),
+    ),
     limitProblems: unlessEmpty(context.limits.problems()),
     paymentIdProblems: unlessEmpty(idProblems.slice(0, MAX_LISTED_PROBLEMS)),
     refresh: schedule?.status(),

@@ -75,7 +75,8 @@ export { FAILED_STATES, passkeyApproval, passkeyDecision, request } from './fiel
  *   daemon, the field `predecessors`, and sent transactions.
  * - Format 6 added `totals-ignored`, rotations of secrets, payments, and idempotency keys.
  * - Format 7 added payment requests, and the terms of each payment's transaction.
- * - Format 8 added approvals of payment requests that name the policy's reduced hash.
+ * - Format 8 added approvals of payment requests that name the policy's reduced hash, and locks and
+ *   pins of TLS keys.
  */
 export const FORMAT_VERSION = 8;
 
@@ -233,6 +234,12 @@ export const recordSchema = z.discriminatedUnion('event', [
   }),
   /** The operator is about to ignore the spend totals and reservations of `peer`, or has ceased to. */
   record('totals-ignored', { peer: party, ignored: z.boolean() }),
+  /** The operator has locked this TLS key of `peer`, or else all its keys. */
+  record('key-locked', { peer: party, publicKey: digest.optional() }),
+  /** The operator is about to lift that lock. */
+  record('key-unlocked', { peer: party, publicKey: digest.optional() }),
+  /** The daemon uses a cluster file with another pin for `peer`, which may be this party itself. */
+  record('pin-changed', { peer: party, formerPin: digest.optional(), pin: digest.optional() }),
   /** The operator is about to let payments go on, although ids from before that time may be lost. */
   record('payment-ids-confirmed', { key, lostBefore: z.iso.datetime() }),
   /**

@@ -11,6 +11,7 @@ import type { INVOICE_DRAWS } from './invoices/draws.js';
 import type { FILE_DRAWS } from './invoices/file-draws.js';
 import { Files } from './invoices/files.js';
 import { turnsOf } from './limits.js';
+import { lockKey } from './locks.js';
 import { holdersOf, payeesAt, quorumOf, sharingOf } from './model/state.js';
 import type { Span } from './overlaps.js';
 import { type Action, DAY, REFRESH_MILLIS, SECOND, type Step } from './plan.js';
@@ -307,6 +308,7 @@ export class Actions {
       for (const peer of peers) wires.cut(step.party, peer, step.millis);
       return peers.length > 0 && this.#during(step);
     },
+    'lock-key': (step) => this.#follow(lockKey(this.#cluster, step, () => this.#during(step))),
     'unmount-backups': (step, site) => {
       site.mountBackups(false);
       return this.#during(step).then(() => site.mountBackups(true));

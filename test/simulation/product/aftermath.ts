@@ -14,6 +14,7 @@ import { settlePayments } from './chain/aftermath.js';
 import type { Cluster } from './cluster.js';
 import { editPolicy, FIRST_KEYS, withApprover, withConsoles } from './fixtures.js';
 import { noteFigures, overruleFalseTotals, payTheRest, removeLongLimits, restoreOldCopy } from './limits.js';
+import { unlockAll } from './locks.js';
 import {
   deletionOf,
   holdersOf,
@@ -85,6 +86,7 @@ async function stopFaults(cluster: Cluster): Promise<void> {
   await world.sleep(31 * SECOND);
   cluster.isRepaired = true;
   for (const site of sites) site.start();
+  if (plan.steps.some(({ action }) => action === 'lock-key')) await unlockAll(cluster);
   await world.sleep(3 * MINUTE);
 }
 

@@ -11,6 +11,7 @@ import { Wires, World } from '../world.js';
 import { Endpoint } from './chain/endpoint.js';
 import { firstPolicy } from './fixtures.js';
 import { Invoices } from './invoices/invoices.js';
+import { noteAdmissions } from './locks.js';
 import { type Message, type Observation, Trace } from './model/trace.js';
 import { foundersOf, PARTIES, type Plan, SHAPES } from './plan.js';
 import { Site } from './site.js';
@@ -66,6 +67,7 @@ export class Cluster implements Disposable {
     this.wires.linked = (one, other, isUp) => {
       const [party, peer] = one < other ? [one, other] : [other, one];
       this.note({ type: 'link', party, peer, isUp });
+      if (isUp) noteAdmissions(this, party, peer);
     };
     this.wires.travelling = (from, to, millis) => {
       if (millis >= SLOW_MILLIS) this.noteSlow(from, millis, to);
@@ -96,7 +98,11 @@ export class Cluster implements Disposable {
       hasHolders ? parsePolicy(policy, parties, true) : allOf(parties),
       'Ed25519',
     );
-    return { ...config, path: join(this.folder, 'cluster.json'), tokens: [] };
+    const pinned = config.parties.map((party) => ({
+      ...party,
+      publicKey: bundle.parties.find(({ name }) => name === party.name)!.publicKey,
+    }));
+    return { ...config, parties: pinned, path: join(this.folder, 'cluster.json'), tokens: [] };
   }
 
   /** What makes the payments of this run. */

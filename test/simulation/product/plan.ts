@@ -291,6 +291,11 @@ const DRAWS = {
     ...duration(dice),
     from: dice.oneIn(2) ? dice.pick(parties) : undefined,
   }),
+  /** The operator of `by`, or else every other operator, locks the party's key for a while. */
+  'lock-key': (dice, { parties }) => ({
+    ...duration(dice),
+    by: dice.oneIn(2) ? dice.pick(parties) : undefined,
+  }),
   'unmount-backups': duration,
   'fail-disk': (dice) => ({
     millis: dice.pick([0, 200, 5 * SECOND]),
@@ -347,8 +352,8 @@ export interface Plan extends Setup {
 
 export const FAULTS = ACTIONS.slice(ACTIONS.indexOf('kill'));
 const PROCEDURES = ACTIONS.slice(ACTIONS.indexOf('install-policy'), ACTIONS.indexOf('lose-and-restore'));
-/** The actions that the seed's own dice choose. {@link pruningOf} adds the remaining one. */
-const DRAWN = ACTIONS.filter((action) => action !== 'prune-backups');
+/** The actions that the seed's own dice choose. {@link pruningOf} and {@link lockingOf} add the others. */
+const DRAWN = ACTIONS.filter((action) => action !== 'prune-backups' && action !== 'lock-key');
 const DISHONEST: readonly Action[] = ['lie', 'withhold', 'garble', 'misreport', 'reuse-approval'];
 
 /** Groups of related actions. A seed takes most of its actions from one group, and a few from all actions. */
@@ -521,7 +526,11 @@ export function planOf(seed: number): Plan {
   const endsMonth = setup.limits?.perMonth !== undefined && !dice.oneIn(3);
   const monthEndsAt = endsMonth ? dice.pick(steps).at + dice.pick([-SECOND, 100, 500, SECOND]) : undefined;
   const rewinding = paysInvoices && seed % 20 === 16 ? [rewindingOf(seed, setup, steps)] : [];
-  const all = [...steps, ...pruningOf(seed, setup, steps), ...rewinding].sort((a, b) => a.at - b.at);
+  const locking =
+    seed % 10 === 3 && seed > 3 && seed < FIRST_INVOICE_SEED ? [lockingOf(seed, setup, steps)] : [];
+  const all = [...steps, ...pruningOf(seed, setup, steps), ...rewinding, ...locking].sort(
+    (a, b) => a.at - b.at,
+  );
   const plan = { seed, ...setup, monthEndsAt, steps: all };
   if (isCalm) return withUnwellParty(dice, plan);
   return withBudget(isUnwell ? withUnwellParty(dice, plan) : plan, founders);
@@ -547,6 +556,13 @@ function rewindingOf(seed: number, setup: Setup, steps: readonly Step[]): Step {
   const action = dice.pick(['rewind-node', 'hide-equal-transfer'] as const);
   const [{ party }, { at }] = [dice.pick(steps), dice.pick(steps.slice(-3))];
   return { action, party, at: at + 10 * SECOND, afterMessages: 0, ...DRAWS[action](dice, setup) } as Step;
+}
+
+/** Returns a step that locks a party's key. It has dice of its own, to keep the other steps. */
+function lockingOf(seed: number, setup: Setup, steps: readonly Step[]): Step {
+  const dice = new Dice(~seed);
+  const [{ party }, { at }] = [dice.pick(steps), dice.pick(steps)];
+  return { action: 'lock-key', party, at, afterMessages: dice.below(30), ...DRAWS['lock-key'](dice, setup) };
 }
 
 function setupOf(dice: Dice, actions: readonly Action[]): Setup {

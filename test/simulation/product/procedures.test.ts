@@ -2,6 +2,7 @@
 // cover situations that random seeds seldom produce.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Wires } from '../world.js';
 import { simulate } from './history.js';
 import { holdersOf, sharingOf } from './model/state.js';
 import type { Trace } from './model/trace.js';
@@ -95,6 +96,33 @@ for (const [hasNewKey, what, missing] of [
       days.map(() => 'done'),
     );
   });
+
+const LOCKED = { action: 'lock-key', millis: 100 * SECOND, by: undefined } as const;
+
+test('a locked key stays out after a restart and a renewal, while the others sign', async (t) => {
+  const steps = [
+    at(0, 'carol', LOCKED),
+    at(2, 'alice', { action: 'kill', millis: SECOND }),
+    at(10, 'carol', { action: 'renew-certificate', hasNewKey: false, ...AT_ONCE }),
+    at(20, 'alice', { action: 'sign-text', ...APPROVED, key: 'releases' }),
+  ];
+  const trace = await traceOf(...steps);
+  const { n } = trace.all('key-lock', { isLocked: false })[0]!;
+  assert.deepEqual(trace.last('signing', { party: 'alice' }, n)!.quorum, ['alice', 'bob']);
+  assert.ok(trace.all('admitted', { party: 'alice', peer: 'carol' })[0]!.n > n);
+  t.mock.method(Wires.prototype, 'enforce', () => {});
+  await assert.rejects(traceOf(...steps), /G5 locked key/);
+});
+
+test('a replacement with a new key connects while the lost key is locked', async () => {
+  const trace = await traceOf(
+    at(0, 'carol', LOCKED),
+    at(2, 'carol', { action: 'lose-and-restore', millis: SECOND, hasNewCa: false }),
+  );
+  const { n } = trace.all('key-lock', { isLocked: false })[0]!;
+  for (const party of ['alice', 'bob'])
+    assert.equal(trace.last('link', { party, peer: 'carol' }, n)!.isUp, true);
+});
 
 test("an operator's freeze and suspension are restored after losing both the machine and the CA key", async () => {
   const trace = await traceOf(

@@ -166,6 +166,7 @@ const claimKey = { key: CLAIM.order.key };
 
 export const BODIES: { readonly [S in ControlSubject]: ControlBody<S> } = {
   time: { time: 1_800_000_000_000, wantsAnswer: true },
+  'two-machines': { party: 'bob' },
   greeting: { version: '0.2.0', policy: null, console: null },
   request: { content: REQUESTS.sign, lasts: true, toAll: true },
   lasting: { id },

@@ -193,6 +193,7 @@ export class Daemons {
         compute: party.compute,
         isUp: (peer) => this.#running.has(peer),
         identity: testIdentity(self, this.certificates),
+        enforce() {},
         fingerprintOf: (name) =>
           name === self || this.#running.has(name) ? testFingerprint(name) : undefined,
         send: (to, subject, body) => party.router.sendControlMessage(to, subject, body),

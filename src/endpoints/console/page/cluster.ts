@@ -44,6 +44,10 @@ export const CLUSTER: ConsolePage<Chart> = {
       status.certificateProblems?.map((problem) => notice('caution', problem)),
       status.diskProblems?.map((problem) => notice('caution', capital(problem))),
       status.peerProblems?.map((problem) => notice('caution', problem)),
+      status.twoMachines?.map(({ message }) => notice('caution', capital(message))),
+      status.locks?.map(({ peer, isPresent }) =>
+        isPresent ? notice('caution', `The operator has locked ${peer} out.`) : undefined,
+      ),
       status.outboxProblems?.map((problem) => notice('caution', problem)),
       status.paymentIdProblems?.map(({ message }) => notice('caution', message)),
       accountWarnings(status),

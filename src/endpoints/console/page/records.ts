@@ -37,6 +37,12 @@ function sentence(record: AuditRecord, words: OperationWords): string {
       return record.ignored
         ? `the operator ignores the spend totals of ${record.peer}`
         : `the spend totals of ${record.peer} count again`;
+    case 'key-locked':
+      return `the operator has locked the TLS key of ${record.peer}`;
+    case 'key-unlocked':
+      return `the operator has unlocked a TLS key of ${record.peer}`;
+    case 'pin-changed':
+      return `the pinned TLS key of ${record.peer} has changed`;
     case 'payment-ids-confirmed':
       return `the operator lets the key ${record.key.slice(0, 8)} pay after a loss of payment ids`;
     case 'freeze':

@@ -92,6 +92,7 @@ const HARMLESS = [
   'restart',
   'delay',
   'partition',
+  'lock-key',
   'pay-at-start',
   'renew-certificate',
   'new-ca',
@@ -129,6 +130,17 @@ export const CHECKS = {
   ...DECISION_CHECKS,
   ...LIMIT_CHECKS,
   ...UNWELL_CHECKS,
+
+  /** A lock lasts until it is lifted, or its machine is lost. */
+  *'G5 locked key'(trace) {
+    for (const fact of trace.honest('admitted')) {
+      const { party, peer, publicKey, n } = fact;
+      const lock = trace.last('key-lock', { party, peer }, n);
+      const isLost = (trace.last('lost', { party }, n)?.n ?? -1) > (lock?.n ?? 0);
+      if (lock?.isLocked && lock.publicKey === publicKey && !isLost)
+        yield [fact, `${party} is connected to ${peer}, whose key it has locked`];
+    }
+  },
 
   *'G1 quorum'(trace) {
     for (const signing of trace.honest('signing')) {

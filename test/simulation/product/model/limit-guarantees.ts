@@ -124,7 +124,7 @@ function* unfairVerdicts(trace: Trace): Iterable<readonly [Fact<'denied' | 'show
       judges.some((party) => trace.last('lost', { party }, fact.n)) &&
       (fact.type === 'shown' ||
         (fact.party === request.party && fact.reason.includes('has the totals of its peers'))) &&
-      (trace.actions(fact.n).some((action) => ['partition', 'kill', 'unwell'].includes(action)) ||
+      (trace.actions(fact.n).some((action) => ['partition', 'lock-key', 'kill', 'unwell'].includes(action)) ||
         trace
           .all('step', { action: 'misreport' }, fact.n)
           .some(({ party }) => !isIgnored(trace, fact.party, party, request.n)));
@@ -146,7 +146,7 @@ const OUTAGES = [
     'misreport',
     'ignore-totals',
   ],
-  ...['kill', 'kill-at-gate', 'crash', 'restart', 'partition', 'delay'],
+  ...['kill', 'kill-at-gate', 'crash', 'restart', 'partition', 'lock-key', 'delay'],
 ];
 const PROMPT_MILLIS = 60_000;
 

@@ -468,6 +468,17 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       status({ party: 'bob' }),
     ],
   },
+  'G5 locked key': {
+    'a connection with that key': (wrong) => [
+      make('key-lock', { peer: 'bob', publicKey: 'stolen', isLocked: true })(),
+      make('admitted', { peer: 'bob', publicKey: wrong ? 'stolen' : 'new' })(),
+    ],
+    'a lock that only a lost machine may forget': (wrong) => [
+      make('key-lock', { peer: 'bob', publicKey: 'stolen', isLocked: true })(),
+      !wrong && lost(),
+      make('admitted', { peer: 'bob', publicKey: 'stolen' })(),
+    ],
+  },
   'G5 emergency stop': {
     'a refused freeze': (wrong) => [
       prohibited({ by: wrong ? 'ann' : 'mallory' }),

@@ -218,6 +218,10 @@ export interface Observations extends PaymentObservations, LimitObservations, In
    * not connected to the party two seconds later.
    */
   renewing: { hasNewKey: boolean; missing: readonly string[] };
+  /** The operator has locked the key that `peer` has now, or is about to lift all locks of `peer`. */
+  'key-lock': { peer: string; publicKey: string | undefined; isLocked: boolean };
+  /** The party has got a connection to a peer with this key. */
+  admitted: { peer: string; publicKey: string | undefined };
   /** The operators have created a new CA. Earlier signatures of parties cannot be verified under it. */
   'new-ca': object;
   /** The operators have completed a procedure, or have abandoned it because of `failure`. */
