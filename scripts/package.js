@@ -1,7 +1,7 @@
 // `make package`: writes ecdsa-mpc-VERSION.tgz, which npm installs without a network and without building
 // anything, and prints its SHA-256. `node scripts/package.js FOLDER` writes it there. It holds what
 // package.json lists, and the packages that are needed at run time, as package-lock.json pins them. The
-// optional ones are native code, and stay out.
+// optional ones are native code, and stay out. So do the files of a package that nothing loads.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { chmodSync, cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -26,6 +26,16 @@ function pathsOf(entry) {
 }
 const listed = description.files.filter((name) => !name.startsWith('!')).flatMap(pathsOf);
 
+/**
+ * What packages ship without ever loading it: a folder of tests, examples or documentation at their top,
+ * TypeScript sources and source maps. Licences and type declarations stay.
+ */
+const UNUSED = [
+  /(?:^|\/)node_modules\/(?:@[^/]+\/)?[^@/][^/]*\/(?:tests?|benchmarks?|examples|docs)$/,
+  /(?<!\.d)\.ts$/,
+  /\.map$/,
+];
+
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-package-'));
 const npm = (...args) =>
   execFileSync('npm', [...args, '--ignore-scripts', '--loglevel=error'], {
@@ -38,6 +48,11 @@ try {
     cpSync(join(root, name), join(folder, name), { recursive: true });
   npm('ci', '--omit=dev', '--omit=optional', '--prefer-offline', '--no-audit', '--no-fund');
   writeFileSync(join(folder, 'package.json'), `${JSON.stringify(installed, null, 2)}\n`);
+  for (const name of readdirSync(join(folder, 'node_modules'), { recursive: true })) {
+    const path = `node_modules/${name}`;
+    if (UNUSED.some((pattern) => pattern.test(path)))
+      rmSync(join(folder, path), { recursive: true, force: true });
+  }
   // npm packs the modes, which depend on the umask of whoever builds.
   for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true }))
     if (entry.isFile()) chmodSync(join(entry.parentPath, entry.name), 0o644);

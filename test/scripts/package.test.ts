@@ -3,15 +3,26 @@
 // a torture run.
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { after, before, test } from 'node:test';
 import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
 import { NO_BROWSER } from '../support/programs/browser.js';
 import { NO_COPY, onCopy } from '../support/programs/machine.js';
 import { NPM_ENVIRONMENT } from '../support/programs/npm.js';
 import { Transcript } from '../support/programs/transcript.js';
+import { assertCompiles } from '../support/programs/typescript.js';
 import { TORTURE } from '../support/torture.js';
 import { assertAsInManual } from './demo-in-manual.js';
 import { tryWallet } from './wallet-example.js';
@@ -22,11 +33,12 @@ const read = (path: string): string => readFileSync(join(REPOSITORY, path), 'utf
 
 const { name, version } = JSON.parse(read('package.json'));
 const file = `${name}-${version}.tgz`;
+const pack = (target: string): Promise<Ended> =>
+  start(process.execPath, [join(REPOSITORY, 'scripts', 'package.js'), target], { env: NPM_ENVIRONMENT })
+    .ended;
 let packed: Ended;
 before(async () => {
-  packed = await start(process.execPath, [join(REPOSITORY, 'scripts', 'package.js'), folder], {
-    env: NPM_ENVIRONMENT,
-  }).ended;
+  packed = await pack(folder);
   assert.equal(packed.status, 0, packed.stderr);
 });
 
@@ -51,11 +63,66 @@ test('the release tarball contains the runtime files, but no native code and non
   )!;
   for (const path of [...entries, 'examples/sign.mjs', 'examples/release.sh', 'examples/docker/Dockerfile'])
     assert.ok(paths.includes(`package/${path}`), path);
+  // Each bundled package keeps its licence, and every file that Node.js or a compiler could load.
+  const isLoadable = (path: string): boolean =>
+    /licen[cs]e[^/]*$|\.([cm]?js|json|d\.[cm]?ts)$/i.test(path) &&
+    !/^(tests?|benchmarks?|examples|docs|node_modules)\/|(^|\/)(\.|package-lock)/.test(path);
+  const all = new Set(paths);
+  const lost = needed
+    .filter((each) => each !== '')
+    .flatMap((each) =>
+      readdirSync(join(REPOSITORY, each), { recursive: true, withFileTypes: true })
+        .filter((entry) => entry.isFile())
+        .map((entry) => relative(join(REPOSITORY, each), join(entry.parentPath, entry.name)))
+        .filter(isLoadable)
+        .map((path) => `package/${each}/${path}`),
+    )
+    .filter((path) => !all.has(path));
+  assert.deepEqual(lost, []);
   const unwanted = /\.(?:node|so|dylib|dll|wasm|exe)$|^package\/dist\/(?:test\/|bench\/|.*\.map$)/;
   assert.deepEqual(
     paths.filter((path) => unwanted.test(path)),
     [],
   );
+});
+
+test('the release tarball has at most 7 MB, and a second build gives the same file', async () => {
+  const { size } = statSync(join(folder, file));
+  assert.ok(size <= 7_000_000, `${size} bytes`);
+  const again = mkdtempSync(join(folder, 'again-'));
+  assert.equal((await pack(again)).stdout, packed.stdout);
+});
+
+/** Signs at a local cluster through the SDK, and loads the page of its console and the library. */
+const APPLICATION = `
+  import { connect } from 'ecdsa-mpc';
+  import { createParty } from 'ecdsa-mpc/protocol';
+  import { startCluster } from 'ecdsa-mpc/testing';
+  import { readFileSync } from 'node:fs';
+  const rules = [{ name: 'texts', operation: 'sign', kind: 'text', approvals: 0 }];
+  const cluster = await startCluster({ keys: ['p256'], rules });
+  try {
+    const key = await (await connect({ url: cluster.url, secret: cluster.secret })).key('p256');
+    await key.sign({ kind: 'text', message: new TextEncoder().encode('hello') });
+    const settings = JSON.parse(readFileSync(cluster.folder + '/state/alice/settings.json', 'utf8'));
+    const origin = 'http://' + settings.console.address.replace('127.0.0.1', 'localhost');
+    const [, script] = /<script[^>]* src="([^"]+)"/.exec(await (await fetch(origin)).text());
+    console.log(typeof createParty, (await fetch(new URL(script, origin))).status);
+  } finally {
+    await cluster.stop();
+  }`;
+
+test('an application with the release tarball compiles, and runs daemons with a console', async () => {
+  const cwd = mkdtempSync(join(folder, 'application-'));
+  const alone = ['--ignore-scripts', '--offline', `--cache=${join(cwd, 'cache')}`];
+  const installed = await start('npm', ['install', `--prefix=${cwd}`, ...alone, join(folder, file)]).ended;
+  assert.equal(installed.status, 0, installed.stderr);
+  const ran = await start(process.execPath, ['--input-type=module', '--eval', APPLICATION], { cwd }).ended;
+  assert.equal(ran.stdout, 'function 200\n', ran.stderr);
+
+  symlinkSync(join(REPOSITORY, 'node_modules/@types'), join(cwd, 'node_modules/@types'));
+  copyFileSync(join(REPOSITORY, 'test/fixtures/consumer-0.6.0.mts.txt'), join(cwd, 'consumer.mts'));
+  await assertCompiles(cwd, 'current', '--noEmit --module nodenext consumer.mts');
 });
 
 test('the release tarball installs offline without scripts, and its demo leaves no files behind', async () => {
