@@ -30,6 +30,7 @@ import {
   compareKeys,
   compareReady,
   compareSingle,
+  compareTrial,
   compareWaits,
 } from './waits.js';
 
@@ -282,6 +283,7 @@ const COMPARISONS: Comparisons = {
   single: compareSingle,
   bulk: compareBulk,
   ready: compareReady,
+  trial: compareTrial,
   demo: compareDemo,
   waiting: compareWaiting,
   everyday: compareEveryday,

@@ -6,14 +6,14 @@
  * processes that the command starts, and the demo its search for primes. A figure is the median of three
  * samples, of 20 for a new key, or of five for the demo in each arithmetic. The refresh runs once.
  */
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { ARITHMETICS } from '#src/core/arithmetic-choice.js';
 import { start, withoutMachineCas } from '#test/support/processes/command.js';
 import { launcherOf } from './cluster.js';
 import { costOf } from './commands.js';
 import { Daemons } from './daemons.js';
-import { cpuOfTree, QUICK } from './measure.js';
+import { cpuOfTree, QUICK, ROOT } from './measure.js';
 import { type AtOnce, type Both, Samples } from './samples.js';
 import { loadAt, TURNS, WALLET } from './service.js';
 
@@ -79,11 +79,15 @@ const signatures =
 const single = signatures('a signature, one after the other', QUICK ? 4 : 150, 1);
 const bulk = signatures(`a signature, ${loadAt()} at a time`, (QUICK ? 1 : 15) * loadAt(), loadAt());
 
-/** Runs Node.js until it has printed a line. Returns the CPU time of all its processes, and stops it. */
-async function cpuUntilReady(args: readonly string[]): Promise<number> {
-  const { child, prints, ended } = start(process.execPath, args, { env: withoutMachineCas() });
+/** Runs Node.js until it has printed `text`. Returns the CPU time of all its processes, and stops it. */
+async function cpuUntilReady(
+  args: readonly string[],
+  text = /\n/,
+  env = withoutMachineCas(),
+): Promise<number> {
+  const { child, prints, ended } = start(process.execPath, args, { env });
   try {
-    await prints(/\n/);
+    await prints(text);
     return cpuOfTree(child.pid!);
   } finally {
     child.kill();
@@ -109,6 +113,18 @@ const ready: OfCommands = async (roots, samples) => {
     samples.add('`startCluster()`', await atBoth(roots, library));
     samples.add('`dev`, until it is ready', await atBoth(roots, command));
   }
+};
+
+/** Runs the command of `make trial`. It pays on anvil if `make trial` has installed that before. */
+const trial: OfCommands = async (roots, samples) => {
+  const env = {
+    ...withoutMachineCas(),
+    PATH: [process.env.PATH, join(ROOT, 'scripts/anvil/node_modules/.bin')].join(delimiter),
+  };
+  const command = (root: string) =>
+    cpuUntilReady([launcherOf(root), 'dev', '--people'], /http:\/\/localhost/, env);
+  for (let turn = 0; turn < TURNS; turn += 1)
+    samples.add('`make trial`, until its first link', await atBoth(roots, command));
 };
 
 const demo: OfCommands = async (roots, samples) => {
@@ -146,4 +162,5 @@ export const compareFirst = comparisonOf([firstSignature]);
 export const compareSingle = comparisonOf([single]);
 export const compareBulk = comparisonOf([bulk]);
 export const compareReady = comparisonOf([], [ready]);
+export const compareTrial = comparisonOf([], [trial]);
 export const compareDemo = comparisonOf([], [demo]);

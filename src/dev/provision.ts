@@ -13,7 +13,6 @@ import { runCommand } from '../endpoints/control/client.js';
 import { requestOperation } from '../endpoints/control/operations.js';
 import { freePorts } from '../network/free-ports.js';
 import type { ParamsOf } from '../party/operations/table.js';
-import { generateRecipientKey } from '../protocol/backup/recipient.js';
 import { Keystore } from '../storage/keystore/keystore.js';
 import { readPassphrase } from '../storage/keystore/passphrase.js';
 import { configIn, PARTIES, settingsIn, socketIn, stateIn } from './folder.js';
@@ -53,16 +52,6 @@ const withoutPayments = (key: NewKey): NewKey => ({
 });
 
 const writeJson = (path: string, value: object): void => writeFileSync(path, JSON.stringify(value, null, 2));
-
-/** Writes both halves of a party's recovery key, and returns the path of the public one. */
-async function createRecoveryKey(folder: string, party: string): Promise<string> {
-  const stem = join(folder, `recovery-${party}`);
-  const { publicPem, privatePem } = await generateRecipientKey('p256');
-  using secret = privatePem;
-  writeFileSync(`${stem}.key.pem`, secret.bytes);
-  writeFileSync(`${stem}.pub.pem`, publicPem);
-  return `${stem}.pub.pem`;
-}
 
 /**
  * Writes the files of all parties. Returns the URL of the API, the text of the plan's approval policy, and
@@ -112,7 +101,6 @@ export async function writeFiles(
     writeJson(settingsIn(folder, party), {
       approval: 'auto',
       approveAlso: APPROVE_ALSO_VALUES,
-      backup: people ? { to: await createRecoveryKey(folder, party) } : undefined,
       audit: { facts: true },
       nodes,
       api: party === 'alice' ? { address: api, tls: false, insecureSecrets: true } : undefined,

@@ -16,6 +16,7 @@ import { hasEnded, type Payment } from '../core/payment.js';
 import { signatureOf } from '../crypto/signatures/described.js';
 import { runCommand } from '../endpoints/control/client.js';
 import { requestOperation } from '../endpoints/control/operations.js';
+import { startBackups, untilBackedUp } from './backups.js';
 import { LISTED_COIN } from './chains.js';
 import { COLLEAGUE, playColleague } from './colleague.js';
 import { PARTIES, socketIn } from './folder.js';
@@ -222,9 +223,12 @@ The tour plays ${COLLEAGUE}, who approves whatever ${APPROVER} has approved. You
      ${await invite('alice')}
 2. Open your invitation from bob, and confirm the passkey:
      ${await invite('bob')}`);
+  // The proofs of the backups cost as much as the whole start, so they are made while the user is busy.
+  await startBackups(folder);
   const passkey = new SoftwarePasskey();
   await install(folder, await policyWithApprovers(socketIn(folder, 'charlie'), passkey));
   void playColleague(folder, passkey);
+  await untilBackedUp(folder);
   say(
     `3. Sign in at ${new URL(links.bob!).origin} as ${APPROVER}. A payment waits for you: review it, and approve it.`,
   );
