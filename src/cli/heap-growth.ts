@@ -1,6 +1,6 @@
-/** Controls how much a daemon's heap may grow between two full garbage collections. */
+/** Controls how much a daemon's heap may grow between two garbage collections. */
 import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks';
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 /**
  * The largest allowed growth, in percent: a small heap may grow to three times its size.
@@ -35,19 +35,39 @@ const growthOf = (bytes: number): number =>
     Math.max(MIN_GROWTH_PERCENT, Math.round((100 * (LARGE_BYTES - bytes)) / bytes)),
   );
 
-/** Sets the heap growth for the whole process, and adjusts it after each full collection. */
-export function steerHeapGrowth(): void {
-  let percent = 0;
-  const set = (next: number): void => {
-    if (next !== percent) setFlagsFromString(`--heap-growing-percent=${next}`);
-    percent = next;
+/**
+ * The young generation, which has the new objects, stops doubling once it has this size. It then has 32 MB,
+ * as on Node.js 20. Node.js 24 would go on to 128 MB, which saves a daemon no measurable CPU time.
+ *
+ * V8 reads its flag for the largest size only at the start of the process, but the growth factor each time.
+ */
+const YOUNG_BYTES = 24 * 1024 * 1024;
+
+const youngBytes = (): number =>
+  getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')?.space_size ?? 0;
+
+/** Returns a function that sets a flag of V8, unless the flag has that value already. */
+function setterOf(flag: string): (value: number) => void {
+  let current: number | undefined;
+  return (value) => {
+    if (value !== current) setFlagsFromString(`--${flag}=${value}`);
+    current = value;
   };
-  set(MAX_GROWTH_PERCENT);
+}
+
+/** Sets the heap growth for the whole process, and adjusts it after each collection. */
+export function steerHeapGrowth(): void {
+  const setPercent = setterOf('heap-growing-percent');
+  const setYoungFactor = setterOf('semi-space-growth-factor');
+  setPercent(MAX_GROWTH_PERCENT);
+  // The observer cannot run while modules are being loaded, so nothing would stop the doubling until then.
+  setYoungFactor(1);
   new PerformanceObserver((entries) => {
+    setYoungFactor(youngBytes() < YOUNG_BYTES ? 2 : 1);
     const kinds = entries
       .getEntries()
       .map((entry) => (entry.toJSON().detail as NodeGCPerformanceDetail).kind);
     if (kinds.includes(constants.NODE_PERFORMANCE_GC_MAJOR))
-      set(growthOf(getHeapStatistics().used_heap_size));
+      setPercent(growthOf(getHeapStatistics().used_heap_size));
   }).observe({ entryTypes: ['gc'] });
 }

@@ -32,9 +32,10 @@ export async function serve(options: ServeOptions, context: CommandContext): Pro
     };
     await withStore(options, { self, tellsDue: false, ...context }, async (store, cluster) => {
       nameKeys((keyId) => storedName(store, keyId));
+      // This comes first, because loading the daemon's code would already let the young generation grow.
+      steerHeapGrowth();
       // Load the daemon's code last, so that invalid files and a wrong passphrase are reported sooner.
       const { serve: run } = await import('../../serve/serve.js');
-      steerHeapGrowth();
       await run({
         ...partyOptions({ self, cluster, emit: emitWhileOutputIsRead }, options, context),
         store,

@@ -88,6 +88,8 @@ async function startPiscina(maxThreads: number): Promise<Piscina> {
     maxThreads,
     idleTimeout: Number.POSITIVE_INFINITY,
     recordTiming: false,
+    // Jobs keep almost nothing, and Node.js 24 would let each thread's young generation grow to 128 MB.
+    resourceLimits: { maxYoungGenerationSizeMb: 12 },
     // With atomics enabled, idle threads block in `Atomics.wait`. On Node.js 24 such a thread may not notice
     // that it should exit, and the process would wait for it for ever.
     atomics: 'disabled',
