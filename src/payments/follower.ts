@@ -7,7 +7,6 @@
  * has become of a payment, the round asks the holders.
  */
 
-import { z } from 'zod';
 import { readTransfer } from '../content/ethereum/transfer.js';
 import { backoff, FINALITY_MILLIS, maxPauseFor, Pace } from '../core/backoff.js';
 import { asMpcError } from '../core/errors.js';
@@ -26,7 +25,7 @@ import {
 } from '../service/ethereum/chain-queries.js';
 import { accountOf, isPending, transactionsOf } from '../service/ethereum/transaction-store.js';
 import { unlessFileFails } from '../storage/files/files.js';
-import type { JournalTable } from '../storage/journal/journal.js';
+import { FinishedClaims, markOf } from './finished-claims.js';
 import { minedCountOf } from './lag.js';
 import { confirmedIn, hashesOf, isUnlisted, outcomeFrom, outcomeOf, provisional } from './outcome.js';
 import { nodeOf, type PaymentParts, waitsForText } from './parts.js';
@@ -66,6 +65,11 @@ interface FollowedAccount {
   /** One of its orders, which names the key, the chain and the address. */
   readonly order: Order;
   readonly payments: Set<Followed>;
+  /**
+   * The payments that were due, but did not fit into their round, with the next one last. A new holder has
+   * all payments to read, and would otherwise search and sort them again for each batch.
+   */
+  backlog: Followed[];
   /** The number of the latest block that is known to be final. */
   final: number;
   /** Why the node has not answered, or that it is behind. */
@@ -108,23 +112,24 @@ export class Follower {
   readonly #events: FollowerEvents;
   readonly #payments = new Map<string, Followed>();
   readonly #accounts = new Map<string, FollowedAccount>();
-  /** Has one entry, a time. All claims that last changed before then are final, so a restart skips them. */
-  readonly #finished: JournalTable<number>;
+  readonly #finished: FinishedClaims;
   #latestChange = 0;
   /**
    * Whether a write of `#finished` may be scheduled. False until the claims are read, and while one is
    * pending.
    */
   #maySave = false;
+  /** Whether a payment has changed since the latest mark was taken. */
+  #isMarkOld = false;
 
   constructor(parts: PaymentParts, events: FollowerEvents) {
     this.#parts = parts;
     this.#events = events;
-    this.#finished = parts.service.context.journal.table('finished claims', z.int());
+    this.#finished = new FinishedClaims(parts.service.context.journal);
   }
 
   resume(): void {
-    const { claims, service, warn } = this.#parts;
+    const { claims, indexes, service, warn } = this.#parts;
     const { clock, signal } = service.context;
     claims.store.watchers.add((name) => this.follow(name));
     const scan = (names: string[]): void => {
@@ -138,18 +143,18 @@ export class Follower {
         } catch (cause) {
           warn(cause);
         }
-      if (names.length > 0) return void clock.after(PAUSE_MILLIS, () => scan(names));
+      // A final payment waits in memory until the indexes can archive it, so the other batches wait for them.
+      const goOn = (): void => void clock.after(PAUSE_MILLIS, () => scan(names));
+      if (names.length > 0) return void indexes.scan.done.then(goOn, goOn);
       this.#maySave = true;
       this.#saveSoon();
     };
     // The claims are read after the start, so that a failed read cannot prevent it.
     clock.after(0, () => {
       if (signal.aborted) return;
-      const names = claims.store.names();
-      const first = unlessFileFails(() =>
-        claims.store.firstAfter(names, this.#finished.getIfIntact('') ?? 0),
-      );
-      scan(names.slice(first));
+      // The latest claim may be finished, and then is not read. Without its time, the mark would move back.
+      this.#latestChange = unlessFileFails(() => claims.store.lastChange) ?? 0;
+      scan(this.#finished.othersIn(claims.store));
     });
   }
 
@@ -231,7 +236,7 @@ export class Follower {
     if (this.#payments.has(name)) return this.#payments.get(name);
     const [{ order }, { clock }] = [claim, this.#parts.service.context];
     const account = this.#accounts.get(nameOfAccount(order)) ?? {
-      ...{ order, payments: new Set(), round: Promise.resolve() },
+      ...{ order, payments: new Set(), backlog: [], round: Promise.resolve() },
       ...{ final: -1, activeAt: Number.NEGATIVE_INFINITY, changedAt: clock.millis(), slowAt: 0 },
     };
     const block = mined?.isReported ? undefined : mined?.block;
@@ -259,17 +264,17 @@ export class Follower {
 
   #saveSoon(): void {
     const { clock, signal } = this.#parts.service.context;
+    this.#isMarkOld = true;
     if (!this.#maySave || this.#latestChange === 0) return;
-    this.#maySave = false;
-    // The time is taken now and written a minute later, so that the reports of all earlier changes are stored
+    [this.#maySave, this.#isMarkOld] = [false, false];
+    // The mark is taken now and written a minute later, so that the reports of all earlier changes are stored
     // by then.
-    let upTo = this.#latestChange;
-    for (const { changed } of this.#payments.values()) upTo = Math.min(upTo, changed - 1);
+    const mark = markOf(this.#payments.values(), this.#latestChange);
     clock.after(MINUTE_MILLIS, () => {
       this.#maySave = true;
-      if (signal.aborted || upTo === unlessFileFails(() => this.#finished.getIfIntact(''))) return;
-      unlessFileFails(() => this.#finished.put('', upTo));
-      this.#saveSoon();
+      if (signal.aborted) return;
+      unlessFileFails(() => this.#finished.save(mark));
+      if (this.#isMarkOld) this.#saveSoon();
     });
   }
 
@@ -308,16 +313,28 @@ export class Follower {
         .some((each) => each.head.paymentId !== undefined && isPending(each));
     const isOpen = (each: Followed): boolean =>
       each.block === undefined ? !isExpected(each) : each.block <= account.final;
-    if (payments.size === 0 || (!isSlow && ![...payments].some(isOpen))) return account.slowAt - now;
+    // A slow round searches anew, so that a long backlog does not keep new payments waiting.
+    const continues = !isSlow && account.backlog.length > 0;
+    if (payments.size === 0 || (!isSlow && !continues && ![...payments].some(isOpen)))
+      return account.slowAt - now;
     if (isSlow) account.slowAt = now + slowPauseOf(account, now);
     const view = await this.#view(account, false, isSlow);
-    const due = [...payments]
-      .filter((each) => isBehind(each, view) && (each.retry?.at ?? 0) <= now && (isSlow || !isExpected(each)))
-      .sort((a, b) => (a.retry?.at ?? 0) - (b.retry?.at ?? 0) || b.nonce - a.nonce);
-    await this.#update(due.slice(0, MAX_BATCH), view);
+    const isDue = (each: Followed): boolean =>
+      isBehind(each, view) && (each.retry?.at ?? 0) <= now && (isSlow || !isExpected(each));
+    if (!continues)
+      account.backlog = [...payments]
+        .filter(isDue)
+        .sort((a, b) => (a.retry?.at ?? 0) - (b.retry?.at ?? 0) || b.nonce - a.nonce)
+        .reverse();
+    const due: Followed[] = [];
+    while (due.length < MAX_BATCH && account.backlog.length > 0) {
+      const next = account.backlog.pop()!;
+      if (payments.has(next) && isDue(next)) due.push(next);
+    }
+    await this.#update(due, view);
     if (isSlow && view.node !== undefined) await this.#events.reached(order, view.next);
     const quiet = service.context.clock.millis() - account.activeAt;
-    if (due.length > MAX_BATCH) return 0;
+    if (continues || account.backlog.length > 0) return 0;
     // If a payment stays unmined, its signature is checked. Otherwise a forged claim would keep its account
     // polled for ever.
     const unmined = quiet > MINUTE_MILLIS && [...payments].find(({ nonce }) => nonce >= view.next);

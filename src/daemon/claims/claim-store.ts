@@ -9,6 +9,7 @@ import { bisect } from '../../core/collections.js';
 import { DAY_MILLIS } from '../../core/duration.js';
 import type { PartyName } from '../../core/errors.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
+import { ChangeOrder } from './change-order.js';
 import { type Claim, claimSchema, nameOf, noncesOf, type Order } from './claim.js';
 import type { Copy } from './claim-messages.js';
 import { outcomeSchema, type Progress, progressSchema } from './progress.js';
@@ -19,6 +20,9 @@ export const KEPT_DAYS = 400;
 const MAX_IDS = 1_000_000;
 
 const MAX_CACHED = 8_192;
+
+/** After this many changes, the claims are listed anew when a peer next asks for them. */
+const MAX_UNLISTED = 4_096;
 
 /** The nonces of an account share one entry of the journal in groups of this size, which saves memory. */
 const NONCES_PER_GROUP = 16;
@@ -82,6 +86,8 @@ export class ClaimStore {
   readonly #storedCounts: JournalTable<number>;
   readonly #counts = new Map<PartyName, { readonly day: number; readonly earlier: number; today: number }>();
   #lastChange: number | undefined;
+  /** `at` is the time of the listing, by the clock that decides which claims have expired. */
+  #listing: { readonly order: ChangeOrder; readonly at: number } | undefined;
 
   constructor(journal: Pick<Journal, 'table'>, clock: Clock) {
     this.#clock = clock;
@@ -139,9 +145,23 @@ export class ClaimStore {
     return this.#claims.get(name)?.changed ?? 0;
   }
 
+  /** The time of the latest change of any claim, or 0. */
+  get lastChange(): number {
+    return this.#lastChange ?? this.changeOf(this.names().at(-1) ?? '');
+  }
+
   /** Returns the index of the first of `names` that has changed after `time`. They must be in order. */
   firstAfter(names: readonly string[], time: number): number {
     return bisect(names, (name) => this.changeOf(name) > time);
+  }
+
+  /** Yields the names that have changed after `time` and have the prefix of `key`, the earliest first. */
+  changedAfter(key: string, time: number): Iterable<string> {
+    const { earliest } = boundsOf(this.#clock);
+    // If the clock was far ahead, the listing lacks claims that only seemed to have expired.
+    if (this.#listing === undefined || earliest < this.#listing.at)
+      this.#listing = { order: new ChangeOrder(this.names(), (name) => this.changeOf(name)), at: earliest };
+    return this.#listing.order.after(key, time);
   }
 
   /** The time until which something is kept that is stored now. */
@@ -167,8 +187,7 @@ export class ClaimStore {
     const [name, { keepUntil }] = [nameOf(claim.order), this];
     const before = this.get(name);
     if (before === claim) return;
-    this.#lastChange ??= this.changeOf(this.names().at(-1) ?? '');
-    this.#lastChange = Math.max(this.#lastChange + 1, this.#clock.now().getTime());
+    this.#lastChange = Math.max(this.lastChange + 1, this.#clock.now().getTime());
     // With this order, a crash can leave an entry too many in the index, but never one too few.
     this.#index(claim, before, true);
     this.#claims.put(
@@ -177,6 +196,8 @@ export class ClaimStore {
       this.#nextVersion(name),
       true,
     );
+    this.#listing?.order.moveToEnd(name);
+    if (this.#listing && this.#listing.order.changes > MAX_UNLISTED) this.#listing = undefined;
     if (before !== undefined) this.#index(before, claim, false);
     if (before === undefined) {
       const count = this.#countOf(author);

@@ -19,7 +19,7 @@ import type { JournalTable } from '../../storage/journal/journal.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import { connectedPeers } from '../peer-states.js';
-import { type Claim, KEY_PREFIX_LENGTH, keyPrefixOf } from './claim.js';
+import type { Claim } from './claim.js';
 import { type ClaimMessage, MAX_BATCH, MAX_KEYS, type Standing, standingSchema } from './claim-messages.js';
 import { type ClaimStore, KEPT_DAYS } from './claim-store.js';
 import { isBehind, needsOf } from './standing.js';
@@ -219,20 +219,18 @@ export class Copies implements Disposable {
 
   /** Sends the next claims for the wanted keys. Of a key that this party holds, only holders get any. */
   serve(peer: PartyName, wanted: ClaimMessage<'claims-wanted'>): void {
-    const namesByPrefix = new Map(wanted.keys.map(({ key }): [string, string[]] => [keyPrefixOf(key), []]));
-    for (const name of this.#claims.names()) namesByPrefix.get(name.slice(0, KEY_PREFIX_LENGTH))?.push(name);
     const claims: Claim[] = [];
     const keys = wanted.keys.flatMap(({ key, after }) => {
       const standing = this.#standing(key);
       if (standing.holders.length > 0 && !standing.holders.includes(peer)) return [];
-      const names = namesByPrefix.get(keyPrefixOf(key))!;
-      let [at, upTo] = [this.#claims.firstAfter(names, after), after];
-      for (; at < names.length && claims.length < MAX_BATCH; at += 1) {
-        const claim = this.#claims.copyOf(names[at]!);
+      let upTo = after;
+      for (const name of this.#claims.changedAfter(key, after)) {
+        if (claims.length === MAX_BATCH) return { key, upTo, standing: undefined };
+        const claim = this.#claims.copyOf(name);
         if (claim?.order.key === key) claims.push(claim);
-        upTo = Math.max(upTo, this.#claims.changeOf(names[at]!));
+        upTo = Math.max(upTo, this.#claims.changeOf(name));
       }
-      return { key, upTo, standing: at === names.length ? standing : undefined };
+      return { key, upTo, standing };
     });
     this.#context.post(peer, 'claims', { claims, keys });
   }

@@ -20,6 +20,9 @@ export interface LedgerEntry extends Position {
 /** How many of the latest payments to one payee are remembered. */
 const RECENT_PAYMENTS = 3;
 
+/** Each insertion moves the entries behind it, so sorting everything is quicker for more than these. */
+const MAX_INSERTED = 256;
+
 const compare = (a: Position, b: Position): number =>
   b.since - a.since || a.row - b.row || Number(a.name > b.name) - Number(a.name < b.name);
 
@@ -57,9 +60,9 @@ export class LedgerIndex {
   readonly #recent = new Map<string, readonly LedgerEntry[]>();
   /** By address, the submission of its latest paid payment, and of the latest that people have approved. */
   readonly #paidAt = new Map<string, { readonly any: number; readonly approved: number }>();
-  /** Sorted only when it is read. Until then, it can have entries that later ones have replaced. */
-  #entries: LedgerEntry[] = [];
-  #isSorted = true;
+  #sorted: LedgerEntry[] = [];
+  /** The entries that are sorted in at the next reading. Until then, both lists can have replaced entries. */
+  #added: LedgerEntry[] = [];
 
   /** A claim that cannot be read comes last. A list fails when it gets there, and so omits nothing. */
   add(name: string, order: Order | undefined, isPaid = false): void {
@@ -74,8 +77,7 @@ export class LedgerIndex {
       entry = { since, row: file?.row ?? 0, name, file: rows };
       rows?.splice(indexAfter(rows, entry), 0, entry);
       this.#byName.set(name, entry);
-      this.#entries.push(entry);
-      this.#isSorted = false;
+      this.#added.push(entry);
     }
     if (order === undefined || !isPaid) return;
     const { any = 0, approved = 0 } = this.#paidAt.get(order.to) ?? {};
@@ -91,12 +93,19 @@ export class LedgerIndex {
 
   /** Returns up to `count` entries behind the cursor `after`, of all payments or of one file. */
   from(after: string | undefined, count: number, file?: string): LedgerEntry[] {
-    if (!this.#isSorted)
-      this.#entries = this.#entries.filter((each) => this.#byName.get(each.name) === each).sort(compare);
-    this.#isSorted = true;
-    const entries = file === undefined ? this.#entries : this.rowsOf(file);
+    this.#sortIn();
+    const entries = file === undefined ? this.#sorted : this.rowsOf(file);
     const start = after === undefined ? 0 : indexAfter(entries, positionOf(after));
     return entries.slice(start, start + count);
+  }
+
+  /** An export reads many pages while payments arrive, and must not sort all entries again for each. */
+  #sortIn(): void {
+    const added = this.#added;
+    this.#added = [];
+    const isAnyReplaced = this.#sorted.length + added.length > this.#byName.size;
+    if (isAnyReplaced || added.length > MAX_INSERTED) this.#sorted = [...this.#byName.values()].sort(compare);
+    else for (const entry of added) this.#sorted.splice(indexAfter(this.#sorted, entry), 0, entry);
   }
 
   rowsOf(file: string): readonly LedgerEntry[] {

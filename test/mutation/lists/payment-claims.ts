@@ -4,6 +4,7 @@ import type { Mutant } from '../mutant.js';
 const INTERLEAVED = { file: 'daemon/claims/votes', test: 'daemon/claims/votes', named: 'at most one value' };
 const STANDING = { file: 'daemon/claims/standing', test: 'daemon/claims/standing' };
 const COPIES = { file: 'daemon/claims/copies', test: 'daemon/claims/copies' };
+const LISTING = { file: 'daemon/claims/claim-store', test: 'daemon/claims/change-order' };
 const QUEUE = { file: 'payments/queue', test: 'payments/outages' };
 
 const STOPS = { file: 'payments/tracker', test: 'payments/stops' };
@@ -264,6 +265,18 @@ export const mutants: readonly Mutant[] = [
     edits: [['await context.handOver?.(old, successor);', '']],
     test: 'daemon/claims/copies',
     named: 'new holders wait',
+  },
+  {
+    name: 'a copy lacks the claims that have changed since the listing',
+    edits: [['this.#listing?.order.moveToEnd(name);', '']],
+    ...LISTING,
+    named: 'those of a full search',
+  },
+  {
+    name: 'a copy lacks the claims that a wrong clock has hidden from the listing',
+    edits: [[' || earliest < this.#listing.at', '']],
+    ...LISTING,
+    named: 'seemed to have expired',
   },
   {
     name: 'an ignored party counts as copied from',
