@@ -8,6 +8,7 @@
 import { createHash } from 'node:crypto';
 import { normalName } from '../core/display-name.js';
 import { MpcError } from '../core/errors.js';
+import type { FormerPayees } from '../daemon/approvals/former-payees.js';
 
 /** Two parts of this length leave room for the suffix of a retry. */
 const MAX_PART = 60;
@@ -23,6 +24,16 @@ function partOf(text: string, plain: RegExp): string {
 /** `payee` is the name in the approval policy, or else the address in lower case. */
 export const invoicePrefixOf = (payee: string): string =>
   `${partOf(normalName(payee), /^[A-Za-z0-9]+( [A-Za-z0-9]+)*$/)}:`;
+
+/**
+ * Returns the prefixes that the payee at `address` has had under its former names, or without a name. A name
+ * can pass to another payee, so such an id counts only if its payment went to one of this payee's addresses.
+ */
+export const formerPrefixesOf = (former: FormerPayees, address: string): string[] =>
+  former
+    .lineageOf(address)
+    .flatMap((each) => [...former.namesOf(each), each])
+    .map(invoicePrefixOf);
 
 /** Case, the style of dashes, invisible characters and a leading `#` do not tell invoices apart. */
 const numberIn = (invoice: string): string =>

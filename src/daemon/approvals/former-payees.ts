@@ -13,6 +13,8 @@ export const formerPayeeSchema = z.strictObject({
   name: z.string(),
   /** When the address lost this name. */
   until: z.number(),
+  /** The other names that the address has lost before, the latest first. */
+  earlier: z.array(z.string()).optional(),
   /** The address that has got the name next, in the same change or a later one. */
   successor: z.strictObject({ address: z.string(), since: z.number() }).optional(),
 });
@@ -51,7 +53,10 @@ export class FormerPayees {
   record(before: Names, after: Names): void {
     const now = this.#clock.now().getTime();
     for (const [address, { name }] of before)
-      if (name !== undefined && after.get(address)?.name !== name) this.#put(address, { name, until: now });
+      if (name !== undefined && after.get(address)?.name !== name) {
+        const earlier = this.namesOf(address).filter((each) => each !== name);
+        this.#put(address, { name, until: now, earlier });
+      }
     const latest = new Map(Array.from(this.#former, ([old, { name }]) => [identityOf(name, old), old]));
     for (const [address, { name }] of after) {
       if (name === undefined || before.get(address)?.name === name) continue;
@@ -65,6 +70,12 @@ export class FormerPayees {
   nameOf(address: string, time = 0): string | undefined {
     const former = this.#former.get(address);
     return former !== undefined && time <= former.until ? former.name : undefined;
+  }
+
+  /** Returns all names that an address has lost, the latest first. */
+  namesOf(address: string): string[] {
+    const former = this.#former.get(address);
+    return former === undefined ? [] : [former.name, ...(former.earlier ?? [])];
   }
 
   changeTo(address: string): AddressChange | undefined {

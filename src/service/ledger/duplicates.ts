@@ -6,11 +6,12 @@ import { decimal } from '../../content/amount.js';
 import type { Clock } from '../../core/clock.js';
 import { HashIndex, quickHash } from '../../core/hash-index.js';
 import type { Duplicate, Payment } from '../../core/payment.js';
+import type { FormerPayees } from '../../daemon/approvals/former-payees.js';
 import { boundOf, nameOf, type Order } from '../../daemon/claims/claim.js';
 import type { ClaimStore } from '../../daemon/claims/claim-store.js';
 import { bindsOrder } from '../../daemon/claims/votes.js';
 import { unlessFileFails } from '../../storage/files/files.js';
-import { invoicePrefixOf, invoiceSuffixOf } from '../invoice-ids.js';
+import { formerPrefixesOf, invoicePrefixOf, invoiceSuffixOf } from '../invoice-ids.js';
 
 const WINDOW_MILLIS = 30 * 86_400_000;
 
@@ -51,13 +52,15 @@ const exactly = ({ from, id }: Pick<Row, 'from' | 'id'>): string => `${from.toLo
 export class Duplicates {
   readonly #store: ClaimStore;
   readonly #clock: Clock;
+  readonly #former: FormerPayees;
   readonly #names: string[] = [];
   /** An entry has a position in `#names`, then the content's hash for an id, or the seconds for a content. */
   readonly #index = new HashIndex(2);
 
-  constructor(store: ClaimStore, clock: Clock) {
+  constructor(store: ClaimStore, clock: Clock, former: FormerPayees) {
     this.#store = store;
     this.#clock = clock;
+    this.#former = former;
   }
 
   /**
@@ -140,11 +143,14 @@ export class Duplicates {
   /** Returns the open or paid payment that Send has made to this payee, with the row's id as its invoice. */
   #sentAsInvoice({ id, to, payee }: Row, isOther: (order: Order) => boolean): Order | undefined {
     const number = invoiceSuffixOf(stemOf(id));
-    for (const name of [to.toLowerCase(), ...(payee === undefined ? [] : [payee])]) {
-      const text = sentText(invoicePrefixOf(name) + number);
+    const present = payee === undefined ? [] : [invoicePrefixOf(payee)];
+    const addresses = this.#former.lineageOf(to.toLowerCase());
+    for (const prefix of new Set([...present, ...formerPrefixesOf(this.#former, to.toLowerCase())])) {
+      const text = sentText(prefix + number);
       for (const [position] of this.#index.find(text)) {
         const order = unlessFileFails(() => this.#unlessFailed(this.#names[position!]!));
-        if (order && isOther(order) && sentText(order.id) === text) return order;
+        if (!order || !isOther(order) || sentText(order.id) !== text) continue;
+        if (present.includes(prefix) || addresses.includes(order.to.toLowerCase())) return order;
       }
     }
     return undefined;

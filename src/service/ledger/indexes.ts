@@ -21,12 +21,15 @@ const ALL = new WeakMap<Daemon, PaymentIndexes>();
 /** The first call begins to read the claims. */
 export function indexesOf(
   daemon: Daemon,
-  context: Pick<PublicContext, 'clock' | 'signal' | 'journal'>,
+  context: Pick<PublicContext, 'clock' | 'signal' | 'journal' | 'formerPayees'>,
 ): PaymentIndexes {
   const known = ALL.get(daemon);
   if (known !== undefined) return known;
   const { store } = daemon.claims;
-  const [ledger, duplicates] = [new LedgerIndex(), new Duplicates(store, context.clock)];
+  const [ledger, duplicates] = [
+    new LedgerIndex(),
+    new Duplicates(store, context.clock, context.formerPayees),
+  ];
   const archive = new Archive(context, store);
   const scan = new ClaimScan(store, archive, context.signal, (name, order, isPaid) => {
     ledger.add(name, order, isPaid);

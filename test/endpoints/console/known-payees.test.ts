@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { APPROVALS_FILE } from '#src/approvals/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { FormerPayees } from '#src/daemon/approvals/former-payees.js';
 import { SECTIONS } from '#src/endpoints/console/sections/all.js';
 import { nameOf } from '#src/endpoints/console/sections/history-story.js';
 import type { LabelledPayment } from '#src/endpoints/console/sections/payments.js';
@@ -198,8 +199,24 @@ test('an invoice keeps its id after a failure, and when its payee gets another a
     { ...retry, to: OTHER },
   ])
     await assert.rejects(idOf(more), SUBMITTED);
-  await install(policyWith([{ address: MOVED, name: 'Acme Group' }]));
-  await assert.rejects(idOf({ invoice: '7', to: MOVED }), /already submitted/);
+  for (const name of ['Acme Group', 'Acme Holding']) {
+    await install(policyWith([{ address: MOVED, name }]));
+    await assert.rejects(idOf({ invoice: '7', to: MOVED }), /already submitted/);
+  }
+});
+
+test('a retry to another payee finds the invoice under the former names of both', async () => {
+  const { cluster, install, idOf, send } = await start();
+  const rename = (...names: string[]) =>
+    install(policyWith([ACME, OTHER].map((address, at) => ({ address, name: names[at] }))));
+  await rename('Acme Ltd', 'Other');
+  await send({ id: 'Other:7', to: OTHER });
+  await send({ id: 'Acme-Ltd:7', amount: '2' });
+  await cluster.run('alice', 'cancel-payment', { id: 'Acme-Ltd:7' });
+  await rename('Acme Group', 'Another');
+  const retry = { id: 'Acme-Ltd:7', retry: true };
+  await assert.rejects(idOf({ ...retry, to: OTHER }), /already submitted on .* as "Other:7"/);
+  assert.equal(await idOf(retry), 'Acme-Ltd:7#2');
 });
 
 test('Send knows an invoice that a file has paid under its bare number, also at a former address', async () => {
@@ -227,7 +244,7 @@ test('an invoice has one id however its payee is typed, and after it was listed 
   await assert.rejects(idOf({ invoice: '7', to: MOVED }), /already submitted/);
 });
 
-test('a file is refused if Send has paid a row, however long ago and at whichever address', async () => {
+test('a file is refused if Send has paid a row, however long ago, at whichever address and under whichever name', async () => {
   const { cluster, install, send } = await start();
   await send({ id: 'Acme-Ltd:INV-7' });
   await cluster.pay('alice', 'january:rent');
@@ -253,6 +270,12 @@ test('a file is refused if Send has paid a row, however long ago and at whicheve
     assert.match(`${await problemsOf('inv-7', to)}`, /"Acme-Ltd:INV-7" .* same payee and invoice number/);
   for (const id of ['INV-8', 'rent']) assert.deepEqual(await problemsOf(id), []);
   assert.deepEqual(await problemsOf('INV-7', 'Other'), []);
+  for (const name of ['Acme Group', 'Acme Holding']) {
+    await install(policyWith([{ address: MOVED, name }]));
+    assert.match(`${await problemsOf('inv-7', name)}`, /"Acme-Ltd:INV-7"/);
+  }
+  const { journal, clock } = cluster.daemons.at('alice').context;
+  assert.deepEqual(new FormerPayees(journal, clock).namesOf(MOVED), ['Acme Group', 'Acme Ltd']);
 });
 
 test('Send uses up no id on a held payee or a full budget, also if they come after the review', async () => {

@@ -326,7 +326,7 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   assert.match(await run('bob', ...again), /its retry is ".*#2".*Already submitted at alice/s);
   await openForm('20', '3');
   await tap('Review');
-  await page.getByText(`may be a duplicate of the payment ${second}#2`).waitFor();
+  await page.getByText(`may be a duplicate of "${second}#2"`).waitFor();
   await tap('Send with passkey');
   await expand(third);
   await detailsOf(third).getByRole('link', { name: 'Open the request' }).click();

@@ -1,7 +1,7 @@
 /** The dialogs in which a sender confirms a payment, speeds it up or cancels it. */
 
 import type { PaymentResult } from '../../../api/payment-schemas.js';
-import type { Duplicate, Payment } from '../../../core/payment.js';
+import type { Payment } from '../../../core/payment.js';
 import type { NonceChallenge } from '../../../service/approvers/nonces.js';
 import type { AccountView } from '../sections/payments.js';
 import type { Review } from '../sections/send-form.js';
@@ -110,7 +110,7 @@ export const warningNotice = (text: string): HTMLElement =>
 /** Shows the reviewed payment, and sends it if the user confirms. Returns whether that happened. */
 export function confirmToSend(
   { key, name }: AccountView,
-  { requests, failed }: Review,
+  { requests, failed, duplicate }: Review,
   { note, chainName }: Pick<Payment, 'note'> & { readonly chainName: string },
   pageContext: PageContext,
 ): Promise<boolean> {
@@ -121,7 +121,7 @@ export function confirmToSend(
     throw new Error(`${verdict.summary} Nothing was submitted, so you can send it later`);
   const needsApprovers = verdict.rules.some(({ state, approvals }) => state === 'waits' && approvals > 0);
   const payment = payments[0]!;
-  const { id, chain, asset, to, fee, maxFee, feeAsset, duplicateOf } = payment;
+  const { id, chain, asset, to, fee, maxFee, feeAsset } = payment;
   return confirmWithPasskey(
     { kind: 'send', key, id, chain, asset, to, amount: payment.amount, note },
     {
@@ -151,12 +151,7 @@ export function confirmToSend(
             failed.reason && [': ', readable(failed.reason)],
             '.',
           ),
-        duplicateOf &&
-          notice(
-            'caution',
-            `This may be a duplicate of the payment ${duplicateOf.id} of ${duplicateOf.since.slice(0, 10)}, `,
-            commonText(duplicateOf),
-          ),
+        duplicate && warningNotice(duplicate),
         verdict.decision === 'approved'
           ? notice('caution', 'This payment needs no approval. It is sent at once, and cannot be undone.')
           : notice(
@@ -271,10 +266,4 @@ export function askToWithdraw(
     },
     pageContext,
   );
-}
-
-function commonText({ from, same, isInvoice }: Duplicate): string {
-  if (isInvoice) return 'which has the same payee and invoice number.';
-  if (same === 'content') return 'which has the same payee, asset and amount.';
-  return from ? 'for which another account has used this id.' : 'whose id differs only in case.';
 }

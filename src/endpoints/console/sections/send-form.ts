@@ -10,12 +10,18 @@ import { listingText } from '../../../content/names.js';
 import { MpcError } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
 import type { Payment } from '../../../core/payment.js';
-import { quotedId } from '../../../core/payment-error.js';
+import { duplicateText, quotedId } from '../../../core/payment-error.js';
 import type { PublicContext } from '../../../daemon/context.js';
 import { payeesIn } from '../../../payments/orders.js';
 import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { senderOf } from '../../../service/approvers/sender.js';
-import { bareIdsOf, invoiceIdOf, invoicePrefixOf } from '../../../service/invoice-ids.js';
+import {
+  bareIdsOf,
+  formerPrefixesOf,
+  invoiceIdOf,
+  invoicePrefixOf,
+  invoiceSuffixOf,
+} from '../../../service/invoice-ids.js';
 import { formerAddressesOf, formerNameOf } from '../../../service/ledger/payee-past.js';
 import { parse } from '../../../service/parse.js';
 import { type Attempts, attemptsOf, findPayment, firstAttemptOf } from '../../../service/payment-attempts.js';
@@ -35,6 +41,8 @@ export interface Recipient {
 export interface Review extends PaymentResult<'pay-dry-run'> {
   /** The failed attempt that the payment follows. */
   readonly failed: Pick<Payment, 'id' | 'reason'> | undefined;
+  /** The warning of a likely duplicate, in the words of the command line. */
+  readonly duplicate: string | undefined;
 }
 
 /** With `retry`, `id` is that of a failed payment. */
@@ -107,10 +115,15 @@ async function idFor(
     // Each of them must have failed, and not only the one that goes on.
     return found.flatMap((each) => (each ? retryOf(each) : []))[0] ?? { id: first };
   };
+  const prefixesOf = (payee: ReturnType<typeof payeeOf>): string[] => [
+    invoicePrefixOf(payee.name),
+    ...formerPrefixesOf(service.context.formerPayees, payee.address),
+  ];
+  // The invoice may have been sent before the payee got its present name.
+  const prefixes = prefixesOf({ name, address });
+  const idsOf = (number: string): string[] => prefixes.map((each) => each + number);
   if (id === undefined) {
-    // The invoice may have been sent before the payee got its present name.
-    const earlier = addresses.flatMap((each) => [formerNameOf(service.context, each) ?? each, each]);
-    const others = [...earlier.map((each) => invoiceIdOf(each, invoice!)), ...bareIdsOf(invoice!)];
+    const others = [...idsOf(invoiceSuffixOf(invoice!)), ...bareIdsOf(invoice!)];
     return await nextFor(invoiceIdOf(name, invoice!), others);
   }
   if (!retry) return { id };
@@ -121,9 +134,10 @@ async function idFor(
       hint: 'tap Retry on that payment',
     });
   // With another payee it is that payee's invoice, which must not be paid again under its own id.
-  const [old, prefix] = [invoicePrefixOf(payeeOf(service.context, payment.to).name), invoicePrefixOf(name)];
-  if (old === prefix || !id.startsWith(old)) return next;
-  return await nextFor(prefix + (firstAttemptOf(id) ?? id).slice(old.length));
+  const old = prefixesOf(payeeOf(service.context, payment.to)).find((each) => id.startsWith(each));
+  if (old === undefined || prefixes.includes(old)) return next;
+  const [own, ...others] = idsOf((firstAttemptOf(id) ?? id).slice(old.length));
+  return await nextFor(own!, others);
 }
 
 /** Says what sending would do, and under which id. Creates nothing. */
@@ -144,5 +158,7 @@ export async function review(call: ConsoleCall): Promise<Review> {
     })),
     verdict,
   }));
-  return { ...result, requests, failed: failed && { id: failed.id, reason: failed.reason } };
+  const duplicateOf = requests[0]?.payments[0]?.duplicateOf;
+  const duplicate = duplicateOf && duplicateText(id, duplicateOf);
+  return { ...result, requests, duplicate, failed: failed && { id: failed.id, reason: failed.reason } };
 }
