@@ -355,6 +355,25 @@ test('a single --retry submits nothing that another account has paid', async () 
   assert.match(stderr, /"a" from 0x3.*nothing was sent/s);
 });
 
+test('`pay` warns once of the salaries that repeat those of one day, and of each other duplicate', async () => {
+  const salaries = ['a', 'b', 'c', 'd', 'e'];
+  const others: Record<string, object> = { twin: { id: 'a' }, late: { since: '1970-01-09T00:00:00Z' } };
+  saveFile(...[...salaries, ...Object.keys(others)].map((id) => `${id};Acme;1;USDC`));
+  const { stderr } = await run('pay --file payroll.csv --dry-run', (call, signal) =>
+    JSON.parse(JSON.stringify(dryRun(call, signal)), (_, value) =>
+      value?.gas
+        ? { ...value, duplicateOf: { id: `old-${value.id}`, since, same: 'content', ...others[value.id] } }
+        : value,
+    ),
+  );
+  const warnings = stderr.replace(/\n +/g, ' ').match(/^warning: .*/gm)!;
+  assert.deepEqual(
+    warnings.map((line) => /"(.*?)"/.exec(line)![1]),
+    ['a', 'twin', 'late'],
+  );
+  assert.match(warnings[0]!, /4 more payments repeat payments of that day/);
+});
+
 test('`pay` warns of a likely duplicate, and keeps it in the last line of JSON', async () => {
   const duplicateOf = { id: 'A', since, same: 'id' };
   const marked =

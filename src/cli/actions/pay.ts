@@ -4,6 +4,7 @@ import { basename } from 'node:path';
 import { MAX_PAYMENT_FILE_BYTES, MAX_PAYMENTS, orderSchema } from '../../api/payment-schemas.js';
 import { decimal, MAX_DECIMALS, roundedUp, unitsOf } from '../../content/amount.js';
 import { evmChainNamed } from '../../content/ethereum/assets.js';
+import { groupBy } from '../../core/collections.js';
 import { MpcError } from '../../core/errors.js';
 import { hasEnded, type Payment } from '../../core/payment.js';
 import { duplicateText, quotedId } from '../../core/payment-error.js';
@@ -93,8 +94,21 @@ export const payOne = (
     await run.checkPaid(payments);
   });
 
+/** Up to this many payments that repeat those of one day get a warning each. */
+const FEW_REPEATS = 3;
+
+/** The unchanged salaries of a payroll get one warning, so that they do not bury any other duplicate. */
 function warnOfDuplicates(payments: readonly Pick<Payment, 'id' | 'duplicateOf'>[]): void {
-  for (const { id, duplicateOf } of payments) if (duplicateOf) warn(duplicateText(id, duplicateOf));
+  const own = new Set(payments.map(({ id }) => id));
+  const marked = payments.flatMap(({ id, duplicateOf: other }) => (other ? { id, other } : []));
+  const groups = groupBy(marked, ({ id, other }) =>
+    other.same === 'content' && !own.has(other.id) ? `day ${other.since.slice(0, 10)}` : `row ${id}`,
+  );
+  for (const group of groups.values()) {
+    const texts = group.map(({ id, other }) => duplicateText(id, other));
+    if (texts.length <= FEW_REPEATS) for (const text of texts) warn(text);
+    else warn(`${texts[0]}; ${texts.length - 1} more payments repeat payments of that day`);
+  }
 }
 
 const shellWord = (text: string): string =>

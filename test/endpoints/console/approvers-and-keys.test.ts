@@ -136,11 +136,11 @@ test('rules and budgets are shown as sentences, with a bar for the remainder of 
     .waitFor();
   await pay(5);
   await assert.rejects(pay(1, BOLT), { code: 'REJECTED' });
-  await ann.page.getByText('1.5 ETH of 2 left').waitFor();
+  await ann.page.getByText('1.50 ETH of 2 left').waitFor();
   await ann.page.getByText('0.00937 ETH of 0.01 left for fees').waitFor();
   const bar = ann.page.getByRole('progressbar', { name: 'Left under the rule small payments' });
   assert.equal(await bar.getAttribute('value'), '0.75');
-  await ann.page.getByText('9.5 ETH of 10 left this month').waitFor();
+  await ann.page.getByText('9.50 ETH of 10 left this month').waitFor();
   const meter = ann.page.getByRole('progressbar', { name: 'Left this month under the budget ether' });
   assert.equal(await meter.getAttribute('value'), '0.95');
   // The cosigner's report comes after the payment, and must end the warning that it reports less.

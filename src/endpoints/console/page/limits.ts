@@ -3,6 +3,7 @@ import type { LimitView, PolicyView } from '../sections/policy-view.js';
 import type { ConsoleState } from '../state.js';
 import { notice } from './components.js';
 import { type DomContent, element } from './elements.js';
+import { money, withCents } from './money.js';
 import { list, time } from './words.js';
 
 const PERIODS = { day: 'in 24 hours', month: 'this month' } satisfies Record<LimitView['period'], string>;
@@ -23,7 +24,7 @@ function limitBar(limit: LimitView, owner: string): HTMLElement {
   return element(
     'div',
     {},
-    element('p', {}, element('strong', {}, `${left} ${unit}`), ` of ${most} left${what}`),
+    element('p', {}, element('strong', {}, money(left, unit)), ` of ${withCents(most)} left${what}`),
     element('progress', {
       max: '1',
       value: String(share),
@@ -35,8 +36,8 @@ function limitBar(limit: LimitView, owner: string): HTMLElement {
       { class: 'quiet small' },
       awaitsReports
         ? 'Counts as used up while spend totals are missing after a recovery'
-        : `${spent} ${unit} used ${PERIODS[period]}`,
-      next && [`; ${next.left} ${unit} left from `, time(next.at)],
+        : `${money(spent, unit)} used ${PERIODS[period]}`,
+      next && [`; ${money(next.left, unit)} left from `, time(next.at)],
     ),
     quorums.map((quorum) => quorumLine(quorum, unit)),
   );
@@ -46,13 +47,13 @@ function quorumLine(
   { signers, used, reportedBy, contradiction: other }: LimitView['quorums'][number],
   unit: string,
 ): HTMLElement {
-  const text = `${used} ${unit} ${signers.length === 0 ? 'before version 0.5' : `by ${list(signers)}`}`;
+  const text = `${money(used, unit)} ${signers.length === 0 ? 'before version 0.5' : `by ${list(signers)}`}`;
   return other === undefined
     ? element('p', { class: 'quiet small' }, text)
     : element(
         'p',
         { class: 'warning small' },
-        `${text}, as ${reportedBy} reports, but ${other.reportedBy} reports ${other.used} ${unit}`,
+        `${text}, as ${reportedBy} reports, but ${other.reportedBy} reports ${money(other.used, unit)}`,
       );
 }
 
