@@ -127,14 +127,26 @@ export class AccountWatch {
     watched.accountsDueAt = Math.min(watched.accountsDueAt, this.#now + SOON_MILLIS);
   }
 
-  /** Takes the result of a caller's `nodes`, so that `status` does not contradict it. */
-  sawNodes(all: readonly NodeHealth[]): void {
+  /**
+   * Takes the result of a caller's `nodes`, so that it and `status` do not contradict each other. One look
+   * cannot show that a node has stopped, so the result is returned with the stops that are known here.
+   */
+  sawNodes(found: readonly NodeHealth[]): NodeHealth[] {
+    const known = this.nodes;
+    const all = found.map((node) => {
+      const { number, url, block, problem } = node;
+      const unmoved = known.find(
+        (each) => each.number === number && each.url === url && each.block === block,
+      );
+      return { ...node, problem: problem ?? unmoved?.problem };
+    });
     for (const watched of this.#chains.values()) {
       const { chain, nodes } = watched;
       const verdicts = (list: readonly NodeHealth[]): string =>
-        list.flatMap((each) => (each.chain === chain ? Number(each.block === undefined) : [])).join();
+        list.flatMap((each) => (each.chain === chain ? Number(each.problem !== undefined) : [])).join();
       if (verdicts(all) !== verdicts(nodes)) watched.nodesDueAt = 0;
     }
+    return all;
   }
 
   /** Takes the result of a caller's `balances`, which saves the next read. */

@@ -372,8 +372,7 @@ class DaemonServer implements ServiceControl {
       },
       nodes: async () => {
         const health = await this.#nodes.health();
-        this.#watch?.sawNodes(health);
-        return health;
+        return this.#watch?.sawNodes(health) ?? health;
       },
       consoleLink: settings.console && ((invited) => consoleLink(settings, context, sessions, invited)),
     });

@@ -169,6 +169,15 @@ test('a node that has stopped at a block is shown as failing', async () => {
     ['Node', '1 for Ethereum (https://node.example.com/*) has stopped at block 100, while another is at 150'],
     ['Node', '2 for Ethereum (https://node.example.com/*) works, at block 150'],
   ]);
+  const problemsAt = (...blocks: number[]) =>
+    watch
+      .sawNodes(watch.nodes.map((node, at) => ({ ...node, block: blocks[at], problem: undefined })))
+      .map(({ problem }) => problem);
+  assert.deepEqual(problemsAt(100, 160), ['has stopped at block 100, while another is at 150', undefined]);
+  nodes.blocks = [160, 160];
+  assert.deepEqual(problemsAt(160, 160), [undefined, undefined]);
+  await hears(5_000);
+  assert.equal(watch.nodes[0]!.problem, undefined);
 });
 
 test('an only node that has stopped at an old block does not work, unless it is for developers', async () => {
