@@ -151,6 +151,7 @@ type EndpointTable =
   | 'notifications'
   | 'reported requests'
   | 'reported ends'
+  | 'dropped edits'
   | 'key labels'
   | 'ethereum transactions'
   | 'ethereum outcomes'

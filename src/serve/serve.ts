@@ -265,6 +265,8 @@ class DaemonServer implements ServiceControl {
       if (owner !== undefined) postPaymentEnd(this.#webhooks!, context, payment, owner, returns);
       this.#notifications?.onPaymentEnd(payment, returns, file);
     });
+    endpointContext.service.onDroppedProposal = (proposal) =>
+      this.#notifications?.onDroppedProposal(proposal);
     endpointContext.payments.onHeld((...held) => this.#notifications?.onHeld(...held));
     this.#schedule = scheduleOf(endpointContext.service, (reason) =>
       logger.warn({ reason }, 'refresh by schedule'),

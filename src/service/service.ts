@@ -19,7 +19,7 @@ import type { RequesterContext } from '../party/operation.js';
 import { sign } from '../party/operations/sign.js';
 import type { OperationName } from '../party/operations/table.js';
 import type { Sharing } from '../protocol/key-share.js';
-import { OvertakenEdits, type ProposerCheck } from './approvals/overtaken-edits.js';
+import { type DroppedProposal, OvertakenEdits, type ProposerCheck } from './approvals/overtaken-edits.js';
 import { runCommand } from './commands.js';
 import { dryRunOf } from './dry-run/dry-run.js';
 import { noDurableRequestError, rethrowAsUndecided } from './durable.js';
@@ -51,6 +51,7 @@ export class Service implements PublicParts {
   readonly approvals: ServiceParts['approvals'];
   readonly clients: ServiceParts['clients'];
   readonly status: ServiceParts['status'];
+  onDroppedProposal: (proposal: DroppedProposal) => void = () => {};
 
   constructor(parts: ServiceParts, checkProposer: ProposerCheck) {
     this.#parts = parts;
@@ -63,6 +64,7 @@ export class Service implements PublicParts {
       parts,
       submit: (params, requester) => this.ask('approvals', params, requester),
       checkProposer,
+      dropped: (proposal) => this.onDroppedProposal(proposal),
     });
     parts.context.policyApprovals.warnings.clients = () => [
       SSH_AGENT,

@@ -6,6 +6,7 @@ import { applyEdits, type Edit } from '#src/approvals/authoring/edit-list.js';
 import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
 import { lateHoldWarnings } from '#src/approvals/authoring/holds.js';
 import { textOf } from '#src/approvals/authoring/json-edits.js';
+import { checkUnchanged, overwrittenBy } from '#src/approvals/authoring/overwritten.js';
 import { importOf } from '#src/approvals/authoring/payee-import.js';
 import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
@@ -119,6 +120,42 @@ test('an edit of a person does not apply once that person has come or gone', () 
   assert.throws(add('dan', false), /there is no approver "dan"/);
   assert.throws(add('ann', true), /in the approval policy already/);
   assert.ok(add('dan', true)().people.has('dan'));
+});
+
+test('an edit is not applied again once what it replaces has changed', () => {
+  const viewers = { val: { role: 'viewer', passkeys: [new Authenticator().passkey] } };
+  const before = policyOf({ budgets: [CAP], viewers });
+  const change = { edit: 'change-budget', name: 'Acme' } as const;
+  const wider: Edit = { ...change, to: ['Acme Ltd', 'Hosting'] };
+  const role = { edit: 'add-person', name: 'val', isNew: false } as const;
+  const moveTo = (host: string): Edit => ({
+    edit: 'add-party',
+    name: 'charlie',
+    console: `https://${host}.${before.rpId}`,
+  });
+  const cases: [overtaken: Edit, first: Edit][] = [
+    [{ ...change, to: ['Hosting'] }, wider],
+    [
+      { ...change, key: ['treasury'] },
+      { ...change, key: ['payroll'] },
+    ],
+    [{ edit: 'remove-budget', name: 'Acme' }, wider],
+    [{ ...change, to: [OLD] }, MOVE],
+    [{ edit: 'add-budget', name: 'new', symbols: ['USDC'], chains: [], to: [OLD], perDay: '1' }, MOVE],
+    [{ ...MOVE, address: addressOf(4) }, MOVE],
+    [
+      { ...role, passkeys: [], role: 'clerk' },
+      { ...role, passkeys: [], role: 'approver' },
+    ],
+    [moveTo('one'), moveTo('two')],
+    [moveTo('one'), { edit: 'remove-party', name: 'charlie' }],
+  ];
+  for (const [edit, first] of cases) {
+    const again = (policy: ApprovalPolicy): void =>
+      checkUnchanged(policy, [edit], overwrittenBy(before, [edit]));
+    assert.throws(() => again(edited(before, first)), /has changed meanwhile/, JSON.stringify(edit));
+    again(edited(before, { edit: 'add-payee', address: addressOf(5) }));
+  }
 });
 
 test('holdNewPayees is the least hold of a new address, however the address gets in', () => {

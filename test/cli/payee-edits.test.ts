@@ -1,6 +1,6 @@
 /** Tests the commands that edit payees and budgets, with real daemons. */
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { PEOPLE, policyFile } from '../support/approvals/approvals.js';
@@ -17,7 +17,14 @@ const PARTIES = ['alice', 'bob'] as const;
 const file = { ...policyFile(), holdNewPayees: '24h', lists: { payees: [] } };
 const { alice, bob } = file.consoles;
 const { cwd: folder } = await clusterFolders()('payees', PARTIES, { multiplication: 'ot' });
-const daemons = await DaemonProcesses.prepare(folder, PARTIES, () => ({ approval: 'policy' }));
+const [notify, notified] = [join(folder, 'notify'), join(folder, 'notified')];
+writeFileSync(notified, '');
+writeFileSync(notify, `#!/bin/sh\ncat >> '${notified}'\n`, { mode: 0o700 });
+const daemons = await DaemonProcesses.prepare(folder, PARTIES, () => ({
+  approval: 'policy',
+  notify: [notify],
+  notifyEvents: ['rejected'],
+}));
 for (const self of PARTIES)
   writeFileSync(
     join(daemons.stateOf(self), 'approvals.json'),
@@ -85,7 +92,7 @@ test('commands that another change overtakes wait for their new proposals, if th
   assert.deepEqual([again.status, again.stdout], [0, 'nothing was changed\n']);
 });
 
-test('a command with an idempotency key follows its overtaken proposal, too', async () => {
+test('a command with an idempotency key follows its overtaken proposal, or says why it has ended', async () => {
   const cap = ['Acme', '--asset', 'USDC', '--to', 'Acme Ltd', '--per-month', '5000'];
   const capped = await propose('add-budget', ...cap);
   const moved = await propose(
@@ -96,7 +103,11 @@ test('a command with an idempotency key follows its overtaken proposal, too', as
     '--idempotency-key',
     'move',
   );
+  const twin = await propose('add-budget', ...cap.with(-1, '10'), '--idempotency-key', 'twin');
   await approve(capped.id);
+  const why = /not proposed again, because there is a budget/;
+  assert.match((await twin.ended).stderr.replace(/\n +> +/g, ' '), why);
+  await until(() => why.test(readFileSync(notified, 'utf8')), 'the notification');
   await approve(await nextProposal());
   assert.equal((await moved.ended).status, 0);
   const { lists, budgets } = await inForce();

@@ -47,7 +47,7 @@ function indexOfBudget({ budgets }: ApprovalPolicy, name: string): number {
   );
 }
 
-const BUDGET_FIELDS = ['to', 'key', 'perDay', 'perMonth', 'monthZone'] as const;
+export const BUDGET_FIELDS = ['to', 'key', 'perDay', 'perMonth', 'monthZone'] as const;
 
 /** A field that is missing stays as it is, and one that is `null` is removed. */
 export type BudgetChange = { readonly name: string; readonly newName?: string | undefined } & {

@@ -20,7 +20,9 @@ import { type Sighting, twoMachinesText } from '../../daemon/two-machines.js';
 import type { CurrentProxy } from '../../network/http-proxy.js';
 import type { TransportLogger } from '../../network/log.js';
 import type { Finding } from '../../payments/watch.js';
+import type { DroppedProposal } from '../../service/approvals/overtaken-edits.js';
 import { firstBackupProblem } from '../../service/backups/backup-status.js';
+import { OUTDATED } from '../../storage/audit/proposal.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import type { PostResult } from '../webhooks/post.js';
@@ -267,6 +269,14 @@ export class Notifications implements Disposable {
   /** Posts that an approved payment request waits for a signer. Its approvers would take it for paid. */
   onHeld(id: string, reason: string, cause: PaymentCause): void {
     this.#runAndLogErrors(() => this.#hasReceiver && this.#requests.held(id, reason, cause));
+  }
+
+  /** Follows the message that a proposal is outdated. Its author would otherwise wait for it to come back. */
+  onDroppedProposal({ why, ...proposal }: DroppedProposal): void {
+    const about = { ...proposal, from: this.#source.context.self, operation: 'approvals' };
+    this.#runAndLogErrors(() =>
+      this.#announce({ event: 'rejected', ...about, reason: OUTDATED, warnings: [why] }),
+    );
   }
 
   onTwoMachines(sighting: Sighting): void {

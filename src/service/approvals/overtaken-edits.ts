@@ -1,14 +1,17 @@
 /**
  * A proposal names the policy that it replaces, so it is *overtaken* when another change takes effect first.
  * If the proposal came with its edits, this party applies them to the new policy, and proposes the result.
- * That is a new request, which needs approvals of its own.
+ * That is a new request, which needs approvals of its own. If the edits no longer apply, they are *dropped*,
+ * all together, and the proposer is told why.
  */
 import { z } from 'zod';
 import type { OperationResult } from '../../api/schemas.js';
 import { type Edit, editListSchema, successorText } from '../../approvals/authoring/edit-list.js';
+import { checkUnchanged, overwrittenBy } from '../../approvals/authoring/overwritten.js';
 import { pause } from '../../core/clock.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
+import { memoized } from '../../core/memoized.js';
 import { previousOf } from '../../daemon/approvals/stored-changes.js';
 import { errorOf } from '../../daemon/requests/durable/store.js';
 import { isOutdatedProposal, proposerIn } from '../../storage/audit/proposal.js';
@@ -29,12 +32,32 @@ export const proposedEditsSchema = z.strictObject({
   edits: z.string(),
   /** The hash of the policy that the proposal would replace. */
   previous: z.string().optional(),
+  /** The values of that policy that the edits replace. */
+  overwritten: z.array(z.string()),
 });
+
+const KEEP_DROPPED_MILLIS = 365 * 24 * 3_600_000;
+
+const droppedOf = memoized(({ journal }: PublicParts['context']) =>
+  journal.table('dropped edits', z.string()),
+);
+
+/** Says why the edits of this party's overtaken proposal `id` were dropped, if they were. */
+export const whyDropped = (context: PublicParts['context'], id: string): string | undefined =>
+  droppedOf(context).getIfIntact(id);
+
+export interface DroppedProposal {
+  readonly id: string;
+  readonly summary?: string | undefined;
+  readonly note: string | undefined;
+  readonly why: string;
+}
 
 interface Proposal {
   readonly id: string;
   readonly edits: readonly Edit[];
-  readonly previous: string | undefined;
+  readonly previous?: string | undefined;
+  readonly overwritten: string[];
   readonly note: string | undefined;
 }
 
@@ -48,6 +71,7 @@ export interface OvertakenEditsOptions {
   readonly parts: ServiceParts;
   readonly submit: (params: object, requester: Requester) => Promise<Submitted>;
   readonly checkProposer: ProposerCheck;
+  readonly dropped: (proposal: DroppedProposal) => void;
 }
 
 const callSchema = z.strictObject({ text: z.string(), edits: editListSchema, note: z.string().optional() });
@@ -73,8 +97,11 @@ export class OvertakenEdits {
   async ask(sent: object, requester: Requester): Promise<Submitted> {
     const { edits: list, ...params }: Readonly<Record<string, unknown>> = { ...sent };
     const { text, edits, note } = parse(callSchema, { text: params.text, edits: list, note: params.note });
+    const { policy } = this.#context.policyApprovals.file;
+    const previous = previousOf(text);
+    const overwritten = policy !== undefined && policy.hash === previous ? overwrittenBy(policy, edits) : [];
     const first = await this.#options.submit(params, requester);
-    const proposal = { id: first.id, edits, previous: previousOf(text), note };
+    const proposal = { id: first.id, edits, previous, overwritten, note };
     if (first.open !== undefined) {
       const outcome = this.#outcomeOfOpen(proposal, first, params, requester);
       // As with any request, the caller need not ask for the outcome.
@@ -107,7 +134,7 @@ export class OvertakenEdits {
       const endedAt = this.#context.clock.now().getTime();
       const next = await this.#proposeAgain(proposal, endedAt, params, requester).catch((error) => {
         requester.signal.throwIfAborted();
-        throw notProposedAgain(asMpcError(cause), asMpcError(error));
+        throw withHint(asMpcError(cause), this.#drop(proposal, error));
       });
       return await next.outcome;
     }
@@ -123,26 +150,27 @@ export class OvertakenEdits {
     } catch (cause) {
       if (!isOvertaken(asMpcError(cause))) throw cause;
       const next = (await this.#successors.get(id)) ?? this.#successorOf(id);
-      if (next === undefined) throw cause;
+      if (next === undefined) throw withHint(asMpcError(cause), whyDropped(this.#context, id));
       requester.emit({ event: 'lasting', party: this.#context.self, id: next });
       const following = outcomeOf(parts, next, requester, undefined) as Promise<Outcome>;
       return await this.#outcomeOfDurable({ id: next, outcome: following }, requester);
     }
   }
 
-  #keep({ id, edits, previous }: Proposal): void {
-    if (!this.#table.has(id)) this.#table.put(id, { edits: JSON.stringify(edits), previous });
+  #keep({ id, edits, previous, overwritten }: Proposal): void {
+    if (!this.#table.has(id)) this.#table.put(id, { edits: JSON.stringify(edits), previous, overwritten });
     this.#follow(id);
   }
 
   #follow(id: string): void {
     if (this.#successors.has(id)) return;
-    const { self, signal, emit } = this.#context;
+    const { signal } = this.#context;
     const successor = this.#replace(id)
       .catch((cause: unknown) => {
-        const reason = `the overtaken proposal ${id} is not made again: ${asMpcError(cause).message}`;
-        const { hash } = this.#context.policyApprovals.file.policy!;
-        if (!signal.aborted) emit({ event: 'approval-policy-warning', party: self, hash, reason });
+        if (signal.aborted) return undefined;
+        const { summary, note } =
+          unlessFileFails(() => this.#options.parts.daemon.durable.find(id))?.facts ?? {};
+        this.#drop({ id, summary, note }, cause);
         return undefined;
       })
       .finally(() => {
@@ -152,6 +180,18 @@ export class OvertakenEdits {
     this.#successors.set(id, successor);
   }
 
+  /** Tells the log, the history and the chat that a proposal is not made again. Returns the reason. */
+  #drop({ id, summary, note }: Omit<DroppedProposal, 'why'>, cause: unknown): string {
+    const { self, clock, emit, policyApprovals } = this.#context;
+    const { message } = asMpcError(cause);
+    const why = `it is not proposed again, because ${message}`;
+    const reason = `the overtaken proposal ${id} is not made again: ${message}`;
+    emit({ event: 'approval-policy-warning', party: self, hash: policyApprovals.file.policy!.hash, reason });
+    unlessFileFails(() => droppedOf(this.#context).put(id, why, clock.now().getTime() + KEEP_DROPPED_MILLIS));
+    this.#options.dropped({ id, summary, note, why });
+    return why;
+  }
+
   /** Waits for the end of a durable proposal. If it was overtaken, returns the id of its successor. */
   async #replace(id: string): Promise<string | undefined> {
     const { end, facts } = (await this.#options.parts.daemon.durable.wait(id)) ?? {};
@@ -159,7 +199,7 @@ export class OvertakenEdits {
     const kept = error && isOvertaken(error) ? this.#table.getIfIntact(id) : undefined;
     if (kept === undefined) return undefined;
     const edits = editListSchema.parse(jsonOf(kept.edits, 'the stored edits', 'FILE'));
-    const proposal = { id, edits, previous: kept.previous, note: facts!.note };
+    const proposal = { ...kept, id, edits, note: facts!.note };
     // The daemon may have crashed after it made the successor.
     const made = this.#successorOf(id);
     if (made !== undefined) {
@@ -179,7 +219,7 @@ export class OvertakenEdits {
 
   /** Throws if the edits no longer apply, or if somebody has objected to them. */
   async #proposeAgain(
-    { id, edits, previous, note }: Proposal,
+    { id, edits, previous, overwritten, note }: Proposal,
     endedAt: number,
     params: object,
     requester: Requester,
@@ -198,6 +238,7 @@ export class OvertakenEdits {
       if (policy.hash !== previous) {
         try {
           const text = successorText(policy, edits, clock.now());
+          checkUnchanged(policy, edits, overwritten);
           return await this.ask({ ...params, text, edits }, requester);
         } catch (cause) {
           const isPassing =
@@ -213,5 +254,5 @@ export class OvertakenEdits {
 const isOvertaken = ({ message }: MpcError): boolean =>
   isOutdatedProposal({ operation: 'approvals', reason: message });
 
-const notProposedAgain = ({ code, message, culprits }: MpcError, why: MpcError): MpcError =>
-  new MpcError(code, message, { culprits, hint: `it is not proposed again, because ${why.message}` });
+const withHint = (error: MpcError, hint = error.hint): MpcError =>
+  new MpcError(error.code, error.message, { culprits: error.culprits, hint });

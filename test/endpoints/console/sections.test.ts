@@ -8,7 +8,7 @@ import { systemClock } from '#src/core/clock.js';
 import { SECTIONS } from '#src/endpoints/console/sections/all.js';
 import { chartOf } from '#src/endpoints/console/sections/cluster.js';
 import type { HistorySearchResult } from '#src/endpoints/console/sections/history.js';
-import { rowOf } from '#src/endpoints/console/sections/history-story.js';
+import { historyDetailsOf, rowOf } from '#src/endpoints/console/sections/history-story.js';
 import type { KeysView } from '#src/endpoints/console/sections/keys.js';
 import type { PolicyFileView } from '#src/endpoints/console/sections/policy-view.js';
 import { ConsoleSnapshot, type ConsoleState } from '#src/endpoints/console/state.js';
@@ -188,6 +188,30 @@ test('an overtaken proposal is made again in the name of its author, unless that
   assert.deepEqual(
     waiting().map(({ facts }) => facts.note),
     ['Proposed by bea at the console of alice'],
+  );
+});
+
+test('an overtaken edit does not take out a payee that a budget has got meanwhile, and the history says so', async () => {
+  const [a, b, c] = [payee(1).address, payee(2).address, payee(3).address];
+  const budgets = [{ name: 'caps', assets: [{ chain: 1, asset: 'ETH' }], to: [a, b], perDay: '1' }];
+  const { alice, bob, service, propose } = await start((file) => Object.assign(file, { budgets }));
+  const change = { edit: 'change-budget', name: 'caps' };
+  const wider = await propose('ann', { ...change, to: [a, b, c] });
+  const stale = await propose('cleo', { ...change, to: [a] });
+  await propose('bea', { ...change, perDay: '2' });
+  await until(() => bob.context.policyApprovals.waiting.length === 3, 'the proposals wait at bob');
+  const first = [...bob.context.policyApprovals.waiting];
+  alice.context.statements.decide(wider.id, decisionAt(alice, 'ann', wider.id));
+  bob.context.statements.decide(wider.id, decisionAt(bob, 'bea', wider.id));
+  await until(() => bob.context.policyApprovals.waiting.some((id) => !first.includes(id)), 'a successor');
+  assert.deepEqual(
+    alice.daemon.initiator.list().map(({ request }) => request.facts.note),
+    ['Proposed by bea at the console of alice'],
+  );
+  const entry = { ...stale, time: '', since: '', from: 'alice', operation: 'approvals' };
+  assert.equal(
+    historyDetailsOf(service.context, { ...entry, state: 'rejected' }).whyDropped,
+    'it is not proposed again, because the field `to` of the budget "caps" has changed meanwhile',
   );
 });
 

@@ -37,6 +37,13 @@ export const mutants: readonly Mutant[] = [
     test: 'endpoints/console/sections',
     named: 'an overtaken proposal is made again',
   },
+  {
+    name: 'an overtaken edit undoes the change that has overtaken it',
+    file: 'service/approvals/overtaken-edits',
+    edits: [['checkUnchanged(policy, edits, overwritten);', '']],
+    test: 'endpoints/console/sections',
+    named: 'an overtaken edit does not take out a payee',
+  },
   edit(
     'a removed person returns with a new passkey',
     'edits',

@@ -34,6 +34,7 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'claimed nonces': nonceGroupSchema,
   claims: storedClaimSchema,
   'confirmed losses': z.int(),
+  'dropped edits': z.string(),
   'ethereum outcomes': transactionField,
   'ethereum transactions': storedSchema,
   'folder ids': z.string(),

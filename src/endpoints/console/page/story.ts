@@ -188,6 +188,7 @@ function steps(details: HistoryDetails): DomContent {
       details.time,
       reasonOf(details),
     ),
+    details.whyDropped && step('bad', readable(capital(details.whyDropped)), undefined),
     details.isOnlyHere ? outcomeStep(details) : undefined,
     details.sending.map((line) =>
       step(SENDING[details.transaction?.state ?? 'queued'], capital(line), undefined),

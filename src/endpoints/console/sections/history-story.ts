@@ -18,6 +18,7 @@ import type { KeptRequest } from '../../../daemon/history/kept-requests.js';
 import { storedName } from '../../../party/choose-key.js';
 import { operationOf } from '../../../party/operations/table.js';
 import { isKept } from '../../../service/approvals/approvals.js';
+import { whyDropped } from '../../../service/approvals/overtaken-edits.js';
 import { transactionsOf } from '../../../service/ethereum/transaction-store.js';
 import { formerNameOf } from '../../../service/ledger/payee-past.js';
 import { isOutdatedProposal, proposerIn } from '../../../storage/audit/proposal.js';
@@ -91,6 +92,8 @@ export interface HistoryDetails extends HistoryRow, Omit<StoredHistoryEntry, key
   /** The origin of the requester's console, whose history has the end of the request. */
   readonly requesterConsole: string | undefined;
   readonly warnings: readonly string[];
+  /** Says why an outdated proposal is not made again. Only its requester knows. */
+  readonly whyDropped: string | undefined;
 }
 
 const escapeUntruncated = (text: string): string => legible(text, Number.POSITIVE_INFINITY);
@@ -265,6 +268,7 @@ export function historyDetailsOf(context: PublicContext, entry: StoredHistoryEnt
       message: kind === 'approvals' ? Buffer.from(message).toString('base64') : undefined,
     })) ?? (entry.messages ?? []).map((each) => recorded(context, each));
   const transaction = transactionsOf(context).describe(entry.id) ?? entry.transaction;
+  const why = whyDropped(context, entry.id);
   return {
     ...entry,
     sending: transaction ? transactionLines(transaction) : [],
@@ -273,6 +277,7 @@ export function historyDetailsOf(context: PublicContext, entry: StoredHistoryEnt
     ),
     ...rowOf(context, entry),
     reason: entry.reason && escapeUntruncated(entry.reason),
+    whyDropped: why && escapeUntruncated(why),
     isKept: kept !== undefined,
     requesterConsole: context.policyApprovals.file.policy?.consoles.get(entry.from),
     messages,
