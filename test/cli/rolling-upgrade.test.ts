@@ -1,26 +1,26 @@
 // Upgrades real daemons of earlier releases one at a time, as docs/operate/upgrading.md says. All the while,
-// applications sign through the SDKs of those releases and of 0.3.0. The tests of a release build on each other.
+// applications sign through the SDKs of those releases and of 0.3.0, and the quorum of each version pays. The
+// tests of a release build on each other.
 import assert from 'node:assert/strict';
 import { verify } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { json } from 'node:stream/consumers';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { type Hex, keccak256, parseEther, recoverTransactionAddress, toHex } from 'viem';
+import { parseEther, parseGwei, toHex } from 'viem';
 import { z } from 'zod';
 import { COMMANDS } from '#src/api/schemas.js';
 import { signResult } from '#src/party/operations/sign-schemas.js';
 import { type Answer, linesOf } from '../interface/product.js';
 import { PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
+import { StandInNode } from '../support/network/stand-in-node.js';
 import { REPOSITORY } from '../support/processes/command.js';
 import { buildRelease, LACKS_RELEASES } from '../support/released/checkout.js';
 import { ether, OldCluster, PARTIES, type Party, signing } from '../support/released/old-cluster.js';
 import { openKeystore, PASSPHRASE } from '../support/storage/stored-keys.js';
-import { either } from '../support/torture.js';
+import { either, TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';
 
 const transfers = {
@@ -34,6 +34,7 @@ const transfers = {
 const POLICY = {
   ...policyFile(),
   rules: [
+    { name: 'wages', ...transfers, key: 'payroll', amount: '0.1', approvals: 0 },
     { name: 'payments', ...transfers, perDay: '1', feesPerDay: '1', approvals: 2, consoles: 2 },
     { name: 'texts', operation: 'sign', kind: 'text', approvals: 0 },
     { name: 'changes', operation: 'approvals', approvals: 2 },
@@ -49,8 +50,13 @@ const POLICY = {
 const ORIGINS = [['0.6.0', '0.6'], ...either([], [['0.4.0', '0.3 or 0.4'] as const])] as const;
 type Origin = (typeof ORIGINS)[number][0];
 
-const SDKS = ['0.3.0', '0.4.0', '0.5.0', '0.6.0'] as const;
+/** Each SDK has to be built, so the short form takes only the oldest and the latest. */
+const SDKS = ['0.3.0', ...either([], ['0.4.0', '0.5.0'] as const), '0.6.0'] as const;
 type Sdk = (typeof SDKS)[number];
+
+/** The amounts of the payments with ids, which are named after the quorum that makes them. */
+const WAGES = { 'old quorum': '0.01', 'new quorum': '0.02' };
+type Wage = keyof typeof WAGES;
 
 const checkouts = new Map<Sdk, string>();
 
@@ -130,20 +136,32 @@ function testUpgrade(origin: Origin, old: string): void {
   let applications: Record<Party, Application>;
   /** The id of the request of an `eth_sendTransaction` call, and its sender. */
   let payment: { readonly id: string; readonly from: string };
-  const sent = new Set<Hex>();
-  const node = createServer(async (request, response) => {
-    const { id, method, params } = (await json(request)) as Answer;
-    const answers: Record<string, string> = {
-      eth_chainId: '0x1',
-      eth_getTransactionCount: '0x0',
-      eth_blockNumber: '0x1',
+  let node: StandInNode;
+  /** 0.4.0 has no payments with ids. */
+  const paysWages = origin !== '0.4.0';
+
+  /** The hashes of the transactions that the node has got from the sender of `payment`. */
+  const sent = (): string[] => [
+    ...new Set(
+      node.ledger.offered
+        .filter(({ from }) => from.toLowerCase() === payment.from.toLowerCase())
+        .map(({ hash }) => hash),
+    ),
+  ];
+
+  /** Submits or repeats a payment at `self`, and waits until that party shows it as paid. */
+  async function pay(self: Party, id: Wage): Promise<void> {
+    if (!paysWages) return;
+    const key = 'payroll';
+    await cluster.call(self, 'pay', { key, payments: [{ id, asset: 'ETH', to: PAYEE, amount: WAGES[id] }] });
+    const isPaid = async (): Promise<boolean> => {
+      const { state, reason } = (await cluster.call(self, 'payment', { key, id })).payment;
+      assert.notEqual(state, 'failed', reason);
+      node.ledger.finalise();
+      return state === 'paid';
     };
-    if (method === 'eth_sendRawTransaction') sent.add(params[0]);
-    const result = method === 'eth_sendRawTransaction' ? keccak256(params[0]) : (answers[method] ?? null);
-    response
-      .setHeader('content-type', 'application/json')
-      .end(JSON.stringify({ jsonrpc: '2.0', id, result }));
-  });
+    await until(isPaid, `${self} shows "${id}" as paid`, 300);
+  }
 
   const sdkAt = async (release: Sdk, self: Party): Promise<Answer> =>
     await (await load(release, 'library/connect.js')).connect({
@@ -186,15 +204,17 @@ function testUpgrade(origin: Origin, old: string): void {
   before(async () => {
     // A build blocks this process, so none may run while daemons wait for its answers.
     for (const release of SDKS) checkoutOf(release);
-    await once(node.listen(0, '127.0.0.1'), 'listening');
+    node = await StandInNode.start();
     cluster = new OldCluster(checkoutOf(origin));
     // These keystores have a cheap key derivation, which each start would otherwise spend a second on.
     cluster.product.write('passphrase', PASSPHRASE);
     for (const party of either(PARTIES.slice(), []))
       (await openKeystore(cluster.stateOf(party), { party }))[Symbol.dispose]();
-    const nodes = [{ chain: 1, url: `http://127.0.0.1:${(node.address() as AddressInfo).port}` }];
-    await cluster.install(POLICY, { cluster: { multiplication: 'ot' }, api: { nodes } });
-    await cluster.call('alice', 'keygen', { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] });
+    const nodes = [node.address];
+    const peers = paysWages ? { bob: { nodes }, charlie: { nodes } } : {};
+    await cluster.install(POLICY, { cluster: { multiplication: 'ot' }, api: { nodes }, ...peers });
+    for (const name of ['treasury', 'payroll'])
+      await cluster.call('alice', 'keygen', { name, curve: 'secp256k1', kinds: ['ethereum'] });
     for (const name of ['notes', 'cold'])
       await cluster.call('alice', 'keygen', { name, curve: 'Ed25519', kinds: ['text'] });
     await cluster.atRest();
@@ -202,7 +222,7 @@ function testUpgrade(origin: Origin, old: string): void {
     await cluster.call('charlie', 'suspend', { person: 'cleo', on: true });
 
     const { ethereum: from } = await cluster.call('alice', 'public-key', { key: 'treasury' });
-    const fees = { gas: '0x5208', maxFeePerGas: '0x64', maxPriorityFeePerGas: '0x1' };
+    const fees = { gas: '0x5208', maxFeePerGas: toHex(parseGwei('30')), maxPriorityFeePerGas: '0x1' };
     const params = [{ from, to: PAYEE, value: toHex(parseEther('0.7')), nonce: '0x0', ...fees }];
     const call = { jsonrpc: '2.0', id: 1, method: 'eth_sendTransaction', params };
     // The call is cut off when alice stops.
@@ -216,29 +236,31 @@ function testUpgrade(origin: Origin, old: string): void {
     applications = {
       alice: await application('0.3.0', 'alice'),
       bob: await application(origin, 'bob'),
-      charlie: await application(origin === '0.4.0' ? '0.5.0' : '0.4.0', 'charlie'),
+      charlie: await application(either<Sdk>(origin, origin === '0.4.0' ? '0.5.0' : '0.4.0'), 'charlie'),
     };
   });
 
   after(() => {
     for (const application of Object.values(applications ?? {})) application.isAbandoned = true;
     cluster?.[Symbol.dispose]();
-    node.close().closeAllConnections();
+    node?.[Symbol.dispose]();
   });
 
-  test(`${origin} still starts after a failed start of this version`, async () => {
-    await stopUnderLoad('alice');
-    const squatter = createServer().listen(cluster.apiPort, '127.0.0.1');
-    await once(squatter, 'listening');
-    assert.match(await run('serve --self alice', 2).finally(() => squatter.close()), /EADDRINUSE/);
-    await cluster.startOne('alice');
-    await applications.alice.signsAgain();
-  });
+  if (TORTURE)
+    test(`${origin} still starts after a failed start of this version`, async () => {
+      await stopUnderLoad('alice');
+      const squatter = createServer().listen(cluster.apiPort, '127.0.0.1');
+      await once(squatter, 'listening');
+      assert.match(await run('serve --self alice', 2).finally(() => squatter.close()), /EADDRINUSE/);
+      await cluster.startOne('alice');
+      await applications.alice.signsAgain();
+    });
 
-  test('the old quorum signs while alice is alone, and her commands name the parties that they miss', async () => {
+  test('the old quorum signs and pays while alice is alone, and her commands name the parties that they miss', async () => {
     await upgrade('alice');
     await applications.charlie.signsAgain();
     await applications.bob.signsAgain();
+    await pay('charlie', 'old quorum');
     await shows('alice', old, old);
     await until(
       async () =>
@@ -264,20 +286,17 @@ function testUpgrade(origin: Origin, old: string): void {
     assert.ok(parties.some(({ otherVersion }: Answer) => otherVersion === old));
   });
 
-  test("the new quorum signs once bob is upgraded, and the payment needs only bea's approval", async () => {
+  test("the new quorum signs and pays once bob is upgraded, and the payment needs only bea's approval", async () => {
     await upgrade('bob');
     await applications.alice.signsAgain();
     await applications.bob.signsAgain();
     await shows('bob', (await cluster.call('alice', 'status')).version, old);
     assert.equal((await cluster.approve('bob', 'cleo', PEOPLE.cleo, payment.id)).decision, 'waiting');
-    assert.equal(sent.size, 0);
+    assert.deepEqual(sent(), []);
     assert.equal((await cluster.approve('bob', 'bea', PEOPLE.bea, payment.id)).decision, 'approved');
-    const serializedTransaction = (await until(
-      () => [...sent][0],
-      'the node gets the payment',
-      300,
-    )) as `0x02${string}`;
-    assert.equal(await recoverTransactionAddress({ serializedTransaction }), payment.from);
+    await until(() => sent().length > 0, 'the node gets the payment', 300);
+    await pay('alice', 'old quorum');
+    await pay('alice', 'new quorum');
   });
 
   test('all parties have the freezes and suspensions from before and during the upgrade', async () => {
@@ -294,6 +313,15 @@ function testUpgrade(origin: Origin, old: string): void {
     );
   });
 
+  test('each payment is made once, although it is repeated at a party that has missed it', async () => {
+    await pay('charlie', 'new quorum');
+    const amounts = ['0.7', ...(paysWages ? Object.values(WAGES) : [])];
+    assert.deepEqual(
+      node.ledger.paid.map(([, wei]) => wei).sort(),
+      amounts.map((amount) => parseEther(amount)).sort(),
+    );
+  });
+
   test('the payment counts for the limit at a party that has missed it', async () => {
     const excessive = signing('treasury', ether('0.31', { nonce: 1 }), ['bob', 'charlie']);
     assert.match(
@@ -304,7 +332,7 @@ function testUpgrade(origin: Origin, old: string): void {
 
   test('the old SDKs read the request of a transaction, and those from 0.4 on get its hash', async () => {
     for (const release of SDKS) {
-      const hash = release === '0.3.0' ? undefined : keccak256([...sent][0]!);
+      const hash = release === '0.3.0' ? undefined : sent()[0];
       const service = await sdkAt(release, 'alice');
       const { state, transaction } = await service.request(payment.id);
       assert.deepEqual([state, transaction?.hash], ['done', hash]);
@@ -318,8 +346,8 @@ function testUpgrade(origin: Origin, old: string): void {
     await cluster.stop();
     const logs = PARTIES.map((self) => `state/${self}/audit.log`).join(' ');
     const { signatures } = linesOf(await run(`audit verify ${logs} --self alice --json`)).at(-1);
-    const made = PARTIES.reduce((sum, self) => sum + applications[self].signed, 1);
-    assert.deepEqual([signatures, sent.size], [{ made, confirmed: made, undecided: [] }, 1]);
+    const made = PARTIES.reduce((sum, self) => sum + applications[self].signed, node.ledger.paid.length);
+    assert.deepEqual([signatures, sent().length], [{ made, confirmed: made, undecided: [] }, 1]);
   });
 }
 
@@ -346,7 +374,7 @@ test('the answers that old SDKs parse have no field or value that they would ref
       );
     }
   }
-  for (const release of ['0.4.0', '0.5.0', '0.6.0'] as const) {
+  for (const release of SDKS.filter((each) => each !== '0.3.0')) {
     const old = await load(release, 'party/operations/sign-schemas.js');
     assert.deepEqual(membersOf(signResult), membersOf(old.signResult), release);
   }

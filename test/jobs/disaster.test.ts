@@ -1,6 +1,6 @@
 /**
  * Follows "If all machines are lost" in docs/operate/recovery.md, with real daemons that are killed during a
- * refresh.
+ * refresh. Only two backup folders and the recovery keys are left: the cluster file and the CA are lost too.
  */
 import '../support/shortcuts.js';
 import '../support/backups/short-proofs.js';
@@ -43,12 +43,27 @@ async function outputOf(ended: Promise<Ended>, expected = 0): Promise<string> {
   return stdout;
 }
 
-async function startWithBackups(daemons: DaemonProcesses): Promise<void> {
-  for (const self of PARTIES) {
-    daemons.configure(self, SETTINGS);
-    await outputOf(daemons.run(self, 'backup', 'setup', `recovery-${self}.pub.pem`));
-  }
-  await daemons.startAll();
+async function setUpBackups(daemons: DaemonProcesses, self: string): Promise<void> {
+  daemons.configure(self, SETTINGS);
+  await outputOf(daemons.run(self, 'backup', 'setup', `recovery-${self}.pub.pem`));
+}
+
+/** Deletes all but the recovery keys, and the backup folders of alice and bob. */
+function loseMachines(cwd: string): void {
+  const lost = readdirSync(cwd).filter((name) => !/^(backups|recovery-.*)$/.test(name));
+  for (const path of [...lost, 'backups/charlie']) rmSync(join(cwd, path), { recursive: true });
+  writeFileSync(join(cwd, 'passphrase'), 'the passphrase of the new machines\n', { mode: 0o600 });
+}
+
+/** Creates a new CA, which signs the CSRs of the new machines. Each party installs its bundle. */
+async function certify(daemons: DaemonProcesses): Promise<void> {
+  const { cwd } = daemons;
+  await outputOf(command(['certs', 'ca'], { cwd }));
+  const csrs = PARTIES.map((self) => `certs/${self}.csr`);
+  const signed = await outputOf(command(['certs', 'sign', ...csrs], { cwd, input: 'yes\n' }));
+  const [, hash] = /Cluster: +SHA-256 (\w{64})/.exec(signed)!;
+  for (const self of PARTIES)
+    await outputOf(daemons.run(self, 'certs', 'install', `${self}.bundle`, `--cluster=${hash}`));
 }
 
 /** Returns the properties of each key that must survive the recovery. */
@@ -95,7 +110,8 @@ test('the backups of two parties restore every key after all machines are lost d
   const run = (self: string, ...args: readonly string[]) => outputOf(daemons.run(self, ...args));
   for (const self of PARTIES)
     await outputOf(command(['backup', 'keygen', '--type=p256', `--out=recovery-${self}`], { cwd }));
-  await startWithBackups(daemons);
+  for (const self of PARTIES) await setUpBackups(daemons, self);
+  await daemons.startAll();
   for (const [name, options] of Object.entries(KEYS))
     await run('alice', 'keygen', `--name=${name}`, ...options);
   await daemons.atRest();
@@ -103,8 +119,14 @@ test('the backups of two parties restore every key after all machines are lost d
   assert.equal(original.length, Object.keys(KEYS).length);
   const { bitcoin: address } = await daemons.call('alice', 'public-key', { key: 'vault' });
 
+  // The daemons write a manifest for each key, and their configuration, in the background.
+  const isComplete = (self: string): boolean =>
+    readdirSync(join(cwd, 'backups', self)).filter((file) => /\.(manifest|configuration)$/.test(file))
+      .length > original.length;
+  await until(() => PARTIES.every(isComplete), 'complete backup folders', WAIT_SECONDS);
+
   await killDuringRefresh(daemons);
-  for (const path of ['state', 'backups/charlie']) rmSync(join(cwd, path), { recursive: true });
+  loseMachines(cwd);
 
   await outputOf(command(['backup', 'verify', 'backups/alice', 'backups/bob'], { cwd }));
   await outputOf(command(['backup', 'verify', 'backups/alice'], { cwd }), 5);
@@ -117,9 +139,12 @@ test('the backups of two parties restore every key after all machines are lost d
       'backups',
       `--recovery-key=recovery-${self}.key.pem`,
       `--trust=${peer}`,
+      '--yes',
     );
   await run('charlie', 'init');
-  await startWithBackups(daemons);
+  await setUpBackups(daemons, 'charlie');
+  await certify(daemons);
+  await daemons.startAll();
   for (const self of PARTIES)
     await until(
       async () => (await daemons.status(self)).recovery === undefined,
