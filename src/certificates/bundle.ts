@@ -121,9 +121,30 @@ export function makeBundles(cluster: ClusterConfig, folder = '.', pin: PinType =
 
 export const isBundle = (file: string): boolean => readText(file).trimStart().startsWith('{');
 
-function readBundle(file: string): z.output<typeof bundleSchema> {
-  const shown = displayPath(resolve(file));
-  return parseFields(bundleSchema, parseJson(readText(file), shown), shown, errorTexts);
+const parseBundle = (text: string, shown: string): z.output<typeof bundleSchema> =>
+  parseFields(bundleSchema, parseJson(text, shown), shown, errorTexts);
+
+const readBundle = (file: string): z.output<typeof bundleSchema> =>
+  parseBundle(readText(file), displayPath(resolve(file)));
+
+export interface BundlePreview extends Pick<InstalledBundle, 'clusterHash' | 'changes'> {
+  /** The parties that the bundle takes out of the cluster. */
+  readonly removed: readonly PartyName[];
+}
+
+/** Says what the bundle with the content `text` would change, so that the operator can decide on it first. */
+export function previewBundle(clusterPath: string, text: string, self: PartyName): BundlePreview {
+  const bundle = parseBundle(text, 'the bundle');
+  if (bundle.party !== self)
+    throw new MpcError('USAGE', `the bundle is not for ${self}`, { hint: `use ${self}.bundle` });
+  parseJson(bundle.cluster, 'the cluster file in the bundle');
+  const [installed, bundled] = [loadCluster(clusterPath), parseCluster(bundle.cluster, clusterPath)];
+  const next = withLocalAddress({ config: bundled, text: bundle.cluster }, installed, self);
+  return {
+    clusterHash: sha256(bundle.cluster),
+    changes: clusterChanges({ config: installed, text: readText(installed.path) }, next),
+    removed: partiesOf(installed).filter((name) => !partiesOf(bundled).includes(name)),
+  };
 }
 
 export const wasInstalled = (cluster: ClusterConfig, self: PartyName, file: string): boolean =>

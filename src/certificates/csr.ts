@@ -136,6 +136,8 @@ export interface SignCsrOptions {
    * the CSR. A key that has been replaced is only signed if it is named here.
    */
   readonly publicKey?: string | undefined;
+  /** The CA's key, if it is kept elsewhere and must not be written to this machine's disk. */
+  readonly caKey?: KeyObject | undefined;
 }
 
 export interface SignedCertificate extends CertificateDetails {
@@ -169,10 +171,10 @@ export async function signCsrs(
   options: SignCsrOptions = {},
   now = new Date(),
 ): Promise<SignedCertificate[]> {
-  const signer = loadSigner(cluster, now);
+  const signer = loadSigner(cluster, now, options.caKey);
   const requests = new Map<PartyName, PartyCsr>();
   for (const file of files) {
-    const request = await readCsr(cluster, file);
+    const request = await parseCsr(cluster, readPem(resolve(file)), displayPath(resolve(file)));
     const { party, key } = request;
     checkKey(cluster, file, key, signer, options.publicKey);
     if (options.publicKey === undefined)
@@ -262,7 +264,7 @@ export function keepsKey({ kept, publicKey }: SignedCertificate): boolean | unde
  * Loads the certificate and key of the cluster's CA. Throws `CERTIFICATE` unless the CA is valid at `now` and
  * can sign.
  */
-function loadSigner(cluster: ClusterConfig, now: Date): CaSigner {
+function loadSigner(cluster: ClusterConfig, now: Date, givenKey: KeyObject | undefined): CaSigner {
   const certPath = cluster.caCertPath;
   const keyPath = caKeyPath(cluster);
   if (!exists(certPath))
@@ -272,12 +274,12 @@ function loadSigner(cluster: ClusterConfig, now: Date): CaSigner {
     );
   const certificate = readCertificate(cluster, certPath);
   checkAuthority(cluster, certificate, now);
-  if (!exists(keyPath))
+  if (givenKey === undefined && !exists(keyPath))
     throw certificateError(
       `the CA's key ${displayPath(keyPath)} is not here`,
       "run this command on the machine that holds the CA's key",
     );
-  const key = readPrivateKey(cluster, keyPath);
+  const key = givenKey ?? readPrivateKey(cluster, keyPath);
   checkKeyMatches(certificate, certPath, key, keyPath);
   if (!isP256(key))
     throw certificateError(
@@ -318,11 +320,19 @@ interface PartyCsr {
   readonly key: KeyObject;
 }
 
-/** Reads the CSR in `file`, and verifies its signature, which proves possession of the key. */
-async function readCsr(cluster: ClusterConfig, file: string): Promise<PartyCsr> {
-  const path = resolve(file);
-  const shown = displayPath(path);
-  const pem = readPem(path);
+/** Verifies a pasted CSR, and returns what the CA's operator compares before signing it. */
+export async function inspectCsr(
+  cluster: ClusterConfig,
+  pem: string,
+): Promise<Pick<CreatedCsr, 'party' | 'publicKey'>> {
+  const { party, key } = await parseCsr(cluster, pem, 'the text');
+  const publicKey = keyFingerprint(key);
+  checkNotReplaced(cluster, party.name, publicKey, 'the CSR');
+  return { party: party.name, publicKey };
+}
+
+/** Verifies the CSR's signature, which proves possession of the key. `shown` names the CSR in errors. */
+async function parseCsr(cluster: ClusterConfig, pem: string, shown: string): Promise<PartyCsr> {
   const retryHint = `have the party create a new CSR with ${invocation(cluster, 'certs request')}`;
   const count = pem.split(BEGIN['CERTIFICATE REQUEST']).length - 1;
   if (count !== 1) throw certificateError(`${shown} holds ${count} CSRs, not one`, retryHint);

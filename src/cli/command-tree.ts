@@ -41,6 +41,7 @@ const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
   'certs install': OF_CERTIFICATE,
   'certs check': OF_CERTIFICATE,
   'certs lock': OF_KEYS,
+  setup: [...OF_FOLDER, '--settings', '--passphrase-file'],
   init: [...OF_FOLDER, '--settings', '--passphrase-file', '--multiplication'],
   serve: [...OF_KEYS, '--multiplication'],
   status: OF_DAEMON,

@@ -147,6 +147,10 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   'backup export': `
   $ ecdsa-mpc backup export copies/alice copies/bob --key treasury \\
       --out whole.pem --recovery-key alice.key.pem bob.key.pem`,
+  setup: `
+  $ ecdsa-mpc setup
+  # Only print the checklist
+  $ ecdsa-mpc setup --json`,
   init: `
   $ ecdsa-mpc init --self alice --threshold 2 \\
       --parties alice=10.0.0.1:8001,bob=10.0.0.2:8001,charlie=10.0.0.3:8001`,

@@ -21,6 +21,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
   ],
   'Key commands': ['keys', 'keygen', 'import', 'refresh', 'reshare', 'backup'],
   'Daemon commands': [
+    'setup',
     'init',
     'certs',
     'serve',
@@ -63,7 +64,7 @@ function programHelp(program: Command): string {
   const groups = Object.entries(GROUPS).map(([title, names]) => `${title}:${rows(names)}`);
   const listed = Object.values(GROUPS).flat();
   const rest = rows([...summaries.keys()].filter((name) => !listed.includes(name)));
-  return `Usage: ecdsa-mpc ${program.usage()}\n${CEREMONY_USAGE}\n\n${program.description()}\n\n${groups.join('\n')}${rest}\n\n${ENDING}`;
+  return `Usage: ecdsa-mpc ${program.usage()}\n${CEREMONY_USAGE}\n${program.description()}\n\n${groups.join('\n')}${rest}\n\n${ENDING}`;
 }
 
 const MIN_WIDTH = 50;

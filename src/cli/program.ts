@@ -31,6 +31,7 @@ import { approveCommand, rejectCommand, requestsCommand } from './commands/reque
 import { reshareCommand } from './commands/reshare.js';
 import { runCommand } from './commands/run.js';
 import { serveCommand } from './commands/serve.js';
+import { setupCommand } from './commands/setup.js';
 import { signCommand } from './commands/sign.js';
 import { statusCommand } from './commands/status.js';
 import { implySelf } from './implied-self.js';
@@ -65,6 +66,7 @@ export function buildProgram(context: CommandContext): Command {
     importCommand(context),
     refreshCommand(context),
     reshareCommand(context),
+    setupCommand(context),
     initCommand(context),
     serveCommand(context),
     statusCommand(context),

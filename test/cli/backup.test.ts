@@ -49,7 +49,7 @@ test('keygen creates a key pair of either type, with an owner-only private key, 
   assert.equal(status, 0);
   assert.match(
     stdout,
-    /^made recovery\.pub\.pem\nmade recovery\.key\.pem: .*\nrecovery key SHA-256 [0-9a-f]{64}, .*\n$/,
+    /^made recovery\.pub\.pem\nmade recovery\.key\.pem: .*\nto paste .*\nBEGIN [\s\S]*\nEND .*\nrecovery key SHA-256 [0-9a-f]{64}, .*\n$/,
   );
   assert.equal(statSync(join(cwd, 'recovery.key.pem')).mode & 0o777, 0o600);
   const key = createPrivateKey(read('recovery.key.pem'));

@@ -19,7 +19,7 @@ const run = (...args: readonly string[]): Promise<Ended> =>
 const read = (path: string): string => readFileSync(join(cwd, path), 'utf8');
 
 test('creates a cluster file, TLS key, state folder and settings for the first party, and prints the next steps', async () => {
-  const parties = 'zoe=mpc-z.example.org:8001, yan=[2001:db8::4]:8001,xia=192.0.2.33:8001';
+  const parties = 'zoe=192.0.2.32:8001, yan=[2001:db8::4]:8001,xia=192.0.2.33:8001';
   for (const [list, message] of [
     ['yan=mpc-y.example.org:8001', /zoe is not among the parties yan/],
     ['zoe', /"zoe" is not a party with its address/],
@@ -29,7 +29,8 @@ test('creates a cluster file, TLS key, state folder and settings for the first p
   assert.ok(!existsSync(join(cwd, 'cluster.json')));
 
   const { status, stdout, stderr } = await run('init', '--self=zoe', `--parties=${parties}`);
-  assert.deepEqual([status, stderr], [0, 'made the state folder state/zoe\n']);
+  assert.equal(status, 0);
+  assert.match(stderr, /^made the state folder state\/zoe\nwarning: the address of zoe, .*"listen".*\n$/);
   assert.match(
     stdout,
     /^made cluster.json\nmade certs\/zoe-key.pem\nmade certs\/zoe.csr\n {2}Public key: {2}SHA-256 [0-9a-f]{64}, .*\nmade state\/zoe\/settings.json\nsigning takes 2 of 3 parties: 1 machine may be lost\nnext:\n/,
@@ -133,6 +134,7 @@ test('bad input leaves no file behind, and --backup-to sets up backups', async (
     ['--passphrase-file=short', /fewer than/],
     ['--state=short/below', /not a folder/],
     ['--state=state/zoe', /state folder/],
+    ['--listen=8001', /--listen "8001" is not HOST:PORT/],
   ] as const) {
     assert.match((await init(flag)).stderr, message);
     assert.deepEqual(readdirSync(join(cwd, 'new')), [], flag);
@@ -154,6 +156,6 @@ test('does not tell a party that joins a cluster to create a CA', async () => {
     public_key: name === 'old' ? 'ab'.repeat(32) : undefined,
   }));
   writeFileSync(join(cwd, 'joined.json'), JSON.stringify({ ca_cert: 'ca.pem', parties }));
-  const { stdout, stderr } = await run('init', '--self=new', '--config=joined.json');
+  const { stdout, stderr } = await run('init', '--self=new', '--config=joined.json', '--listen=[::1]:8001');
   assert.match(stdout, /next:\n {2}ecdsa-mpc certs sign .*\n.*--reload/, stderr);
 });

@@ -22,7 +22,7 @@ const FAULTS: readonly (readonly [line: string, message: string, hint: RegExp])[
   [
     'foo',
     "unknown command 'foo'",
-    /^use one of: run, demo, dev, certs, keygen, keys, sign, pay, payments, balances, statement, import, refresh, reshare, init, serve, status, reload, nodes, passphrase, requests, approve, reject, approvals, notifications, contracts, console, clients, backup, audit, history, completion, help; /,
+    /^use one of: run, demo, dev, certs, keygen, keys, sign, pay, payments, balances, statement, import, refresh, reshare, setup, init, serve, status, reload, nodes, passphrase, requests, approve, reject, approvals, notifications, contracts, console, clients, backup, audit, history, completion, help; /,
   ],
   ['foo --bar', "unknown command 'foo'", /--help/],
   ['--json foo --self alice', "unknown command 'foo'", /--help/],
@@ -110,7 +110,7 @@ const FAULTS: readonly (readonly [line: string, message: string, hint: RegExp])[
   [
     'certs foo',
     "unknown command 'foo'",
-    /^use one of: ca, request, sign, install, check; see `ecdsa-mpc certs/,
+    /^use one of: ca, request, sign, install, check, lock; see `ecdsa-mpc certs/,
   ],
   ['certs ca foo', "too many arguments for 'ca'", /expected 0/],
   ['certs --if-none ca', '--if-none cannot be combined with a subcommand of certs', /leave --if-none out/],
@@ -191,7 +191,7 @@ test('prints an error on standard error as one line for the problem and one for 
     status: 2,
     stdout: '',
     stderr:
-      "ecdsa-mpc: unknown command 'foo'\nhint: use one of: run, demo, dev, certs, keygen, keys, sign, pay, payments, balances, statement, import, refresh, reshare, init, serve, status, reload, nodes, passphrase, requests, approve, reject, approvals, notifications, contracts, console, clients, backup, audit, history, completion, help; see `ecdsa-mpc --help`\n",
+      "ecdsa-mpc: unknown command 'foo'\nhint: use one of: run, demo, dev, certs, keygen, keys, sign, pay, payments, balances, statement, import, refresh, reshare, setup, init, serve, status, reload, nodes, passphrase, requests, approve, reject, approvals, notifications, contracts, console, clients, backup, audit, history, completion, help; see `ecdsa-mpc --help`\n",
   });
 });
 

@@ -112,18 +112,13 @@ async function approve(): Promise<void> {
 
 test('a new machine gets shares, rules, prohibitions, totals and payment ids without a backup', async (context) => {
   const page = readFileSync(join(REPOSITORY, 'docs/operate/recovery.md'), 'utf8').split('\n## ')[1]!;
-  const blocks = Array.from(page.matchAll(/^ +```\w*\n(.*?)\n +```/gms), ([, text]) =>
-    text!
-      .replace(/\\\n +/g, '')
-      .split('\n')
-      .map((line) => line.trim().replace(/^\$ /, '')),
-  );
-  assert.deepEqual(
-    blocks.map(({ length }) => length),
-    [1, 1, 3, 2, 4],
-  );
-  const [initLine = '', sign = '', atBob = '', atCharlie = '', atAlice = '', ...rest] = blocks.flat();
-  const [setup = '', nodes = '', reshare = '', ...output] = rest;
+  const commands = /```sh\n(.*?)\n```/s
+    .exec(page)![1]!
+    .replace(/\\\n +| +#.*/g, '')
+    .split('\n');
+  assert.equal(commands.length, 8);
+  const [initLine = '', sign = '', atBob = '', atCharlie = '', atAlice = '', ...rest] = commands;
+  const [setup = '', nodes = '', reshare = ''] = rest;
   const anvil = await startAnvil(1);
   context.after(anvil.stop);
   const addNode = nodes.replace('https://node.example.com', anvil.url);
@@ -183,7 +178,7 @@ test('a new machine gets shares, rules, prohibitions, totals and payment ids wit
   assert.match(await type('alice', setup), new RegExp(policy));
   await type('alice', addNode);
   const [reshared] = await Promise.all([type('bob', reshare), approve()]);
-  assertShows(reshared, output.join('\n'));
+  assertShows(reshared, '1/2 ✓ …\n2/2 ✓ …\n[bob] ✓ 2 keys reshared');
 
   for (const party of PARTIES)
     await until(async () => {

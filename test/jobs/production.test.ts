@@ -1,90 +1,49 @@
-// Follows docs/deploy/production.md, compares the output, and counts the commands. Each machine is a folder,
-// and the approvers have only a browser with a phone's screen size. The steps that run as root are tested in
-// scripts/package.test.ts. With SCREENSHOTS=FOLDER, docs/start/approval.png is `4-request.png`.
+// Follows docs/deploy/production.md on three real terminals, from empty folders to a paid invoice, and then
+// replaces a machine as docs/operate/recovery.md says. The approvers have only a browser with a phone's screen
+// size. The long form kills `setup` at each question, and after each change of a file. The steps that run as
+// root are tested in scripts/package.test.ts. With SCREENSHOTS=FOLDER, docs/start/approval.png is `4-request.png`.
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, symlinkSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 import type { Page } from 'playwright-core';
-import { freePort } from '../network/node.js';
+import { freePort, HOST } from '../network/node.js';
 import { Approver } from '../support/approvals/approvers.js';
 import { WEB_DOMAIN, writeWebCertificate } from '../support/network/web-certificate.js';
-import { LAUNCHER, withoutMachineCas } from '../support/processes/command.js';
-import { OPEN_TRANSFERS } from '../support/processes/open-transfers-env.js';
 import { startAnvil } from '../support/programs/anvil.js';
 import { seriousViolations } from '../support/programs/axe.js';
 import { NO_BROWSER } from '../support/programs/browser.js';
-import { assertPrinted, type Step, Transcript } from '../support/programs/transcript.js';
+import { Operator, type Script } from '../support/programs/operators.js';
+import { blockIn, NO_TERMINAL } from '../support/programs/terminal.js';
+import { assertPrinted, Transcript } from '../support/programs/transcript.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
 import { TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
+const PAYEE = '0x70997970C51812dc3A010C7d01b50e0d17dc79C8';
 const PHONE = { width: 390, height: 664 };
+const WAIT_SECONDS = 1_200;
 const { folder: root, remove } = temporaryFolder();
-const typed: { child: ChildProcess; closed: Promise<unknown> }[] = [];
+const team: Operator[] = [];
 const posts: { event: string; party: string; operation: string; link: string }[] = [];
 const chat = createServer(async (request, response) => {
   posts.push((await json(request)) as (typeof posts)[number]);
   response.end();
 });
 after(async () => {
-  for (const { child } of typed) child.kill();
-  await Promise.all(typed.map(({ closed }) => closed));
+  await Promise.all([...team].map((operator) => operator.leave()));
   chat.close();
   remove();
 });
 
 const ports = new Map<string, number>();
-for (const party of PARTIES) for (const port of [8001, 9443]) ports.set(`${party}${port}`, await freePort());
-const here = (text: string): string =>
-  text
-    .replace(
-      /(\w+)\.mpc\.example\.org:(\d+)/g,
-      (_, party, port) =>
-        `${port === '8001' ? '127.0.0.1' : `${party}.${WEB_DOMAIN}`}:${ports.get(party + port)}`,
-    )
-    .replace('mpc.example.org', WEB_DOMAIN);
-
-/** Starts one command on the machine of `party`. When it ends, it must have printed `output`. */
-function type(party: string, { command, output }: Step) {
-  const env = { ...withoutMachineCas(), ...OPEN_TRANSFERS, PATH: `${root}:${process.env.PATH}` };
-  const child = spawn('bash', ['-c', `exec 2>&1; exec ${here(command)}`], { cwd: join(root, party), env });
-  const closed = once(child, 'close');
-  typed.push({ child, closed });
-  let text = '';
-  child.stdout.setEncoding('utf8').on('data', (part) => (text += part));
-  return {
-    prints: (pattern: RegExp) =>
-      until(
-        () => pattern.exec(text)?.at(-1) ?? (child.exitCode === null ? undefined : assert.fail(text)),
-        `${pattern} at ${party}`,
-      ),
-    async ends(answer = ''): Promise<string> {
-      child.stdin.end(answer);
-      assert.equal((await closed)[0], 0, text);
-      assertPrinted(text, here(output));
-      return text;
-    },
-  };
-}
-
-/** Starts a step that the guide shows for alice on each machine. */
-const atEach = ({ command, output }: Step, more = (_party: string): string => '') =>
-  PARTIES.map((party) =>
-    type(party, {
-      command: command.replace(/(?<!--parties.*)alice/g, party) + more(party),
-      output: output.replaceAll('alice', party),
-    }),
-  );
-const ended = (commands: ReturnType<typeof atEach>, answer = ''): Promise<string[]> =>
-  Promise.all(commands.map(({ ends }) => ends(answer)));
-const copy = (from: string, to: string): void =>
-  cpSync(join(root, from), join(root, to), { recursive: true });
+for (const name of ['chat', 'new alice', ...PARTIES, ...PARTIES.map((party) => `console of ${party}`)])
+  ports.set(name, await freePort());
+const addressOf = (name: string): string => `${HOST}:${ports.get(name)}`;
 
 async function look(page: Page, name: string): Promise<void> {
   assert.ok(await page.evaluate('document.documentElement.scrollWidth <= innerWidth'), name);
@@ -119,41 +78,71 @@ async function approve({ page }: Approver, picture: string): Promise<void> {
   await page.getByRole('dialog').waitFor({ state: 'detached' });
 }
 
-test('the production guide leads to a payment approved on phones, with 28 commands and no file edits', {
-  skip: NO_BROWSER,
-}, async (context) => {
-  const guide = new Transcript('docs/deploy/production.md');
-  const next = (words: string): Step => guide.next(words);
+/**
+ * Lets the second approver follow the same link as the first. The page directs them to another party's
+ * console, where they approve.
+ */
+const second = async (approver: Approver, link: string, party: string): Promise<void> => {
+  const { page } = approver;
+  await approver.signIn(link);
+  await page.getByText('1 of 2 approvals. One must come from another console').waitFor();
+  await assertReachable(page, 'Approve…');
+  await look(page, '7-another-console');
+  await page.getByRole('link', { name: `Open on ${party}` }).click();
+  await page.getByRole('button', { name: 'Sign in with passkey' }).click();
+  await page.getByRole('button', { name: 'Approve…' }).waitFor();
+  assert.equal(await page.locator('.progress').textContent(), '1 of 2 approvals. ');
+  await page.setViewportSize({ width: 1100, height: 760 });
+  await look(page, 'wide');
+  await page.setViewportSize(PHONE);
+  await approve(approver, '5-dialog');
+};
 
-  for (const words of ['sudo npm install', 'sudo useradd', 'sudo -iu']) next(words);
-  symlinkSync(LAUNCHER, join(root, 'ecdsa-mpc'));
-  for (const party of PARTIES) {
-    mkdirSync(join(root, party));
-    writeWebCertificate(join(root, party), `${party}.${WEB_DOMAIN}`);
-  }
-  await ended(atEach(next('backup keygen')));
-  await ended(atEach(next('init'), (party) => ` --console-listen 127.0.0.1:${ports.get(`${party}9443`)}`));
-  for (const party of PARTIES.slice(1)) copy(`${party}/certs/${party}.csr`, `alice/certs/${party}.csr`);
-  for (const words of ['certs ca', 'certs sign']) await type('alice', next(words)).ends();
-  for (const party of PARTIES.slice(1)) copy(`alice/${party}.bundle`, `${party}/${party}.bundle`);
-  await ended(atEach(next('certs install')));
-  next('service.sh');
-  const serve = { command: /`(ecdsa-mpc serve .*?)`/.exec(guide.text)![1]!, output: '' };
-  for (const { prints } of atEach(serve)) await prints(/Serving/);
+/** The link of the newest request for this operation that the chat has got from `party`. */
+const linkTo = (operation: string, party: string): Promise<string> =>
+  until(
+    () =>
+      posts.findLast(
+        (post) => post.event === 'waiting' && post.party === party && post.operation === operation,
+      )?.link,
+    `a notification of ${operation}`,
+    WAIT_SECONDS,
+  );
 
-  const payee = next('add-payee');
-  await type('alice', payee).ends();
-  const [lead, follow] = [next('approvals setup ann'), next('approvals setup')];
-  const setups = [type('alice', lead), type('bob', follow), type('charlie', { ...follow, output: '' })];
-  const faults: string[] = [];
-  const approvers: Approver[] = [];
+/** The answers that the operator of any new machine gives. `printed` is the output of `backup keygen`. */
+function newMachine(operator: Operator, printed: string, nodeUrl: string): Script {
+  const { name, folder } = operator;
+  writeWebCertificate(folder, `${name}.${WEB_DOMAIN}`);
+  const port = ports.get(`console of ${name}`);
+  return {
+    'URL of the console': `https://${name}.${WEB_DOMAIN}:${port}`,
+    'File with': '',
+    'The console listens on': `${HOST}:${port}`,
+    'Paste the public recovery key': blockIn(printed, 'recovery key'),
+    'Has `backup keygen` printed': () =>
+      printed.includes(operator.fingerprint('Recovery key')!) ? 'yes' : 'no',
+    'URL of the node': nodeUrl,
+    'URL of the webhook': `http://${addressOf('chat')}/hook`,
+    'Names of the approvers': '',
+    'Let this policy decide': 'yes',
+  };
+}
+
+/** Chooses `first` on an empty machine. After a kill, a party that is in service goes on with its steps. */
+const choosing = (operator: Operator, first: string) => (): string =>
+  existsSync(join(operator.folder, 'cluster.json')) ? '1' : first;
+
+/** Has the approvers enrol with the links that the terminals show. Returns the lines with their fingerprints. */
+async function enrol(approvers: readonly Approver[], operators: readonly Operator[]): Promise<string[]> {
+  const invitation = (at: number, name: string): Promise<string> =>
+    until(
+      () => new RegExp(`^${name} .*(https\\S+)\n`, 'm').exec(operators[at]!.text)?.[1],
+      `a link for ${name}`,
+      WAIT_SECONDS,
+    );
   const fingerprints: string[] = [];
-  const invitation = (at: number, name: string) =>
-    setups[at]!.prints(new RegExp(`^${name} .*(https\\S+)\n`, 'm'));
-  for (const [at, name] of ['ann', 'bea', 'cleo'].entries()) {
-    const approver = await Approver.arrive(name, faults);
-    const { page } = approver;
-    approvers.push(approver);
+  for (const [at, approver] of approvers.entries()) {
+    const { page, name } = approver;
     await page.setViewportSize(PHONE);
     await page.goto(await invitation(0, 'ann'));
     await page.getByText(at === 0 ? 'Step 1 of 2' : 'was used in another browser').waitFor();
@@ -164,83 +153,151 @@ test('the production guide leads to a payment approved on phones, with 28 comman
     fingerprints.push(`${await approver.accept(await invitation(1 + (at % 2), name), 'Confirm')} ${name}`);
     if (at === 0) await look(page, '3-confirmed');
   }
-  for (const { prints } of setups) await prints(/Type yes or no/);
-  const outputs = await ended(setups, 'yes\n');
-  for (const output of outputs) {
-    for (const fingerprint of fingerprints) assertPrinted(output, fingerprint);
-    assert.doesNotMatch(output, /warning/);
-  }
-  const [ann, bea, cleo] = approvers as [Approver, Approver, Approver];
-  await ann.page.getByText('Your passkey is ready').waitFor();
+  return fingerprints;
+}
 
-  const port = await freePort();
-  await once(chat.listen(port, '127.0.0.1'), 'listening');
-  await ended(atEach(next('notifications setup')), `http://127.0.0.1:${port}/hook\n`);
-  const linkTo = (operation: string): Promise<string> =>
-    until(
-      () =>
-        posts.find(
-          (post) => post.event === 'waiting' && post.party === 'alice' && post.operation === operation,
-        )?.link,
-      'a notification',
-    );
-  /**
-   * Lets the second approver follow the same link as the first. The page directs them to another party's
-   * console, where they approve.
-   */
-  const second = async (approver: Approver, link: string, party: string): Promise<void> => {
-    const { page } = approver;
-    await approver.signIn(link);
-    await page.getByText('1 of 2 approvals. One must come from another console').waitFor();
-    await assertReachable(page, 'Approve…');
-    await look(page, '7-another-console');
-    await page.getByRole('link', { name: `Open on ${party}` }).click();
-    await page.getByRole('button', { name: 'Sign in with passkey' }).click();
-    await page.getByRole('button', { name: 'Approve…' }).waitFor();
-    assert.equal(await page.locator('.progress').textContent(), '1 of 2 approvals. ');
-    await page.setViewportSize({ width: 1100, height: 760 });
-    await look(page, 'wide');
-    await page.setViewportSize(PHONE);
-    await approve(approver, '5-dialog');
-  };
+const commandsOfTeam = (): string[] => team.flatMap(({ commands }) => commands.splice(0));
 
-  const keygen = type('alice', next('keygen'));
-  await keygen.prints(/waits for 2 more/);
-  await ann.signIn(await linkTo('keygen'));
-  await approve(ann, '5-dialog');
-  await second(cleo, await linkTo('keygen'), 'bob');
-  await keygen.ends();
-  for (const party of PARTIES) copy(`${party}/backups/${party}`, `copies/${party}`);
-  await type('.', next('backup verify')).ends();
-
+test('`setup` leads from empty folders to a paid invoice in 11 commands, and replaces a machine in 4', {
+  skip: NO_BROWSER || NO_TERMINAL,
+}, async (context) => {
+  const guide = new Transcript('docs/deploy/production.md');
   const anvil = await startAnvil(1);
   context.after(anvil.stop);
-  const node = next('nodes add');
-  const atAnvil = (text: string): string => text.replace('https://node.example.com', anvil.url);
-  await ended(atEach({ command: atAnvil(node.command), output: atAnvil(node.output) }));
-  const [address] = /0x\w{40}/.exec(await type('alice', next('balances')).ends())!;
-  await anvil.fund(address, 6n * 10n ** 16n);
-  const balance = async (): Promise<bigint> =>
-    BigInt(await anvil.call<string>('eth_getBalance', /0x\w{40}/.exec(payee.command)![0], 'latest'));
-  const before = await balance();
+  await once(chat.listen(ports.get('chat'), HOST), 'listening');
+  const offline = join(root, 'offline');
+  mkdirSync(offline);
+  const [alice, bob, charlie] = PARTIES.map((name) => new Operator(name, join(root, name), team)) as [
+    Operator,
+    Operator,
+    Operator,
+  ];
+  const keygen = guide.find('backup keygen');
+  const printed = await Promise.all(
+    team.map((each) => each.type(keygen.command.replace('alice', each.name), offline)),
+  );
+  assertPrinted(printed[0]!, keygen.output);
 
+  let caKey = '';
+  const founder: Script = {
+    'Your choice': '1',
+    'Names of all parties': '',
+    ...Object.fromEntries(PARTIES.map((name) => [`Address of ${name}`, addressOf(name)])),
+    'How many parties': '',
+    'Names of the approvers': 'ann bea cleo',
+    'Address of a payee': () =>
+      existsSync(join(alice.folder, 'state/alice/approvals-draft.json')) ? '' : PAYEE,
+    'Name of this payee': 'Acme Ltd',
+    'To create it here': 'treasury',
+    'Paste your copy': () => (caKey = readFileSync(join(alice.folder, 'certs/rootCA-key.pem'), 'utf8')),
+  };
+  const founded = Promise.all(
+    team.map((each, at) => {
+      const own = each === alice ? founder : { 'Your choice': choosing(each, '2') };
+      return each.setup({ ...newMachine(each, printed[at]!, anvil.url), ...own }, TORTURE);
+    }),
+  );
+  const faults: string[] = [];
+  const approvers: Approver[] = [];
+  for (const name of ['ann', 'bea', 'cleo']) approvers.push(await Approver.arrive(name, faults));
+  const [ann, bea, cleo] = approvers as [Approver, Approver, Approver];
+  const approveKey = async (): Promise<string[]> => {
+    const fingerprints = await enrol(approvers, team);
+    await ann.page.getByText('Your passkey is ready').waitFor({ timeout: 1_000 * WAIT_SECONDS });
+    await ann.signIn(await linkTo('keygen', 'alice'));
+    await approve(ann, '5-dialog');
+    await second(cleo, await linkTo('keygen', 'alice'), 'bob');
+    return fingerprints;
+  };
+  const [, fingerprints] = await Promise.all([founded, approveKey()]);
+  assertPrinted(alice.text, guide.find('ecdsa-mpc setup').output);
+  for (const { text } of team) {
+    for (const fingerprint of fingerprints) assertPrinted(text, fingerprint);
+    assert.match(text, /== Checklist\n(\[x\] .*\n){12}/);
+    assert.match(text, /belongs in the safe\n- The private recovery key.*backups.*passphrase.*Cluster/s);
+    for (const secret of ['/hook', caKey.split('\n')[1]!]) assert.ok(!text.includes(secret));
+  }
+  assert.ok(!existsSync(join(alice.folder, 'certs/rootCA-key.pem')));
+
+  for (const party of PARTIES)
+    cpSync(join(root, party, 'backups', party), join(root, 'copies', party), { recursive: true });
+  const drill = guide.find('backup verify');
+  assertPrinted(await alice.type(drill.command, root), drill.output);
+
+  await anvil.fund(/has the address\s+(0x\w{40})/.exec(alice.text)![1]!, 12n * 10n ** 16n);
+  const balance = async (): Promise<bigint> =>
+    BigInt(await anvil.call<string>('eth_getBalance', PAYEE, 'latest'));
+  const before = await balance();
   const inReadme = new Transcript('README.md').find('ecdsa-mpc pay');
-  const payment = type('alice', next(inReadme.command));
-  await ann.page.goto(await linkTo('sign'));
+  const pay = guide.find(inReadme.command);
+  const payment = alice.type(pay.command);
+  await ann.page.goto(await linkTo('sign', 'alice'));
   await ann.page.getByRole('heading', { name: /0\.05 ETH.*Acme Ltd/ }).waitFor();
   await ann.page.getByText('0 of 2 approvals').waitFor();
   await look(ann.page, '4-request');
-  await payment.prints(/waits for approval/);
-  await payment.prints(/Waiting for approvers/);
   await approve(ann, '5-dialog');
   await ann.page.getByText('1 of 2 approvals').waitFor();
   await assertReachable(ann.page, 'Reject…');
   await look(ann.page, '6-approved');
-  await second(bea, await linkTo('sign'), 'charlie');
-  assertPrinted(await payment.ends(), inReadme.output);
+  await second(bea, await linkTo('sign', 'alice'), 'charlie');
+  for (const { output } of [pay, inReadme]) assertPrinted(await payment, output.replace(/.*aiting.*\n/g, ''));
   assert.equal((await balance()) - before, 5n * 10n ** 16n);
   await ann.page.getByText(/^Signed by/).waitFor();
   await look(ann.page, '8-signed');
+  assert.deepEqual([commandsOfTeam().length, faults], [11, []]);
+  assert.match(guide.text, /type 11 commands/);
 
-  assert.deepEqual([guide.steps, faults, typed.length], [[], [], 28]);
+  // The machine that founded the cluster is lost. Its replacement has another address.
+  await alice.leave();
+  for (const operator of team) operator.clearScreen();
+  const next = new Operator('alice', join(root, 'new'), team);
+  const isInstalled = (): boolean => /Installed the bundle of charlie/.test(charlie.text);
+  const replaced = Promise.all([
+    next.setup(
+      {
+        ...newMachine(next, printed[0]!, anvil.url),
+        'Your choice': choosing(next, '3'),
+        'URL of the console': () =>
+          /alice\.mpc[^\n]*\]: $/.test(next.text)
+            ? ''
+            : `https://alice.${WEB_DOMAIN}:${ports.get('console of alice')}`,
+      },
+      TORTURE,
+    ),
+    bob.setup(
+      {
+        'Your choice': '2',
+        'Which parties are lost': 'alice',
+        'Address of alice': addressOf('new alice'),
+        "Paste the CA's key": caKey,
+      },
+      TORTURE,
+    ),
+    charlie.setup({ 'Your choice': () => (isInstalled() ? '1' : '5') }, TORTURE),
+  ]);
+  const approveShares = async (): Promise<void> => {
+    const link = await linkTo('reshare', 'bob');
+    await cleo.page.goto(link);
+    await approve(cleo, '5-dialog');
+    await bea.page.goto(link.replace(/bob(\.[^/]*):\d+/, `charlie$1:${ports.get('console of charlie')}`));
+    await bea.page.getByText('1 of 2 approvals').waitFor();
+    await approve(bea, '5-dialog');
+  };
+  await Promise.all([replaced, approveShares()]);
+  assert.equal(commandsOfTeam().length, 4);
+  assert.match(next.text, /== Checklist\n(\[x\] .*\n){12}/);
+  assert.match(charlie.text, /It changes the address of alice.*It changes the pin of alice/s);
+  assert.deepEqual(
+    readdirSync(join(bob.folder, 'certs')).filter((name) => name.includes('key.pem')),
+    ['bob-key.pem'],
+  );
+  const [own, peer] = await Promise.all(
+    [next, bob].map(async (each) => (await each.call('keys', {})).keys[0]!),
+  );
+  assert.deepEqual([own!.publicKey, own!.epoch, own!.share], [peer!.publicKey, 1, 'complete']);
+  assert.match(await next.type(pay.command), /it is not paid twice/);
+  assert.equal((await balance()) - before, 5n * 10n ** 16n);
+  context.diagnostic(
+    `count: runs of setup that were killed ${[alice, ...team].reduce((sum, { kills }) => sum + kills, 0)}`,
+  );
 });

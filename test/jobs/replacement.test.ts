@@ -102,7 +102,9 @@ test('the six commands in the manual replace a lost machine', async (context) =>
     rmSync(join(cwd, path), { recursive: true });
 
   const page = readFileSync(join(REPOSITORY, 'docs', 'operate/recovery.md'), 'utf8');
-  const lines = [...page.split('\n### ')[0]!.matchAll(/ecdsa-mpc ([^`\n]*)/g)].map(([, line]) => line!);
+  const lines = [...page.split('\n### ')[0]!.matchAll(/ecdsa-mpc ([^`\n#]*)/g)].map(([, line]) =>
+    line!.trim(),
+  );
   const [recover, sign, atBob, atCharlie, serve, refresh] = [
     'backup recover',
     'certs sign',

@@ -30,7 +30,7 @@ export const consoleAt = (
  * Throws `CONFIG` or `FILE` if browsers would refuse the console's address or certificate. The issuer is not
  * checked, because the CAs that browsers trust are not known here.
  */
-export function checkConsole(self: PartyName, address: ConsoleAddress): void {
+export function checkConsole(self: PartyName, address: Pick<ConsoleAddress, 'origin' | 'tls'>): void {
   const { hostname, protocol } = new URL(consoleOrigin(self, address.origin));
   if (address.tls === undefined) return;
   const certificate = new X509Certificate(consoleIdentity(address)!.cert);

@@ -5,6 +5,7 @@ import { makeKeyPair } from '../../party/backups/recovery-key.js';
 import { fingerprint, recipientFromPem } from '../../protocol/backup/recipient.js';
 import { exists, PUBLIC, SECRET, writeNewFile } from '../../storage/files/files.js';
 import type { SharedOptions } from '../options.js';
+import { pastedLines } from '../pasted-text.js';
 import { printJson, printLine } from '../ui.js';
 
 interface RecoveryKeygenOptions extends SharedOptions {
@@ -32,7 +33,9 @@ export async function keygen({ type, out, json }: RecoveryKeygenOptions, signal:
   printLine(
     `made ${privateKey}: whoever holds this key can open the backups; without it the backups are lost`,
   );
+  printLine('to paste into `ecdsa-mpc setup`:');
+  pastedLines({ kind: 'recovery key', content: publicPem }).forEach(printLine);
   printLine(
-    `recovery key SHA-256 ${fingerprint(recipientFromPem(publicPem))}, as \`init\` and \`backup setup\` show it`,
+    `recovery key SHA-256 ${fingerprint(recipientFromPem(publicPem))}, as \`setup\`, \`init\` and \`backup setup\` show it`,
   );
 }

@@ -106,7 +106,17 @@ interface CertsSignOptions extends SharedOptions {
   readonly yes?: boolean;
 }
 
-/** Shows a cluster file that comes from a backup, and throws `USAGE` unless the user confirms it. */
+/** If the cluster file comes from a backup, throws `USAGE` unless the user confirms it, or has done so. */
+export async function confirmIfRestored(
+  cluster: ClusterConfig,
+  yes: boolean,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!isRestored(cluster.path)) return;
+  if (!yes) await confirmRestored(cluster, signal);
+  unmarkRestored(cluster.path);
+}
+
 async function confirmRestored(cluster: ClusterConfig, signal: AbortSignal): Promise<void> {
   const lines = [
     `${displayPath(cluster.path)} comes from a backup, and may list a removed party or pin a replaced key:`,
@@ -135,10 +145,7 @@ export async function sign(
       hint: 'sign the CSRs one by one, or leave the option out',
     });
   const cluster = loadParties(options.config);
-  if (out === undefined && isRestored(cluster.path)) {
-    if (!options.yes) await confirmRestored(cluster, signal);
-    unmarkRestored(cluster.path);
-  }
+  if (out === undefined) await confirmIfRestored(cluster, options.yes === true, signal);
   const signed = await signCsrs(cluster, files, { out, days, publicKey });
   // With --out, create no bundles. A bundle takes its certificates from the paths in the cluster file, so it
   // would miss the certificate at the --out path.
@@ -231,6 +238,7 @@ function printInstalled(installed: InstalledCertificate, bundle: InstalledBundle
   if (bundle?.keptAddress !== undefined) {
     const { listening, dialled } = bundle.keptAddress;
     printLine(`kept this party's own address ${listening} for listening; its peers dial ${dialled}`);
+    printLine(`bundles that are created here would spread it: move it to the setting \`listen\``);
   }
   printLine(`installed ${displayPath(installed.certificate)}, ${until(installed.validTo)}`);
   if (bundle !== undefined) {

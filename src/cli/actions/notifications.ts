@@ -114,15 +114,29 @@ async function postTest(
   return result.status === 200 && webhook.service.confirms(result.body) ? 'delivered' : 'accepted';
 }
 
-export async function setup(
+type WebhookOptions = SharedOptions & { readonly ca?: string; readonly format?: ChatFormat };
+
+export const setup = (
   file: string | undefined,
-  options: SharedOptions & { readonly ca?: string; readonly format?: ChatFormat },
+  options: WebhookOptions,
+  context: CommandContext,
+): Promise<void> =>
+  connectWebhook(
+    () => askForWebhook(file ?? '-', context.signal, options.ca, options.format),
+    options,
+    context,
+  );
+
+/** Tests and saves a webhook. `read` is called only once the settings are known to be valid. */
+export async function connectWebhook(
+  read: () => ChatWebhook | Promise<ChatWebhook>,
+  options: WebhookOptions,
   { signal }: CommandContext,
 ): Promise<void> {
   const self = requireSelf(options);
   const source = settingsSource(options, self);
   const { path = resolve(source.stateFolder, SETTINGS_FILE), control, notifications } = loadSettings(source);
-  using webhook = await askForWebhook(file ?? '-', signal, options.ca, options.format);
+  using webhook = await read();
   const outcome = await postTest(webhook, self, source, signal);
   saveWebhook(webhook, path, self, { events: notifications?.events, format: options.format });
   const reloaded = await isDaemonRunning(control);

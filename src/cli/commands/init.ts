@@ -23,6 +23,10 @@ export function initCommand(context: CommandContext): Command {
       '--threshold <number>',
       'how many parties must sign together, for a new cluster file (default: all but one, and at least 2)',
     )
+    .option(
+      '--listen <address>',
+      "HOST:PORT on which the daemon listens for its peers, as behind NAT (default: this party's address)",
+    )
     .addOption(
       new Option(
         '--approval <mode>',

@@ -337,7 +337,7 @@ export interface Recovery extends Partial<Pace> {
 }
 
 /**
- * docs/operate/recovery.md, "Replace a lost machine", steps 1 to 4, "Recover from a backup", steps 1 to 3, and
+ * docs/operate/recovery.md, "Replace a lost machine" up to the resharing, "Recover from a backup", steps 1 to 3, and
  * "If a key does not recover".
  */
 export async function recover(cluster: Cluster, site: Site, recovery: Recovery): Promise<void> {
