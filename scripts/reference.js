@@ -206,17 +206,21 @@ function fieldNames(schema, io) {
     .join(', ');
 }
 
+/** The result of each operation on one key begins with these fields. The page lists them once. */
+const KEY_FIELDS = '`command`, `keyId`, `epoch`, `curve`, `policy`, `publicKey`';
+
 function orders() {
   const operations = OPERATION_NAMES.map((name) => [name, operationOf(name).params, resultSchemaOf(name)]);
   const commands = Object.entries(COMMANDS).map(([name, { params, result }]) => [name, params, result]);
-  return table(
+  const rows = table(
     ['command', 'fields', 'fields of the result'],
     [...operations, ...commands].map(([name, params, result]) => [
       `\`${name}\``,
       fieldNames(params, 'input'),
-      fieldNames(result, 'output'),
+      fieldNames(result, 'output').replace(KEY_FIELDS, 'KEY'),
     ]),
   );
+  return `KEY stands for ${KEY_FIELDS}.\n\n${rows}`;
 }
 
 // The pages
