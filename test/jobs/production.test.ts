@@ -276,7 +276,7 @@ test('`setup` leads from empty folders to a paid invoice in 11 commands, and rep
     charlie.setup({ 'Your choice': () => (isInstalled() ? '1' : '5') }, TORTURE),
   ]);
   const approveShares = async (): Promise<void> => {
-    const link = await linkTo('reshare', 'bob');
+    const link = await linkTo('reshare-all', 'bob');
     await cleo.page.goto(link);
     await approve(cleo, '5-dialog');
     await bea.page.goto(link.replace(/bob(\.[^/]*):\d+/, `charlie$1:${ports.get('console of charlie')}`));
