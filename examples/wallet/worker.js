@@ -145,14 +145,15 @@ const actions = {
     // `isSettled` cannot replace this mark: the server may keep its old share after this browser's is gone.
     await store(party, { ...stored, mustRefresh: true });
     const saveIn = (session) => async (share, previous) => {
-      await store(party, { ...stored, share, mustRefresh: true });
       // A new share needs a new backup, and the later `save` that drops the old share does not. The server
-      // verifies and stores it before it confirms the refresh. If you keep backups elsewhere, wait here
-      // until this one is on the disk.
-      const isNew = !isSettled(share) && bytesToHex(share) !== bytesToHex(previous);
-      if (!backupKey || !isNew) return;
-      const backup = await backupOf(share, backupKey);
-      socket.send(JSON.stringify({ call: 'upload', session, wallet, backup }));
+      // verifies and stores it before it confirms the refresh. If you keep backups elsewhere, wait until
+      // this one is on their disk, and only then store the share: the next refresh would confirm a stored
+      // share, and the server would drop the last one that has a backup.
+      if (backupKey && !isSettled(share) && bytesToHex(share) !== bytesToHex(previous)) {
+        const backup = await backupOf(share, backupKey);
+        socket.send(JSON.stringify({ call: 'upload', session, wallet, backup }));
+      }
+      await store(party, { ...stored, share, mustRefresh: true });
     };
     const { share } = await together(socket, { call: 'refresh', wallet, settle: true }, (options) =>
       party.refresh({ ...options, share: stored.share, settle: true, save: saveIn(options.session) }),

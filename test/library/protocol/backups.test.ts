@@ -23,7 +23,7 @@ import { writeShare } from '#src/library/protocol/share.js';
 import { type KeyShare, makeKeyShare, makeSharing } from '#src/protocol/key-share.js';
 import { recordOf } from '#src/protocol/stored-sharing.js';
 import { SHORT_PROOFS } from '../../support/backups/short-proofs.js';
-import { assertValid, errorOf, Team } from '../../support/protocol/library.js';
+import { assertValid, errorOf, idle, Team } from '../../support/protocol/library.js';
 import { bodyOf, HEAD_BYTES, withChecksum } from '../../support/protocol/library-backups.js';
 import '../../support/shortcuts.js';
 
@@ -116,6 +116,32 @@ for (const curve of ['secp256k1', 'P-256'] as const)
     team.disks.set('alice', await recover(backup));
     assertValid(curve, key!.publicKey, await team.sign());
   });
+
+test('the order of the manual keeps the key while the store of backups is down, with the device lost after', async () => {
+  using team = new Team();
+  const key = await team.keygen();
+  let backup = await createBackup({ share: team.saved('alice'), recoveryPublicKey: publicKey });
+  let isDown = true;
+  const save = async (share: Uint8Array, previous?: Uint8Array): Promise<void> => {
+    if (`${share}` !== `${previous}`) {
+      await idle();
+      assert.ok(!isDown);
+      backup = await createBackup({ share, recoveryPublicKey: publicKey });
+    }
+    team.disks.set('alice', share);
+  };
+  const refresh = () =>
+    team.each((name, call) =>
+      team.refreshAt(name, { ...call, settle: true, ...(name === 'alice' && { save }) }),
+    );
+  for (let attempt = 0; attempt < 2; attempt += 1) await Promise.all(refresh().map(errorOf));
+
+  team.lose('alice');
+  team.disks.set('alice', await recover(backup));
+  isDown = false;
+  await Promise.all(refresh());
+  assertValid('P-256', key, await team.sign());
+});
 
 test('a backup made in Node.js opens with the condition `browser`, and the other way round', async () => {
   const script = `
