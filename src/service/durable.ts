@@ -5,6 +5,7 @@
 
 import { type DurableDescription, MAX_LISTED } from '../api/durable-schemas.js';
 import type { CommandParams, CommandResult, OperationResult } from '../api/schemas.js';
+import { pause } from '../core/clock.js';
 import {
   asMpcError,
   describeError,
@@ -187,29 +188,46 @@ export const noDurableRequestError = (): MpcError =>
     hint: 'ask the daemon that created the request; a request is durable if it is detached or has an idempotency key, and its result is kept for keepResults',
   });
 
+/** How long a waiting caller is held while an overtaken proposal has no successor yet. It then asks again. */
+const BETWEEN_MILLIS = 500;
+
 export async function requestState(
-  { context, daemon }: DaemonView,
-  { id, wait = 0, messages }: CommandParams<'request-state'>,
-  { client, signal }: User,
+  parts: DaemonView & Pick<PublicParts, 'proposals'>,
+  { id: asked, wait = 0, messages }: CommandParams<'request-state'>,
+  user: User,
 ): Promise<CommandResult<'request-state'>> {
+  const { context, daemon, proposals } = parts;
+  const { client, signal } = user;
+  const id = proposals?.latestOf(asked) ?? asked;
   const request = await daemon.durable.wait(id, { signal, millis: wait });
   if (request === undefined) throw noDurableRequestError();
+  if (proposals?.isBetween(id)) await pause(context.clock, Math.min(wait, BETWEEN_MILLIS), signal);
+  if (proposals && proposals.latestOf(id) !== id) return await requestState(parts, { id, messages }, user);
   const described = describeDurable(context.self, request, { isForClient: client !== undefined, messages });
-  return { ...described, transaction: transactionsOf(context).describe(id) };
+  if (proposals?.isBetween(id)) return { ...described, state: 'waiting', ended: undefined, error: undefined };
+  const error = described.error && {
+    ...described.error,
+    hint: proposals?.whyDropped(id) ?? described.error.hint,
+  };
+  return { ...described, error, transaction: transactionsOf(context).describe(id) };
 }
 
 export async function cancel(
-  parts: DaemonView & Pick<PublicParts, 'payments'>,
-  { id, reason }: CommandParams<'cancel'>,
+  parts: DaemonView & Pick<PublicParts, 'payments' | 'proposals'>,
+  { id: asked, reason }: CommandParams<'cancel'>,
   user: User,
 ): Promise<CommandResult<'cancel'>> {
-  const { client } = user;
+  const [{ client }, { proposals }] = [user, parts];
+  const id = proposals?.latestOf(asked) ?? asked;
+  const cancelled = { event: 'cancelled', party: parts.context.self, id, state: 'cancelled' } as const;
+  if (proposals?.isBetween(id))
+    return (await proposals.giveUp(id)) ? cancelled : await cancel(parts, { id, reason }, user);
   const why =
     client === undefined ? reason : `the client ${client} has withdrawn it${reason ? `: ${reason}` : ''}`;
   const refusal = await cancelWithSuccessors(parts, id, why).catch(asMpcError);
   const hasPayments = await parts.payments?.cancelFor(id, user);
   if (refusal !== undefined && !hasPayments) throw refusal;
-  return { event: 'cancelled', party: parts.context.self, id, state: 'cancelled' };
+  return cancelled;
 }
 
 export interface DurableListFilter {

@@ -37,6 +37,20 @@ export interface ServiceParts {
   readonly nodes?: (() => Promise<NodeHealth[]>) | undefined;
   /** Undefined until `payments/payments.ts` has attached itself to the service. */
   readonly payments?: PaymentCommands | undefined;
+  /** The service adds this itself. */
+  readonly proposals?: ProposalSuccessors | undefined;
+}
+
+/** Lets the id of an overtaken proposal stand for the one that this party makes in its place. */
+export interface ProposalSuccessors {
+  /** Returns the id of the last successor, or `id` itself. */
+  latestOf(id: string): string;
+  /** Whether the request has ended, and may still get a successor. */
+  isBetween(id: string): boolean;
+  /** Says why the request got no successor, although it was overtaken. */
+  whyDropped(id: string): string | undefined;
+  /** Makes no successor of a request for which `isBetween` holds. Resolves to false if one exists already. */
+  giveUp(id: string): Promise<boolean>;
 }
 
 export interface PaymentCommands {

@@ -54,7 +54,6 @@ export class Service implements PublicParts {
   onDroppedProposal: (proposal: DroppedProposal) => void = () => {};
 
   constructor(parts: ServiceParts, checkProposer: ProposerCheck) {
-    this.#parts = parts;
     this.context = parts.context;
     this.daemon = parts.daemon;
     this.approvals = parts.approvals;
@@ -66,6 +65,7 @@ export class Service implements PublicParts {
       checkProposer,
       dropped: (proposal) => this.onDroppedProposal(proposal),
     });
+    this.#parts = { ...parts, proposals: this.#overtakenEdits };
     parts.context.policyApprovals.warnings.clients = () => [
       SSH_AGENT,
       ...parts.clients.all.map(({ name }) => name),

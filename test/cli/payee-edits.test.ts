@@ -114,6 +114,36 @@ test('a command with an idempotency key follows its overtaken proposal, or says 
   assert.deepEqual([lists.payees[0].address, budgets[0].to], [addressOf(39), ['Acme Ltd']]);
 });
 
+test('the id of a detached proposal stands for its successor', async () => {
+  const detached = async (byte: number, name: string): Promise<string> => {
+    const { ended, id } = await propose('add-payee', addressOf(byte), name, '--detach');
+    assert.equal((await ended).status, 0);
+    return id;
+  };
+  const [first, kept, unwanted, twin] = [
+    await detached(51, 'First'),
+    await detached(52, 'Kept'),
+    await detached(53, 'Unwanted'),
+    await detached(54, 'First'),
+  ];
+  const waiting = daemons.run('alice', 'requests', kept, '--wait');
+  await approve(first);
+  await nextProposal();
+  await nextProposal();
+  const cancelled = await daemons.run('alice', 'requests', 'cancel', unwanted);
+  assert.equal(cancelled.status, 0, cancelled.stderr);
+  assert.equal((await daemons.call('alice', 'request-state', { id: unwanted })).state, 'cancelled');
+  const { error } = await daemons.call('alice', 'request-state', { id: twin });
+  assert.match(error!.hint!, /not proposed again, because "First" is the name/);
+
+  const { id, state } = await daemons.call('alice', 'request-state', { id: kept });
+  assert.deepEqual([id === kept, state], [false, 'waiting']);
+  await approve(id);
+  assert.equal((await waiting).status, 0);
+  assert.equal((await inForce()).lists.payees.at(-1).name, 'Kept');
+  await until(async () => (await daemons.requests('bob')).length === 0, 'the end of all proposals');
+});
+
 test('an import refuses a known name with another address, and budgets and tokens are edited', async () => {
   const refused = await daemons.run('alice', 'approvals', 'import-payees', 'payees.csv');
   assert.equal(refused.status, 2);

@@ -19,7 +19,7 @@ import { unlessFileFails } from '../../storage/files/files.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import { outcomeOf } from '../operations/ask-durable.js';
 import { parse } from '../parse.js';
-import type { PublicParts, Requester, ServiceParts, SubmittedRequest } from '../parts.js';
+import type { ProposalSuccessors, PublicParts, Requester, ServiceParts, SubmittedRequest } from '../parts.js';
 import { successorIdempotencyKey } from '../successors.js';
 
 /** How long this party tries again while its peers are away, or it has yet to get the new policy. */
@@ -76,12 +76,14 @@ export interface OvertakenEditsOptions {
 
 const callSchema = z.strictObject({ text: z.string(), edits: editListSchema, note: z.string().optional() });
 
-export class OvertakenEdits {
+export class OvertakenEdits implements ProposalSuccessors {
   readonly #options: OvertakenEditsOptions;
   readonly #context: PublicParts['context'];
   readonly #table: JournalTable<z.output<typeof proposedEditsSchema>>;
   /** For each durable proposal that is being followed: its successor, once that is known. */
   readonly #successors = new Map<string, Promise<string | undefined>>();
+  /** For the same proposals: stops the attempts to make a successor. */
+  readonly #stops = new Map<string, AbortController>();
 
   constructor(options: OvertakenEditsOptions) {
     const { context, daemon } = options.parts;
@@ -118,6 +120,31 @@ export class OvertakenEdits {
         return outcome;
       },
     };
+  }
+
+  latestOf(id: string): string {
+    const entry = this.#options.parts.daemon.durable.entry(id);
+    const next = entry?.owner === undefined && entry?.state === 'rejected' && this.#successorOf(id);
+    return next ? this.latestOf(next) : id;
+  }
+
+  isBetween(id: string): boolean {
+    if (!this.#table.has(id)) return false;
+    const end = this.#options.parts.daemon.durable.find(id)?.end;
+    const error = end && errorOf(end);
+    return error !== undefined && isOvertaken(error);
+  }
+
+  whyDropped(id: string): string | undefined {
+    return whyDropped(this.#context, id);
+  }
+
+  async giveUp(id: string): Promise<boolean> {
+    this.#follow(id);
+    this.#stops.get(id)!.abort(new MpcError('REJECTED', 'it was cancelled'));
+    await this.#successors.get(id);
+    this.#context.signal.throwIfAborted();
+    return this.#successorOf(id) === undefined;
   }
 
   /** A request that is not durable ends with its caller, and so does its successor. */
@@ -165,7 +192,9 @@ export class OvertakenEdits {
   #follow(id: string): void {
     if (this.#successors.has(id)) return;
     const { signal } = this.#context;
-    const successor = this.#replace(id)
+    const stop = new AbortController();
+    this.#stops.set(id, stop);
+    const successor = this.#replace(id, stop.signal)
       .catch((cause: unknown) => {
         if (signal.aborted) return undefined;
         const { summary, note } =
@@ -175,6 +204,7 @@ export class OvertakenEdits {
       })
       .finally(() => {
         this.#successors.delete(id);
+        this.#stops.delete(id);
         if (!signal.aborted) unlessFileFails(() => this.#table.delete(id));
       });
     this.#successors.set(id, successor);
@@ -193,7 +223,7 @@ export class OvertakenEdits {
   }
 
   /** Waits for the end of a durable proposal. If it was overtaken, returns the id of its successor. */
-  async #replace(id: string): Promise<string | undefined> {
+  async #replace(id: string, stop: AbortSignal): Promise<string | undefined> {
     const { end, facts } = (await this.#options.parts.daemon.durable.wait(id)) ?? {};
     const error = end && errorOf(end);
     const kept = error && isOvertaken(error) ? this.#table.getIfIntact(id) : undefined;
@@ -207,7 +237,8 @@ export class OvertakenEdits {
       return made;
     }
     const params = { note: facts!.note, detach: true, idempotencyKey: successorIdempotencyKey(id) };
-    const requester: Requester = { emit: () => {}, signal: this.#context.signal, authorise: (all) => all };
+    const signal = AbortSignal.any([this.#context.signal, stop]);
+    const requester: Requester = { emit: () => {}, signal, authorise: (all) => all };
     return (await this.#proposeAgain(proposal, end!.at, params, requester)).id;
   }
 
@@ -227,6 +258,7 @@ export class OvertakenEdits {
     const { self, clock, policyApprovals, statements } = this.#context;
     const proposer = proposerIn({ operation: 'approvals', from: self, note });
     for (;;) {
+      requester.signal.throwIfAborted();
       const policy = policyApprovals.file.policy!;
       const rejection = statements.decisions.rejectionOf(id);
       if (rejection !== undefined)
