@@ -46,11 +46,26 @@ const numberIn = (invoice: string): string =>
 export const invoiceSuffixOf = (invoice: string): string =>
   partOf(numberIn(invoice), /^[A-Z0-9][A-Z0-9./_-]*$/);
 
-/** Returns the ids under which a file or a command may have paid an invoice. They use the number alone. */
-export function bareIdsOf(invoice: string): string[] {
-  const number = numberIn(invoice);
-  return [number, number.toLowerCase(), invoice.trim()];
+/** Returns how the ids in a file may begin for the payee with this prefix: `acme-` and `acme-ltd-`. */
+function beginningsOf(prefix: string): string[] {
+  const words = prefix
+    .toLowerCase()
+    .replace(/[~:].*/, '')
+    .split('-');
+  return words.map((_, at) => `${words.slice(0, at + 1).join('-')}-`);
 }
+
+/** Returns in lower case the ids under which a file or a command may have paid an invoice of this payee. */
+export function fileIdsOf(prefixes: readonly string[], invoice: string): string[] {
+  const number = numberIn(invoice).toLowerCase();
+  return [...new Set(['', '#', ...prefixes.flatMap(beginningsOf)])].map((each) => each + number);
+}
+
+/** The inverse of {@link fileIdsOf}: returns the ids that Send would give the invoice of a file's row. */
+export const sentIdsOf = (prefix: string, id: string): string[] =>
+  ['', ...beginningsOf(prefix)]
+    .filter((each) => id.toLowerCase().startsWith(each))
+    .map((each) => prefix + invoiceSuffixOf(id.slice(each.length)));
 
 export function invoiceIdOf(payee: string, invoice: string): string {
   if (numberIn(invoice) === '')

@@ -11,7 +11,7 @@ import { boundOf, nameOf, type Order } from '../../daemon/claims/claim.js';
 import type { ClaimStore } from '../../daemon/claims/claim-store.js';
 import { bindsOrder } from '../../daemon/claims/votes.js';
 import { unlessFileFails } from '../../storage/files/files.js';
-import { formerPrefixesOf, invoicePrefixOf, invoiceSuffixOf } from '../invoice-ids.js';
+import { formerPrefixesOf, invoicePrefixOf, sentIdsOf } from '../invoice-ids.js';
 
 const WINDOW_MILLIS = 30 * 86_400_000;
 
@@ -104,6 +104,15 @@ export class Duplicates {
     return this.of(rows, isVisible).map((duplicateOf, at) => Object.assign({}, rows[at]!, { duplicateOf }));
   }
 
+  /** Returns how `id` was written, in upper or lower case, in the first attempts to pay it to `to`. */
+  spellingsOf(row: Pick<Row, 'id' | 'to'>): string[] {
+    const invoice = invoiceOf(row);
+    return [...this.#index.find(invoice)].flatMap(([position]) => {
+      const order = this.#store.get(this.#names[position!]!)?.order;
+      return order && invoiceOf(order) === invoice ? stemOf(order.id) : [];
+    });
+  }
+
   #find(
     same: Duplicate['same'],
     text: string,
@@ -142,17 +151,15 @@ export class Duplicates {
 
   /** Returns the open or paid payment that Send has made to this payee, with the row's id as its invoice. */
   #sentAsInvoice({ id, to, payee }: Row, isOther: (order: Order) => boolean): Order | undefined {
-    const number = invoiceSuffixOf(stemOf(id));
     const present = payee === undefined ? [] : [invoicePrefixOf(payee)];
     const addresses = this.#former.lineageOf(to.toLowerCase());
-    for (const prefix of new Set([...present, ...formerPrefixesOf(this.#former, to.toLowerCase())])) {
-      const text = sentText(prefix + number);
-      for (const [position] of this.#index.find(text)) {
-        const order = unlessFileFails(() => this.#unlessFailed(this.#names[position!]!));
-        if (!order || !isOther(order) || sentText(order.id) !== text) continue;
-        if (present.includes(prefix) || addresses.includes(order.to.toLowerCase())) return order;
-      }
-    }
+    for (const prefix of new Set([...present, ...formerPrefixesOf(this.#former, to.toLowerCase())]))
+      for (const text of sentIdsOf(prefix, stemOf(id)).map(sentText))
+        for (const [position] of this.#index.find(text)) {
+          const order = unlessFileFails(() => this.#unlessFailed(this.#names[position!]!));
+          if (!order || !isOther(order) || sentText(order.id) !== text) continue;
+          if (present.includes(prefix) || addresses.includes(order.to.toLowerCase())) return order;
+        }
     return undefined;
   }
 

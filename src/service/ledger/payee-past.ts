@@ -38,3 +38,14 @@ export function lastPaymentTo({ daemon, context }: DaemonView, address: string):
   }
   return undefined;
 }
+
+/** Returns the ids, as they were written, under which any of these addresses was to be paid one of `ids`. */
+export async function spellingsOf(
+  { daemon, context }: DaemonView,
+  addresses: readonly string[],
+  ids: readonly string[],
+): Promise<string[]> {
+  const { scan, duplicates } = indexesOf(daemon, context);
+  await scan.finish();
+  return addresses.flatMap((to) => ids.flatMap((id) => duplicates.spellingsOf({ id, to })));
+}

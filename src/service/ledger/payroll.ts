@@ -13,8 +13,10 @@ import { indexesOf } from './indexes.js';
 import type { LedgerEntry } from './ledger-index.js';
 
 const DAY_MILLIS = 86_400_000;
-/** A weekly payroll can come two days early. One that follows sooner may be the last one again. */
-const MIN_GAP_DAYS = 5;
+/** The longest usual time between two equal payments, which also holds for a payee without a rhythm. */
+const MONTH_MILLIS = 30 * DAY_MILLIS;
+/** A weekly payroll can come two days early. One that is earlier still may be the last one again. */
+const EARLIEST = 5 / 7;
 
 /** A payment without `since` is made now. */
 type Row = Pick<Payment, 'from' | 'id' | 'chain' | 'asset' | 'amount' | 'to'> &
@@ -32,7 +34,7 @@ export interface Comparison {
   readonly last: readonly (EarlierPayment | undefined)[];
   /** For each row, a likely duplicate other than an earlier salary. */
   readonly duplicates: readonly (Duplicate | undefined)[];
-  /** One warning for all unchanged rows, if the last payroll was only days ago. */
+  /** One warning for all unchanged rows, if they follow the last payroll sooner than usual. */
   readonly warnings: readonly string[];
 }
 
@@ -84,6 +86,15 @@ function lastPayrollOf(view: DaemonView, rows: readonly Row[]): Comparison['last
   return undefined;
 }
 
+/** Returns the time between a salary and the equal payment before it, within a week and a month. */
+function usualGapOf(view: DaemonView, row: Row, salary: EarlierPayment): number {
+  const before = recentTo(view, row)
+    .filter(({ since }) => since < salary.since)
+    .flatMap((entry) => paidPaymentOf(view, entry))
+    .find(({ amount }) => amount === salary.amount);
+  return Math.min(MONTH_MILLIS, Math.max(7 * DAY_MILLIS, salary.since - (before?.since ?? 0)));
+}
+
 export function compareWithEarlier(view: DaemonView, rows: readonly Row[]): Comparison {
   const { daemon, context } = view;
   const last = lastPayrollOf(view, rows);
@@ -91,16 +102,16 @@ export function compareWithEarlier(view: DaemonView, rows: readonly Row[]): Comp
   const duplicates = indexesOf(daemon, context).duplicates.of(
     rows.map((row, at) => ({ ...row, usualUntil: equal[at]?.since })),
   );
-  const [first, ...more] = rows.flatMap(({ id, since }, at) => {
-    const [other, time] = [equal[at], since ? Date.parse(since) : context.clock.now().getTime()];
-    return other && time - other.since < MIN_GAP_DAYS * DAY_MILLIS ? { id, other } : [];
+  const [first, ...more] = rows.flatMap((row, at) => {
+    const [other, time] = [equal[at], row.since ? Date.parse(row.since) : context.clock.now().getTime()];
+    return other && time - other.since < EARLIEST * usualGapOf(view, row, other) ? { id: row.id, other } : [];
   });
   const warnings: string[] = [];
   if (first !== undefined) {
     const day = new Date(first.other.since).toISOString().slice(0, 10);
     const others = more.length === 0 ? '' : `, and so do ${more.length} more`;
     warnings.push(
-      `these payments may be duplicates, because their payees were paid less than ${MIN_GAP_DAYS} days before (${day}): ${quotedId(first.id)} repeats the amount of ${quotedId(first.other.id)}${others}`,
+      `these payments may be duplicates, because their payees were paid only on ${day}: ${quotedId(first.id)} repeats the amount of ${quotedId(first.other.id)}${others}`,
     );
   }
   return { isPayroll: last !== undefined, last: last ?? [], duplicates, warnings };

@@ -84,14 +84,16 @@ test('a payroll shows first what differs from the last one, and warns only of a 
   cluster.clock.pass(7 * DAY);
   const february = await ask('february', salaries('ABCD'));
   assert.deepEqual(
-    [february.lines, february.warnings],
-    [[...'ABCD'].map((name) => `${name}: unchanged`), []],
+    february.lines,
+    [...'ABCD'].map((name) => `${name}: unchanged`),
   );
+  // Nothing shows yet that this payroll is weekly.
+  assert.match(february.warnings.join('\n'), /^these payments may be duplicates[^\n]*$/);
   await february.pay();
 
   const again = await ask('again', salaries('ABCD'));
   assert.equal(again.warnings.length, 1);
-  assert.match(again.warnings[0]!, /duplicates.* 5 days.*"again-0" repeats .*"february-0", and so do 3 more/);
+  assert.match(again.warnings[0]!, /duplicates.*"again-0" repeats .*"february-0", and so do 3 more/);
   again.reject();
   await cluster.reaches('bob', 'again-3', 'failed');
 
@@ -109,6 +111,19 @@ test('a payroll shows first what differs from the last one, and warns only of a 
     'D: unchanged',
   ]);
   assert.match(march.warnings.join('\n'), /^the payment "march-2" may be a duplicate of "by-hand"[^\n]*$/);
+});
+
+test('a monthly payroll is usual after a month, and a likely duplicate after a week', async () => {
+  const staff = [...'AB'].map((name, at) => ({ name, address: addressOf(at) }));
+  const { cluster, ask } = await start(policyWith(staff));
+  const rows = staff.map(({ name }) => [name, '0.75'] as const);
+  await (await ask('january', rows)).pay();
+  cluster.clock.pass(28 * DAY);
+  const february = await ask('february', rows);
+  assert.deepEqual(february.warnings, []);
+  await february.pay();
+  cluster.clock.pass(7 * DAY);
+  assert.match(String((await ask('again', rows)).warnings), /"again-0" repeats the amount of "february-0"/);
 });
 
 test('approvers see both addresses until they have approved a payment to the new one', async () => {
@@ -235,6 +250,20 @@ test('Send knows an invoice that a file has paid under its bare number, also at 
   assert.equal(await idOf({ invoice: 'INV-7', to: OTHER }), 'Other:INV-7');
 });
 
+test('Send and Retry know an invoice under each id that a file is likely to give it', async () => {
+  const { cluster, idOf, send } = await start();
+  await send({ id: 'Acme-Ltd:2041', amount: '2' });
+  await cluster.run('alice', 'cancel-payment', { id: 'Acme-Ltd:2041' });
+  const ids = { 'INV-7': 'Inv-7', 1001: '#1001', 88: 'acme-88', 89: 'Acme-Ltd-89', 2041: '2041' };
+  for (const [invoice, id] of Object.entries(ids)) {
+    await cluster.pay('alice', id);
+    await cluster.reaches('alice', id, 'paid');
+    await assert.rejects(idOf({ invoice }), new RegExp(`already submitted on .* as "${id}"`));
+    assert.equal(await idOf({ invoice, to: OTHER }), `${OTHER}:${invoice}`);
+  }
+  await assert.rejects(idOf({ id: 'Acme-Ltd:2041', retry: true }), /already submitted on .* as "2041"/);
+});
+
 test('an invoice has one id however its payee is typed, and after it was listed and has moved', async () => {
   const { cluster, install, idOf, send } = await start();
   await send({ id: await idOf({ invoice: '7', to: OTHER }), to: OTHER });
@@ -268,7 +297,9 @@ test('a file is refused if Send has paid a row, however long ago, at whichever a
   };
   for (const to of ['Acme Ltd', MOVED])
     assert.match(`${await problemsOf('inv-7', to)}`, /"Acme-Ltd:INV-7" .* same payee and invoice number/);
-  for (const id of ['INV-8', 'rent']) assert.deepEqual(await problemsOf(id), []);
+  for (const id of ['acme-inv-7', 'ACME-LTD-INV-7'])
+    assert.match(`${await problemsOf(id)}`, /"Acme-Ltd:INV-7"/);
+  for (const id of ['INV-8', 'rent', 'bolt-inv-7']) assert.deepEqual(await problemsOf(id), []);
   assert.deepEqual(await problemsOf('INV-7', 'Other'), []);
   for (const name of ['Acme Group', 'Acme Holding']) {
     await install(policyWith([{ address: MOVED, name }]));

@@ -16,13 +16,13 @@ import { payeesIn } from '../../../payments/orders.js';
 import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { senderOf } from '../../../service/approvers/sender.js';
 import {
-  bareIdsOf,
+  fileIdsOf,
   formerPrefixesOf,
   invoiceIdOf,
   invoicePrefixOf,
   invoiceSuffixOf,
 } from '../../../service/invoice-ids.js';
-import { formerAddressesOf, formerNameOf } from '../../../service/ledger/payee-past.js';
+import { formerAddressesOf, formerNameOf, spellingsOf } from '../../../service/ledger/payee-past.js';
 import { parse } from '../../../service/parse.js';
 import { type Attempts, attemptsOf, findPayment, firstAttemptOf } from '../../../service/payment-attempts.js';
 import { checkNotPaidElsewhere } from '../../../service/payment-file/checks.js';
@@ -121,11 +121,12 @@ async function idFor(
   ];
   // The invoice may have been sent before the payee got its present name.
   const prefixes = prefixesOf({ name, address });
-  const idsOf = (number: string): string[] => prefixes.map((each) => each + number);
-  if (id === undefined) {
-    const others = [...idsOf(invoiceSuffixOf(invoice!)), ...bareIdsOf(invoice!)];
-    return await nextFor(invoiceIdOf(name, invoice!), others);
-  }
+  const idsOf = async (suffix: string, typed = suffix): Promise<string[]> => [
+    ...prefixes.map((each) => each + suffix),
+    ...(await spellingsOf(service, addresses, fileIdsOf(prefixes, typed))),
+  ];
+  if (id === undefined)
+    return await nextFor(invoiceIdOf(name, invoice!), await idsOf(invoiceSuffixOf(invoice!), invoice));
   if (!retry) return { id };
   const { payment } = await ask(id);
   const next = retryOf(await attemptsOf(payment, ask));
@@ -133,11 +134,12 @@ async function idFor(
     throw new MpcError('USAGE', `its retry ${quotedId(next.failed.id)} has failed too`, {
       hint: 'tap Retry on that payment',
     });
-  // With another payee it is that payee's invoice, which must not be paid again under its own id.
   const old = prefixesOf(payeeOf(service.context, payment.to)).find((each) => id.startsWith(each));
-  if (old === undefined || prefixes.includes(old)) return next;
-  const [own, ...others] = idsOf((firstAttemptOf(id) ?? id).slice(old.length));
-  return await nextFor(own!, others);
+  if (old === undefined) return next;
+  // Meanwhile the invoice may have been paid under another id. With another payee, it is that payee's invoice.
+  const first = firstAttemptOf(id) ?? id;
+  const ids = await idsOf(first.slice(old.length));
+  return await nextFor(prefixes.includes(old) ? first : ids[0]!, ids);
 }
 
 /** Says what sending would do, and under which id. Creates nothing. */
