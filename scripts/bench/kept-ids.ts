@@ -1,10 +1,11 @@
 /**
  * Measures what the kept ids of paid payments add to a daemon's memory and to its start, and their export.
  *
- * `make bench ARGS=ledger` adds 100,000 final payments to one party's journal, and restarts that daemon
- * without its peers. Each figure is the median of three starts. The heap includes buffers, and is read after
- * a full garbage collection. The daemon reads its payments after it has begun to serve, so CPU is also
- * counted until it is idle. The first start costs more, because it stores a compact copy of each payment.
+ * `make bench ARGS=ledger` adds 100,000 final payments (or `PAYMENTS`) to one party's journal, and restarts
+ * that daemon without its peers. Each figure is the median of three starts.
+ * The heap includes buffers, and is read after a full garbage collection. The daemon reads its payments after
+ * it has begun to serve, so CPU is also counted until it is idle. The first start costs more, because it
+ * stores a compact copy of each payment.
  */
 import { setTimeout as pause, setImmediate } from 'node:timers/promises';
 import { z } from 'zod';
@@ -16,10 +17,19 @@ import { growingFolderOnDisk } from '#src/storage/files/growing-folder.js';
 import { Journal } from '#src/storage/journal/journal.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import { type Daemons, PASSPHRASE } from './daemons.js';
-import { cpuOfProcess, duration, memoryOfProcess, middle, printTable, QUICK, type Row } from './measure.js';
+import {
+  bytesIn,
+  cpuOfProcess,
+  duration,
+  memoryOfProcess,
+  middle,
+  printTable,
+  QUICK,
+  type Row,
+} from './measure.js';
 import { TURNS } from './service.js';
 
-const IDS = QUICK ? 1_000 : 100_000;
+const IDS = QUICK ? 1_000 : Number(process.env.PAYMENTS ?? 100_000);
 
 /** The journal begins a new file only between two syncs. Without them, one file would get all ids. */
 const IDS_PER_SYNC = 250;
@@ -132,7 +142,8 @@ async function rowOf(name: string, daemons: Daemons): Promise<Row> {
   const starts: Start[] = [];
   for (let turn = 0; turn < TURNS; turn += 1) starts.push(await measureStart(daemons));
   const median = (figure: keyof Start): number => middle(starts.map((each) => each[figure]));
-  const sizes = [median('heap'), median('resident')].map((megabytes) => `${Math.round(megabytes)} MB`);
+  const journal = bytesIn(daemons.stateFolderOf(PARTY), /^journal-/) / 1e6;
+  const sizes = [journal, median('heap'), median('resident')].map((each) => `${Math.round(each)} MB`);
   return [name, ...sizes, ...(['time', 'cpu', 'settled'] as const).map((each) => duration(median(each)))];
 }
 
@@ -143,11 +154,11 @@ export async function measureKeptIds(daemons: Daemons): Promise<void> {
   await addIds(daemons.stateFolderOf(PARTY));
   // The first start copies these payments to the archive, as after an upgrade.
   const { settled } = await measureStart(daemons);
-  rows.push([`${(IDS + 1).toLocaleString('en-US')}, first start`, '', '', '', '', duration(settled)]);
+  rows.push([`${(IDS + 1).toLocaleString('en-US')}, first start`, '', '', '', '', '', duration(settled)]);
   rows.push(await rowOf((IDS + 1).toLocaleString('en-US'), daemons));
   printTable(
     'Kept ids',
-    ['kept ids', 'heap', 'resident memory', 'time to start', 'CPU to start', 'CPU until idle'],
+    ['kept ids', 'journal', 'heap', 'resident memory', 'time to start', 'CPU to start', 'CPU until idle'],
     rows,
   );
   printTable(

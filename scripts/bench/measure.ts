@@ -1,5 +1,6 @@
 /** Helpers for benchmarks: CPU time, and tables in the Markdown of docs/performance.md. */
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 /** The folder of the repository. */
@@ -68,3 +69,9 @@ export function printTable(title: string, heading: Row, rows: readonly Row[]): v
 /** Returns the median. For an even number of samples, returns the larger of the two middle values. */
 export const middle = (samples: readonly number[]): number =>
   samples.toSorted((a, b) => a - b)[Math.floor(samples.length / 2)] ?? Number.NaN;
+
+/** The bytes of the files in and below `folder` whose paths match. A file that has just gone counts as empty. */
+export const bytesIn = (folder: string, pattern: RegExp): number =>
+  readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .filter((path) => pattern.test(path))
+    .reduce((sum, path) => sum + (statSync(join(folder, path), { throwIfNoEntry: false })?.size ?? 0), 0);

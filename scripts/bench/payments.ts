@@ -14,7 +14,7 @@ import { StandInNode } from '#test/support/network/stand-in-node.js';
 import { Daemons, type HttpsClient } from './daemons.js';
 import { LIMITED, PAYEE, unsignedPayment } from './everyday.js';
 import { measureKeptIds } from './kept-ids.js';
-import { duration, middle, printTable, QUICK, type Row, rounded } from './measure.js';
+import { bytesIn, duration, middle, printTable, QUICK, type Row, rounded } from './measure.js';
 import { type Both, inTurns, Samples } from './samples.js';
 import { FAR, loadAt, WALLET } from './service.js';
 
@@ -31,8 +31,11 @@ interface Way {
   readonly send: () => Promise<unknown>;
 }
 
-/** The CPU time of all daemons in milliseconds, and their calls to the node, for one transaction. */
-type Cost = Readonly<Record<'cpu' | 'calls', number>>;
+/**
+ * For one transaction: the CPU time of all daemons in milliseconds, their calls to the node, and the bytes
+ * that the requester adds to its audit log and history.
+ */
+type Cost = Readonly<Record<'cpu' | 'calls' | 'logs', number>>;
 
 const pay = ({ key }: HttpsClient, amount: string): Promise<unknown> =>
   key.pay({ id: randomUUID(), amount, asset: 'ETH', to: `0x${PAYEE}` });
@@ -55,11 +58,16 @@ function waysOf(client: HttpsClient): Way[] {
 
 /** Measures from a full pool until the pool is full again, so that the presignatures are included. */
 async function costOf(daemons: Daemons, { ledger }: StandInNode, way: Way, atATime: number): Promise<Cost> {
-  const [count, cpu, calls] = [countAt(atATime), daemons.cpu, ledger.calls.length];
+  const logged = (): number => bytesIn(daemons.stateFolderOf('alice'), /^(audit|history)/);
+  const [count, cpu, calls, logs] = [countAt(atATime), daemons.cpu, ledger.calls.length, logged()];
   daemons.send = way.send;
   await daemons.sign(count, atATime);
   await daemons.refilled();
-  return { cpu: (daemons.cpu - cpu) / count, calls: (ledger.calls.length - calls) / count };
+  return {
+    cpu: (daemons.cpu - cpu) / count,
+    calls: (ledger.calls.length - calls) / count,
+    logs: (logged() - logs) / count,
+  };
 }
 
 async function measureCpu(): Promise<void> {
@@ -90,10 +98,12 @@ async function measureCpu(): Promise<void> {
         middle(ratios).toFixed(2),
         costs === baseline ? '' : `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`,
         rounded(middle(costs.map(({ calls }) => calls))),
+        `${rounded(middle(costs.map(({ logs }) => logs)) / 1000)} kB`,
       ]);
     }
   }
-  printTable('Payments', ['call', 'at a time', 'CPU', 'ratio', 'single ratios', 'calls to the node'], rows);
+  const heading = ['call', 'at a time', 'CPU', 'ratio', 'single ratios', 'calls to the node', 'logs'];
+  printTable('Payments', heading, rows);
 }
 
 /** Compares the CPU time of payments with that of an earlier version. The two take turns. */

@@ -93,8 +93,11 @@ type StoredJob = Submitted & { readonly state: State };
 function upgraded(service: Service, stored: z.output<typeof jobSchema>): StoredJob {
   const { needsApprovers, isNeverAutomatic, isWithdrawn, ...job } =
     'state' in stored ? stored : fromJobOf05(service, stored);
-  if (isNeverAutomatic) return { ...job, order: { ...job.order, asked: true } };
-  if (!isWithdrawn || needsApprovers || job.state.is === 'signing') return job;
+  // If another row of its file has failed, 0.6 held a row for the approvers even if only an automatic rule
+  // fitted it. Without `asked`, the next plan would pay it.
+  if (isNeverAutomatic || (isWithdrawn && needsApprovers))
+    return { ...job, order: { ...job.order, asked: true } };
+  if (!isWithdrawn || job.state.is === 'signing') return job;
   const reason = 'it waited for the approval of another payment of its file, which has failed';
   return { ...job, state: next(job.state, { is: 'cancelled', cause: 'withdrawn', reason }) };
 }

@@ -780,6 +780,25 @@ test("a stored job without a sum gets its claim's, and one that has waited in 0.
   }
 });
 
+test('a row that 0.6 has held for approvers after the failure of another is not paid without them', async () => {
+  const cluster = await start([PETTY[0]!]);
+  await cluster.run('alice', 'pay', { payments: rows('1') });
+  await cluster.reaches('bob', 'row-0', 'paid');
+  const { context, daemon } = cluster.daemons.at('bob');
+  const claim = daemon.claims.store.get(nameOf({ key: cluster.key, path: '', id: 'row-0' }))!;
+  const order = { ...claim.order, id: 'held', call: undefined };
+  const job = { order, owner: '', since: order.since, call: 'call', state: { is: 'new' } } as const;
+  const marks = { needsApprovers: true, isWithdrawn: true } as const;
+  context.journal.table('payment jobs', jobSchema).put(nameOf(order), { ...job, ...marks });
+  await context.synced();
+  await cluster.kill('bob');
+  await cluster.up('bob');
+  await cluster.pass(45_000);
+  const { state, reason } = await cluster.get('bob', 'held');
+  assert.equal(state, 'failed');
+  assert.match(reason!, /needs people/);
+});
+
 test('a party that takes over a file keeps the rows of each rule together', async () => {
   const other = `0x${'36'.repeat(20)}`;
   const cluster = await start([

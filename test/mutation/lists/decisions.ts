@@ -12,6 +12,13 @@ export const mutants: readonly Mutant[] = [
     named: 'all rows of a call go before people',
   },
   {
+    name: 'a row that 0.6 has held for approvers is planned as automatic',
+    file: 'payments/jobs',
+    edits: [['(isWithdrawn && needsApprovers)', 'false'], ['!isWithdrawn ||', '!isWithdrawn || needsApprovers ||']],
+    test: 'payments/requests',
+    named: 'a row that 0.6 has held for approvers',
+  },
+  {
     name: 'a request for approvers admits later automatic rules',
     file: 'payments/call-plan',
     edits: [['pieces.some(needsApprovers) ?', 'false ?']],
