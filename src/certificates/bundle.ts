@@ -22,10 +22,23 @@ import { evaluateCertificate, fingerprintOf, keyFingerprint, pinOf } from '../ne
 import { displayPath, exists, MAX_FILE_BYTES, readText } from '../storage/files/files.js';
 import { changeTogether } from '../storage/files/together.js';
 import { type ClusterFile, clusterChanges, clusterJsonOf, policyChange } from './cluster-changes.js';
-import { asidePath, certificateIn, certifiedKey, nextKeyPath, readCertificate } from './files.js';
+import {
+  asidePath,
+  certificateError,
+  certificateIn,
+  certifiedKey,
+  nextKeyPath,
+  readCertificate,
+} from './files.js';
 import { certificateAt, type InstalledCertificate, install } from './install.js';
 import { installedBundles, installedNote } from './installed-bundles.js';
-import { checkNotReplaced, isReplaced, type KeySuccession, replacedNote } from './replaced-keys.js';
+import {
+  checkNotReplaced,
+  isLeftOver,
+  isReplaced,
+  type KeySuccession,
+  replacedNote,
+} from './replaced-keys.js';
 import { unmarkRestored } from './restored.js';
 
 /** The schema of a `NAME.bundle` file. */
@@ -78,11 +91,17 @@ export function makeBundles(cluster: ClusterConfig, folder = '.', pin: PinType =
       return certificate?.verify(ca.publicKey) ? [[name, certificate] as const] : [];
     }),
   );
-  for (const { name, certPath, publicKey } of cluster.parties) {
+  for (const party of cluster.parties) {
+    const { name, certPath, publicKey } = party;
     const certificate = certificates.get(name);
     const key = certificate === undefined ? publicKey : keyFingerprint(certificate.publicKey);
-    if (key !== undefined)
-      checkNotReplaced(cluster, name, key, displayPath(certificate === undefined ? cluster.path : certPath));
+    if (key === undefined) continue;
+    checkNotReplaced(cluster, name, key, displayPath(certificate === undefined ? cluster.path : certPath));
+    if (isLeftOver(cluster, party, key))
+      throw certificateError(
+        `${displayPath(certPath)} has another key than the cluster file pins, and may be that of an earlier ${name}`,
+        `move it away, or sign the current CSR of ${name}`,
+      );
   }
   const missing = cluster.parties
     .filter((party) => !certificates.has(party.name))
@@ -132,13 +151,22 @@ export interface BundlePreview extends Pick<InstalledBundle, 'clusterHash' | 'ch
   readonly removed: readonly PartyName[];
 }
 
-/** Says what the bundle with the content `text` would change, so that the operator can decide on it first. */
+/**
+ * Says what the bundle with the content `text` would change, so that the operator can decide on it first.
+ * Throws `CERTIFICATE` if it goes back to a key that this machine has seen replaced.
+ */
 export function previewBundle(clusterPath: string, text: string, self: PartyName): BundlePreview {
   const bundle = parseBundle(text, 'the bundle');
   if (bundle.party !== self)
     throw new MpcError('USAGE', `the bundle is not for ${self}`, { hint: `use ${self}.bundle` });
   parseJson(bundle.cluster, 'the cluster file in the bundle');
   const [installed, bundled] = [loadCluster(clusterPath), parseCluster(bundle.cluster, clusterPath)];
+  const returning = bundled.parties.find(({ publicKey }) => publicKey && isReplaced(installed, publicKey));
+  if (returning !== undefined)
+    throw certificateError(
+      `the bundle pins a key of ${returning.name} that has been replaced, and may be stolen`,
+      'it is an old bundle, or its machine has missed a change: copy this cluster.json there, and repeat the change',
+    );
   const next = withLocalAddress({ config: bundled, text: bundle.cluster }, installed, self);
   return {
     clusterHash: sha256(bundle.cluster),

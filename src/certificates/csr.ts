@@ -189,8 +189,16 @@ export async function signCsrs(
   // A certificate that is written elsewhere changes no pin.
   if (options.out === undefined)
     for (const { party, key } of requests.values()) {
-      changeTogether(replacedNote(cluster, [[certifiedKey(party) ?? party.publicKey, keyFingerprint(key)]]));
-      reinstateKey(cluster, keyFingerprint(key));
+      const [certified, next] = [certifiedKey(party), keyFingerprint(key)];
+      // The CSR of the certificate that is here may be a leftover, and so says nothing against another pin.
+      const earlier = certified === next ? [] : [certified, party.publicKey];
+      changeTogether(
+        replacedNote(
+          cluster,
+          earlier.map((each) => [each, next]),
+        ),
+      );
+      reinstateKey(cluster, next);
     }
   const signed: SignedCertificate[] = [];
   for (const request of requests.values()) signed.push(await sign(request, signer, options, now));
@@ -277,7 +285,7 @@ function loadSigner(cluster: ClusterConfig, now: Date, givenKey: KeyObject | und
   if (givenKey === undefined && !exists(keyPath))
     throw certificateError(
       `the CA's key ${displayPath(keyPath)} is not here`,
-      "run this command on the machine that holds the CA's key",
+      "run this command on the machine that holds the CA's key, or put the key from your safe there for the time",
     );
   const key = givenKey ?? readPrivateKey(cluster, keyPath);
   checkKeyMatches(certificate, certPath, key, keyPath);

@@ -4,7 +4,7 @@
  * certificate may still be here, so `certs sign` must not pin it again by accident.
  */
 import { dirname, join } from 'node:path';
-import type { ClusterConfig } from '../config/cluster.js';
+import type { ClusterConfig, ClusterParty } from '../config/cluster.js';
 import type { PartyName } from '../core/errors.js';
 import { exists, readText } from '../storage/files/files.js';
 import { changeTogether, type FileChange } from '../storage/files/together.js';
@@ -30,6 +30,15 @@ export function replacedNote(cluster: ClusterConfig, successions: readonly KeySu
 
 export const isReplaced = (cluster: ClusterConfig, key: string): boolean =>
   replacedKeys(cluster).includes(key);
+
+/**
+ * Whether a certificate with `key` is left over from before the party's present pin. Signing a new key records
+ * the pin as replaced, so a certificate that differs from any other pin was signed earlier than that pin.
+ */
+export const isLeftOver = (cluster: ClusterConfig, { publicKey }: ClusterParty, key: string): boolean =>
+  publicKey !== undefined &&
+  key !== publicKey &&
+  (isReplaced(cluster, key) || !isReplaced(cluster, publicKey));
 
 /** Allows a key again, because the operator has named it. */
 export function reinstateKey(cluster: ClusterConfig, key: string): void {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -163,6 +163,25 @@ test('sign does not pin a replaced key again, unless --public-key names it', asy
   assert.ok(!readFileSync(join(alice, 'dave.bundle'), 'utf8').includes(stolen));
   await says(alice, 'sign', 'certs/bob.csr', '--public-key', stolen);
   assert.ok(readFileSync(join(alice, 'dave.bundle'), 'utf8').includes(stolen));
+});
+
+test('sign does not pin the certificate of a party that has left, and whose name another has now', async () => {
+  const [alice, spare] = [clusterFolder('founder'), join(folder, 'successor')];
+  await says(alice);
+  for (const self of ['alice', 'bob']) await says(alice, 'request', '--self', self);
+  cpSync(alice, spare, { recursive: true });
+  await says(spare, 'request', '--self', 'bob', '--new-key');
+  await says(spare, 'sign', 'certs/bob.csr');
+  // After a removal and an addition, alice has the new pin, and has seen no key being replaced.
+  const { cluster } = JSON.parse(readFileSync(join(spare, 'alice.bundle'), 'utf8'));
+  writeFileSync(join(alice, 'cluster.json'), cluster);
+  for (const csr of ['certs/alice.csr', 'certs/bob.csr']) {
+    const { status, stderr } = await command(['certs', 'sign', csr], { cwd: alice });
+    assert.equal(status, 2);
+    assert.match(stderr, /certs\/bob-cert\.pem has another key than the cluster file pins/);
+  }
+  await says(alice, 'sign', join(spare, 'certs/bob.csr'));
+  assert.equal(JSON.parse(readFileSync(join(alice, 'dave.bundle'), 'utf8')).cluster, cluster);
 });
 
 test('the subcommands of certs print one object each with --json', async () => {

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { makeBundles } from '../../certificates/bundle.js';
 import { createCsr, inspectCsr, signCsrs } from '../../certificates/csr.js';
 import { asidePath, certifiedKey, readCertificate } from '../../certificates/files.js';
-import { isReplaced } from '../../certificates/replaced-keys.js';
+import { isLeftOver } from '../../certificates/replaced-keys.js';
 import { type ClusterConfig, clusterParty, parseCluster, partiesOf } from '../../config/cluster.js';
 import type { PartyName } from '../../core/errors.js';
 import { savedPem } from '../../core/saved-pem.js';
@@ -55,7 +55,7 @@ export async function certify(machine: Machine, dialog: Dialog, newcomers: Newco
   const { names, clusterText = readText(config), consoles } = newcomers;
   const cluster = parseCluster(clusterText, config, { withoutHosts: true });
   await confirmIfRestored(cluster, false, machine.context.signal);
-  setAsideReplaced(cluster);
+  setAsideLeftovers(cluster);
   for (const name of names)
     dialog.hand(
       `Send this invitation to the operator of ${name}, who runs \`ecdsa-mpc setup\` and answers with a CSR:`,
@@ -119,19 +119,11 @@ function keyOf(cluster: ClusterConfig, name: PartyName): string | undefined {
   return certifiedKey(party) ?? party.publicKey;
 }
 
-/**
- * Moves away the certificates that were signed here for keys that another machine has replaced since. They
- * would stop `makeBundles`, although the cluster file has the newer pin.
- */
-function setAsideReplaced(cluster: ClusterConfig): void {
+/** Moves away the certificates of earlier machines, whose successors were certified elsewhere. */
+function setAsideLeftovers(cluster: ClusterConfig): void {
   for (const party of cluster.parties) {
     const key = certifiedKey(party);
-    if (
-      key !== undefined &&
-      party.publicKey !== undefined &&
-      key !== party.publicKey &&
-      isReplaced(cluster, key)
-    )
+    if (key !== undefined && !exists(party.keyPath) && isLeftOver(cluster, party, key))
       setAside(party.certPath, asidePath(party.certPath, new Date()));
   }
 }
@@ -141,7 +133,7 @@ export async function handOutBundles(machine: Machine, dialog: Dialog): Promise<
   const { self } = machine.options;
   const cluster = machine.cluster();
   await confirmIfRestored(cluster, false, machine.context.signal);
-  setAsideReplaced(cluster);
+  setAsideLeftovers(cluster);
   const { missing, clusterHash } = makeBundles(cluster, machine.folder);
   if (missing.length > 0)
     throw wrongAnswer(

@@ -3,17 +3,19 @@ import { dirname, join } from 'node:path';
 import { setAt } from '../../approvals/authoring/json-edits.js';
 import { certifiedKey } from '../../certificates/files.js';
 import { installedBundles } from '../../certificates/installed-bundles.js';
-import { clusterParty, partiesOf } from '../../config/cluster.js';
+import { clusterParty, parseCluster, partiesOf } from '../../config/cluster.js';
 import type { PartyName } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { exists, PUBLIC, putInPlace, readText, removeFile } from '../../storage/files/files.js';
 import { addParty as addConsole, makeEdit } from '../actions/approvals-edit.js';
+import { refresh } from '../actions/refresh.js';
 import { reshare } from '../actions/reshare.js';
+import { warn } from '../backup-warnings.js';
 import { editSettings } from '../settings-file.js';
 import { certify, handOutBundles, type Newcomers } from './authority.js';
 import { checkLeavers, receiveBundle } from './bundles.js';
-import { awaitedPeers } from './checklist.js';
-import { awaitBackups, awaitDaemon } from './cluster-steps.js';
+import { awaitedPeers, lackedKeys, peersWithoutShares } from './checklist.js';
+import { awaitBackups, awaitDaemon, awaitKey } from './cluster-steps.js';
 import { type Dialog, wrongAnswer } from './dialog.js';
 import type { Machine } from './machine.js';
 import { askAddress, checkedName, clusterAfter, oneOf, withAddresses, wordsIn } from './parties.js';
@@ -79,8 +81,42 @@ async function replaceMachine(machine: Machine, dialog: Dialog): Promise<void> {
     if (next !== address) moved.set(name, next);
   }
   await admit(machine, dialog, { names: lost, clusterText: withAddresses(readText(path), moved) });
-  if (!machine.isParty()) return;
-  await reshareAll(machine, dialog, { lost });
+  if (machine.isParty()) await replaceShares(machine, dialog, lost);
+}
+
+/** The step for the keys. It also finishes a replacement whose leader has stopped before the resharing. */
+export async function completeKeys(machine: Machine, dialog: Dialog): Promise<void> {
+  const status = await machine.ask('status', {});
+  const names = peersWithoutShares(status);
+  if (names.length === 0 || lackedKeys(status).length > 0) return await awaitKey(machine, dialog);
+  const awaited = machine.awaiting((now) =>
+    peersWithoutShares(now).length === 0 ? undefined : `a holder to give ${names.join(', ')} new shares`,
+  );
+  const prompt = 'To do that here, type reshare, or press Enter to go on without: ';
+  if ((await dialog.waitOrAsk(awaited, prompt)) !== 'reshare') return;
+  await awaitNewcomers(machine, dialog, names);
+  await replaceShares(machine, dialog, names);
+}
+
+/** Makes the shares of the lost machines useless, whether or not the new ones have copies from a backup. */
+async function replaceShares(machine: Machine, dialog: Dialog, names: readonly PartyName[]): Promise<void> {
+  const { keys, staleShares = [] } = await machine.ask('status', {});
+  if (keys.length === 0) return;
+  const lost: PartyName[] = [];
+  for (const name of names) {
+    const lacks = (keyId: string): boolean =>
+      staleShares.some(({ key, party, epoch }) => key === keyId && party === name && epoch === undefined);
+    // Its shares may also come from a run of `setup` that was interrupted after the resharing.
+    const isRecovered =
+      keys.some(({ keyId, parties }) => parties.includes(name) && !lacks(keyId)) &&
+      (await dialog.confirm(`Has the new machine of ${name} recovered shares from a backup?`));
+    if (!isRecovered) lost.push(name);
+  }
+  const { options, context } = machine;
+  if (lost.length > 0) await dialog.retrying(() => reshare({ ...options, all: true, lost }, context));
+  if (lost.length < names.length)
+    await dialog.retrying(() => refresh({ ...options, all: true, again: true }, context));
+  await awaitNewBackups(machine, dialog);
   dialog.explain(
     `The lost shares of keys that ${machine.self} does not hold still work. For those, repeat this at another holder.`,
   );
@@ -126,6 +162,10 @@ async function admit(machine: Machine, dialog: Dialog, newcomers: Newcomers): Pr
   if (names.some((name) => certifiedKey(clusterParty(machine.cluster(), name))))
     await handOutBundles(machine, dialog);
   await awaitDaemon(machine, dialog);
+  await awaitNewcomers(machine, dialog, names);
+}
+
+async function awaitNewcomers(machine: Machine, dialog: Dialog, names: readonly PartyName[]): Promise<void> {
   // A party that still accepts a stolen key would send its part of the new share to the thief.
   while (!(await dialog.confirm('Has every operator installed their bundle?')))
     dialog.explain('Wait for them: until then, a party may still accept the lost machine.');
@@ -146,6 +186,10 @@ type HolderFlags = Pick<Parameters<typeof reshare>[0], 'lost' | 'add' | 'remove'
 async function reshareAll(machine: Machine, dialog: Dialog, flags: HolderFlags): Promise<void> {
   if ((await machine.ask('status', {})).keys.length === 0) return;
   await dialog.retrying(() => reshare({ ...machine.options, all: true, ...flags }, machine.context));
+  await awaitNewBackups(machine, dialog);
+}
+
+async function awaitNewBackups(machine: Machine, dialog: Dialog): Promise<void> {
   await awaitBackups(machine, dialog);
   dialog.explain("All earlier backups are superseded. Copy every party's backup folder off site again.");
 }
@@ -154,6 +198,11 @@ async function removeParty(machine: Machine, dialog: Dialog): Promise<void> {
   const name = await dialog.ask('Which party leaves', (answer) => oneOf(answer, othersOf(machine)));
   // This comes first, because it fails if too few parties would be left.
   const nextText = await clusterAfter(dialog, machine.cluster(), { remove: name });
+  const next = parseCluster(nextText, machine.options.config, { withoutHosts: true });
+  const needed = partiesOf(next).filter(
+    (party) => !isSatisfied(next.policy, new Set(partiesOf(next).filter((other) => other !== party))),
+  );
+  if (needed.length > 0) warn(`afterwards, nobody can sign while ${needed.join(' or ')} is down`);
   if (machine.isParty()) await release(machine, dialog, name);
   else if (!(await dialog.confirm(`Has a party reshared all keys without ${name}?`)))
     throw wrongAnswer('nothing was changed', 'first choose "Remove a party" in `ecdsa-mpc setup` at a party');
@@ -169,9 +218,7 @@ async function removeParty(machine: Machine, dialog: Dialog): Promise<void> {
   putInPlace(machine.options.config, nextText, PUBLIC);
   await handOutBundles(machine, dialog);
   if (!machine.isParty()) return;
-  dialog.explain(
-    `Stop the daemon of ${name} when all have installed their bundles. If a separate machine keeps the CA's key, remove ${name} there too.`,
-  );
+  dialog.explain(`Stop the daemon of ${name} when all have installed their bundles.`);
   await awaitDaemon(machine, dialog);
 }
 

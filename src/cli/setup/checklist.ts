@@ -150,6 +150,13 @@ function approversFinding({ approval, keys }: Status, { people, rules }: Approva
 export const lackedKeys = ({ party, staleShares = [] }: Status): string[] =>
   staleShares.filter((stale) => stale.party === party).map(({ key, name = key }) => name);
 
+/** The peers that have no share of a key that they should hold, as on a new machine. */
+export const peersWithoutShares = ({ party, staleShares = [] }: Status): PartyName[] => [
+  ...new Set(
+    staleShares.flatMap((stale) => (stale.party !== party && stale.epoch === undefined ? stale.party : [])),
+  ),
+];
+
 function keyFinding(status: Status): Finding {
   const lacked = lackedKeys(status);
   if (lacked.length > 0)
@@ -157,10 +164,15 @@ function keyFinding(status: Status): Finding {
       `waits for another holder to reshare ${lacked.join(', ')}`,
       `reshare --all --lost ${status.party}   (at another party)`,
     );
+  const replaced = peersWithoutShares(status);
+  if (replaced.length > 0)
+    return open(`${replaced.join(', ')} must get new shares`, `reshare --all --lost ${replaced.join(',')}`);
   const held = status.keys.filter(({ share }) => share !== 'pending').length + (status.moreKeys ?? 0);
-  return held > 0
-    ? done(countOf(held, 'key'))
-    : open('none', 'keygen --name treasury --curve secp256k1 --kinds text,ethereum');
+  if (held === 0) return open('none', 'keygen --name treasury --curve secp256k1 --kinds text,ethereum');
+  // A party may be meant to hold only other keys, so this leaves the step done.
+  const idle = status.links.filter(({ peer }) => !status.keys.some(({ parties }) => parties.includes(peer)));
+  const names = status.moreKeys ? '' : idle.map(({ peer }) => peer).join(', ');
+  return done(countOf(held, 'key') + (names && `, with no share at ${names}; "Add a party" gives it shares`));
 }
 
 export function awaitedBackups({ backups: { keys, missing } }: Status): string | undefined {

@@ -167,7 +167,8 @@ export async function awaitKey(machine: Machine, dialog: Dialog): Promise<void> 
   const isReplacement = lackedKeys(await machine.ask('status', {})).length > 0;
   if (isReplacement) return void (await dialog.waitOrAsk(awaited, GO_ON));
   dialog.explain(
-    'One operator creates the first key, which signs texts and Ethereum transactions. The others wait. ' +
+    'In a new cluster, one operator creates the first key, which signs texts and Ethereum transactions. ' +
+      'The others wait, and so does a party that joins later. ' +
       'For other kinds of keys, type skip, and use `ecdsa-mpc keygen`.',
   );
   let name: string | undefined;

@@ -1,5 +1,4 @@
 /** The end of `setup`: names what belongs in the safe, and takes the CA's key off a party's machine. */
-import { statSync } from 'node:fs';
 import { caKeyPath } from '../../certificates/files.js';
 import { partiesOf } from '../../config/cluster.js';
 import { displayPath, removeFile } from '../../storage/files/files.js';
@@ -38,15 +37,13 @@ export async function fillSafe(machine: Machine, dialog: Dialog): Promise<void> 
     ...(folder ? [`A regular copy of ${displayPath(folder)}, on another machine`] : []),
     `A copy of the passphrase of ${machine.self}, in a password manager`,
     `The Cluster fingerprint, to check a recovery: ${machine.clusterHash()}`,
-    ...(machine.hasCaKey()
-      ? [`The CA's key ${caKey}: offline, in two places. Without it, no machine can be replaced`]
-      : []),
+    `With one operator, the CA's key ${machine.hasCaKey() ? caKey : 'rootCA-key.pem'}: offline, in two places. Without it, no machine can be replaced`,
   ])
     dialog.point(line);
   if (!machine.hasCaKey()) return;
   dialog.explain(
     `Whoever steals the CA's key can pose as any party, so it should not stay here. Store a copy of ${caKey}. ` +
-      'Then show that copy, and the key is deleted here. A bare Enter leaves this for later.',
+      'Then paste that copy, and the key is deleted here. A bare Enter leaves this for later.',
   );
   await dialog.paste(
     'your copy',
@@ -61,8 +58,8 @@ export async function fillSafe(machine: Machine, dialog: Dialog): Promise<void> 
 function deleteCaKey(machine: Machine, { text, file }: Input): void {
   const cluster = machine.cluster();
   const path = caKeyPath(cluster);
-  if (file !== undefined && statSync(file).dev === statSync(path).dev)
-    throw wrongAnswer('that file is on the same disk as the key', 'paste the copy from your safe');
+  if (file !== undefined)
+    throw wrongAnswer('a file on this machine may be lost with it', 'paste the copy from your safe');
   caKeyIn(text, cluster);
   removeFile(path);
   printLine(`✓ Your copy is correct. ${displayPath(path)} is deleted`);

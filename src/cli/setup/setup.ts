@@ -4,7 +4,7 @@ import type { CommandContext, SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
 import { certifyFounders } from './authority.js';
 import { requestCertificate } from './bundles.js';
-import { type Change, changesAt } from './changes.js';
+import { type Change, changesAt, completeKeys } from './changes.js';
 import {
   checklistOf,
   type Item,
@@ -14,7 +14,7 @@ import {
   TITLES,
   uncertified,
 } from './checklist.js';
-import { awaitBackups, awaitDaemon, awaitKey, awaitPeers, enrolApprovers } from './cluster-steps.js';
+import { awaitBackups, awaitDaemon, awaitPeers, enrolApprovers } from './cluster-steps.js';
 import { Dialog } from './dialog.js';
 import { chooseChat, chooseConsole, chooseListen, chooseNode, chooseRecoveryKey } from './local-steps.js';
 import { Machine } from './machine.js';
@@ -33,7 +33,7 @@ const ACTIONS = {
   chat: chooseChat,
   peers: awaitPeers,
   approvers: enrolApprovers,
-  key: awaitKey,
+  key: completeKeys,
   backups: awaitBackups,
 } satisfies Record<StepName, (machine: Machine, dialog: Dialog, suggestions: Suggestions) => Promise<void>>;
 
@@ -43,13 +43,20 @@ export async function setup(options: SharedOptions, context: CommandContext): Pr
   const items = await checklistOf(machine);
   if (options.json || !process.stdin.isTTY || !process.stdout.isTTY) return report(options, items);
   const dialog = new Dialog(context.signal);
+  let action: Change = completeSteps;
   try {
     printChecklist(items);
-    const action = (await isInService(machine)) ? await chooseAction(machine, dialog, items) : completeSteps;
+    if (await isInService(machine)) action = await chooseAction(machine, dialog, items);
     await action(machine, dialog);
+    if (action !== completeSteps)
+      dialog.explain(
+        `Put the Cluster fingerprint ${machine.clusterHash()} into your safe, in place of the earlier one. ` +
+          "If a separate machine keeps the CA's key, copy cluster.json there.",
+      );
   } catch (cause) {
     if (!(cause instanceof MpcError && cause.code === 'INTERRUPTED')) throw cause;
-    throw new MpcError(cause.code, cause.message, { hint: 'run `ecdsa-mpc setup` again to go on', cause });
+    const hint = `to go on, run \`ecdsa-mpc setup\` again${action === completeSteps ? '' : ', and make the same choice'}`;
+    throw new MpcError(cause.code, cause.message, { hint, cause });
   }
 }
 

@@ -136,7 +136,7 @@ test('each answer and each pasted text is checked at once', { skip: NO_TERMINAL 
   await alice.sees(/Paste the CSR of bob.*: $/);
   alice.press('\u0003');
   assert.equal(await alice.ends(), 130);
-  assert.match(alice.text, /hint: run `ecdsa-mpc setup` again/);
+  assert.match(alice.text, /hint: to go on, run `ecdsa-mpc setup` again/);
   assert.match(
     await run('alice', 'setup'),
     /\[x\] Recovery key.*\[ \] Certificate +waits for the CSR of bob.*next: ecdsa-mpc certs sign/s,

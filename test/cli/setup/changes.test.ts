@@ -1,7 +1,8 @@
-// Founds a cluster from a separate machine for the CA, and then adds and removes a party, all with `setup` on
-// real terminals. The operators approve on the command line. The long form kills `setup` at each step.
+// Founds a cluster from a separate machine for the CA, and then adds, replaces, removes and recovers a party,
+// all with `setup` on real terminals. The operators approve on the command line. The long form kills `setup`
+// at each step.
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -11,6 +12,7 @@ import { Operator, type Script, SHORTCUTS } from '../../support/programs/operato
 import { NO_TERMINAL, Terminal } from '../../support/programs/terminal.js';
 import { temporaryFolder } from '../../support/storage/stored-keys.js';
 import { TORTURE } from '../../support/torture.js';
+import { until } from '../../support/until.js';
 
 const { folder: root, remove } = temporaryFolder();
 const team: Operator[] = [];
@@ -57,11 +59,23 @@ async function approving(...work: Promise<void>[]): Promise<string> {
   return shown;
 }
 
+const RECOVER =
+  'backup recover copy --recovery-key ../recovery.key.pem --self charlie --passphrase-file passphrase';
+
+/** A new machine refuses every request until its operator has chosen how it approves. */
+const onceReady = (operator: Operator) => (): string | undefined =>
+  operator.text.includes('Requests now wait') ? 'yes' : undefined;
+
+function interrupt(): never {
+  throw new Error('interrupted');
+}
+
 const holdersAt = async (operator: Operator): Promise<string[][]> =>
   (await operator.call('keys', {})).keys.map(({ parties, policy }) => [...parties, policy.slice(0, 11)]);
 
-test('parties are added and removed without an editor', { skip: NO_TERMINAL }, async (context) => {
-  const [ca, alice, bob] = [arrive('ca'), arrive('alice'), arrive('bob')];
+test('parties are added, replaced and removed without an editor', { skip: NO_TERMINAL }, async (context) => {
+  const [ca, alice] = [arrive('ca'), arrive('alice')];
+  let bob = arrive('bob');
   await ca.type('ecdsa-mpc backup keygen --type p256 --out recovery', root);
   await approving(
     ca.setup(
@@ -98,7 +112,7 @@ test('parties are added and removed without an editor', { skip: NO_TERMINAL }, a
         'charlie is listed': 'yes',
         'Paste the CSR': '',
         'Has every operator': 'yes',
-        'Give charlie shares': 'yes',
+        'Give charlie shares': onceReady(charlie),
       },
       TORTURE,
     ),
@@ -106,8 +120,40 @@ test('parties are added and removed without an editor', { skip: NO_TERMINAL }, a
   assert.match(await approving(joined, reshared), /It changes the parties, by adding charlie/);
   assert.deepEqual(await holdersAt(charlie), [['alice', 'bob', 'charlie', 'Threshold(2']]);
 
+  // bob is lost. alice leads his replacement with the CA's key, stops before the resharing, and goes on later.
+  const caKey = read(ca, 'certs/rootCA-key.pem');
+  const replacing = (name: string): Script => ({
+    'Your choice': '2',
+    'Which parties are lost': name,
+    [`Address of ${name}`]: '',
+    "Paste the CA's key": caKey,
+  });
+  await bob.leave();
+  bob = new Operator('bob', join(root, 'new bob'), team);
+  const replaced = bob.setup(await newMachine('3'));
+  const certified = charlie.setup({ 'Your choice': '5' });
+  await assert.rejects(alice.setup({ ...replacing('bob'), 'Has every operator': interrupt }), /interrupted/);
+  await Promise.all([certified, alice.hangUp()]);
+  await until(async () => (await alice.call('status', {})).staleShares, 'the report of bob', 300);
+  const resumed = alice.setup({
+    ...(await newMachine('')),
+    'Your choice [1]': '',
+    'To do that here': 'reshare',
+    'Has every operator': onceReady(bob),
+  });
+  assert.match(await approving(replaced, resumed), /\[ \] Keys +bob must get new shares/);
+  assert.equal((await bob.call('keys', {})).keys[0]!.epoch, 2);
+
+  // The CA's machine has missed that, so its bundles have the lost key.
+  const stale = new Terminal(charlie.folder, 'setup', SHORTCUTS);
+  context.after(() => stale.kill());
+  await stale.answer('Your choice', '5');
+  await stale.answer('Paste the bundle', '../ca/charlie.bundle');
+  await stale.sees(/pins a key of bob that has been replaced.*Paste the bundle.*: $/s);
+  await stale.kill();
+
   // A bundle without bob is refused while he holds the key.
-  const bundle = JSON.parse(read(ca, 'charlie.bundle'));
+  const bundle = JSON.parse(read(alice, 'charlie.bundle'));
   const file = JSON.parse(bundle.cluster);
   const cluster = JSON.stringify({ ...file, parties: file.parties.toSpliced(1, 1), policy: undefined });
   const early = new Terminal(charlie.folder, 'setup', SHORTCUTS);
@@ -148,4 +194,24 @@ test('parties are added and removed without an editor', { skip: NO_TERMINAL }, a
   assert.ok(read(charlie, 'cluster.json').includes(dialled));
   assert.equal(JSON.parse(read(alice, 'state/alice/settings.json')).listen, local);
   for (const each of [alice, charlie]) assert.equal((await each.call('status', {})).links.length, 1);
+
+  // charlie is lost, and comes back from his backup, because alice cannot reshare alone.
+  await until(
+    async () => (await charlie.call('status', {})).backups.missing.length === 0,
+    'the backups',
+    300,
+  );
+  await Promise.all([bob.leave(), charlie.leave()]);
+  const next = new Operator('charlie', join(root, 'new charlie'), team);
+  cpSync(join(charlie.folder, 'backups/charlie'), join(next.folder, 'copy'), { recursive: true });
+  const recovery = new Terminal(next.folder, RECOVER, SHORTCUTS);
+  context.after(() => recovery.kill());
+  await recovery.answer('restore them', 'yes');
+  assert.equal(await recovery.ends(), 0, recovery.text);
+  const { epoch } = (await alice.call('keys', {})).keys[0]!;
+  await approving(
+    alice.setup({ ...replacing('charlie'), 'Has every operator': 'yes', 'Has the new machine of': 'yes' }),
+    next.setup(await newMachine('1')),
+  );
+  assert.equal((await next.call('keys', {})).keys[0]!.epoch, epoch + 1);
 });

@@ -14,7 +14,10 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a row that 0.6 has held for approvers is planned as automatic',
     file: 'payments/jobs',
-    edits: [['(isWithdrawn && needsApprovers)', 'false'], ['!isWithdrawn ||', '!isWithdrawn || needsApprovers ||']],
+    edits: [
+      ['(isWithdrawn && needsApprovers)', 'false'],
+      ['!isWithdrawn ||', '!isWithdrawn || needsApprovers ||'],
+    ],
     test: 'payments/requests',
     named: 'a row that 0.6 has held for approvers',
   },

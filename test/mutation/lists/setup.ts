@@ -34,6 +34,21 @@ export const mutants: readonly Mutant[] = [
     file: 'cli/setup/bundles',
     edits: [['parties.includes(leaver)', 'false']],
     test: 'cli/setup/changes',
-    named: 'parties are added and removed',
+    named: 'parties are added, replaced and removed',
+  },
+  {
+    name: 'setup offers a bundle that pins a replaced key',
+    file: 'certificates/bundle',
+    edits: [['returning !== undefined', 'false']],
+    test: 'cli/setup/changes',
+    named: 'parties are added, replaced and removed',
+    hangs: true,
+  },
+  {
+    name: 'bundles pin the leftover certificate of an earlier party',
+    file: 'certificates/bundle',
+    edits: [['isLeftOver(cluster, party, key)', 'false']],
+    test: 'cli/certs',
+    named: 'sign does not pin the certificate of a party that has left',
   },
 ];

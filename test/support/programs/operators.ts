@@ -75,8 +75,12 @@ export class Operator {
     this.#daemon = undefined;
   }
 
+  async hangUp(): Promise<void> {
+    await this.#terminal?.kill();
+  }
+
   async leave(): Promise<void> {
-    await Promise.all([this.#terminal?.kill(), this.stopDaemon()]);
+    await Promise.all([this.hangUp(), this.stopDaemon()]);
     if (this.team.includes(this)) this.team.splice(this.team.indexOf(this), 1);
   }
 
@@ -196,6 +200,8 @@ export class Operator {
       'Press Enter to go on without': undefined,
       'Type bundles to print': () => (/^BEGIN ecdsa-mpc bundle/m.test(this.text) ? undefined : 'bundles'),
       'To create it here': undefined,
+      'To do that here': undefined,
+      'Has the new machine of': 'no',
     };
   }
 }
