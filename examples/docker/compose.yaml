@@ -24,6 +24,8 @@ services:
   alice:
     <<: *party
     command: serve --self alice
+    # For peers and approvers on other machines, after `init --listen 0.0.0.0:8001`:
+    # ports: ['8001:8001', '9443:9443']
     healthcheck: { test: ecdsa-mpc status --self alice }
     volumes: ['./alice:/var/lib/ecdsa-mpc']
     secrets: [{ source: alice, target: passphrase }]

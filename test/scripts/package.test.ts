@@ -1,6 +1,5 @@
 // Tests `make package`, and the steps in docs/deploy/production.md that turn the release tarball into a
-// service. The tests of the service and of the containers each install the tarball again, so they run only in
-// a torture run.
+// service. The short form builds and installs it once, and runs its demo.
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import {
@@ -86,12 +85,17 @@ test('the release tarball contains the runtime files, but no native code and non
   );
 });
 
-test('the release tarball has at most 7 MB, and a second build gives the same file', async () => {
+test('the release tarball has at most 7 MB', (context) => {
   const { size } = statSync(join(folder, file));
+  context.diagnostic(`count: bytes of the release tarball ${size}`);
   assert.ok(size <= 7_000_000, `${size} bytes`);
-  const again = mkdtempSync(join(folder, 'again-'));
-  assert.equal((await pack(again)).stdout, packed.stdout);
 });
+
+if (TORTURE)
+  test('a second build of the release tarball gives the same file', async () => {
+    const again = mkdtempSync(join(folder, 'again-'));
+    assert.equal((await pack(again)).stdout, packed.stdout);
+  });
 
 /** Signs at a local cluster through the SDK, and loads the page of its console and the library. */
 const APPLICATION = `
@@ -112,18 +116,19 @@ const APPLICATION = `
     await cluster.stop();
   }`;
 
-test('an application with the release tarball compiles, and runs daemons with a console', async () => {
-  const cwd = mkdtempSync(join(folder, 'application-'));
-  const alone = ['--ignore-scripts', '--offline', `--cache=${join(cwd, 'cache')}`];
-  const installed = await start('npm', ['install', `--prefix=${cwd}`, ...alone, join(folder, file)]).ended;
-  assert.equal(installed.status, 0, installed.stderr);
-  const ran = await start(process.execPath, ['--input-type=module', '--eval', APPLICATION], { cwd }).ended;
-  assert.equal(ran.stdout, 'function 200\n', ran.stderr);
+if (TORTURE)
+  test('an application with the release tarball compiles, and runs daemons with a console', async () => {
+    const cwd = mkdtempSync(join(folder, 'application-'));
+    const alone = ['--ignore-scripts', '--offline', `--cache=${join(cwd, 'cache')}`];
+    const installed = await start('npm', ['install', `--prefix=${cwd}`, ...alone, join(folder, file)]).ended;
+    assert.equal(installed.status, 0, installed.stderr);
+    const ran = await start(process.execPath, ['--input-type=module', '--eval', APPLICATION], { cwd }).ended;
+    assert.equal(ran.stdout, 'function 200\n', ran.stderr);
 
-  symlinkSync(join(REPOSITORY, 'node_modules/@types'), join(cwd, 'node_modules/@types'));
-  copyFileSync(join(REPOSITORY, 'test/fixtures/consumer-0.6.0.mts.txt'), join(cwd, 'consumer.mts'));
-  await assertCompiles(cwd, 'current', '--noEmit --module nodenext consumer.mts');
-});
+    symlinkSync(join(REPOSITORY, 'node_modules/@types'), join(cwd, 'node_modules/@types'));
+    copyFileSync(join(REPOSITORY, 'test/fixtures/consumer-0.6.0.mts.txt'), join(cwd, 'consumer.mts'));
+    await assertCompiles(cwd, 'current', '--noEmit --module nodenext consumer.mts');
+  });
 
 test('the release tarball installs offline without scripts, and its demo leaves no files behind', async () => {
   const [prefix = '', cwd = '', TMPDIR = ''] = ['prefix', 'empty', 'tmp'].map((part) => join(folder, part));
@@ -161,11 +166,12 @@ test('the release tarball installs offline without scripts, and its demo leaves 
   assert.match(named.stderr, /^ecdsa-mpc: cluster\.json does not exist/);
 });
 
-test(
-  'the wallet example in the release tarball creates a key, backs it up, and pays',
-  { skip: NO_BROWSER },
-  (t) => tryWallet(t, join(folder, file)),
-);
+if (TORTURE)
+  test(
+    'the wallet example in the release tarball creates a key, backs it up, and pays',
+    { skip: NO_BROWSER },
+    (t) => tryWallet(t, join(folder, file)),
+  );
 
 /**
  * Returns the command in production.md that contains `words`. It inserts the current
