@@ -225,6 +225,9 @@ export async function cancel(
   const why =
     client === undefined ? reason : `the client ${client} has withdrawn it${reason ? `: ${reason}` : ''}`;
   const refusal = await cancelWithSuccessors(parts, id, why).catch(asMpcError);
+  // The proposal may have been overtaken while the cancellation was on its way.
+  if (refusal && proposals && (proposals.isBetween(id) || proposals.latestOf(id) !== id))
+    return await cancel(parts, { id, reason }, user);
   const hasPayments = await parts.payments?.cancelFor(id, user);
   if (refusal !== undefined && !hasPayments) throw refusal;
   return cancelled;

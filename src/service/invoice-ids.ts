@@ -67,6 +67,12 @@ export const sentIdsOf = (prefix: string, id: string): string[] =>
     .filter((each) => id.toLowerCase().startsWith(each))
     .map((each) => prefix + invoiceSuffixOf(id.slice(each.length)));
 
+/** The inverse of {@link invoiceSuffixOf}, for a number that is plain or has words between spaces. */
+export function invoiceIn(suffix: string): string {
+  const spaced = suffix.replace(/~.*/, '').replaceAll('-', ' ');
+  return invoiceSuffixOf(spaced) === suffix ? spaced : suffix;
+}
+
 export function invoiceIdOf(payee: string, invoice: string): string {
   if (numberIn(invoice) === '')
     throw new MpcError('USAGE', 'the invoice number is empty', {

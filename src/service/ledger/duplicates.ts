@@ -109,7 +109,9 @@ export class Duplicates {
     const invoice = invoiceOf(row);
     return [...this.#index.find(invoice)].flatMap(([position]) => {
       const order = this.#store.get(this.#names[position!]!)?.order;
-      return order && invoiceOf(order) === invoice ? stemOf(order.id) : [];
+      if (!order || invoiceOf(order) !== invoice) return [];
+      // A suffix such as `#3` may belong to the invoice's number, or count an attempt.
+      return [order.id, stemOf(order.id)].filter((id) => id.toLowerCase() === row.id.toLowerCase());
     });
   }
 

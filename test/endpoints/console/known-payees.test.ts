@@ -252,16 +252,30 @@ test('Send knows an invoice that a file has paid under its bare number, also at 
 
 test('Send and Retry know an invoice under each id that a file is likely to give it', async () => {
   const { cluster, idOf, send } = await start();
-  await send({ id: 'Acme-Ltd:2041', amount: '2' });
-  await cluster.run('alice', 'cancel-payment', { id: 'Acme-Ltd:2041' });
-  const ids = { 'INV-7': 'Inv-7', 1001: '#1001', 88: 'acme-88', 89: 'Acme-Ltd-89', 2041: '2041' };
-  for (const [invoice, id] of Object.entries(ids)) {
+  const failed = { 2041: await idOf({ invoice: '2041' }), 'No 5': await idOf({ invoice: 'No 5' }) };
+  for (const id of Object.values(failed)) {
+    await send({ id, amount: '2' });
+    await cluster.run('alice', 'cancel-payment', { id });
+  }
+  const ids = { 'INV-7': 'Inv-7', 1001: '#1001', 88: 'acme-88', 89: 'Acme-Ltd-89', 'A#3': 'A#3' };
+  for (const [invoice, id] of [
+    ...Object.entries(ids),
+    ...Object.keys(failed).map((id) => [id, id] as const),
+  ]) {
     await cluster.pay('alice', id);
     await cluster.reaches('alice', id, 'paid');
     await assert.rejects(idOf({ invoice }), new RegExp(`already submitted on .* as "${id}"`));
-    assert.equal(await idOf({ invoice, to: OTHER }), `${OTHER}:${invoice}`);
+    assert.ok((await idOf({ invoice, to: OTHER })).startsWith(`${OTHER}:`));
   }
-  await assert.rejects(idOf({ id: 'Acme-Ltd:2041', retry: true }), /already submitted on .* as "2041"/);
+  for (const [invoice, id] of Object.entries(failed))
+    await assert.rejects(idOf({ id, retry: true }), new RegExp(`already submitted on .* as "${invoice}"`));
+  assert.match(await idOf({ invoice: '88#2' }), /^Acme-Ltd:88-2~/);
+
+  // A command only warns of an invoice that Send has paid, but the retry of its payment is refused.
+  await send({ id: 'Acme-Ltd:9' });
+  await cluster.pay('alice', 'acme-9', '2');
+  await cluster.run('alice', 'cancel-payment', { id: 'acme-9' });
+  await assert.rejects(idOf({ id: 'acme-9', retry: true }), /same payee and invoice number/);
 });
 
 test('an invoice has one id however its payee is typed, and after it was listed and has moved', async () => {

@@ -19,6 +19,7 @@ import {
   fileIdsOf,
   formerPrefixesOf,
   invoiceIdOf,
+  invoiceIn,
   invoicePrefixOf,
   invoiceSuffixOf,
 } from '../../../service/invoice-ids.js';
@@ -121,7 +122,7 @@ async function idFor(
   ];
   // The invoice may have been sent before the payee got its present name.
   const prefixes = prefixesOf({ name, address });
-  const idsOf = async (suffix: string, typed = suffix): Promise<string[]> => [
+  const idsOf = async (suffix: string, typed = invoiceIn(suffix)): Promise<string[]> => [
     ...prefixes.map((each) => each + suffix),
     ...(await spellingsOf(service, addresses, fileIdsOf(prefixes, typed))),
   ];
@@ -162,5 +163,6 @@ export async function review(call: ConsoleCall): Promise<Review> {
   }));
   const duplicateOf = requests[0]?.payments[0]?.duplicateOf;
   const duplicate = duplicateOf && duplicateText(id, duplicateOf);
+  if (failed && duplicateOf?.isInvoice) throw new MpcError('USAGE', `${duplicate}; nothing was sent`);
   return { ...result, requests, duplicate, failed: failed && { id: failed.id, reason: failed.reason } };
 }
