@@ -100,7 +100,7 @@ export function makeBundles(cluster: ClusterConfig, folder = '.', pin: PinType =
     if (isLeftOver(cluster, party, key))
       throw certificateError(
         `${displayPath(certPath)} has another key than the cluster file pins, and may be that of an earlier ${name}`,
-        `move it away, or sign the current CSR of ${name}`,
+        `sign the current CSR of ${name}, or delete that certificate together with its CSR, ${name}.csr`,
       );
   }
   const missing = cluster.parties
@@ -161,7 +161,9 @@ export function previewBundle(clusterPath: string, text: string, self: PartyName
     throw new MpcError('USAGE', `the bundle is not for ${self}`, { hint: `use ${self}.bundle` });
   parseJson(bundle.cluster, 'the cluster file in the bundle');
   const [installed, bundled] = [loadCluster(clusterPath), parseCluster(bundle.cluster, clusterPath)];
-  const returning = bundled.parties.find(({ publicKey }) => publicKey && isReplaced(installed, publicKey));
+  const returning = bundled.parties
+    .filter(({ publicKey }) => !installed.parties.some((each) => each.publicKey === publicKey))
+    .find(({ publicKey }) => publicKey && isReplaced(installed, publicKey));
   if (returning !== undefined)
     throw certificateError(
       `the bundle pins a key of ${returning.name} that has been replaced, and may be stolen`,

@@ -4,12 +4,13 @@ import { dirname, join } from 'node:path';
 import { makeBundles } from '../../certificates/bundle.js';
 import { createCsr, inspectCsr, signCsrs } from '../../certificates/csr.js';
 import { asidePath, certifiedKey, readCertificate } from '../../certificates/files.js';
-import { isLeftOver } from '../../certificates/replaced-keys.js';
+import { isLeftOver, replacedNote } from '../../certificates/replaced-keys.js';
 import { type ClusterConfig, clusterParty, parseCluster, partiesOf } from '../../config/cluster.js';
 import type { PartyName } from '../../core/errors.js';
 import { savedPem } from '../../core/saved-pem.js';
 import { validatedKey } from '../../core/validated-key.js';
 import { exists, makeFolder, PUBLIC, putInPlace, readText, setAside } from '../../storage/files/files.js';
+import { changeTogether } from '../../storage/files/together.js';
 import { confirmIfRestored } from '../actions/certs.js';
 import { isPacked, unpack } from '../pasted-text.js';
 import { printLine } from '../ui.js';
@@ -123,8 +124,10 @@ function keyOf(cluster: ClusterConfig, name: PartyName): string | undefined {
 function setAsideLeftovers(cluster: ClusterConfig): void {
   for (const party of cluster.parties) {
     const key = certifiedKey(party);
-    if (key !== undefined && !exists(party.keyPath) && isLeftOver(cluster, party, key))
-      setAside(party.certPath, asidePath(party.certPath, new Date()));
+    if (key === undefined || exists(party.keyPath) || !isLeftOver(cluster, party, key)) continue;
+    // Its CSR may be here too, and must not be signed again.
+    changeTogether(replacedNote(cluster, [[key, party.publicKey!]]));
+    setAside(party.certPath, asidePath(party.certPath, new Date()));
   }
 }
 

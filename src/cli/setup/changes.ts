@@ -1,5 +1,6 @@
 /** The changes that `setup` leads: replacing a lost machine, and adding or removing a party. */
 import { dirname, join } from 'node:path';
+import type { Status } from '../../api/schemas.js';
 import { setAt } from '../../approvals/authoring/json-edits.js';
 import { certifiedKey } from '../../certificates/files.js';
 import { installedBundles } from '../../certificates/installed-bundles.js';
@@ -14,7 +15,7 @@ import { warn } from '../backup-warnings.js';
 import { editSettings } from '../settings-file.js';
 import { certify, handOutBundles, type Newcomers } from './authority.js';
 import { checkLeavers, receiveBundle } from './bundles.js';
-import { awaitedPeers, lackedKeys, peersWithoutShares } from './checklist.js';
+import { awaitedPeers, hasRecoveredShares, lackedKeys, peersWithoutShares } from './checklist.js';
 import { awaitBackups, awaitDaemon, awaitKey } from './cluster-steps.js';
 import { type Dialog, wrongAnswer } from './dialog.js';
 import type { Machine } from './machine.js';
@@ -84,38 +85,51 @@ async function replaceMachine(machine: Machine, dialog: Dialog): Promise<void> {
   if (machine.isParty()) await replaceShares(machine, dialog, lost);
 }
 
-/** The step for the keys. It also finishes a replacement whose leader has stopped before the resharing. */
+/** The step for the keys. It also finishes a replacement whose leader has stopped before the new shares. */
 export async function completeKeys(machine: Machine, dialog: Dialog): Promise<void> {
   const status = await machine.ask('status', {});
+  const isLedHere = async (word: string, awaited: (now: Status) => string | undefined): Promise<boolean> => {
+    const prompt = `To do that here, type ${word}, or press Enter to go on without: `;
+    return (await dialog.waitOrAsk(machine.awaiting(awaited), prompt)) === word;
+  };
+  if (lackedKeys(status).length > 0) return await awaitKey(machine, dialog);
   const names = peersWithoutShares(status);
-  if (names.length === 0 || lackedKeys(status).length > 0) return await awaitKey(machine, dialog);
-  const awaited = machine.awaiting((now) =>
-    peersWithoutShares(now).length === 0 ? undefined : `a holder to give ${names.join(', ')} new shares`,
-  );
-  const prompt = 'To do that here, type reshare, or press Enter to go on without: ';
-  if ((await dialog.waitOrAsk(awaited, prompt)) !== 'reshare') return;
-  await awaitNewcomers(machine, dialog, names);
-  await replaceShares(machine, dialog, names);
+  if (names.length > 0) {
+    const what = `a holder to give ${names.join(', ')} new shares`;
+    if (!(await isLedHere('reshare', (now) => (peersWithoutShares(now).length > 0 ? what : undefined))))
+      return;
+    await awaitNewcomers(machine, dialog, names);
+    return await replaceShares(machine, dialog, names);
+  }
+  if (!hasRecoveredShares(status)) return await awaitKey(machine, dialog);
+  if (await isLedHere('refresh', (now) => (hasRecoveredShares(now) ? 'a holder to refresh' : undefined))) {
+    await awaitNewcomers(machine, dialog, []);
+    await refreshAll(machine, dialog);
+  }
 }
+
+const refreshAll = ({ options, context }: Machine, dialog: Dialog): Promise<void> =>
+  dialog.retrying(() => refresh({ ...options, all: true, again: true }, context));
 
 /** Makes the shares of the lost machines useless, whether or not the new ones have copies from a backup. */
 async function replaceShares(machine: Machine, dialog: Dialog, names: readonly PartyName[]): Promise<void> {
   const { keys, staleShares = [] } = await machine.ask('status', {});
   if (keys.length === 0) return;
-  const lost: PartyName[] = [];
-  for (const name of names) {
-    const lacks = (keyId: string): boolean =>
-      staleShares.some(({ key, party, epoch }) => key === keyId && party === name && epoch === undefined);
-    // Its shares may also come from a run of `setup` that was interrupted after the resharing.
-    const isRecovered =
-      keys.some(({ keyId, parties }) => parties.includes(name) && !lacks(keyId)) &&
-      (await dialog.confirm(`Has the new machine of ${name} recovered shares from a backup?`));
-    if (!isRecovered) lost.push(name);
-  }
-  const { options, context } = machine;
-  if (lost.length > 0) await dialog.retrying(() => reshare({ ...options, all: true, lost }, context));
-  if (lost.length < names.length)
-    await dialog.retrying(() => refresh({ ...options, all: true, again: true }, context));
+  const staleAt = (name: PartyName): string[] =>
+    staleShares.filter(({ party }) => party === name).map(({ key }) => key);
+  const recovered: PartyName[] = [];
+  // A party's shares may also come from a run of `setup` that was interrupted after the resharing.
+  for (const name of names)
+    if (
+      keys.some(({ keyId, parties }) => parties.includes(name) && !staleAt(name).includes(keyId)) &&
+      (await dialog.confirm(`Has the new machine of ${name} recovered shares from a backup?`))
+    )
+      recovered.push(name);
+  // The backup may lack some keys. The resharing skips the others, so the refresh must follow it.
+  const lost = names.filter((name) => !recovered.includes(name) || staleAt(name).length > 0);
+  if (lost.length > 0)
+    await dialog.retrying(() => reshare({ ...machine.options, all: true, lost }, machine.context));
+  if (recovered.length > 0) await refreshAll(machine, dialog);
   await awaitNewBackups(machine, dialog);
   dialog.explain(
     `The lost shares of keys that ${machine.self} does not hold still work. For those, repeat this at another holder.`,

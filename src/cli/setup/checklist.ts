@@ -157,6 +157,9 @@ export const peersWithoutShares = ({ party, staleShares = [] }: Status): PartyNa
   ),
 ];
 
+export const hasRecoveredShares = ({ keys }: Status): boolean =>
+  keys.some(({ share }) => share === 'recovered');
+
 function keyFinding(status: Status): Finding {
   const lacked = lackedKeys(status);
   if (lacked.length > 0)
@@ -167,6 +170,8 @@ function keyFinding(status: Status): Finding {
   const replaced = peersWithoutShares(status);
   if (replaced.length > 0)
     return open(`${replaced.join(', ')} must get new shares`, `reshare --all --lost ${replaced.join(',')}`);
+  if (hasRecoveredShares(status))
+    return open('recovered from a backup, and not refreshed since', 'refresh --all --again');
   const held = status.keys.filter(({ share }) => share !== 'pending').length + (status.moreKeys ?? 0);
   if (held === 0) return open('none', 'keygen --name treasury --curve secp256k1 --kinds text,ethereum');
   // A party may be meant to hold only other keys, so this leaves the step done.

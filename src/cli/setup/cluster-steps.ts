@@ -32,7 +32,7 @@ const GO_ON = 'Press Enter to go on without waiting: ';
 
 export async function awaitDaemon(machine: Machine, dialog: Dialog): Promise<void> {
   const { self } = machine;
-  await reloadIfBehind(machine);
+  await reloadDaemon(machine);
   const status = await machine.status();
   if (status === undefined) {
     const passphrase = displayPath(machine.options.passphraseFile!);
@@ -52,14 +52,13 @@ export async function awaitDaemon(machine: Machine, dialog: Dialog): Promise<voi
   await dialog.waitFor(machine.awaiting((now) => (isBehindFile(machine, now) ? 'the restart' : undefined)));
 }
 
-async function reloadIfBehind(machine: Machine): Promise<void> {
-  const status = await machine.status();
-  if (status === undefined || !isBehindFile(machine, status)) return;
+export async function reloadDaemon(machine: Machine): Promise<void> {
+  if ((await machine.status()) === undefined) return;
   try {
     await machine.ask('reload', {});
   } catch (error) {
     if (!(error instanceof MpcError && error.code === 'CONFIG')) throw error;
-    warn(`the daemon has not taken the new cluster file: ${error.message}`);
+    warn(`the daemon has not taken its changed files: ${error.message}`);
   }
 }
 

@@ -14,7 +14,7 @@ import {
   TITLES,
   uncertified,
 } from './checklist.js';
-import { awaitBackups, awaitDaemon, awaitPeers, enrolApprovers } from './cluster-steps.js';
+import { awaitBackups, awaitDaemon, awaitPeers, enrolApprovers, reloadDaemon } from './cluster-steps.js';
 import { Dialog } from './dialog.js';
 import { chooseChat, chooseConsole, chooseListen, chooseNode, chooseRecoveryKey } from './local-steps.js';
 import { Machine } from './machine.js';
@@ -86,6 +86,8 @@ function chooseAction(machine: Machine, dialog: Dialog, items: readonly Item[]):
 
 async function completeSteps(machine: Machine, dialog: Dialog): Promise<void> {
   const suggestions: Suggestions = {};
+  // An earlier run may have ended after it changed the settings, and before it told the daemon.
+  await reloadDaemon(machine);
   for (const [at, step] of STEPS.entries()) {
     await dialog.retrying(async () => {
       const items = await checklistOf(machine);

@@ -63,8 +63,10 @@ const RECOVER =
   'backup recover copy --recovery-key ../recovery.key.pem --self charlie --passphrase-file passphrase';
 
 /** A new machine refuses every request until its operator has chosen how it approves. */
-const onceReady = (operator: Operator) => (): string | undefined =>
-  operator.text.includes('Requests now wait') ? 'yes' : undefined;
+const onceReady =
+  (operator: Operator, answer = 'yes') =>
+  (): string | undefined =>
+    operator.text.includes('Requests now wait') ? answer : undefined;
 
 function interrupt(): never {
   throw new Error('interrupted');
@@ -88,7 +90,7 @@ test('parties are added, replaced and removed without an editor', { skip: NO_TER
       },
       TORTURE,
     ),
-    alice.setup({ ...(await newMachine('2')), 'To create it here': 'treasury' }),
+    alice.setup({ ...(await newMachine('2')), 'To create it here': onceReady(bob, 'treasury') }),
     bob.setup(await newMachine('2')),
   );
   assert.ok(!existsSync(join(ca.folder, 'state')));
@@ -135,6 +137,9 @@ test('parties are added, replaced and removed without an editor', { skip: NO_TER
   await assert.rejects(alice.setup({ ...replacing('bob'), 'Has every operator': interrupt }), /interrupted/);
   await Promise.all([certified, alice.hangUp()]);
   await until(async () => (await alice.call('status', {})).staleShares, 'the report of bob', 300);
+  // She was also interrupted between a change of the settings and the reload.
+  const settings = { ...JSON.parse(read(alice, 'state/alice/settings.json')), refreshEvery: '300d' };
+  writeFileSync(join(alice.folder, 'state/alice/settings.json'), JSON.stringify(settings));
   const resumed = alice.setup({
     ...(await newMachine('')),
     'Your choice [1]': '',
@@ -143,6 +148,7 @@ test('parties are added, replaced and removed without an editor', { skip: NO_TER
   });
   assert.match(await approving(replaced, resumed), /\[ \] Keys +bob must get new shares/);
   assert.equal((await bob.call('keys', {})).keys[0]!.epoch, 2);
+  assert.ok((await alice.call('status', {})).refresh);
 
   // The CA's machine has missed that, so its bundles have the lost key.
   const stale = new Terminal(charlie.folder, 'setup', SHORTCUTS);
@@ -209,8 +215,12 @@ test('parties are added, replaced and removed without an editor', { skip: NO_TER
   await recovery.answer('restore them', 'yes');
   assert.equal(await recovery.ends(), 0, recovery.text);
   const { epoch } = (await alice.call('keys', {})).keys[0]!;
+  const leading = { ...replacing('charlie'), 'Has every operator': 'yes' };
+  // alice answers only when charlie's checklist has shown that his shares are the lost ones.
+  const isShown = (): string | undefined =>
+    /Waiting for a holder to refresh/.test(next.text) ? 'yes' : undefined;
   await approving(
-    alice.setup({ ...replacing('charlie'), 'Has every operator': 'yes', 'Has the new machine of': 'yes' }),
+    alice.setup({ ...leading, 'Has the new machine of': isShown }),
     next.setup(await newMachine('1')),
   );
   assert.equal((await next.call('keys', {})).keys[0]!.epoch, epoch + 1);
