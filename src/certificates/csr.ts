@@ -285,7 +285,7 @@ function loadSigner(cluster: ClusterConfig, now: Date, givenKey: KeyObject | und
   if (givenKey === undefined && !exists(keyPath))
     throw certificateError(
       `the CA's key ${displayPath(keyPath)} is not here`,
-      "run this command on the machine that holds the CA's key, or put the key from your safe there for the time",
+      "run this command on the machine that holds the CA's key, or copy the key from your safe, and delete it afterwards",
     );
   const key = givenKey ?? readPrivateKey(cluster, keyPath);
   checkKeyMatches(certificate, certPath, key, keyPath);

@@ -52,6 +52,8 @@ const withPublicAddress =
       putInPlace(config, withAddresses(readText(config), new Map([[self!, dialled]])), PUBLIC);
     }
     await change(machine, dialog);
+    if (machine.isParty())
+      dialog.explain("If a separate machine keeps the CA's key, copy cluster.json there.");
   };
 
 const othersOf = (machine: Machine): PartyName[] =>

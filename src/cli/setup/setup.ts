@@ -50,8 +50,7 @@ export async function setup(options: SharedOptions, context: CommandContext): Pr
     await action(machine, dialog);
     if (action !== completeSteps)
       dialog.explain(
-        `Put the Cluster fingerprint ${machine.clusterHash()} into your safe, in place of the earlier one. ` +
-          "If a separate machine keeps the CA's key, copy cluster.json there.",
+        `Put the Cluster fingerprint ${machine.clusterHash()} into your safe, in place of the earlier one.`,
       );
   } catch (cause) {
     if (!(cause instanceof MpcError && cause.code === 'INTERRUPTED')) throw cause;

@@ -111,7 +111,7 @@ export function compareWithEarlier(view: DaemonView, rows: readonly Row[]): Comp
     const day = new Date(first.other.since).toISOString().slice(0, 10);
     const others = more.length === 0 ? '' : `, and so do ${more.length} more`;
     warnings.push(
-      `these payments may be duplicates, because their payees were paid only on ${day}: ${quotedId(first.id)} repeats the amount of ${quotedId(first.other.id)}${others}`,
+      `these payments may be duplicates, because their payees were paid as recently as ${day}: ${quotedId(first.id)} repeats the amount of ${quotedId(first.other.id)}${others}`,
     );
   }
   return { isPayroll: last !== undefined, last: last ?? [], duplicates, warnings };

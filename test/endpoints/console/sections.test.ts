@@ -5,6 +5,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { PayeeImport } from '#src/approvals/authoring/payee-import.js';
 import { systemClock } from '#src/core/clock.js';
+import { MpcError } from '#src/core/errors.js';
 import { SECTIONS } from '#src/endpoints/console/sections/all.js';
 import { chartOf } from '#src/endpoints/console/sections/cluster.js';
 import type { HistorySearchResult } from '#src/endpoints/console/sections/history.js';
@@ -189,6 +190,23 @@ test('an overtaken proposal is made again in the name of its author, unless that
     waiting().map(({ facts }) => facts.note),
     ['Proposed by bea at the console of alice'],
   );
+});
+
+test('an overtaken proposal waits while its successor cannot be made, and can be cancelled then', async (t) => {
+  const { alice, bob, service, propose } = await start();
+  const [first, { id }] = [await propose('ann', payee(1)), await propose('bea', payee(2))];
+  await until(() => bob.context.policyApprovals.waiting.length === 2, 'the proposals wait at bob');
+  const ask = t.mock.method(service, 'ask', () => Promise.reject(new MpcError('UNREACHABLE', 'no peer')));
+  alice.context.statements.decide(first.id, decisionAt(alice, 'ann', first.id));
+  bob.context.statements.decide(first.id, decisionAt(bob, 'bea', first.id));
+  await until(() => ask.mock.callCount() > 0, 'an attempt at the successor');
+  const stateOf = () => service.run('request-state', { id }, nobody());
+  const between = await stateOf();
+  assert.deepEqual([between.state, between.ended, between.error], ['waiting', undefined, undefined]);
+  ask.mock.restore();
+  assert.equal((await service.run('cancel', { id }, nobody())).state, 'cancelled');
+  assert.equal((await stateOf()).error!.hint, 'it is not proposed again, because it was cancelled');
+  assert.deepEqual(alice.daemon.initiator.list(), []);
 });
 
 test('an overtaken edit does not take out a payee that a budget has got meanwhile, and the history says so', async () => {
