@@ -32,8 +32,8 @@ export const isReplaced = (cluster: ClusterConfig, key: string): boolean =>
   replacedKeys(cluster).includes(key);
 
 /**
- * Whether a certificate with `key` is left over from before the party's present pin. Signing a new key records
- * the pin as replaced, so a certificate that differs from any other pin was signed earlier than that pin.
+ * Whether a certificate with `key` is left over from before the party's present pin. Signing a new key
+ * records the pin as replaced, so a certificate that differs from a pin in good standing is older than it.
  */
 export const isLeftOver = (cluster: ClusterConfig, { publicKey }: ClusterParty, key: string): boolean =>
   publicKey !== undefined &&

@@ -40,8 +40,8 @@ export function partyWith(work: Work, options: PartyOptions): Party {
     },
     publicKey(share: Uint8Array, path?: string, list?: unknown) {
       using held = readShare(share, self);
-      // A program of 0.6 may pass this method to `map` or `Array.from`, which add an index. In a direct call a
-      // number is a mistake, and the root key would be a wrong answer.
+      // A program of 0.6 may pass this method to `map` or `Array.from`, which add an index. In a direct call,
+      // a number is a mistake, and the root key would be a wrong answer.
       const isIndex = typeof path === 'number' && (this === undefined || Array.isArray(list));
       return publicKeyOf(held, isIndex ? [] : pathOf(path));
     },

@@ -2,6 +2,7 @@
 import { decimal } from '../../content/amount.js';
 import type { PublicContext } from '../../daemon/context.js';
 import { unlessFileFails } from '../../storage/files/files.js';
+import { formerPrefixesOf } from '../invoice-ids.js';
 import type { DaemonView } from '../parts.js';
 import { indexesOf } from './indexes.js';
 
@@ -23,6 +24,9 @@ export const formerNameOf = (context: PublicContext, address: string, time?: num
 /** Returns the addresses that the payee at `address` has had before, the latest first. */
 export const formerAddressesOf = (context: PublicContext, address: string): string[] =>
   context.formerPayees.lineageOf(address).slice(1);
+
+export const formerInvoicePrefixesOf = (context: PublicContext, address: string): string[] =>
+  formerPrefixesOf(context.formerPayees, address);
 
 /** A reorganisation can undo a payment after the index has seen it paid, so its state is read again. */
 export function lastPaymentTo({ daemon, context }: DaemonView, address: string): LastPayment | undefined {

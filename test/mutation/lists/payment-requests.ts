@@ -197,7 +197,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the upgrade makes a waiting payment automatic',
     file: 'payments/jobs',
-    edits: [['if (isNeverAutomatic)', 'if (false)']],
+    edits: [['if (isNeverAutomatic ||', 'if (']],
     test: 'payments/requests',
     named: 'job without a sum',
   },

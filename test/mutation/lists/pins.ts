@@ -54,7 +54,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a replaced key is pinned from an old certificate',
     file: 'certificates/bundle',
-    edits: [['key !== undefined', 'false']],
+    edits: [['key === undefined', 'true']],
     test: 'cli/certs',
     named: 'sign does not pin a replaced key again',
   },

@@ -17,13 +17,17 @@ import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { senderOf } from '../../../service/approvers/sender.js';
 import {
   fileIdsOf,
-  formerPrefixesOf,
   invoiceIdOf,
   invoiceIn,
   invoicePrefixOf,
   invoiceSuffixOf,
 } from '../../../service/invoice-ids.js';
-import { formerAddressesOf, formerNameOf, spellingsOf } from '../../../service/ledger/payee-past.js';
+import {
+  formerAddressesOf,
+  formerInvoicePrefixesOf,
+  formerNameOf,
+  spellingsOf,
+} from '../../../service/ledger/payee-past.js';
 import { parse } from '../../../service/parse.js';
 import { type Attempts, attemptsOf, findPayment, firstAttemptOf } from '../../../service/payment-attempts.js';
 import { checkNotPaidElsewhere } from '../../../service/payment-file/checks.js';
@@ -118,7 +122,7 @@ async function idFor(
   };
   const prefixesOf = (payee: ReturnType<typeof payeeOf>): string[] => [
     invoicePrefixOf(payee.name),
-    ...formerPrefixesOf(service.context.formerPayees, payee.address),
+    ...formerInvoicePrefixesOf(service.context, payee.address),
   ];
   // The invoice may have been sent before the payee got its present name.
   const prefixes = prefixesOf({ name, address });
@@ -137,7 +141,7 @@ async function idFor(
     });
   const old = prefixesOf(payeeOf(service.context, payment.to)).find((each) => id.startsWith(each));
   if (old === undefined) return next;
-  // Meanwhile the invoice may have been paid under another id. With another payee, it is that payee's invoice.
+  // The invoice may have been paid under another id since. With another payee, it is that payee's invoice.
   const first = firstAttemptOf(id) ?? id;
   const ids = await idsOf(first.slice(old.length));
   return await nextFor(prefixes.includes(old) ? first : ids[0]!, ids);
