@@ -110,12 +110,13 @@ export class Operator {
     }
   }
 
-  /** The names of the files that `setup` writes. */
+  /** The names of the files that `setup` writes, without the dated copies that each attempt leaves. */
   #files(): string {
     const names = readdirSync(this.folder, { recursive: true, encoding: 'utf8' });
     return names
       .filter(
-        (name) => /^[^.]+(\.(json|pem|csr|bundle|installed|url))?$/.test(name) && !/^backups|lock/.test(name),
+        (name) =>
+          /^[^.]+(\.(json|pem|csr|bundle|installed|url))?$/.test(name) && !/^backups|lock|-until-/.test(name),
       )
       .sort()
       .join();
