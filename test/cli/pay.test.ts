@@ -358,7 +358,7 @@ test('a single --retry submits nothing that another account has paid', async () 
 test('`pay` warns once of the salaries that repeat those of one day, and of each other duplicate', async () => {
   const salaries = ['a', 'b', 'c', 'd', 'e'];
   const others: Record<string, object> = { twin: { id: 'a' }, late: { since: '1970-01-09T00:00:00Z' } };
-  saveFile(...[...salaries, ...Object.keys(others)].map((id) => `${id};Acme;1;USDC`));
+  saveFile(...['paid', ...salaries, ...Object.keys(others)].map((id) => `${id};Acme;1;USDC`));
   const { stderr } = await run('pay --file payroll.csv --dry-run', (call, signal) =>
     JSON.parse(JSON.stringify(dryRun(call, signal)), (_, value) =>
       value?.gas
