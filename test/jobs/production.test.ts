@@ -156,6 +156,10 @@ async function enrol(approvers: readonly Approver[], operators: readonly Operato
   return fingerprints;
 }
 
+/** A killed process may have left the key under a temporary name. */
+const caKeysAt = ({ folder }: Operator): string[] =>
+  readdirSync(join(folder, 'certs')).filter((name) => name.includes('rootCA-key'));
+
 const commandsOfTeam = (): string[] => team.flatMap(({ commands }) => commands.splice(0));
 
 test('`setup` leads from empty folders to a paid invoice in 11 commands, and replaces a machine in 4', {
@@ -217,7 +221,7 @@ test('`setup` leads from empty folders to a paid invoice in 11 commands, and rep
     assert.match(text, /belongs in the safe\n- The private recovery key.*backups.*passphrase.*Cluster/s);
     for (const secret of ['/hook', caKey.split('\n')[1]!]) assert.ok(!text.includes(secret));
   }
-  assert.ok(!existsSync(join(alice.folder, 'certs/rootCA-key.pem')));
+  assert.deepEqual(caKeysAt(alice), []);
 
   for (const party of PARTIES)
     cpSync(join(root, party, 'backups', party), join(root, 'copies', party), { recursive: true });
@@ -287,10 +291,7 @@ test('`setup` leads from empty folders to a paid invoice in 11 commands, and rep
   assert.equal(commandsOfTeam().length, 4);
   assert.match(next.text, /== Checklist\n(\[x\] .*\n){12}/);
   assert.match(charlie.text, /It changes the address of alice.*It changes the pin of alice/s);
-  assert.deepEqual(
-    readdirSync(join(bob.folder, 'certs')).filter((name) => name.includes('key.pem')),
-    ['bob-key.pem'],
-  );
+  assert.deepEqual(caKeysAt(bob), []);
   const [own, peer] = await Promise.all(
     [next, bob].map(async (each) => (await each.call('keys', {})).keys[0]!),
   );

@@ -1,7 +1,8 @@
 /** The end of `setup`: names what belongs in the safe, and takes the CA's key off a party's machine. */
 import { caKeyPath } from '../../certificates/files.js';
 import { partiesOf } from '../../config/cluster.js';
-import { displayPath, removeFile } from '../../storage/files/files.js';
+import { displayPath, leftoversOf } from '../../storage/files/files.js';
+import { eraseFile } from '../../storage/files/private.js';
 import { warn } from '../backup-warnings.js';
 import { printLine } from '../ui.js';
 import { caKeyIn } from './authority.js';
@@ -61,6 +62,7 @@ function deleteCaKey(machine: Machine, { text, file }: Input): void {
   if (file !== undefined)
     throw wrongAnswer('a file on this machine may be lost with it', 'paste the copy from your safe');
   caKeyIn(text, cluster);
-  removeFile(path);
+  // A process that was killed while it created the key has left it under a temporary name too.
+  for (const each of [...leftoversOf(path), path]) eraseFile(each);
   printLine(`✓ Your copy is correct. ${displayPath(path)} is deleted`);
 }
