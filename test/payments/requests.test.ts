@@ -769,7 +769,7 @@ test("a stored job without a sum gets its claim's, and one that has waited in 0.
     await submit(cluster, rows('1', '1'));
     const { context, daemon } = cluster.daemons.at('bob');
     const claim = daemon.claims.store.get(nameOf({ key: cluster.key, path: '', id: 'row-0' }))!;
-    const order = { ...claim.order, id: isOld ? 'old' : 'row-0', sum: undefined };
+    const order = { ...claim.order, id: isOld ? 'old' : 'row-0', sum: undefined, asked: undefined };
     const job = { order, owner: '', since: order.since, call: 'call', needsApprovers: isOld || undefined };
     context.journal.table('payment jobs', jobSchema).put(nameOf(order), job);
     await context.synced();

@@ -1,7 +1,12 @@
 /** The comparisons and checks of `ecdsa-mpc setup`. */
 import type { Mutant } from '../mutant.js';
 
-const ANSWERS = { test: 'cli/setup/answers', named: 'each answer and each pasted text is checked' } as const;
+/** Without its check, `setup` asks the next question, while the test waits for the error. */
+const ANSWERS = {
+  test: 'cli/setup/answers',
+  named: 'each answer and each pasted text is checked',
+  hangs: true,
+} as const;
 
 export const mutants: readonly Mutant[] = [
   {
@@ -35,6 +40,7 @@ export const mutants: readonly Mutant[] = [
     edits: [['parties.includes(leaver)', 'false']],
     test: 'cli/setup/changes',
     named: 'parties are added, replaced and removed',
+    hangs: true,
   },
   {
     name: 'setup offers a bundle that pins a replaced key',
