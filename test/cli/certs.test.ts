@@ -15,7 +15,8 @@ after(() => rmSync(folder, { recursive: true }));
 function clusterFolder(name: string): string {
   const cwd = join(folder, name);
   mkdirSync(cwd);
-  cpSync(join(REPOSITORY, 'cluster.json'), join(cwd, 'cluster.json'));
+  // In a mutant's sandbox that file is a link, through whose copy a test would write to the repository.
+  writeFileSync(join(cwd, 'cluster.json'), readFileSync(join(REPOSITORY, 'cluster.json')));
   return cwd;
 }
 
