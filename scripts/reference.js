@@ -237,10 +237,10 @@ const PAGES = {
     commands,
     cluster: () => fieldTable(clusterSchema),
     settings: () => fieldTable(settingsSchema(root)),
+    orders,
     events,
     'exit-status': exitStatus,
   },
-  'develop/control-socket.md': { orders },
   'reference/rules.md': {
     grave,
     budgets: () => policyTable(budgetSchema),
