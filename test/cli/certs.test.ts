@@ -15,8 +15,7 @@ after(() => rmSync(folder, { recursive: true }));
 function clusterFolder(name: string): string {
   const cwd = join(folder, name);
   mkdirSync(cwd);
-  // In a mutant's sandbox that file is a link, through whose copy a test would write to the repository.
-  writeFileSync(join(cwd, 'cluster.json'), readFileSync(join(REPOSITORY, 'cluster.json')));
+  cpSync(join(REPOSITORY, 'cluster.json'), join(cwd, 'cluster.json'));
   return cwd;
 }
 

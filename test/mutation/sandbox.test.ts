@@ -22,6 +22,7 @@ mkdirSync(join(repository, 'dist/test'), { recursive: true });
 writeFileSync(join(repository, 'package.json'), '{"type":"module"}');
 writeFileSync(join(repository, 'dist/program.js'), PROGRAM);
 writeFileSync(join(repository, 'dist/test/program.test.js'), TESTS);
+writeFileSync(join(repository, 'cluster.json'), '{}');
 const sandbox = new Sandbox(repository, new Map());
 after(() => {
   sandbox[Symbol.dispose]();
@@ -65,3 +66,8 @@ for (const [what, change, verdict] of cases) {
     assert.equal(readFileSync(join(repository, 'dist/program.js'), 'utf8'), PROGRAM);
   });
 }
+
+test("a write to a file of the sandbox leaves the repository's file alone", () => {
+  writeFileSync(join(sandbox.pathOf('program'), '../../cluster.json'), 'changed');
+  assert.equal(readFileSync(join(repository, 'cluster.json'), 'utf8'), '{}');
+});

@@ -8,6 +8,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
@@ -48,8 +49,8 @@ export type Controls = Map<string, Promise<Outcome>>;
 const REPORTER = new URL('./reporter.js', import.meta.url).href;
 /** The hook applies to the program in which it lies, so each sandbox has its own. */
 const HOOK = 'test/support/processes/known-imports';
-/** Node.js follows links when it loads a module, so whatever leads to the compiled files is copied. */
-const COPIED = ['dist', 'scripts', 'package.json'];
+/** Node.js follows links when it loads a module, so the folders that lead to compiled files are copied. */
+const COPIED = ['dist', 'scripts'];
 export const CONTROL_LIMIT = 300_000;
 /** A mutant gets five times as long as its control, and these milliseconds more. */
 const grace = ({ hangs }: Mutant): number => (hangs ? 2_000 : 60_000);
@@ -63,7 +64,8 @@ export class Sandbox implements Disposable {
     this.#controls = controls;
     for (const name of readdirSync(repository)) {
       const [from, to] = [join(repository, name), join(this.#root, name)];
-      if (!COPIED.includes(name)) symlinkSync(from, to);
+      // Files are copied too. A test that copied a link would write to the repository through it.
+      if (statSync(from).isDirectory() && !COPIED.includes(name)) symlinkSync(from, to);
       else cpSync(from, to, { recursive: true, filter: (path) => !/\.(map|d\.c?ts)$/.test(path) });
     }
     mkdirSync(join(this.#root, '.t'));
