@@ -15,7 +15,8 @@ export interface Attempts {
   retryId(): string;
 }
 
-const RETRY_ID = /^(.+)#([2-9]|[1-9]\d+)$/;
+/** No id ends in a space, so `Invoice #12` is no retry. */
+const RETRY_ID = /^(.*[^ ])#([2-9]|[1-9]\d+)$/;
 
 /** Returns the id of the previous attempt, if `id` looks like that of a retry. */
 export function attemptBefore(id: string): string | undefined {

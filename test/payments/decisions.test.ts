@@ -194,6 +194,10 @@ test("a shop's numbered orders are no retries, and a retry that skips a number i
   await reject(cluster, [row('order#41', '5'), row('invoice', '5')]);
   await cluster.pay('bob', 'order#42', '0.5');
   await cluster.reaches('bob', 'order#42', 'paid');
+  for (const id of ['Invoice #2', 'Invoice #1002', '#7']) {
+    await cluster.pay('bob', id, '0.1');
+    await cluster.reaches('bob', id, 'paid');
+  }
   for (const id of ['order#41#2', 'invoice#3'])
     assert.equal((await cluster.pay('bob', id, '0.5')).cause, 'approval');
 });
