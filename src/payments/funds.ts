@@ -162,7 +162,7 @@ export interface Funds {
   readonly fees: Fees;
   readonly dataFee: DataFee;
   readonly balances: Balances;
-  /** The account's next nonce. The balances do not reflect the transactions from that nonce on. */
+  /** The account's next nonce. The balances reflect all transactions below it. */
   readonly latest: number;
 }
 
@@ -183,18 +183,16 @@ export function fundsFor(parts: PaymentParts, orders: readonly Order[]): Promise
 }
 
 async function readFunds(node: ChainNode, from: string, assets: ReadonlyMap<string, Asset>): Promise<Funds> {
-  const balances = Array.from(
-    assets,
-    async ([token, asset]) => [token, await balanceOf(node, from, asset)] as const,
-  );
-  const [fees, dataFee, ...entries] = await Promise.all([
+  const [fees, dataFee, latest] = await Promise.all([
     currentFees(node),
     askOracle(node, assets.size > 1),
-    ...balances,
+    transactionCountOf(node, from, 'latest').then(Number),
   ]);
-  // The nonce is read after the balances. If a transaction is mined in between, its cost is then not
-  // subtracted twice.
-  const latest = Number(await transactionCountOf(node, from, 'latest'));
+  // The balances are read after the nonce. A transaction that is mined in between then counts twice for a
+  // moment. In the other order it would not count at all, and payments without cover would revert.
+  const entries = await Promise.all(
+    Array.from(assets, async ([token, asset]) => [token, await balanceOf(node, from, asset)] as const),
+  );
   return { fees, dataFee, balances: new Map(entries), latest };
 }
 

@@ -101,11 +101,14 @@ export const awaitsApprovers = (
   policyApprovals.waitsForPeople(request) ||
   (approvalsWantedBy.length > 0 && policyApprovals.decides(request.operation.name));
 
+export const disconnectedAmong = (
+  { self, isUp }: PublicContext,
+  parties: readonly PartyName[],
+): PartyName[] => parties.filter((name) => name !== self && !isUp(name));
+
 /** Returns the named signers of a payment request that are not connected to this party. */
-export const awaySignersOf = ({ self, isUp }: PublicContext, { request }: ListedRequest): PartyName[] =>
-  paymentRequestOf(request.content)
-    ? request.facts.quorum!.filter((name) => name !== self && !isUp(name))
-    : [];
+export const awaySignersOf = (context: PublicContext, { request }: ListedRequest): PartyName[] =>
+  paymentRequestOf(request.content) ? disconnectedAmong(context, request.facts.quorum!) : [];
 
 /** Returns {@link awaySignersOf}, if the request needs no more approvals here. */
 export function absentSignersOf(context: PublicContext, listed: ListedRequest): PartyName[] {

@@ -192,6 +192,43 @@ test('the chat names each obstacle of an approved file once, also across a resta
   );
 });
 
+test('the peers tell the chat once that an approved file waits for its absent requester', async () => {
+  const consoles = await PaymentConsoles.start(shared);
+  const { cluster, posts } = consoles;
+  const request = await submit(cluster, PAIR);
+  const held = () => posts.filter(({ event }) => event === 'held');
+  await cluster.pass(5_000);
+  await cluster.kill('alice');
+  await cluster.pass(90_000);
+  assert.deepEqual(held(), []);
+  cluster.approve(request, 'charlie', 'bob');
+  await cluster.pass(150_000);
+  assert.deepEqual(
+    held()
+      .map(({ party }) => party)
+      .sort(),
+    ['bob', 'charlie'],
+  );
+  assert.match(held()[0]!.text, /Approved payments wait.*waits for alice, which has made the request/s);
+});
+
+test('a block between the reads of nonce and balance does not let a file begin without cover', async (t) => {
+  const cluster = await start([LARGE]);
+  const { ledger } = cluster;
+  [ledger.isAutomatic, ledger.funds.coin] = [false, (5n * ETHER) / 2n];
+  const [file, invoice] = [await submit(cluster, PAIR), await submit(cluster, [row('invoice')])];
+  cluster.approve(invoice);
+  await cluster.reaches('alice', 'invoice', 'sent');
+  const call = ledger.call.bind(ledger);
+  t.mock.method(ledger, 'call', async (...args: Parameters<typeof call>) => {
+    const answer = await call(...args);
+    if (args[0] === 'eth_getBalance') ledger.mine();
+    return answer;
+  });
+  cluster.approve(file);
+  assert.equal(await outcomeOf(cluster, PAIR), 'funds');
+});
+
 test('the chat does not ask again for a request that has expired during an outage', async () => {
   const consoles = await PaymentConsoles.start(shared);
   const { cluster } = consoles;

@@ -174,7 +174,8 @@ function headingOf(notification: Notification): string {
     return `${notification.paymentFile.earlier ? 'New rows of a file' : 'File'} ${event === 'paid' ? 'paid' : 'not paid in full'}`;
   if (reminder) return reminder === 'age' ? 'Approval still needed' : 'Approval needed within a day';
   if (voided) return 'Approval needed again';
-  if (event === 'held' && reason !== undefined) return 'Approved payments wait';
+  if (event === 'held' && reason !== undefined)
+    return notification.paymentCount === undefined ? 'Approved request waits' : 'Approved payments wait';
   if (event === 'done' && operation === 'sign') return signedHeading(notification);
   return isOutdatedProposal(notification) ? 'Proposal outdated' : HEADINGS[event];
 }

@@ -52,6 +52,8 @@ import { WatchEvents } from './watch-events.js';
  * if two checks in a row see it. A single check on a busy daemon can wrongly find that the backup disk hangs.
  */
 const CHECK_MILLIS = 2_000;
+/** How often the initiators of reported requests are looked for. A restart of one takes less. */
+const ABSENCE_MILLIS = 30_000;
 
 /** How often two machines under one name are reported, so that not even a lying peer can flood the chat. */
 const TWO_MACHINES_MILLIS = 3_600_000;
@@ -141,6 +143,7 @@ export class Notifications implements Disposable {
     void Promise.allSettled([
       this.#watch('backup-failed', () => firstBackupProblem(source)),
       this.#watch('limit-problem', () => ({ reason: source.context.limits.problems().at(-1) })),
+      this.#watchInitiators(),
     ]);
   }
 
@@ -399,6 +402,14 @@ export class Notifications implements Disposable {
         }
         wasFailing = reason !== undefined;
       });
+    }
+  }
+
+  async #watchInitiators(): Promise<void> {
+    const { clock, signal } = this.#source.context;
+    for (;;) {
+      await pause(clock, ABSENCE_MILLIS, signal);
+      if (this.#hasReceiver) this.#runAndLogErrors(() => this.#requests.checkInitiators());
     }
   }
 

@@ -15,7 +15,13 @@ import type { ApprovalRequest } from '../../daemon/approvals/approval-request.js
 import type { RequestEnd } from '../../daemon/requests/ends.js';
 import { type EndState, NO_RECORD } from '../../daemon/requests/states.js';
 import { voidedApprovalsOf } from '../../service/approvals/voided-by-change.js';
-import { findRequest, wouldWaitForUnfreeze } from '../../service/open-requests.js';
+import { takenOverAmong } from '../../service/ledger/takeovers.js';
+import {
+  disconnectedAmong,
+  findRequest,
+  listRequests,
+  wouldWaitForUnfreeze,
+} from '../../service/open-requests.js';
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import {
@@ -84,6 +90,8 @@ export class ReportedRequests {
   readonly #initiators = new Map<string, PartyName>();
   /** The requests whose ends were posted. A late rejection must not follow such an end. */
   readonly #ended = new Set<string>();
+  /** The initiators that were not connected at the latest call of {@link checkInitiators}. */
+  #away: ReadonlySet<PartyName> = new Set();
 
   constructor(source: NotificationSource, options: ReportedRequestsOptions) {
     const { context, daemon } = source;
@@ -151,6 +159,26 @@ export class ReportedRequests {
     const { context, daemon } = this.#source;
     const open = this.#initiators.has(id) ? findRequest(daemon, context.self, id) : undefined;
     if (open !== undefined && wouldWaitForUnfreeze(context, open.request)) this.held(id);
+  }
+
+  /**
+   * Posts that approved requests wait for their initiator, which cannot say so itself. It must have been away
+   * at the previous call too, because a restart is no news.
+   */
+  checkInitiators(): void {
+    const { context, daemon } = this.#source;
+    const away = disconnectedAmong(context, [...new Set(this.#initiators.values())]);
+    const absent = away.filter((party) => this.#away.has(party));
+    this.#away = new Set(away);
+    if (absent.length === 0) return;
+    const open = listRequests(daemon, context.self);
+    const takenOver = takenOverAmong(this.#source, open);
+    for (const {
+      request: { id, from },
+      state,
+    } of open)
+      if (state === 'approved' && absent.includes(from) && this.#initiators.has(id) && !takenOver.has(id))
+        this.held(id, `waits for ${from}, which has made the request and is not connected`, 'signer');
   }
 
   /** Posts once for each cause that an approved request waits. A freeze needs no `reason`. */
