@@ -80,7 +80,7 @@ export interface Duplicate {
    * account `from` has used this id for the same payee.
    */
   readonly same: 'content' | 'id';
-  /** Set beside `id` if the console's Send has used this id as an invoice number of the same payee. */
+  /** Set beside `id` if both ids name one invoice of one payee, and the console's Send has built one. */
   readonly isInvoice?: true | undefined;
 }
 

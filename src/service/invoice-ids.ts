@@ -43,8 +43,7 @@ const numberIn = (invoice: string): string =>
     .replace(/\s+/g, ' ')
     .replace(/^[ #]+| $/g, '');
 
-export const invoiceSuffixOf = (invoice: string): string =>
-  partOf(numberIn(invoice), /^[A-Z0-9][A-Z0-9./_-]*$/);
+const invoiceSuffixOf = (invoice: string): string => partOf(numberIn(invoice), /^[A-Z0-9][A-Z0-9./_-]*$/);
 
 /** Returns how the ids in a file may begin for the payee with this prefix: `acme-` and `acme-ltd-`. */
 function beginningsOf(prefix: string): string[] {
@@ -55,23 +54,30 @@ function beginningsOf(prefix: string): string[] {
   return words.map((_, at) => `${words.slice(0, at + 1).join('-')}-`);
 }
 
-/** Returns in lower case the ids under which a file or a command may have paid an invoice of this payee. */
-export function fileIdsOf(prefixes: readonly string[], invoice: string): string[] {
-  const number = numberIn(invoice).toLowerCase();
-  return [...new Set(['', '#', ...prefixes.flatMap(beginningsOf)])].map((each) => each + number);
+/** Removes the suffix of one of the first retries. A higher number is more likely part of the invoice's. */
+export const stemOf = (id: string): string => id.replace(/#[2-9]$/, '');
+
+/**
+ * Returns the suffixes of the invoices that `id` may stand for, at a payee with these prefixes. An id that
+ * Send has not built has the invoice's number, alone or after the first words of the payee's name.
+ */
+export function invoicesIn(id: string, prefixes: readonly string[]): string[] {
+  const own = prefixes.find((prefix) => id.startsWith(prefix));
+  if (own !== undefined) return [stemOf(id.slice(own.length))];
+  // A suffix such as `#3` may belong to the invoice's number, or count an attempt.
+  return [...new Set(['', ...prefixes.flatMap(beginningsOf)])]
+    .filter((beginning) => id.toLowerCase().startsWith(beginning))
+    .flatMap((beginning) => [...new Set([id, stemOf(id)])].map((each) => each.slice(beginning.length)))
+    .map(invoiceSuffixOf);
 }
 
-/** The inverse of {@link fileIdsOf}: returns the ids that Send would give the invoice of a file's row. */
-export const sentIdsOf = (prefix: string, id: string): string[] =>
-  ['', ...beginningsOf(prefix)]
-    .filter((each) => id.toLowerCase().startsWith(each))
-    .map((each) => prefix + invoiceSuffixOf(id.slice(each.length)));
-
-/** The inverse of {@link invoiceSuffixOf}, for a number that is plain or has words between spaces. */
-export function invoiceIn(suffix: string): string {
-  const spaced = suffix.replace(/~.*/, '').replaceAll('-', ' ');
-  return invoiceSuffixOf(spaced) === suffix ? spaced : suffix;
-}
+/** Returns the last word of an id or a suffix. All spellings of one invoice's number share it. */
+export const lastWordOf = (text: string): string =>
+  text
+    .toLowerCase()
+    .replace(/~[0-9a-f]{16}$/, '')
+    .match(/[a-z0-9]+/g)
+    ?.at(-1) ?? '';
 
 export function invoiceIdOf(payee: string, invoice: string): string {
   if (numberIn(invoice) === '')

@@ -11,7 +11,7 @@ import { boundOf, nameOf, type Order } from '../../daemon/claims/claim.js';
 import type { ClaimStore } from '../../daemon/claims/claim-store.js';
 import { bindsOrder } from '../../daemon/claims/votes.js';
 import { unlessFileFails } from '../../storage/files/files.js';
-import { formerPrefixesOf, invoicePrefixOf, sentIdsOf } from '../invoice-ids.js';
+import { formerPrefixesOf, invoicePrefixOf, invoicesIn, lastWordOf, stemOf } from '../invoice-ids.js';
 
 const WINDOW_MILLIS = 30 * 86_400_000;
 
@@ -28,15 +28,17 @@ const TEXTS = {
   content: ({ chain, to, amount, asset }) => `content ${chain} ${to.toLowerCase()} ${amount} ${asset}`,
 } satisfies Record<Duplicate['same'], (row: Row) => string>;
 
-/** The suffixes of an id's first attempts. A higher number is more likely part of an invoice's number. */
+/** The suffixes of an id's first attempts. */
 const ATTEMPTS = ['', '#2', '#3', '#4', '#5', '#6', '#7', '#8', '#9'];
-const stemOf = (id: string): string => id.replace(/#[2-9]$/, '');
 
 /** What the attempts to pay one invoice from several accounts have in common. */
 const invoiceOf = ({ id, to }: Pick<Row, 'id' | 'to'>): string => `invoice ${to} ${stemOf(id)}`.toLowerCase();
 
 /** What the attempts to pay one invoice from Send have in common. Their ids begin with the payee. */
 const sentText = (id: string): string => `sent ${stemOf(id)}`;
+
+/** What a payment to `to` has in common with an invoice number that its id may end in. */
+const endingText = (to: string, text: string): string => `ending ${to.toLowerCase()} ${lastWordOf(text)}`;
 
 const rowOf = ({ from, id, chain, asset, units, decimals, to }: Order): Row => ({
   from,
@@ -81,7 +83,7 @@ export class Duplicates {
         const isUnusual = (order: Order): boolean =>
           isOther(order) && (same === 'id' || order.since > (row.usualUntil ?? -1));
         const before = earlier.get(text);
-        const invoice = same === 'id' ? this.#sentAsInvoice(row, isOther) : undefined;
+        const invoice = same === 'id' ? this.#paidAsInvoice(row, isOther) : undefined;
         const other =
           invoice ??
           (same === 'id' ? this.#inOtherAccount(row, isOther) : undefined) ??
@@ -104,15 +106,34 @@ export class Duplicates {
     return this.of(rows, isVisible).map((duplicateOf, at) => Object.assign({}, rows[at]!, { duplicateOf }));
   }
 
-  /** Returns how `id` was written, in upper or lower case, in the first attempts to pay it to `to`. */
-  spellingsOf(row: Pick<Row, 'id' | 'to'>): string[] {
-    const invoice = invoiceOf(row);
-    return [...this.#index.find(invoice)].flatMap(([position]) => {
-      const order = this.#store.get(this.#names[position!]!)?.order;
-      if (!order || invoiceOf(order) !== invoice) return [];
-      // A suffix such as `#3` may belong to the invoice's number, or count an attempt.
-      return [order.id, stemOf(order.id)].filter((id) => id.toLowerCase() === row.id.toLowerCase());
-    });
+  /**
+   * Yields the other payments, also failed ones, of the invoice that the row's id stands for. Of two such
+   * ids, at least one is from Send.
+   */
+  *ofInvoice({ id, to, payee }: Pick<Row, 'id' | 'to' | 'payee'>): Generator<Order> {
+    const present = payee === undefined ? [] : [invoicePrefixOf(payee)];
+    const prefixes = [...new Set([...present, ...formerPrefixesOf(this.#former, to.toLowerCase())])];
+    const addresses = this.#former.lineageOf(to.toLowerCase());
+    const isSent = (each: string): boolean => prefixes.some((prefix) => each.startsWith(prefix));
+    for (const invoice of invoicesIn(id, prefixes)) {
+      for (const prefix of prefixes)
+        for (const order of this.#ordersAt(sentText(prefix + invoice)))
+          if (stemOf(order.id) === prefix + invoice)
+            if (present.includes(prefix) || addresses.includes(order.to.toLowerCase())) yield order;
+      for (const address of isSent(id) ? addresses : [])
+        for (const order of this.#ordersAt(endingText(address, invoice)))
+          if (order.to.toLowerCase() === address && invoicesIn(order.id, prefixes).includes(invoice))
+            yield order;
+    }
+  }
+
+  *#ordersAt(text: string): Generator<Order> {
+    let read = 0;
+    for (const [position] of this.#index.find(text)) {
+      if (++read > MAX_READ) return;
+      const order = unlessFileFails(() => this.#store.get(this.#names[position!]!))?.order;
+      if (order) yield order;
+    }
   }
 
   #find(
@@ -134,12 +155,8 @@ export class Duplicates {
   /** Returns the open or paid attempt of another account that has tried to pay this id to this payee. */
   #inOtherAccount(row: Row, isOther: (order: Order) => boolean): Order | undefined {
     const invoice = invoiceOf(row);
-    let read = 0;
-    for (const [position] of this.#index.find(invoice)) {
-      if (++read > MAX_READ) break;
-      const tried = unlessFileFails(() => this.#store.get(this.#names[position!]!))?.order;
-      if (!tried || tried.from === row.from.toLowerCase() || !isOther(tried) || invoiceOf(tried) !== invoice)
-        continue;
+    for (const tried of this.#ordersAt(invoice)) {
+      if (tried.from === row.from.toLowerCase() || !isOther(tried) || invoiceOf(tried) !== invoice) continue;
       // A retry may have corrected the payee.
       for (const suffix of ATTEMPTS) {
         const order = unlessFileFails(() =>
@@ -151,17 +168,10 @@ export class Duplicates {
     return undefined;
   }
 
-  /** Returns the open or paid payment that Send has made to this payee, with the row's id as its invoice. */
-  #sentAsInvoice({ id, to, payee }: Row, isOther: (order: Order) => boolean): Order | undefined {
-    const present = payee === undefined ? [] : [invoicePrefixOf(payee)];
-    const addresses = this.#former.lineageOf(to.toLowerCase());
-    for (const prefix of new Set([...present, ...formerPrefixesOf(this.#former, to.toLowerCase())]))
-      for (const text of sentIdsOf(prefix, stemOf(id)).map(sentText))
-        for (const [position] of this.#index.find(text)) {
-          const order = unlessFileFails(() => this.#unlessFailed(this.#names[position!]!));
-          if (!order || !isOther(order) || sentText(order.id) !== text) continue;
-          if (present.includes(prefix) || addresses.includes(order.to.toLowerCase())) return order;
-        }
+  /** Returns an open or paid payment of the row's invoice. */
+  #paidAsInvoice(row: Row, isOther: (order: Order) => boolean): Order | undefined {
+    for (const order of this.ofInvoice(row))
+      if (isOther(order) && unlessFileFails(() => this.#unlessFailed(nameOf(order)))) return order;
     return undefined;
   }
 
@@ -181,6 +191,8 @@ export class Duplicates {
     const position = this.#names.push(name) - 1;
     this.#index.add(id, [position, check]);
     this.#index.add(invoiceOf(row), [position, 0]);
+    for (const id of new Set([order.id, stemOf(order.id)]))
+      this.#index.add(endingText(order.to, id), [position, 0]);
     if (order.id.includes(':')) this.#index.add(sentText(order.id), [position, 0]);
     // The window of a request that has waited for approvers begins earlier than today's.
     if (order.since > this.#clock.now().getTime() - 2 * WINDOW_MILLIS)

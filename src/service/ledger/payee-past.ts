@@ -4,6 +4,7 @@ import type { PublicContext } from '../../daemon/context.js';
 import { unlessFileFails } from '../../storage/files/files.js';
 import { formerPrefixesOf } from '../invoice-ids.js';
 import type { DaemonView } from '../parts.js';
+import type { Duplicates } from './duplicates.js';
 import { indexesOf } from './indexes.js';
 
 export interface LastPayment {
@@ -43,13 +44,12 @@ export function lastPaymentTo({ daemon, context }: DaemonView, address: string):
   return undefined;
 }
 
-/** Returns the ids, as they were written, under which any of these addresses was to be paid one of `ids`. */
-export async function spellingsOf(
+/** Returns the ids under which any account was to pay the invoice that has this id from Send. */
+export async function idsOfInvoice(
   { daemon, context }: DaemonView,
-  addresses: readonly string[],
-  ids: readonly string[],
+  sent: Parameters<Duplicates['ofInvoice']>[0],
 ): Promise<string[]> {
   const { scan, duplicates } = indexesOf(daemon, context);
   await scan.finish();
-  return addresses.flatMap((to) => ids.flatMap((id) => duplicates.spellingsOf({ id, to })));
+  return Array.from(duplicates.ofInvoice(sent), ({ id }) => id);
 }

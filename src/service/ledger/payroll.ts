@@ -53,14 +53,14 @@ export function paidPaymentOf(
   return decimals === undefined ? [] : { from, id, since, amount: decimal(BigInt(units), decimals) };
 }
 
-/** Returns the latest payments to a row's payee, if need be at the address that it had before. */
+/** Returns the latest payments to a row's payee, if need be at an address that it had before. */
 export function recentTo(
   { daemon, context }: DaemonView,
   row: Pick<Row, 'chain' | 'asset' | 'to'>,
 ): readonly LedgerEntry[] {
   const { ledger } = indexesOf(daemon, context);
-  const [recent, change] = [ledger.recentTo(row), context.formerPayees.changeTo(row.to.toLowerCase())];
-  return recent.length > 0 || change === undefined ? recent : ledger.recentTo({ ...row, to: change.old });
+  const lineage = context.formerPayees.lineageOf(row.to.toLowerCase());
+  return lineage.map((to) => ledger.recentTo({ ...row, to })).find(({ length }) => length > 0) ?? [];
 }
 
 /** Returns each row's payment in the last payroll, or undefined if there is no such payroll. */

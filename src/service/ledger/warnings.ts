@@ -125,9 +125,9 @@ export function paymentWarningsOf(
   const isUnsure = !isComplete || (rows.length > 0 && !scan.isComplete);
   const warnings = [
     ...shown(repeated, 'such requests'),
+    ...shown(retryWarningsOf(daemon, context, listed), 'such rejections'),
     ...comparison.warnings,
     ...shown(addressWarningsOf({ daemon, context }, rows, 'approver'), 'new addresses'),
-    ...shown(retryWarningsOf(daemon, context, listed), 'such rejections'),
     ...shown(budgetWarningsOf({ daemon, context }, [id]), 'such budgets'),
     ...shown(likely, 'likely duplicates'),
     ...(isUnsure

@@ -144,6 +144,16 @@ export function checkNotPaidElsewhere(dryRun: DryRun): void {
   if (paid) throw new MpcError(ELSEWHERE.code, `${paid.message}; nothing was sent`, ELSEWHERE);
 }
 
+const paidInvoices = (dryRun: DryRun): Repeat[] => repeatsIn(dryRun, ({ isInvoice }) => isInvoice === true);
+
+export function checkInvoicesUnpaid(dryRun: DryRun): void {
+  const [paid] = paidInvoices(dryRun);
+  if (paid)
+    throw new MpcError('USAGE', `${paid.message}; nothing was sent`, {
+      hint: 'only to pay more, such as an instalment, use another invoice number',
+    });
+}
+
 /** An order with another recipient and another amount is taken for another payment that reuses the id. */
 const mayCorrect = (order: OrderParams, { to, payee = to, amount, asset }: Payment): boolean =>
   [to, payee].some((each) =>
@@ -175,7 +185,7 @@ async function checkRows(commands: AccountCommands, file: PaymentFile, retry: bo
   for (let runs = 0; runs < MAX_DRY_RUNS && rows.length > 0; runs += 1)
     try {
       const dryRun = await commands.dryRun(rows.map(({ order }) => order));
-      const sent = repeatsIn(dryRun, ({ isInvoice }) => isInvoice === true);
+      const sent = paidInvoices(dryRun);
       const repeated = sent.length > 0 || !retry ? sent : paidElsewhere(dryRun);
       for (const { id, message } of repeated) {
         problems.push({ row: rows.find(({ order }) => order.id === id)!.row, message });

@@ -113,6 +113,16 @@ test('a payroll shows first what differs from the last one, and warns only of a 
   assert.match(march.warnings.join('\n'), /^the payment "march-2" may be a duplicate of "by-hand"[^\n]*$/);
 });
 
+test('a payroll is compared with the last one also after an address was corrected twice', async () => {
+  const staff = [...'AB'].map((name, at) => ({ name, address: addressOf(at) }));
+  const { cluster, install, ask } = await start(policyWith(staff));
+  const rows = staff.map(({ name }) => [name, '0.75'] as const);
+  await (await ask('january', rows)).pay();
+  for (const address of [OTHER, MOVED]) await install(policyWith([staff[0]!, { name: 'B', address }]));
+  cluster.clock.pass(28 * DAY);
+  assert.ok((await ask('february', rows)).lines.includes('A: unchanged'));
+});
+
 test('a monthly payroll is usual after a month, and a likely duplicate after a week', async () => {
   const staff = [...'AB'].map((name, at) => ({ name, address: addressOf(at) }));
   const { cluster, ask } = await start(policyWith(staff));
@@ -252,7 +262,9 @@ test('Send knows an invoice that a file has paid under its bare number, also at 
 
 test('Send and Retry know an invoice under each id that a file is likely to give it', async () => {
   const { cluster, idOf, send } = await start();
-  const failed = { 2041: await idOf({ invoice: '2041' }), 'No 5': await idOf({ invoice: 'No 5' }) };
+  const failed: Record<string, string> = {};
+  for (const invoice of ['2041', 'No 5', 'RE 2027-001', 'INV #1002'])
+    failed[invoice] = await idOf({ invoice });
   for (const id of Object.values(failed)) {
     await send({ id, amount: '2' });
     await cluster.run('alice', 'cancel-payment', { id });
@@ -276,6 +288,25 @@ test('Send and Retry know an invoice under each id that a file is likely to give
   await cluster.pay('alice', 'acme-9', '2');
   await cluster.run('alice', 'cancel-payment', { id: 'acme-9' });
   await assert.rejects(idOf({ id: 'acme-9', retry: true }), /same payee and invoice number/);
+
+  // A file has paid the invoice while the review was open.
+  const reviewed = await idOf({ invoice: '700' });
+  await cluster.pay('alice', 'acme-700');
+  await assert.rejects(
+    send({ id: reviewed }),
+    /"acme-700" .* same payee and invoice number; nothing was sent/,
+  );
+});
+
+test('Send refuses an invoice that another account has paid', async () => {
+  const { cluster, idOf } = await start();
+  for (const [invoice, id] of Object.entries({ 1: 'acme-1', 2: 'Acme-Ltd:2' })) {
+    await cluster.run('alice', 'pay', {
+      path: '0',
+      payments: [{ id, amount: '0.1', asset: 'ETH', to: ACME }],
+    });
+    await assert.rejects(idOf({ invoice }), /from 0x.* same payee and invoice number; nothing was sent/);
+  }
 });
 
 test('an invoice has one id however its payee is typed, and after it was listed and has moved', async () => {
@@ -289,7 +320,7 @@ test('an invoice has one id however its payee is typed, and after it was listed 
 
 test('a file is refused if Send has paid a row, however long ago, at whichever address and under whichever name', async () => {
   const { cluster, install, send } = await start();
-  await send({ id: 'Acme-Ltd:INV-7' });
+  for (const id of ['Acme-Ltd:INV-7', 'Acme-Ltd:3']) await send({ id });
   await cluster.pay('alice', 'january:rent');
   for (const id of ['Acme-Ltd:INV-7', 'january:rent']) await cluster.reaches('alice', id, 'paid');
   cluster.clock.pass(40 * DAY);
@@ -313,6 +344,7 @@ test('a file is refused if Send has paid a row, however long ago, at whichever a
     assert.match(`${await problemsOf('inv-7', to)}`, /"Acme-Ltd:INV-7" .* same payee and invoice number/);
   for (const id of ['acme-inv-7', 'ACME-LTD-INV-7'])
     assert.match(`${await problemsOf(id)}`, /"Acme-Ltd:INV-7"/);
+  assert.match(`${await problemsOf('#3')}`, /"Acme-Ltd:3"/);
   for (const id of ['INV-8', 'rent', 'bolt-inv-7']) assert.deepEqual(await problemsOf(id), []);
   assert.deepEqual(await problemsOf('INV-7', 'Other'), []);
   for (const name of ['Acme Group', 'Acme Holding']) {

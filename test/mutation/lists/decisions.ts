@@ -231,4 +231,30 @@ export const mutants: readonly Mutant[] = [
     test: 'payments/whole-files',
     named: 'the chat does not ask again',
   },
+  {
+    name: 'a transaction that is mined while the funds are read does not count',
+    file: 'payments/funds',
+    edits: [
+      [
+        'new Map(entries), latest',
+        "new Map(entries), latest: Number(await transactionCountOf(node, from, 'latest'))",
+      ],
+    ],
+    test: 'payments/whole-files',
+    named: 'a block between the reads of nonce and balance',
+  },
+  {
+    name: 'Send pays an invoice that was paid during its review',
+    file: 'endpoints/console/sections/sending',
+    edits: [['checkInvoicesUnpaid(dryRun);', '']],
+    test: 'endpoints/console/known-payees',
+    named: 'Send and Retry know an invoice',
+  },
+  {
+    name: 'Send accepts an invoice that another account has paid',
+    file: 'endpoints/console/sections/send-form',
+    edits: [['checkInvoicesUnpaid(result);', '']],
+    test: 'endpoints/console/known-payees',
+    named: 'Send refuses an invoice that another account has paid',
+  },
 ];

@@ -15,22 +15,16 @@ import type { PublicContext } from '../../../daemon/context.js';
 import { payeesIn } from '../../../payments/orders.js';
 import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { senderOf } from '../../../service/approvers/sender.js';
-import {
-  fileIdsOf,
-  invoiceIdOf,
-  invoiceIn,
-  invoicePrefixOf,
-  invoiceSuffixOf,
-} from '../../../service/invoice-ids.js';
+import { invoiceIdOf, invoicePrefixOf } from '../../../service/invoice-ids.js';
 import {
   formerAddressesOf,
   formerInvoicePrefixesOf,
   formerNameOf,
-  spellingsOf,
+  idsOfInvoice,
 } from '../../../service/ledger/payee-past.js';
 import { parse } from '../../../service/parse.js';
 import { type Attempts, attemptsOf, findPayment, firstAttemptOf } from '../../../service/payment-attempts.js';
-import { checkNotPaidElsewhere } from '../../../service/payment-file/checks.js';
+import { checkInvoicesUnpaid, checkNotPaidElsewhere } from '../../../service/payment-file/checks.js';
 import { BY_NAME } from './keys.js';
 import { orderSchema } from './sending.js';
 import { fullKeyField as key } from './uploads.js';
@@ -126,12 +120,15 @@ async function idFor(
   ];
   // The invoice may have been sent before the payee got its present name.
   const prefixes = prefixesOf({ name, address });
-  const idsOf = async (suffix: string, typed = invoiceIn(suffix)): Promise<string[]> => [
+  // This party may have missed a payment, so the holders are asked for each id that Send may have built.
+  const idsOf = async (suffix: string): Promise<string[]> => [
     ...prefixes.map((each) => each + suffix),
-    ...(await spellingsOf(service, addresses, fileIdsOf(prefixes, typed))),
+    ...(await idsOfInvoice(service, { id: prefixes[0] + suffix, to: address, payee: name })),
   ];
-  if (id === undefined)
-    return await nextFor(invoiceIdOf(name, invoice!), await idsOf(invoiceSuffixOf(invoice!), invoice));
+  if (id === undefined) {
+    const first = invoiceIdOf(name, invoice!);
+    return await nextFor(first, await idsOf(first.slice(prefixes[0]!.length)));
+  }
   if (!retry) return { id };
   const { payment } = await ask(id);
   const next = retryOf(await attemptsOf(payment, ask));
@@ -157,6 +154,7 @@ export async function review(call: ConsoleCall): Promise<Review> {
   const payments = [{ ...order, id }];
   const result = await service.run('pay-dry-run', { key, payments }, { ...user, by: person });
   if (failed) checkNotPaidElsewhere(result);
+  checkInvoicesUnpaid(result);
   const requests = result.requests.map(({ payments, verdict }) => ({
     payments: payments.map((payment) => ({
       ...payment,
@@ -167,6 +165,5 @@ export async function review(call: ConsoleCall): Promise<Review> {
   }));
   const duplicateOf = requests[0]?.payments[0]?.duplicateOf;
   const duplicate = duplicateOf && duplicateText(id, duplicateOf);
-  if (failed && duplicateOf?.isInvoice) throw new MpcError('USAGE', `${duplicate}; nothing was sent`);
   return { ...result, requests, duplicate, failed: failed && { id: failed.id, reason: failed.reason } };
 }

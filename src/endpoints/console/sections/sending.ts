@@ -13,7 +13,7 @@ import type { ConsoleCall } from '../../../service/approvers/call.js';
 import { type NonceChallenge, newNonce, signedNonceSchema } from '../../../service/approvers/nonces.js';
 import { checkConfirmation, type Sender, senderOf } from '../../../service/approvers/sender.js';
 import { parse } from '../../../service/parse.js';
-import { checkVerdicts } from '../../../service/payment-file/checks.js';
+import { checkInvoicesUnpaid, checkVerdicts } from '../../../service/payment-file/checks.js';
 import { checkedFile, fullKeyField as key } from './uploads.js';
 
 /** The console offers no choice of fees, and its challenge does not cover one. */
@@ -89,7 +89,9 @@ export async function perform(call: ConsoleCall): Promise<ActionResult> {
   const user = { ...call.user, by: sender.person };
   const pay = async (params: PaymentParams<'pay'>): Promise<Payment> => {
     // A denial would use up the ids, and a hold or another payment may have come since the review.
-    checkVerdicts(await service.run('pay-dry-run', params, user));
+    const dryRun = await service.run('pay-dry-run', params, user);
+    checkInvoicesUnpaid(dryRun);
+    checkVerdicts(dryRun);
     return (await service.run('pay', params, user)).payments[0]!;
   };
   if (action.kind === 'send-file')
