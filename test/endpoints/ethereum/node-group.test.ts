@@ -87,7 +87,9 @@ test('a slow node delays one call, and the calls stay with the next node until t
 
 test('a node with old state takes over from one without', async () => {
   set(first, refusal(-32000, 'missing trie node'));
-  assert.equal(await nodesOf(first, second).of(1)!.call('eth_getBalance', '0x00', '0x5'), 'eth_getBalance');
+  const reads = ['eth_getBalance', 'eth_getTransactionCount', 'eth_getCode'];
+  for (const method of reads) await nodesOf(first, second).of(1)!.call(method, '0x00', '0x5');
+  assert.deepEqual(callsOf(second), reads);
 });
 
 test('a query for too many logs starts no pause, whatever its error', async () => {
@@ -266,7 +268,6 @@ test("a refusal stays one if a working node may give it, or if the call is a cli
     ['eth_estimateGas', {}],
     ['eth_maxPriorityFeePerGas'],
     ['eth_getBlockByNumber', 'finalized', false],
-    ['eth_getTransactionCount', '0x01', '0x7'],
   ];
   for (const read of reads) await assert.rejects(group.call(...read), NodeRefusal);
   const client = { signal, place: new Quota({ count: 9, bytes: 1e6 }).take('client', 0) };

@@ -241,7 +241,13 @@ const ANSWERED = new MpcError('INTERRUPTED', 'another node has answered');
  * because a node that is building its index returns one in place of "not found". Likewise, another node may
  * have the old state that one has pruned.
  */
-const LOOKUPS = ['eth_getTransactionReceipt', 'eth_getTransactionByHash', 'eth_getBalance'];
+const LOOKUPS = [
+  'eth_getTransactionReceipt',
+  'eth_getTransactionByHash',
+  'eth_getBalance',
+  'eth_getTransactionCount',
+  'eth_getCode',
+];
 
 /** `ownMethod` is given for the daemon's own calls. */
 const isPassedOver = (error: unknown, ownMethod = ''): error is NodeFailure | NodeRefusal =>
