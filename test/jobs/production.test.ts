@@ -183,6 +183,7 @@ test('`setup` leads from empty folders to a paid invoice in 11 commands, and rep
   assertPrinted(printed[0]!, keygen.output);
 
   let caKey = '';
+  alice.expectedError = 'a file on this machine may be lost with it';
   const founder: Script = {
     'Your choice': '1',
     'Names of all parties': '',
@@ -193,7 +194,12 @@ test('`setup` leads from empty folders to a paid invoice in 11 commands, and rep
       existsSync(join(alice.folder, 'state/alice/approvals-draft.json')) ? '' : PAYEE,
     'Name of this payee': 'Acme Ltd',
     'To create it here': 'treasury',
-    'Paste your copy': () => (caKey = readFileSync(join(alice.folder, 'certs/rootCA-key.pem'), 'utf8')),
+    // alice first names the key's own file as her copy. Accepting that would delete the only one.
+    'Paste your copy': () => {
+      if (!alice.text.includes(alice.expectedError)) return 'certs/rootCA-key.pem';
+      caKey = readFileSync(join(alice.folder, 'certs/rootCA-key.pem'), 'utf8');
+      return caKey;
+    },
   };
   const founded = Promise.all(
     team.map((each, at) => {
@@ -221,6 +227,7 @@ test('`setup` leads from empty folders to a paid invoice in 11 commands, and rep
     assert.match(text, /belongs in the safe\n- The private recovery key.*backups.*passphrase.*Cluster/s);
     for (const secret of ['/hook', caKey.split('\n')[1]!]) assert.ok(!text.includes(secret));
   }
+  assert.match(caKey, /PRIVATE KEY/);
   assert.deepEqual(caKeysAt(alice), []);
 
   for (const party of PARTIES)

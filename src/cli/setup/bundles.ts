@@ -59,17 +59,13 @@ export async function checkLeavers(
       return problem && `payment ids: ${problem.message}`;
     }),
   );
-  for (let after: string | undefined, isLast = false; !isLast; ) {
-    const { keys, moreKeys } = await machine.ask('keys', { after });
-    for (const { keyId, name = keyId, parties } of keys) {
-      const holder = leavers.find((leaver) => parties.includes(leaver));
-      if (holder !== undefined)
-        throw wrongAnswer(
-          `${holder} still holds the key ${name}`,
-          `first run here: ecdsa-mpc reshare --all --remove ${holder}`,
-        );
-    }
-    [after, isLast] = [keys.at(-1)?.keyId, !moreKeys];
+  for (const { keyId, name = keyId, parties } of await machine.keys()) {
+    const holder = leavers.find((leaver) => parties.includes(leaver));
+    if (holder !== undefined)
+      throw wrongAnswer(
+        `${holder} still holds the key ${name}`,
+        `first run here: ecdsa-mpc reshare --all --remove ${holder}`,
+      );
   }
 }
 

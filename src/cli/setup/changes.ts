@@ -5,6 +5,7 @@ import { setAt } from '../../approvals/authoring/json-edits.js';
 import { certifiedKey } from '../../certificates/files.js';
 import { installedBundles } from '../../certificates/installed-bundles.js';
 import { clusterParty, parseCluster, partiesOf } from '../../config/cluster.js';
+import { countOf } from '../../content/message-type.js';
 import type { PartyName } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { exists, PUBLIC, putInPlace, readText, removeFile } from '../../storage/files/files.js';
@@ -115,23 +116,29 @@ const refreshAll = ({ options, context }: Machine, dialog: Dialog): Promise<void
 
 /** Makes the shares of the lost machines useless, whether or not the new ones have copies from a backup. */
 async function replaceShares(machine: Machine, dialog: Dialog, names: readonly PartyName[]): Promise<void> {
-  const { keys, staleShares = [] } = await machine.ask('status', {});
-  if (keys.length === 0) return;
-  const staleAt = (name: PartyName): string[] =>
-    staleShares.filter(({ party }) => party === name).map(({ key }) => key);
-  const recovered: PartyName[] = [];
-  // A party's shares may also come from a run of `setup` that was interrupted after the resharing.
-  for (const name of names)
-    if (
-      keys.some(({ keyId, parties }) => parties.includes(name) && !staleAt(name).includes(keyId)) &&
-      (await dialog.confirm(`Has the new machine of ${name} recovered shares from a backup?`))
-    )
-      recovered.push(name);
-  // The backup may lack some keys. The resharing skips the others, so the refresh must follow it.
-  const lost = names.filter((name) => !recovered.includes(name) || staleAt(name).length > 0);
-  if (lost.length > 0)
-    await dialog.retrying(() => reshare({ ...machine.options, all: true, lost }, machine.context));
-  if (recovered.length > 0) await refreshAll(machine, dialog);
+  const before = new Map((await machine.keys()).map(({ keyId, epoch }) => [keyId, epoch]));
+  if (before.size === 0) return;
+  await dialog.retrying(async () => {
+    // A party that has recovered all its shares may be needed for the quorum, so it does not count as lost.
+    const { staleShares = [] } = await machine.ask('status', {});
+    const lacking = names.filter((name) => staleShares.some(({ party }) => party === name));
+    await reshare(
+      { ...machine.options, all: true, lost: lacking.length > 0 ? lacking : [...names] },
+      machine.context,
+    );
+  });
+  // The resharing skips the keys of which the new machines have shares already.
+  const skipped = (await machine.keys()).filter(
+    ({ keyId, epoch, parties }) =>
+      before.get(keyId) === epoch && parties.some((name) => names.includes(name)),
+  );
+  if (skipped.length > 0) {
+    dialog.explain(
+      `${countOf(skipped.length, 'key')} got no new shares. If a new machine has recovered its shares from a backup, ` +
+        'the copies on the lost machine still work. Say no only if you have replaced the shares in an earlier run.',
+    );
+    if (await dialog.confirm('Refresh all keys now?')) await refreshAll(machine, dialog);
+  }
   await awaitNewBackups(machine, dialog);
   dialog.explain(
     `The lost shares of keys that ${machine.self} does not hold still work. For those, repeat this at another holder.`,

@@ -3,7 +3,7 @@
  * no state of its own: this file reads from the party's folder and from its daemon what is done.
  */
 import { dirname, join, resolve } from 'node:path';
-import type { CommandName, CommandParams, CommandResult, Status } from '../../api/schemas.js';
+import type { CommandName, CommandParams, CommandResult, KeyDescription, Status } from '../../api/schemas.js';
 import { caKeyPath } from '../../certificates/files.js';
 import { type ClusterConfig, clusterParty, loadParties } from '../../config/cluster.js';
 import { loadSettings, SETTINGS_FILE, type Settings } from '../../config/settings.js';
@@ -82,6 +82,15 @@ export class Machine {
 
   ask<N extends CommandName>(name: N, params: CommandParams<N>): Promise<CommandResult<N>> {
     return askDaemon(name, params, this.#options, this.context);
+  }
+
+  async keys(): Promise<KeyDescription[]> {
+    const keys: KeyDescription[] = [];
+    for (;;) {
+      const page = await this.ask('keys', { after: keys.at(-1)?.keyId });
+      keys.push(...page.keys);
+      if (page.moreKeys === undefined) return keys;
+    }
   }
 
   /** Returns undefined while no daemon is running. */

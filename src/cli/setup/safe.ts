@@ -38,7 +38,7 @@ export async function fillSafe(machine: Machine, dialog: Dialog): Promise<void> 
     ...(folder ? [`A regular copy of ${displayPath(folder)}, on another machine`] : []),
     `A copy of the passphrase of ${machine.self}, in a password manager`,
     `The Cluster fingerprint, to check a recovery: ${machine.clusterHash()}`,
-    `The CA's key ${machine.hasCaKey() ? caKey : 'rootCA-key.pem'}, which one operator keeps: offline, in two places. Without it, no machine can be replaced`,
+    `The CA's key ${machine.hasCaKey() ? caKey : 'rootCA-key.pem'}, which one operator keeps: offline, in two places. Without it, replacing a machine needs a new CA`,
   ])
     dialog.point(line);
   if (!machine.hasCaKey()) return;

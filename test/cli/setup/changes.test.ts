@@ -179,7 +179,7 @@ test('parties are added, replaced and removed without an editor', { skip: NO_TER
   const local = dialled.replace(HOST, 'localhost');
   writeFileSync(join(alice.folder, 'cluster.json'), read(alice, 'cluster.json').replace(dialled, local));
   const isListed = (): boolean => read(alice, 'cluster.json').includes('bob');
-  await approving(
+  const removal = await approving(
     alice.setup(
       {
         'Your choice': () => (isListed() ? '4' : '6'),
@@ -192,6 +192,7 @@ test('parties are added, replaced and removed without an editor', { skip: NO_TER
     ),
     charlie.setup({ 'Your choice': '5' }),
   );
+  assert.match(removal, /warning: afterwards, nobody can sign while alice or charlie is down/);
   assert.deepEqual(
     [await holdersAt(alice), await holdersAt(bob)],
     [[['alice', 'charlie', 'Threshold(2']], []],
@@ -220,7 +221,7 @@ test('parties are added, replaced and removed without an editor', { skip: NO_TER
   const isShown = (): string | undefined =>
     /Waiting for a holder to refresh/.test(next.text) ? 'yes' : undefined;
   await approving(
-    alice.setup({ ...leading, 'Has the new machine of': isShown }),
+    alice.setup({ ...leading, 'Refresh all keys': isShown }),
     next.setup(await newMachine('1')),
   );
   assert.equal((await next.call('keys', {})).keys[0]!.epoch, epoch + 1);

@@ -27,6 +27,8 @@ export class Operator {
   /** The commands that this operator has typed. A run of `setup` after a kill does not count. */
   readonly commands: string[] = [];
   kills = 0;
+  /** The error that this operator causes on purpose. Any other fails the test. */
+  expectedError = '';
   #earlier = '';
   #terminal: Terminal | undefined;
   #daemon: Running | undefined;
@@ -127,7 +129,8 @@ export class Operator {
     const next = async (): Promise<'ended' | 'killed' | 'answered' | undefined> => {
       if (terminal.hasEnded) return 'ended';
       const { latest } = terminal;
-      assert.doesNotMatch(latest, /^ecdsa-mpc: /m, terminal.text);
+      for (const [, error] of latest.matchAll(/^ecdsa-mpc: (.*)\n/gm))
+        assert.equal(error, this.expectedError, terminal.text);
       const [, question, wait] = /(?:^|\n)(?:([^\n]*: )|(Waiting for [^(\n]*)[^\n]*\n)$/.exec(latest) ?? [];
       if (isNew(question ?? wait ?? '') && (question ?? wait)) {
         await terminal.kill();
@@ -202,7 +205,7 @@ export class Operator {
       'Type bundles to print': () => (/^BEGIN ecdsa-mpc bundle/m.test(this.text) ? undefined : 'bundles'),
       'To create it here': undefined,
       'To do that here': undefined,
-      'Has the new machine of': 'no',
+      'Refresh all keys': 'no',
     };
   }
 }
