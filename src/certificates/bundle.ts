@@ -99,8 +99,9 @@ export function makeBundles(cluster: ClusterConfig, folder = '.', pin: PinType =
     checkNotReplaced(cluster, name, key, displayPath(certificate === undefined ? cluster.path : certPath));
     if (isLeftOver(cluster, party, key))
       throw certificateError(
-        `${displayPath(certPath)} has another key than the cluster file pins, and may be that of an earlier ${name}`,
-        `sign the current CSR of ${name}, or delete that certificate together with its CSR, ${name}.csr`,
+        `${displayPath(certPath)} has another key than the cluster file pins: ${key}, and not ${publicKey}`,
+        `ask ${name} which is current; for the first, sign its CSR with --public-key; ` +
+          `for the second, delete that certificate together with its CSR, ${name}.csr`,
       );
   }
   const missing = cluster.parties

@@ -190,8 +190,10 @@ export async function signCsrs(
   if (options.out === undefined)
     for (const { party, key } of requests.values()) {
       const [certified, next] = [certifiedKey(party), keyFingerprint(key)];
-      // The CSR of the certificate that is here may be a leftover, and so says nothing against another pin.
-      const earlier = certified === next ? [] : [certified, party.publicKey];
+      // The CSR of the certificate that is here may be a leftover. So it says nothing against another pin,
+      // unless the operator has named its key.
+      const earlier =
+        certified === next && options.publicKey === undefined ? [] : [certified, party.publicKey];
       changeTogether(
         replacedNote(
           cluster,

@@ -184,6 +184,22 @@ test('sign does not pin the certificate of a party that has left, and whose name
   assert.equal(JSON.parse(readFileSync(join(alice, 'dave.bundle'), 'utf8')).cluster, cluster);
 });
 
+test('with --public-key, sign pins a certificate that is newer than the pin', async () => {
+  const [alice, spare] = [clusterFolder('usual'), join(folder, 'copy-of-usual')];
+  await says(alice);
+  for (const self of ['alice', 'bob']) await says(alice, 'request', '--self', self);
+  await says(alice, 'sign', 'certs/alice.csr');
+  await says(alice, 'install', 'alice.bundle');
+  cpSync(alice, spare, { recursive: true });
+  const key = /SHA-256 (\w+)/.exec(await says(spare, 'request', '--self', 'bob', '--new-key'))![1]!;
+  await says(spare, 'sign', 'certs/bob.csr');
+  for (const file of ['certs/bob.csr', 'certs/bob-cert.pem']) cpSync(join(spare, file), join(alice, file));
+  const { stderr } = await command(['certs', 'sign', 'certs/bob.csr'], { cwd: alice });
+  assert.match(stderr, new RegExp(`pins: ${key}, and not \\w{64}.*--public-key`, 's'));
+  await says(alice, 'sign', 'certs/bob.csr', '--public-key', key);
+  assert.ok(readFileSync(join(alice, 'dave.bundle'), 'utf8').includes(key));
+});
+
 test('the subcommands of certs print one object each with --json', async () => {
   const cwd = clusterFolder('json-subcommands');
   const object = async (...args: string[]) => JSON.parse(await says(cwd, '--json', ...args));

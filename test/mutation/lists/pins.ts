@@ -61,7 +61,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a replaced key is signed from an old CSR',
     file: 'certificates/csr',
-    edits: [['options.publicKey === undefined', 'false']],
+    edits: [['if (options.publicKey === undefined)', 'if (false)']],
     test: 'cli/certs',
     named: 'sign does not pin a replaced key again',
   },
