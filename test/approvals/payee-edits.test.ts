@@ -285,10 +285,48 @@ test('the rule for a new token pays only listed payees, with the approvers of th
   assert.deepEqual(fileOf(after).rules.at(-1), {
     ...{ name: 'DAI to known payees', operation: 'sign', key: ['treasury'], to: ['@payees', '@own'] },
     ...{ kind: 'ethereum', chain: 1, asset: 'DAI', function: 'transfer', perDay: '900', fee: '0.05' },
-    ...{ approvals: 2, of: ['@treasury'] },
+    ...{ approvals: 2, of: ['@treasury'], consoles: 2 },
   });
   assert.deepEqual([...warningsOf(after)], [...warningsOf(before)]);
   assert.throws(() => edited(before, token, { ...rule, approvals: 4 }), /could never be met/);
+});
+
+test('the rule for a new token opens no stricter list, and keeps whom the other rules require', () => {
+  const token = { edit: 'add-token', chain: 1, address: addressOf(9), symbol: 'DAI', decimals: 18 } as const;
+  const added = (approvals: number, ...more: object[]) => {
+    const rules = [
+      PAYMENTS,
+      ...more.map((each, at) => ({ ...PAYMENTS, name: `rule ${at}`, ...each })),
+      CHANGES,
+    ];
+    const before = policyOf({ lists: { payees: PAYEES, owners: [NEW] }, rules });
+    const rule = { edit: 'add-payment-rule', chain: 1, asset: 'DAI', perDay: '900', approvals } as const;
+    const { to, including, consoles } = fileOf(edited(before, token, rule)).rules.at(-1);
+    return { to: to.join(), including, consoles };
+  };
+  const [withAnn, dividends] = [
+    { including: ['ann'], consoles: 2 },
+    { to: '@owners', approvals: 3 },
+  ];
+  assert.deepEqual(added(2, withAnn, dividends), { to: '@payees,@own', ...withAnn });
+  assert.deepEqual(added(2, { ...dividends, including: ['bea'] }, withAnn).including, ['ann']);
+  assert.equal(added(3, dividends).to, '@payees,@owners,@own');
+  assert.equal(added(0, dividends).to, '@payees,@own');
+});
+
+test('removing a payee removes the tests that expect a payment to it', () => {
+  const request = { operation: 'sign', from: 'alice', key: 'treasury', kind: 'ethereum', chain: 1 };
+  const transfer = { ...request, asset: 'USDC', function: 'transfer', fee: '0.01' };
+  const testOf = (to: string, expect = 'waiting', amount = '1') => ({
+    name: `${to} ${expect}`,
+    expect,
+    request: { ...transfer, to, amount },
+  });
+  const kept = [testOf('Hosting'), testOf(OLD, 'rejected', '999999999')];
+  const before = policyOf({ tests: [testOf('Acme Ltd'), kept[0], testOf(OLD), kept[1]] });
+  assert.deepEqual(fileOf(edited(before, { edit: 'remove-payee', payee: 'Acme Ltd' })).tests, kept);
+  for (const other of [MOVE, { edit: 'add-payee', address: NEW } as const])
+    assert.equal(edited(before, other).tests.length, 4);
 });
 
 test('warns if a change leaves no spare approver, but only once', () => {

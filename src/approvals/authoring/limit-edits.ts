@@ -85,11 +85,40 @@ export interface NewPaymentRule extends Pick<Rule, 'amount' | 'approvals'> {
   readonly perDay: string;
 }
 
-/** Returns the rule for payments that needs the most approvals, on `chain` if there is one. */
-function strictestPaymentRule({ rules }: ApprovalPolicy, chain: ChainId): Rule | undefined {
+/**
+ * Returns the lists of payees that a rule with `approvals` may pay. A list that all rules reserve for more
+ * approvals is left out, unless that leaves none.
+ */
+function listsFor(policy: ApprovalPolicy, approvals: number): string[] {
+  const lists = payeeLists(policy).map((list) => `@${list}`);
+  const fewestOf = (list: string): number =>
+    Math.min(...policy.rules.flatMap((rule) => (rule.to?.includes(list) ? rule.approvals : [])));
+  const most = Math.max(approvals, Math.min(...lists.map(fewestOf)));
+  return lists.filter((list) => fewestOf(list) <= most);
+}
+
+/**
+ * Returns the rule for payments to `lists` that is strictest about its approvers, on `chain` if there is one.
+ * Who must approve counts more than how many, because the new rule has a number of its own.
+ */
+function strictestPaymentRule(
+  { rules }: ApprovalPolicy,
+  chain: ChainId,
+  lists: readonly string[],
+): Rule | undefined {
   const paying = rules.filter(({ asset, approvals }) => asset !== undefined && approvals > 0);
-  const rank = (rule: Rule): number => (rule.chain === chain ? 1000 : 0) + rule.approvals;
-  return paying.toSorted((a, b) => rank(b) - rank(a))[0];
+  const ranksOf = (rule: Rule): number[] => [
+    Number(rule.chain === chain),
+    Number(rule.to?.some((each) => lists.includes(each)) ?? true),
+    rule.including?.length ?? 0,
+    Number(rule.of !== undefined),
+    rule.approvals,
+  ];
+  const compare = (a: Rule, b: Rule): number =>
+    ranksOf(b)
+      .map((rank, at) => rank - ranksOf(a)[at]!)
+      .find(Boolean) ?? 0;
+  return paying.toSorted(compare)[0];
 }
 
 /**
@@ -99,10 +128,9 @@ function strictestPaymentRule({ rules }: ApprovalPolicy, chain: ChainId): Rule |
 export const addPaymentRule: PolicyTextEdit<NewPaymentRule> = edit((policy, wanted) => {
   const { chain, amount, perDay, approvals } = wanted;
   const { asset } = assetsNamed(policy, [wanted.asset], [chain])[0]!;
-  const like = strictestPaymentRule(policy, chain);
-  const lists = payeeLists(policy).map((list) => `@${list}`);
-  const used = lists.filter((list) => policy.rules.some(({ to }) => to?.includes(list)));
-  const to = [...(used.length > 0 ? used : lists), OWN];
+  const lists = listsFor(policy, approvals);
+  const like = strictestPaymentRule(policy, chain, lists);
+  const to = [...lists, OWN];
   const { fee, feesPerFile, feesPerDay } = like?.chain === chain && like.fee ? like : DEFAULT_FEES;
   const isSolana = chain === 'solana';
   const plain = `${asset} to known payees`;
@@ -119,7 +147,11 @@ export const addPaymentRule: PolicyTextEdit<NewPaymentRule> = edit((policy, want
     },
     ...(isSolana ? { allow: ['durable-nonces'] } : { function: 'transfer', feesPerFile }),
     ...{ amount, perDay, fee, feesPerDay, approvals },
-    ...(approvals > 0 && { of: like?.of, including: like?.including?.slice(0, approvals) }),
+    ...(approvals > 0 && {
+      of: like?.of,
+      including: like?.including?.slice(0, approvals),
+      consoles: like?.consoles && Math.min(like.consoles, approvals),
+    }),
     excludeSender:
       (approvals > 0 && !isSolana && policy.rules.some((rule) => rule.excludeSender)) || undefined,
   });

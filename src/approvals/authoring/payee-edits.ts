@@ -13,7 +13,7 @@ import { joined, titled } from '../wording.js';
 import { namedLists } from './changes.js';
 import { checkUnused, edit, listNamed, type PolicyTextEdit } from './edits.js';
 import { leastHoldEndOf } from './holds.js';
-import { appendAll, replaceItems, replaceStrings, setAt } from './json-edits.js';
+import { appendAll, removeAt, replaceItems, replaceStrings, setAt } from './json-edits.js';
 import { checkAddress, isSameName, payeeLists, refusal, spellingKeyOf } from './lookups.js';
 
 export interface NewPayee {
@@ -220,7 +220,7 @@ class EditedLists {
       if (index === undefined) changesOf(list).added.push(itemOf(entry));
       else if (changes.get(list)?.replaced.has(index)) changesOf(list).replaced.set(index, itemOf(entry));
     }
-    let text = this.#withReplacedMentions();
+    let text = this.#withoutTestsOfRemoved(this.#withReplacedMentions());
     for (const [list, { replaced, added }] of changes)
       text = appendAll(replaceItems(text, ['lists', list], replaced), ['lists', list], added);
     return text;
@@ -252,6 +252,23 @@ class EditedLists {
     for (const section of ['rules', 'budgets', 'tests'])
       text = replaceStrings(text, [section], (value) => replacementOf(value)?.address);
     return text;
+  }
+
+  /** Removes the tests that expect a payment to a removed payee. They would fail, and so keep it listed. */
+  #withoutTestsOfRemoved(text: string): string {
+    const { tests, lists } = this.#policy;
+    const isRemoved = (address: string): boolean =>
+      !this.#replacements.has(address) &&
+      this.#original.some((each) => keyOf(each.address) === address) &&
+      !this.#withAddress(address).some(({ list }) => this.#payeeLists.includes(list));
+    const addressesOf = (to: string): readonly string[] => lists.payees?.get(to) ?? [keyOf(to)];
+    return tests.reduceRight(
+      (rest, { expect, request: { to = [] } }, index) =>
+        expect !== 'rejected' && to.flatMap(addressesOf).some(isRemoved)
+          ? removeAt(rest, ['tests', index])
+          : rest,
+      text,
+    );
   }
 
   #originalAddressOf({ list, index }: ListEntry): string {
