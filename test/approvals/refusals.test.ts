@@ -84,6 +84,17 @@ test('a cancellation that no approval covers is sent to its leader, and no new p
   assert.match(hint!, /^cancel it at the party that has sent it/);
 });
 
+test("the closest rule for a certificate is one that allows the certificate's names", () => {
+  const facts = { names: ['a.int.example.com'], days: 31 };
+  const rules = [
+    { name: 'servers', kind: 'certificate', names: '*.example.com', days: 90 },
+    { name: 'internal', kind: 'certificate', names: '*.int.example.com', days: 30 },
+  ];
+  const [closest] = judged(rules, [], { ...REQUEST, messages: [{ kind: 'certificate', facts }] }).nearest;
+  assert.equal(closest!.rule, 'internal');
+  assert.ok(closest!.failures.some(({ field }) => field === 'days'));
+});
+
 test('the closest rule is the one that was written for the request, wherever it is in the file', () => {
   const suppliers = { ...ETHER, name: 'suppliers', amount: '5' };
   const petty = { ...ETHER, name: 'petty', to: undefined };
