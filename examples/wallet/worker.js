@@ -78,8 +78,8 @@ async function connect(token) {
   return connection;
 }
 
-/** Sends a request, and returns the server's answer. */
-const ask = (socket, request, session = crypto.randomUUID()) =>
+/** Sends a request, and returns the server's answer, however long that takes. */
+const send = (socket, request, session) =>
   new Promise((resolve, reject) => {
     const ended = () => reject(new Error(ENDED));
     if (socket.readyState !== WebSocket.OPEN) return ended();
@@ -93,11 +93,25 @@ const ask = (socket, request, session = crypto.randomUUID()) =>
     socket.send(JSON.stringify({ ...request, session }));
   });
 
+/** Gives up on a silent connection, because all tabs wait for the lock that the caller holds. */
+function ask(socket, request) {
+  let timer;
+  const silence = new Promise((_, reject) => {
+    timer = setTimeout(() => {
+      socket.close();
+      reject(new Error(ENDED));
+    }, 30_000);
+  });
+  return Promise.race([send(socket, request, crypto.randomUUID()), silence]).finally(() =>
+    clearTimeout(timer),
+  );
+}
+
 /** Asks the server to make the same call, and makes it here. The server answers only to refuse. */
 async function together(socket, request, call) {
   const session = crypto.randomUUID();
   const refusal = new AbortController();
-  ask(socket, request, session).catch((error) => refusal.abort(error));
+  send(socket, request, session).catch((error) => refusal.abort(error));
   try {
     return await call({ session, signal: refusal.signal });
   } catch (error) {

@@ -297,6 +297,14 @@ test('a new browser recovers a wallet and pays, and the lost one no longer signs
   // The backup has followed the refreshes.
   assert.match(await recover(lost, code), /^The wallet is recovered/);
   assert.match(await press(page, 'Pay'), /^Failed: another browser has replaced this share/);
+
+  // A connection that has gone silent does not hold the lock of all tabs for ever.
+  await lost.workers()[0]!.evaluate(`{
+    WebSocket.prototype.send = () => {};
+    const later = setTimeout;
+    self.setTimeout = (run) => later(run);
+  }`);
+  assert.match(await recover(lost, code), /^Failed: the connection to the server has ended/);
   assert.deepEqual(faults, []);
 
   await page.goto(server.link.replace(/#.*/, '#guess'));
