@@ -1,4 +1,5 @@
 /** One call is one decision. This file says which of its other rows end when one of them has failed. */
+import { groupsOf } from '../core/collections.js';
 import type { Explanation } from '../core/payment.js';
 import type { Order } from '../daemon/claims/claim.js';
 import type { Job, Jobs } from './jobs.js';
@@ -16,6 +17,18 @@ export interface FailedRow extends Explanation {
 export const callOf = ({ call, file }: Order): string | undefined => call ?? file?.id;
 
 /**
+ * Adds the rows that were first submitted with an asked one of `rows`. If a corrected file is rejected, the
+ * rest of its first version would otherwise need less of the funds, and be paid alone.
+ */
+function withFirstCalls(jobs: Jobs, rows: readonly Job[]): Job[] {
+  const asked = rows.filter(({ order }) => order.asked);
+  const others = groupsOf(asked, ({ order }) => callOf(order) ?? '').flatMap(([job]) =>
+    jobs.ofAllCalls(job!).filter(({ order }) => callOf(order) === callOf(job!.order)),
+  );
+  return [...new Set([...rows, ...others])];
+}
+
+/**
  * Ends the `rows` of a call that cannot go on without the `failed` one. After a rejection, all rows end.
  * After any other failure of an asked row, the rows that need nobody end, because they were waiting for its
  * approval. They go on only if that one row was cancelled or has lost its payee, and the call has another
@@ -24,11 +37,16 @@ export const callOf = ({ call, file }: Order): string | undefined => call ?? fil
 export function endWith(jobs: Jobs, failed: FailedRow, rows: readonly Job[]): void {
   const { order, cause, reason } = failed;
   if (cause !== 'rejected' && !order.asked) return;
-  const open = rows.filter((job) => job.order.id !== order.id && job.state.is !== 'closing');
+  const open = (cause === 'rejected' ? withFirstCalls(jobs, rows) : rows).filter(
+    (job) => job.order.id !== order.id && job.state.is !== 'closing',
+  );
+  // A row can have failed with a rejected call of another party, which knows nothing of the row's first call.
+  const isRejected = (job: Job): boolean =>
+    cause === 'rejected' || (cause === 'file-rejected' && callOf(job.order) === callOf(order));
   const isOnlyThisRow = cause === 'cancelled' || cause === 'payee-removed';
   const goesOn = isOnlyThisRow && (failed.isBesideSigned || open.some((job) => job.order.asked));
   for (const job of open)
-    if (cause === 'rejected')
+    if (isRejected(job))
       jobs.move(job, {
         is: 'cancelled',
         cause: 'file-rejected',

@@ -189,6 +189,22 @@ test('cancelling the last open row of an approved request ends no other row, nor
   await cluster.reaches('alice', 'token', 'paid');
 });
 
+for (const second of ['alice', 'bob'])
+  test(`rejecting a corrected file at ${second} does not release the row that it has replaced`, async () => {
+    const cluster = await start();
+    const [kept, wrong, right] = [row('kept', '3'), row('wrong', '2'), row('right', '2')];
+    const [first] = await submit(cluster, 'alice', [kept, wrong], 'june.csv');
+    await cluster.pass(5_000);
+    const [, corrected] = await submit(cluster, second, [kept, right], 'june.csv');
+    cluster.ledger.funds.coin = 4n * ETHER;
+    cluster.approve(first!.request!);
+    await has(cluster, 'alice', 'wrong', 'funds');
+    const { request = corrected!.request } = await has(cluster, second, 'right', 'approval');
+    cluster.reject(request!);
+    for (const id of ['kept', 'wrong']) await has(cluster, 'alice', id, 'file-rejected', 'failed');
+    assert.deepEqual(cluster.ledger.offered, []);
+  });
+
 test("a shop's numbered orders are no retries, and a retry that skips a number is one", async () => {
   const cluster = await start();
   await reject(cluster, [row('order#41', '5'), row('invoice', '5')]);
