@@ -107,6 +107,8 @@ export const paymentSchema = z.strictObject({
       since: z.iso.datetime(),
       same: z.enum(['content', 'id']),
       isInvoice: z.literal(true).optional(),
+      isSent: z.literal(true).optional(),
+      isRejected: z.literal(true).optional(),
     })
     .optional(),
   replacement: z

@@ -5,8 +5,9 @@ import { legible, quoted } from './untrusted.js';
 
 export const quotedId = (id: string): string => quoted(id, Number.POSITIVE_INFINITY);
 
-function commonText({ from, same, isInvoice }: Duplicate): string {
-  if (isInvoice) return 'which has the same payee and invoice number';
+function commonText({ from, same, isInvoice, isRejected }: Duplicate): string {
+  if (isInvoice)
+    return `which has the same payee and invoice number${isRejected ? ', and was rejected' : ''}`;
   if (same === 'content') return 'which has the same payee, asset and amount';
   return from === undefined ? 'whose id differs only in case' : 'another account that has used this id';
 }

@@ -69,7 +69,7 @@ export const isSettled = ({ state, block, final }: Payment, needsFinal = false):
 export const isCalledOff = ({ state, hash }: Payment): boolean =>
   state === 'failed' || (state === 'undecided' && hash === undefined);
 
-/** Another payment that has not failed, and may be for the same invoice. */
+/** Another payment that may be for the same invoice. */
 export interface Duplicate {
   readonly id: string;
   /** The address that pays it, if that is another account. */
@@ -80,8 +80,12 @@ export interface Duplicate {
    * account `from` has used this id for the same payee.
    */
   readonly same: 'content' | 'id';
-  /** Set beside `id` if both ids name one invoice of one payee, and the console's Send has built one. */
+  /** Set beside `id` if both ids name one invoice of one payee, and one has the form that Send builds. */
   readonly isInvoice?: true | undefined;
+  /** Set beside `isInvoice` if a person has sent that payment from a console, and not in a file. */
+  readonly isSent?: true | undefined;
+  /** Set beside `isInvoice` if that payment was rejected. No other failed payment is a duplicate. */
+  readonly isRejected?: true | undefined;
 }
 
 export interface PaymentTotal {

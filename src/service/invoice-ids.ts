@@ -45,13 +45,15 @@ const numberIn = (invoice: string): string =>
 
 const invoiceSuffixOf = (invoice: string): string => partOf(numberIn(invoice), /^[A-Z0-9][A-Z0-9./_-]*$/);
 
-/** Returns how the ids in a file may begin for the payee with this prefix: `acme-` and `acme-ltd-`. */
-function beginningsOf(prefix: string): string[] {
-  const words = prefix
-    .toLowerCase()
-    .replace(/[~:].*/, '')
-    .split('-');
-  return words.map((_, at) => `${words.slice(0, at + 1).join('-')}-`);
+/** Returns `id`, and what follows each of the payee's first words in it, as in `Acme Ltd #7` or `acme-7`. */
+function afterNameIn(id: string, prefix: string): string[] {
+  const rests = [id];
+  for (const word of prefix.replace(/[~:].*/, '').split('-')) {
+    const beginning = new RegExp(`^${word}[^a-z0-9]+`, 'i').exec(rests.at(-1)!);
+    if (beginning === null) break;
+    rests.push(rests.at(-1)!.slice(beginning[0].length));
+  }
+  return rests;
 }
 
 /** Removes the suffix of one of the first retries. A higher number is more likely part of the invoice's. */
@@ -65,10 +67,10 @@ export function invoicesIn(id: string, prefixes: readonly string[]): string[] {
   const own = prefixes.find((prefix) => id.startsWith(prefix));
   if (own !== undefined) return [stemOf(id.slice(own.length))];
   // A suffix such as `#3` may belong to the invoice's number, or count an attempt.
-  return [...new Set(['', ...prefixes.flatMap(beginningsOf)])]
-    .filter((beginning) => id.toLowerCase().startsWith(beginning))
-    .flatMap((beginning) => [...new Set([id, stemOf(id)])].map((each) => each.slice(beginning.length)))
-    .map(invoiceSuffixOf);
+  const numbers = [...new Set([id, stemOf(id)])]
+    .flatMap((each) => prefixes.flatMap((prefix) => afterNameIn(each, prefix)))
+    .flatMap((rest) => [rest, rest.replace(/^inv(oice)?[^a-z0-9]+/i, '')]);
+  return [...new Set(numbers)].map(invoiceSuffixOf);
 }
 
 /** Returns the last word of an id or a suffix. All spellings of one invoice's number share it. */
@@ -78,6 +80,12 @@ export const lastWordOf = (text: string): string =>
     .replace(/~[0-9a-f]{16}$/, '')
     .match(/[a-z0-9]+/g)
     ?.at(-1) ?? '';
+
+/** Returns the last words of the invoices that `id` may stand for. The suffix of a long number is cut. */
+export function endingsOf(id: string): string[] {
+  const cut = id.length >= MAX_PART - HASH_DIGITS ? [invoiceSuffixOf(id)] : [];
+  return [...new Set([id, stemOf(id), ...cut].map(lastWordOf))];
+}
 
 export function invoiceIdOf(payee: string, invoice: string): string {
   if (numberIn(invoice) === '')

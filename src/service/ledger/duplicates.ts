@@ -7,11 +7,20 @@ import type { Clock } from '../../core/clock.js';
 import { HashIndex, quickHash } from '../../core/hash-index.js';
 import type { Duplicate, Payment } from '../../core/payment.js';
 import type { FormerPayees } from '../../daemon/approvals/former-payees.js';
-import { boundOf, nameOf, type Order } from '../../daemon/claims/claim.js';
+import { boundOf, chosenOf, nameOf, type Order } from '../../daemon/claims/claim.js';
 import type { ClaimStore } from '../../daemon/claims/claim-store.js';
+import { closingOf } from '../../daemon/claims/stored-causes.js';
 import { bindsOrder } from '../../daemon/claims/votes.js';
 import { unlessFileFails } from '../../storage/files/files.js';
-import { formerPrefixesOf, invoicePrefixOf, invoicesIn, lastWordOf, stemOf } from '../invoice-ids.js';
+import {
+  endingsOf,
+  formerPrefixesOf,
+  invoicePrefixOf,
+  invoicesIn,
+  lastWordOf,
+  stemOf,
+} from '../invoice-ids.js';
+import { firstAttemptOf } from '../payment-attempts.js';
 
 const WINDOW_MILLIS = 30 * 86_400_000;
 
@@ -38,7 +47,7 @@ const invoiceOf = ({ id, to }: Pick<Row, 'id' | 'to'>): string => `invoice ${to}
 const sentText = (id: string): string => `sent ${stemOf(id)}`;
 
 /** What a payment to `to` has in common with an invoice number that its id may end in. */
-const endingText = (to: string, text: string): string => `ending ${to.toLowerCase()} ${lastWordOf(text)}`;
+const endingText = (to: string, word: string): string => `ending ${to.toLowerCase()} ${word}`;
 
 const rowOf = ({ from, id, chain, asset, units, decimals, to }: Order): Row => ({
   from,
@@ -66,8 +75,8 @@ export class Duplicates {
   }
 
   /**
-   * Returns for each row a likely duplicate that has not failed: an earlier one of the rows, or a payment for
-   * which `isVisible` holds.
+   * Returns for each row a likely duplicate: an earlier one of the rows, or a payment for which `isVisible`
+   * holds.
    */
   of(rows: readonly Row[], isVisible: (order: Order) => boolean = () => true): (Duplicate | undefined)[] {
     const now = this.#clock.now().getTime();
@@ -83,7 +92,7 @@ export class Duplicates {
         const isUnusual = (order: Order): boolean =>
           isOther(order) && (same === 'id' || order.since > (row.usualUntil ?? -1));
         const before = earlier.get(text);
-        const invoice = same === 'id' ? this.#paidAsInvoice(row, isOther) : undefined;
+        const invoice = same === 'id' ? this.#ofSameInvoice(row, isOther) : undefined;
         const other =
           invoice ??
           (same === 'id' ? this.#inOtherAccount(row, isOther) : undefined) ??
@@ -96,6 +105,8 @@ export class Duplicates {
           since: new Date(other.since).toISOString(),
           same,
           ...(invoice && { isInvoice: true }),
+          ...(invoice?.by !== undefined && invoice.file === undefined && { isSent: true }),
+          ...(invoice && this.#isRejected(invoice) && { isRejected: true }),
         };
       }
     return found;
@@ -121,7 +132,7 @@ export class Duplicates {
           if (stemOf(order.id) === prefix + invoice)
             if (present.includes(prefix) || addresses.includes(order.to.toLowerCase())) yield order;
       for (const address of isSent(id) ? addresses : [])
-        for (const order of this.#ordersAt(endingText(address, invoice)))
+        for (const order of this.#ordersAt(endingText(address, lastWordOf(invoice))))
           if (order.to.toLowerCase() === address && invoicesIn(order.id, prefixes).includes(invoice))
             yield order;
     }
@@ -168,11 +179,22 @@ export class Duplicates {
     return undefined;
   }
 
-  /** Returns an open or paid payment of the row's invoice. */
-  #paidAsInvoice(row: Row, isOther: (order: Order) => boolean): Order | undefined {
-    for (const order of this.ofInvoice(row))
-      if (isOther(order) && unlessFileFails(() => this.#unlessFailed(nameOf(order)))) return order;
-    return undefined;
+  /**
+   * Returns an open or paid payment of the row's invoice, or else one that was rejected in the row's account.
+   * A new id would escape that rejection, while a retry needs people anyway.
+   */
+  #ofSameInvoice(row: Row, isOther: (order: Order) => boolean): Order | undefined {
+    const others = [...this.ofInvoice(row)].filter(isOther);
+    const isRetry = firstAttemptOf(row.id) !== undefined;
+    return (
+      others.find((order) => unlessFileFails(() => this.#unlessFailed(nameOf(order)))) ??
+      others.find((order) => !isRetry && order.from === row.from.toLowerCase() && this.#isRejected(order))
+    );
+  }
+
+  #isRejected(order: Order): boolean {
+    const { cause } = closingOf(chosenOf(unlessFileFails(() => this.#store.get(nameOf(order))))) ?? {};
+    return cause === 'rejected' || cause === 'file-rejected';
   }
 
   #unlessFailed(name: string): Order | undefined {
@@ -191,8 +213,7 @@ export class Duplicates {
     const position = this.#names.push(name) - 1;
     this.#index.add(id, [position, check]);
     this.#index.add(invoiceOf(row), [position, 0]);
-    for (const id of new Set([order.id, stemOf(order.id)]))
-      this.#index.add(endingText(order.to, id), [position, 0]);
+    for (const word of endingsOf(order.id)) this.#index.add(endingText(order.to, word), [position, 0]);
     if (order.id.includes(':')) this.#index.add(sentText(order.id), [position, 0]);
     // The window of a request that has waited for approvers begins earlier than today's.
     if (order.since > this.#clock.now().getTime() - 2 * WINDOW_MILLIS)

@@ -122,7 +122,7 @@ const ELSEWHERE = {
 
 const SENT_ALREADY = {
   code: 'DISAGREEMENT',
-  hint: 'that invoice was sent from the console: delete its row. To pay it once more, use another id',
+  hint: 'that invoice was sent from the console: delete its row, and retry it there if it was rejected. To pay it once more, use another id',
 } as const satisfies Refusal;
 
 type Repeat = { readonly id: string; readonly message: string };
@@ -144,10 +144,9 @@ export function checkNotPaidElsewhere(dryRun: DryRun): void {
   if (paid) throw new MpcError(ELSEWHERE.code, `${paid.message}; nothing was sent`, ELSEWHERE);
 }
 
-const paidInvoices = (dryRun: DryRun): Repeat[] => repeatsIn(dryRun, ({ isInvoice }) => isInvoice === true);
-
-export function checkInvoicesUnpaid(dryRun: DryRun): void {
-  const [paid] = paidInvoices(dryRun);
+/** A file's ids may happen to look like those of Send, so its rows count only against Send's payments. */
+export function checkInvoicesUnpaid(dryRun: DryRun, isFile = false): void {
+  const [paid] = repeatsIn(dryRun, ({ isInvoice, isSent }) => (isFile ? isSent : isInvoice) === true);
   if (paid)
     throw new MpcError('USAGE', `${paid.message}; nothing was sent`, {
       hint: 'only to pay more, such as an instalment, use another invoice number',
@@ -185,7 +184,7 @@ async function checkRows(commands: AccountCommands, file: PaymentFile, retry: bo
   for (let runs = 0; runs < MAX_DRY_RUNS && rows.length > 0; runs += 1)
     try {
       const dryRun = await commands.dryRun(rows.map(({ order }) => order));
-      const sent = paidInvoices(dryRun);
+      const sent = repeatsIn(dryRun, ({ isSent }) => isSent === true);
       const repeated = sent.length > 0 || !retry ? sent : paidElsewhere(dryRun);
       for (const { id, message } of repeated) {
         problems.push({ row: rows.find(({ order }) => order.id === id)!.row, message });

@@ -28,6 +28,8 @@ const ROUTES = new Map(SECTIONS.flatMap(({ routes }) => Object.entries(routes)))
 const addressOf = (at: number): string => `0x${String(1000 + at).repeat(10)}`;
 const [MOVED, OTHER] = [addressOf(50), addressOf(51)];
 
+const LONG = 'Consulting services December 2026 invoice 2043';
+
 const policyWith = (payees: readonly object[], more = {}): string =>
   JSON.stringify({ ...JSON.parse(paymentsPolicy()), lists: { payees }, ...more });
 
@@ -269,7 +271,17 @@ test('Send and Retry know an invoice under each id that a file is likely to give
     await send({ id, amount: '2' });
     await cluster.run('alice', 'cancel-payment', { id });
   }
-  const ids = { 'INV-7': 'Inv-7', 1001: '#1001', 88: 'acme-88', 89: 'Acme-Ltd-89', 'A#3': 'A#3' };
+  const ids = {
+    'INV-7': 'Inv-7',
+    1001: '#1001',
+    88: 'acme-88',
+    89: 'Acme-Ltd-89',
+    'A#3': 'A#3',
+    90: 'Acme Ltd #90',
+    91: 'acme_91',
+    92: 'invoice-92',
+    [LONG]: LONG,
+  };
   for (const [invoice, id] of [
     ...Object.entries(ids),
     ...Object.keys(failed).map((id) => [id, id] as const),
@@ -298,6 +310,27 @@ test('Send and Retry know an invoice under each id that a file is likely to give
   );
 });
 
+test('a file does not escape the rejection of an invoice from Send, which can be retried there', async () => {
+  const { cluster, idOf, send } = await start();
+  const commands: AccountCommands = {
+    dryRun: (payments) => cluster.run('alice', 'pay-dry-run', { payments }),
+    payment: (id) => cluster.run('alice', 'payment', { id }),
+    signal: new AbortController().signal,
+  };
+  for (const id of ['Acme-Ltd:7', 'Acme-Ltd:8']) await send({ id, amount: '2' });
+  await cluster.run('alice', 'cancel-payment', { id: 'Acme-Ltd:8' });
+  cluster.reject((await cluster.get('alice', 'Acme-Ltd:7')).request!);
+  await cluster.reaches('alice', 'Acme-Ltd:7', 'failed');
+  const rows = ['7', '8'].map((id, at) => ({
+    row: 2 + at,
+    order: { id, to: ACME, amount: '0.4', asset: 'ETH' },
+  }));
+  const checked = await checkFile(commands, { rows, problems: [], ignored: [], namesChains: false });
+  const problems = 'problems' in checked ? checked.problems.map(({ message }) => message) : [];
+  assert.match(problems.join('\n'), /^[^\n]*"Acme-Ltd:7" .* invoice number, and was rejected$/);
+  assert.equal(await idOf({ invoice: '7' }), 'Acme-Ltd:7#2');
+});
+
 test('Send refuses an invoice that another account has paid', async () => {
   const { cluster, idOf } = await start();
   for (const [invoice, id] of Object.entries({ 1: 'acme-1', 2: 'Acme-Ltd:2' })) {
@@ -321,7 +354,7 @@ test('an invoice has one id however its payee is typed, and after it was listed 
 test('a file is refused if Send has paid a row, however long ago, at whichever address and under whichever name', async () => {
   const { cluster, install, send } = await start();
   for (const id of ['Acme-Ltd:INV-7', 'Acme-Ltd:3']) await send({ id });
-  await cluster.pay('alice', 'january:rent');
+  for (const id of ['january:rent', 'Acme-Ltd:payout#2']) await cluster.pay('alice', id);
   for (const id of ['Acme-Ltd:INV-7', 'january:rent']) await cluster.reaches('alice', id, 'paid');
   cluster.clock.pass(40 * DAY);
   await install(
@@ -345,7 +378,8 @@ test('a file is refused if Send has paid a row, however long ago, at whichever a
   for (const id of ['acme-inv-7', 'ACME-LTD-INV-7'])
     assert.match(`${await problemsOf(id)}`, /"Acme-Ltd:INV-7"/);
   assert.match(`${await problemsOf('#3')}`, /"Acme-Ltd:3"/);
-  for (const id of ['INV-8', 'rent', 'bolt-inv-7']) assert.deepEqual(await problemsOf(id), []);
+  for (const id of ['INV-8', 'rent', 'bolt-inv-7', 'Acme-Ltd:payout#3'])
+    assert.deepEqual(await problemsOf(id), []);
   assert.deepEqual(await problemsOf('INV-7', 'Other'), []);
   for (const name of ['Acme Group', 'Acme Holding']) {
     await install(policyWith([{ address: MOVED, name }]));

@@ -38,7 +38,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a rejection leaves the other requests of its call open',
     file: 'payments/call-ends',
-    edits: [["if (cause === 'rejected')", 'if (false)']],
+    edits: [['if (isRejected(job))', 'if (false)']],
     test,
     named: 'all rows of a call go before people',
   },
@@ -246,7 +246,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'Send pays an invoice that was paid during its review',
     file: 'endpoints/console/sections/sending',
-    edits: [['checkInvoicesUnpaid(dryRun);', '']],
+    edits: [["checkInvoicesUnpaid(dryRun, action.kind === 'send-file');", '']],
     test: 'endpoints/console/known-payees',
     named: 'Send and Retry know an invoice',
   },
@@ -256,5 +256,19 @@ export const mutants: readonly Mutant[] = [
     edits: [['checkInvoicesUnpaid(result);', '']],
     test: 'endpoints/console/known-payees',
     named: 'Send refuses an invoice that another account has paid',
+  },
+  {
+    name: 'a rejection at another party releases the row that a corrected file has replaced',
+    file: 'payments/call-ends',
+    edits: [["cause === 'file-rejected' &&", 'false &&']],
+    test: 'payments/decisions',
+    named: 'rejecting a corrected file at',
+  },
+  {
+    name: 'a file escapes the rejection of an invoice from Send',
+    file: 'service/ledger/duplicates',
+    edits: [['!isRetry &&', 'false &&']],
+    test: 'endpoints/console/known-payees',
+    named: 'a file does not escape the rejection',
   },
 ];

@@ -90,7 +90,7 @@ export async function perform(call: ConsoleCall): Promise<ActionResult> {
   const pay = async (params: PaymentParams<'pay'>): Promise<Payment> => {
     // A denial would use up the ids, and a hold or another payment may have come since the review.
     const dryRun = await service.run('pay-dry-run', params, user);
-    checkInvoicesUnpaid(dryRun);
+    checkInvoicesUnpaid(dryRun, action.kind === 'send-file');
     checkVerdicts(dryRun);
     return (await service.run('pay', params, user)).payments[0]!;
   };
