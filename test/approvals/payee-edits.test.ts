@@ -310,8 +310,13 @@ test('the rule for a new token opens no stricter list, and keeps whom the other 
   ];
   assert.deepEqual(added(2, withAnn, dividends), { to: '@payees,@own', ...withAnn });
   assert.deepEqual(added(2, { ...dividends, including: ['bea'] }, withAnn).including, ['ann']);
-  assert.equal(added(3, dividends).to, '@payees,@owners,@own');
-  assert.equal(added(0, dividends).to, '@payees,@own');
+  for (const approvals of [0, 2, 3])
+    for (const other of [dividends, { to: '@owners', including: ['ann'] }, { to: '@owners', approvals: 1 }])
+      assert.equal(added(approvals, other).to, '@payees,@own');
+  assert.equal(added(2, { to: ['@payees', '@owners'], approvals: 3 }).to, '@payees,@owners,@own');
+  assert.deepEqual(added(2, { chain: 10, asset: 'ETH', including: ['ann'] }).including, ['ann']);
+  const pettyCash = { approvals: 1, consoles: 1, of: 'ann', including: ['ann'] };
+  assert.equal(added(2, pettyCash).including, undefined);
 });
 
 test('removing a payee removes the tests that expect a payment to it', () => {

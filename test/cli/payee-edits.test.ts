@@ -162,4 +162,6 @@ test('an import refuses a known name with another address, and budgets and token
   assert.match(await shown('remove-budget', 'Acme'), /removes the budget "Acme"/);
   const token = ['DAI', '--chain', '1', '--address', addressOf(41), '--decimals', '18'];
   assert.match(await shown('add-token', ...token, '--per-day', '900'), /adds the rule "DAI to known payees"/);
+  const listed = ['USDC', '--chain', '1', '--address', policyFile().tokens[0]!.address, '--decimals', '6'];
+  assert.match(await shown('add-token', ...listed, '--per-day', '9'), /adds the rule "USDC to known payees"/);
 });

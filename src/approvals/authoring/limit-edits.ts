@@ -79,6 +79,8 @@ export const removeBudget: PolicyTextEdit<{ readonly name: string }> = edit((pol
   removeAt(policy.text, ['budgets', indexOfBudget(policy, name)]),
 );
 
+const MAIN_LIST = '@payees';
+
 export interface NewPaymentRule extends Pick<Rule, 'amount' | 'approvals'> {
   readonly chain: ChainId;
   readonly asset: string;
@@ -86,52 +88,41 @@ export interface NewPaymentRule extends Pick<Rule, 'amount' | 'approvals'> {
 }
 
 /**
- * Returns the lists of payees that a rule with `approvals` may pay. A list that all rules reserve for more
- * approvals is left out, unless that leaves none.
+ * Returns the rules that pay `list` with approvers, the strictest first. Among those with enough approvals,
+ * who must approve counts more than how many, because the new rule has its own number.
  */
-function listsFor(policy: ApprovalPolicy, approvals: number): string[] {
-  const lists = payeeLists(policy).map((list) => `@${list}`);
-  const fewestOf = (list: string): number =>
-    Math.min(...policy.rules.flatMap((rule) => (rule.to?.includes(list) ? rule.approvals : [])));
-  const most = Math.max(approvals, Math.min(...lists.map(fewestOf)));
-  return lists.filter((list) => fewestOf(list) <= most);
-}
-
-/**
- * Returns the rule for payments to `lists` that is strictest about its approvers, on `chain` if there is one.
- * Who must approve counts more than how many, because the new rule has a number of its own.
- */
-function strictestPaymentRule(
-  { rules }: ApprovalPolicy,
-  chain: ChainId,
-  lists: readonly string[],
-): Rule | undefined {
-  const paying = rules.filter(({ asset, approvals }) => asset !== undefined && approvals > 0);
-  const ranksOf = (rule: Rule): number[] => [
-    Number(rule.chain === chain),
-    Number(rule.to?.some((each) => lists.includes(each)) ?? true),
-    rule.including?.length ?? 0,
-    Number(rule.of !== undefined),
-    rule.approvals,
+function paymentRulesFor({ rules }: ApprovalPolicy, list: string, wanted: NewPaymentRule): Rule[] {
+  const ranksOf = ({ chain, approvals, including = [], of }: Rule): number[] => [
+    Math.min(approvals, wanted.approvals),
+    including.length,
+    Number(chain === wanted.chain),
+    approvals,
+    Number(of !== undefined),
   ];
   const compare = (a: Rule, b: Rule): number =>
     ranksOf(b)
       .map((rank, at) => rank - ranksOf(a)[at]!)
       .find(Boolean) ?? 0;
-  return paying.toSorted(compare)[0];
+  return rules
+    .filter(
+      ({ asset, approvals, to }) => asset !== undefined && approvals > 0 && (to?.includes(list) ?? true),
+    )
+    .toSorted(compare);
 }
 
 /**
- * Adds a rule for transfers of an asset to the listed payees. It takes over who may approve from the
- * strictest rule for payments, so that a new token does not open a way around that choice.
+ * Adds a rule for transfers of an asset to the listed payees. It takes both its recipients and who may
+ * approve from one rule for the main list of payees, so that a new token opens no way around that choice.
  */
 export const addPaymentRule: PolicyTextEdit<NewPaymentRule> = edit((policy, wanted) => {
   const { chain, amount, perDay, approvals } = wanted;
   const { asset } = assetsNamed(policy, [wanted.asset], [chain])[0]!;
-  const lists = listsFor(policy, approvals);
-  const like = strictestPaymentRule(policy, chain, lists);
-  const to = [...lists, OWN];
-  const { fee, feesPerFile, feesPerDay } = like?.chain === chain && like.fee ? like : DEFAULT_FEES;
+  const lists = payeeLists(policy).map((list) => `@${list}`);
+  const main = lists.includes(MAIN_LIST) ? MAIN_LIST : (lists[0] ?? OWN);
+  const models = paymentRulesFor(policy, main, wanted);
+  const [like, onChain] = [models[0], models.find((rule) => rule.chain === chain)];
+  const to = [...lists.filter((list) => list === main || like?.to?.includes(list)), OWN];
+  const { fee, feesPerFile, feesPerDay } = onChain?.fee ? onChain : DEFAULT_FEES;
   const isSolana = chain === 'solana';
   const plain = `${asset} to known payees`;
   const isTaken = policy.rules.some(({ name }) => name === plain);
@@ -139,7 +130,7 @@ export const addPaymentRule: PolicyTextEdit<NewPaymentRule> = edit((policy, want
     name: isTaken ? `${plain} on ${chainText(chain, policy)}` : plain,
     ...{
       operation: 'sign',
-      key: like?.chain === chain ? like.key : undefined,
+      key: onChain?.key,
       to,
       kind: isSolana ? 'solana' : 'ethereum',
       chain,

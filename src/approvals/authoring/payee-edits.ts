@@ -263,8 +263,8 @@ class EditedLists {
       !this.#withAddress(address).some(({ list }) => this.#payeeLists.includes(list));
     const addressesOf = (to: string): readonly string[] => lists.payees?.get(to) ?? [keyOf(to)];
     return tests.reduceRight(
-      (rest, { expect, request: { to = [] } }, index) =>
-        expect !== 'rejected' && to.flatMap(addressesOf).some(isRemoved)
+      (rest, { expect, request: { to } }, index) =>
+        expect !== 'rejected' && to?.flatMap(addressesOf).some(isRemoved)
           ? removeAt(rest, ['tests', index])
           : rest,
       text,

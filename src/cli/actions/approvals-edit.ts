@@ -164,12 +164,19 @@ export const addToken = (
   options: TokenOptions,
   context: CommandContext,
 ): Promise<void> =>
-  change(options, context, ({ text, rules }) => {
+  change(options, context, ({ text, rules, tokens }) => {
     const { perDay, amount, approvals = DEFAULT_APPROVALS } = options;
     const [chain, asset] = [chainIn(options, text, options.chain), token.symbol];
     const add: Edit = { edit: 'add-token', ...token, chain };
+    const isListed = tokens.some(
+      ({ chain: on, symbol, address }) =>
+        on === chain && symbol === asset && address.toLowerCase() === token.address.toLowerCase(),
+    );
     if (perDay !== undefined)
-      return [add, { edit: 'add-payment-rule', chain, asset, amount, perDay, approvals }];
+      return [
+        ...(isListed ? [] : [add]),
+        { edit: 'add-payment-rule', chain, asset, amount, perDay, approvals },
+      ];
     if (!rules.some((rule) => rule.chain === chain && rule.asset === asset))
       process.stderr.write(
         `note: no rule lets ${terminalSafe(asset)} be paid. To add one with the token, add --per-day AMOUNT\n`,
