@@ -39,7 +39,7 @@ import {
   type KeySuccession,
   replacedNote,
 } from './replaced-keys.js';
-import { unmarkRestored } from './restored.js';
+import { isAsRestored, unmarkRestored } from './restored.js';
 
 /** The schema of a `NAME.bundle` file. */
 export const bundleSchema = z.strictObject({
@@ -316,12 +316,13 @@ function laterOf(
 
 /**
  * Returns the bundle's cluster file, but with the installed address of `self` unless that address came from a
- * bundle. Behind NAT or a load balancer, a party cannot listen on the address that its peers dial.
+ * bundle or a backup. Behind NAT or a load balancer, a party cannot listen where its peers dial.
  */
 function withLocalAddress(bundled: ClusterFile, installed: ClusterConfig, self: PartyName): ClusterFile {
   const { address } = clusterParty(installed, self);
   const isFromBundle = installedBundles(installed, self).at(-1)?.address === address;
-  if (isFromBundle || clusterParty(bundled.config, self).address === address) return bundled;
+  if (isFromBundle || isAsRestored(installed.path) || clusterParty(bundled.config, self).address === address)
+    return bundled;
   const file = clusterJsonOf(bundled.text);
   const parties = file.parties.map((party) => (party.name === self ? { ...party, address } : party));
   const text = textOf({ ...file, parties });

@@ -116,17 +116,19 @@ const refreshAll = ({ options, context }: Machine, dialog: Dialog): Promise<void
 
 /** Makes the shares of the lost machines useless, whether or not the new ones have copies from a backup. */
 async function replaceShares(machine: Machine, dialog: Dialog, names: readonly PartyName[]): Promise<void> {
-  const before = new Map((await machine.keys()).map(({ keyId, epoch }) => [keyId, epoch]));
-  if (before.size === 0) return;
+  const keys = await machine.keys();
+  if (keys.length === 0) return;
   await dialog.retrying(async () => {
     // A party that has recovered all its shares may be needed for the quorum, so it does not count as lost.
     const { staleShares = [] } = await machine.ask('status', {});
     const lacking = names.filter((name) => staleShares.some(({ party }) => party === name));
-    await reshare(
-      { ...machine.options, all: true, lost: lacking.length > 0 ? lacking : [...names] },
-      machine.context,
-    );
+    // If none lacks a share, their reports may still be on the way. No report covers a key that is to be
+    // deleted, so its resharing would fail.
+    const except = keys.flatMap(({ keyId, state }) => (state === 'pending-deletion' ? keyId : []));
+    const flags = lacking.length > 0 ? { lost: lacking } : { lost: [...names], except };
+    await reshare({ ...machine.options, all: true, ...flags }, machine.context);
   });
+  const before = new Map(keys.map(({ keyId, epoch }) => [keyId, epoch]));
   // The resharing skips the keys of which the new machines have shares already.
   const skipped = (await machine.keys()).filter(
     ({ keyId, epoch, parties }) =>

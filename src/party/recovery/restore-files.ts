@@ -88,7 +88,7 @@ export class FileRestorer {
     if (hosts !== undefined && knownHosts !== null && !exists(hosts)) this.#write(hosts, knownHosts, PUBLIC);
     if (exists(path)) return;
     makeFolder(dirname(path));
-    markRestored(path);
+    markRestored(path, cluster);
     this.#write(path, cluster, PUBLIC);
   }
 

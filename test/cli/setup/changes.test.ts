@@ -202,7 +202,10 @@ test('parties are added, replaced and removed without an editor', { skip: NO_TER
   assert.equal(JSON.parse(read(alice, 'state/alice/settings.json')).listen, local);
   for (const each of [alice, charlie]) assert.equal((await each.call('status', {})).links.length, 1);
 
-  // charlie is lost, and comes back from his backup, because alice cannot reshare alone.
+  // charlie is lost, and comes back from his backup at another address, because alice cannot reshare alone.
+  // A key that is to be deleted does not hold that up.
+  for (const line of ['keygen --name trial --curve Ed25519', 'keys delete trial'])
+    await approving(alice.type(`ecdsa-mpc ${line}`).then(() => {}));
   await until(
     async () => (await charlie.call('status', {})).backups.missing.length === 0,
     'the backups',
@@ -215,8 +218,10 @@ test('parties are added, replaced and removed without an editor', { skip: NO_TER
   context.after(() => recovery.kill());
   await recovery.answer('restore them', 'yes');
   assert.equal(await recovery.ends(), 0, recovery.text);
-  const { epoch } = (await alice.call('keys', {})).keys[0]!;
-  const leading = { ...replacing('charlie'), 'Has every operator': 'yes' };
+  const epochAt = async (operator: Operator): Promise<number> =>
+    (await operator.call('keys', {})).keys.find(({ name }) => name === 'treasury')!.epoch;
+  const [epoch, moved] = [await epochAt(alice), `${HOST}:${await freePort()}`];
+  const leading = { ...replacing('charlie'), 'Address of charlie': moved, 'Has every operator': 'yes' };
   // alice answers only when charlie's checklist has shown that his shares are the lost ones.
   const isShown = (): string | undefined =>
     /Waiting for a holder to refresh/.test(next.text) ? 'yes' : undefined;
@@ -224,5 +229,6 @@ test('parties are added, replaced and removed without an editor', { skip: NO_TER
     alice.setup({ ...leading, 'Refresh all keys': isShown }),
     next.setup(await newMachine('1')),
   );
-  assert.equal((await next.call('keys', {})).keys[0]!.epoch, epoch + 1);
+  assert.equal(await epochAt(next), epoch + 1);
+  assert.equal(read(next, 'cluster.json'), read(alice, 'cluster.json'));
 });

@@ -112,7 +112,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a restored cluster file goes into bundles without a confirmation',
     file: 'party/recovery/restore-files',
-    edits: [['markRestored(path);', '']],
+    edits: [['markRestored(path, cluster);', '']],
     test,
     named: 'a recovery needs only the folder',
   },
