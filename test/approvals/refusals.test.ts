@@ -84,6 +84,12 @@ test('a cancellation that no approval covers is sent to its leader, and no new p
   assert.match(hint!, /^cancel it at the party that has sent it/);
 });
 
+test('a speed-up to a removed payee advises a cancellation, and not that payee', () => {
+  const payment = { replaces: new Uint8Array(32), terms: { content: 'transfer' } } as never;
+  const request = { ...REQUEST, messages: [{ ...messages[0]!, payment }] };
+  assert.match(refusalError('bob', policyRefusal(judged([ETHER])), request).hint!, /cancel the payment$/);
+});
+
 test("the closest rule for a certificate is one that allows the certificate's names", () => {
   const facts = { names: ['a.int.example.com'], days: 31 };
   const rules = [
@@ -93,6 +99,9 @@ test("the closest rule for a certificate is one that allows the certificate's na
   const [closest] = judged(rules, [], { ...REQUEST, messages: [{ kind: 'certificate', facts }] }).nearest;
   assert.equal(closest!.rule, 'internal');
   assert.ok(closest!.failures.some(({ field }) => field === 'days'));
+  const others = [rules[0]!, { name: 'manual', kind: 'certificate', from: 'alice', client: 'pkcs11' }];
+  const request = { ...REQUEST, messages: [{ kind: 'certificate', facts }] };
+  assert.equal(judged(others, [], request).nearest[0]!.rule, 'servers');
 });
 
 test('the closest rule is the one that was written for the request, wherever it is in the file', () => {

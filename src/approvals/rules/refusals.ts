@@ -169,8 +169,8 @@ function weightOf(
   if (TEMPORARY_FIELDS.has(field)) return 1 / 32;
   if (namesRecipient && LIMIT_FIELDS.has(field)) return 1 / 4;
   if (field === 'kind') return 2 * MAX_REASONS;
-  // Of two rules for certificates, the one that allows the names was written for the request.
-  if (field === 'names') return 2;
+  // A rule that allows a certificate's names, but not its lifetime, was written for the request.
+  if (field === 'days') return 1 / 2;
   if (field === 'allow') return namesCalledContract ? 1 : 5;
   return SUBJECT_FIELDS.has(field) && !(namesCalledContract && field === 'asset') ? MAX_REASONS : 1;
 }

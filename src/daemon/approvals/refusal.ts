@@ -236,6 +236,8 @@ function hintOf(
   )
     return 'cancel it at the party that has sent it, while its signers are running';
   const [failed] = failures;
+  // The address may have been removed because it is in the wrong hands, so listing it again is bad advice.
+  if (replaces && failed?.field === 'to') return 'its recipient is no longer allowed: cancel the payment';
   if (failed === undefined) return proposeHint(from);
   if (failed.isTooLarge) return failed.field === 'feesPerDay' ? REMEDIES.fee : REMEDIES.amount;
   // Suggest the command `add-payee` only for an address that this request really pays. Otherwise a peer could
