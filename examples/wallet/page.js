@@ -44,7 +44,7 @@ const element = (id) => document.getElementById(id);
 
 const BACKUPS = {
   none: 'No backup: if you lose this browser, you lose the money.',
-  verified: 'The server has verified your backup, without opening it.',
+  verified: 'The server has verified your backup, without opening it. Keep your recovery code.',
   foreign:
     'The backup is for a recovery code that this browser does not know. Recover with it, or move the money.',
 };

@@ -116,6 +116,7 @@ async function together(socket, request, call) {
     return await call({ session, signal: refusal.signal });
   } catch (error) {
     if (error.code === 'UNDECIDED') throw error;
+    if (error.code === 'TIMEOUT') socket.close();
     if (socket.readyState !== WebSocket.OPEN) throw new Error(ENDED);
     if (error.code === 'DISAGREEMENT')
       throw new Error('another browser has replaced this share; if that was not you, recover the wallet now');
@@ -201,7 +202,9 @@ const actions = {
   async recover(peers, stored, code) {
     const { wallet, address, recoveryKey } = readCode(code);
     if (stored && stored.wallet !== wallet && addressOf(peers.party, stored.share))
-      throw new Error('this browser has another wallet, whose share would be lost');
+      throw new Error(
+        'this browser has another wallet, whose share would be lost: use another browser profile',
+      );
     const { backup } = await ask(peers.socket, { call: 'download', wallet });
     if (!backup) throw new Error('the server has no backup of this wallet');
     const share = await recoverShare({ backup: hexToBytes(backup), recoveryKey });
