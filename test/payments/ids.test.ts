@@ -330,6 +330,21 @@ test('a denied request that is replaced gives no warning at its signers, and can
   assert.equal(participant.find(first), undefined);
 });
 
+test('a request that only one signer has denied cannot come back there once it is replaced', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const leaver = { ...row('b', '3'), to: `0x${'36'.repeat(20)}` };
+  const first = await waitingFile(cluster, row('a', '2'), leaver);
+  const { content, facts } = cluster.daemons.at('alice').daemon.initiator.find(first)!.request;
+  const { daemon, context } = cluster.daemons.at(facts.quorum!.find((name) => name !== 'alice')!);
+  for (const rules of [RULES.map((rule) => ({ ...rule, to: [ACME] })), RULES]) {
+    context.policyApprovals.install(paymentsPolicy(rules));
+    await cluster.pass(10_000);
+  }
+  assert.notEqual((await cluster.get('alice', 'a')).request, first);
+  await daemon.participant.request('alice', { content, lasts: true });
+  assert.equal(daemon.participant.find(first), undefined);
+});
+
 test('replacements, signings of a payment request, and other accounts share no payment id', () => {
   const [first, second] = ['1'.repeat(64), '1'.repeat(32) + '2'.repeat(32)];
   const plain = { key: 'k', items: ['ethereum 00 1'], payments: [{ id: 'a' }] };

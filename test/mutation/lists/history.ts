@@ -70,7 +70,7 @@ export const mutants: readonly Mutant[] = [
     file: 'daemon/requests/participant',
     edits: [['this.#context.rowStates.signersOf(id)?.isReplaced', 'false']],
     test: 'payments/ids',
-    named: 'a denied request that is replaced',
+    named: 'a request that only one signer has denied',
   },
   {
     name: 'the approval of a file erases the rejection of its cancelled row',
