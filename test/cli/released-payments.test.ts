@@ -73,7 +73,9 @@ for (const release of releases)
       for (const [id, { reason, ...recorded }] of Object.entries(known.payments)) {
         const { request, nonce, ...lasting } = recorded;
         const shown = asksAgain && id === 'waiting' ? lasting : recorded;
-        assert.deepEqual(fieldsOf(shown, await reached(daemons, id as PaymentId, () => true)), shown);
+        // Right after the start, an open payment waits for its holders.
+        const payment = await reached(daemons, id as PaymentId, ({ cause }) => cause !== 'holders');
+        assert.deepEqual(fieldsOf(shown, payment), shown);
         await assert.rejects(pay(daemons, 'charlie', id as PaymentId, '0.5'), { code: 'DISAGREEMENT' });
       }
       assert.equal((await pay(daemons, 'charlie', 'paid')).hash, known.payments.paid.hash);
