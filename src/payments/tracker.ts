@@ -327,9 +327,11 @@ export class Tracker {
     if (this.#stalled.get(account)?.next !== next) this.#stalled.set(account, { next, since: now });
     const waited = now - this.#stalled.get(account)!.since;
     if (waited >= STUCK_MILLIS) await this.#remarkOnFees(first);
-    // If the claim is not chosen and its leader has a slow disk, this party goes on at once. That leader may
-    // take minutes to count the votes.
-    const isStranded = !first.isChosen && service.context.disks.conditionOf(first.promised.party) !== 'ok';
+    // If the claim is not chosen, and its leader is away or has a slow disk, this party goes on at once. That
+    // leader may take minutes to count the votes, and no later payment is signed meanwhile.
+    const [{ self, isUp, disks }, { party: leader }] = [service.context, first.promised];
+    const isStranded =
+      !first.isChosen && (disks.conditionOf(leader) !== 'ok' || (leader !== self && !isUp(leader)));
     if (waited < STALLED_MILLIS && !isStranded) return;
     for (let nonce = next; boundAt(nonce) && !boundOf(boundAt(nonce))!.stops; nonce += 1)
       await this.continueAt(order, nonce);

@@ -362,12 +362,12 @@ test('a file is asked for as a whole, although its party restarts while others p
     ],
   }));
 
-test('a file stays with its leader, although a peer has a higher ballot for one of its rows', () => {
+test('a file stays with its leader, although a peer has a higher ballot for one of its rows', async () => {
   const repeats = [
     { party: 'alice', after: 300 },
     { party: 'bob', after: 30 },
   ];
-  return assertPaidTogether({
+  const { violations, trace } = await simulate({
     ...AT_ONCE,
     ...{ seed: 1_401_457, including: 'cleo' },
     steps: [
@@ -375,4 +375,11 @@ test('a file stays with its leader, although a peer has a higher ballot for one 
       { ...at(8.3, 'alice', { ...FILE, approveAfter: 500, repeats }), afterMessages: 21 },
     ],
   });
+  const ofFile = (role: 'payment request' | 'signing') =>
+    trace
+      .all('requested', { role })
+      .filter((each) => paymentsIn(each).some((row) => [1, 2, 3].includes(row)));
+  const [asked, ...again] = ofFile('payment request');
+  assert.deepEqual([violations, again, paymentsIn(asked!).length], [[], [], 3]);
+  assert.deepEqual([...new Set(ofFile('signing').map(({ party }) => party))], [asked!.party]);
 });

@@ -121,6 +121,8 @@ test('a payment names the stopped one that holds it up, and not a transaction be
 
 test('the holders finish the vote of a leader with a slow disk', () => assertNothingNew(3_200_163));
 
+test('the holders finish the vote of a leader that has exited', () => assertNothingNew(3_777_137));
+
 test('a failed signing keeps its nonces for no longer than one reservation in all', () =>
   assertNothingNew(3_001_639));
 
