@@ -227,7 +227,7 @@ test('without anvil, the tour ends with a signature, and says how to get anvil',
   await tour.prints(/getfoundry\.sh.*Signature: +[0-9a-f]{130}\n.*Ctrl-C stops/s);
   assert.equal(blocksOf(tour).length, 1);
   await ann.goTo('Approvers and rules');
-  await ann.page.getByText('0.15 ETH of 0.5 left').waitFor();
+  await ann.page.getByText('0.15 ETH of 0.50 left').waitFor();
   await ann.goTo('Cluster');
   await ann.page.getByRole('img', { name: 'Chart of signatures: 5 signed, 1 not signed' }).waitFor();
   process.kill(-tour.child.pid!, 'SIGINT');
