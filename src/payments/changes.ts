@@ -195,6 +195,9 @@ export class Changes {
     });
     job.pausedUntil = promised.party === from && isUp(from) ? clock.millis() + TAKEOVER_MILLIS : 0;
     job.followedAt = undefined;
+    // A holder that has missed the request cannot tell that the rejection is about this payment. If `from` is
+    // lost during the pause, that holder must follow this party, and not take the payment over.
+    claims.led.set(name, Infinity);
     this.#queues.add(job);
   }
 

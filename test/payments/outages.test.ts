@@ -91,6 +91,20 @@ test('a payment that is rejected while its party is down has failed, and is not 
   assert.deepEqual(cluster.ends, ['alice large failed']);
 });
 
+test('a holder that has missed a rejected request does not ask again when its party is lost', async () => {
+  const cluster = await PayingDaemons.start(three);
+  await cluster.kill('charlie');
+  const { request } = await cluster.pay('alice', 'large', '5');
+  const bob = cluster.daemons.at('bob');
+  bob.context.statements.decide(request!, decisionAt(bob, 'ann', request!, { decision: 'rejected' }));
+  await cluster.kill('alice');
+  await cluster.up('charlie');
+  await cluster.pay('charlie', 'large', '5');
+  await cluster.pass(TAKEOVER_MILLIS + 5_000);
+  assert.equal((await cluster.get('charlie', 'large')).cause, 'rejected');
+  assert.deepEqual(recordsOf(cluster.daemons, 'charlie', 'requested'), []);
+});
+
 test('the rejection of an earlier request ends a payment that another party has taken over', async () => {
   for (const isSeenByBob of [true, false]) {
     const cluster = await PayingDaemons.start(three);

@@ -127,6 +127,13 @@ export const mutants: readonly Mutant[] = [
     named: 'withdraws a file',
   },
   {
+    name: 'a holder that knows of a rejection lets another take the payment over',
+    file: 'payments/changes',
+    edits: [['claims.led.set(name, Infinity);', ';']],
+    test: 'payments/outages',
+    named: 'a holder that has missed a rejected request',
+  },
+  {
     name: 'undoing a change revives approvals',
     file: 'payments/open-requests',
     edits: [['this.applyPolicy(jobs.all)', '{}']],

@@ -156,6 +156,9 @@ test('a payment that is interrupted until the next day says that it has expired'
 test('a retry needs people if the leader of its file was lost just before it asked them', () =>
   assertNothingNew(4_500_260));
 
+test('a rejected row is not asked for again at a party that was down, when its leader is lost', () =>
+  assertNothingNew(4_888_023));
+
 if (TORTURE)
   test('40 seeds with files show no violation', async () => {
     for (let seed = FIRST_FILE_SEED; seed < FIRST_FILE_SEED + 40; seed += 1) await assertNothingNew(seed);
