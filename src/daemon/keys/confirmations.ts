@@ -9,6 +9,7 @@
  * would replace a confirmed one: see `recovered-shares.ts`.
  */
 import { fromHex, toHex } from '../../core/bytes.js';
+import { pause } from '../../core/clock.js';
 import { getOrInsert } from '../../core/collections.js';
 import { Condition } from '../../core/condition.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -19,6 +20,7 @@ import { ownRecordOf } from '../../party/operations/reshare.js';
 import { inForce } from '../../party/sharings.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { verifyConfirmation } from '../../protocol/share-proof.js';
+import { unlessFileFails } from '../../storage/files/files.js';
 import type { ConfirmedSharing, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { BusyError } from '../busy-error.js';
 import type { DaemonContext } from '../context.js';
@@ -33,6 +35,8 @@ type ConfirmationsContext = Pick<
 
 /** How long {@link Confirmations.forget} waits for a confirmation. */
 const ANSWER_MILLIS = 10_000;
+/** The first and the longest pause before a party asks again for a confirmation that it could not store. */
+const [FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS] = [5_000, 3_600_000];
 
 /**
  * Whether at least one sharing of the key is not confirmed yet. That includes the `successors`: unconfirmed
@@ -82,6 +86,8 @@ export class Confirmations {
    * operator agrees that this party's share may be erased.
    */
   readonly #keysBeingForgotten = new Set<string>();
+  /** The ids (in hex) of the keys for which `#keepAsking` is running. */
+  readonly #retriedKeys = new Set<string>();
   readonly #condition = new Condition();
 
   constructor(context: ConfirmationsContext, logger: TransportLogger) {
@@ -99,9 +105,30 @@ export class Confirmations {
    * for it.
    */
   ended(key: string | undefined): void {
-    const [stored] = key === undefined ? [] : this.#context.store.list([fromHex(key)!]);
-    if (stored !== undefined && lacksConfirmation(stored))
-      for (const peer of connectedPeers(this.#context)) this.#ask(peer, stored);
+    if (key !== undefined) this.#askIfLacking(key);
+  }
+
+  /** Returns whether the key lacks a confirmation. */
+  #askIfLacking(key: string): boolean {
+    const [stored] = this.#context.store.list([fromHex(key)!]);
+    if (stored === undefined || !lacksConfirmation(stored)) return false;
+    for (const peer of connectedPeers(this.#context)) this.#ask(peer, stored);
+    return true;
+  }
+
+  /**
+   * Asks for the confirmation until it is stored. A party whose disk has failed for a moment would otherwise
+   * keep its old share, and the old holders, until a peer connects anew.
+   */
+  async #keepAsking(key: string): Promise<void> {
+    const { clock, signal } = this.#context;
+    if (this.#retriedKeys.has(key)) return;
+    this.#retriedKeys.add(key);
+    for (let millis = FIRST_PAUSE_MILLIS; ; millis = Math.min(2 * millis, MAX_PAUSE_MILLIS)) {
+      await pause(clock, millis, signal).catch(() => {});
+      if (signal.aborted || unlessFileFails(() => this.#askIfLacking(key)) === false) break;
+    }
+    this.#retriedKeys.delete(key);
   }
 
   /**
@@ -152,6 +179,7 @@ export class Confirmations {
       this.#condition.changed();
     } catch (error) {
       this.#reportDamagedKey(from, error);
+      void this.#keepAsking(toHex(keyId));
     }
   }
 

@@ -10,6 +10,13 @@ export const mutants: readonly Mutant[] = [
     named: 'accepts a confirmation only if it was requested and all its proofs are valid',
   },
   {
+    name: 'a confirmation that could not be stored is not asked for again',
+    file: 'daemon/keys/confirmations',
+    edits: [['void this.#keepAsking(toHex(keyId));', ';']],
+    test: 'simulation/product/invoices/seeds',
+    named: 'a holder whose disk fails at the end of a resharing',
+  },
+  {
     name: 'a confirmation is not verified',
     file: 'daemon/keys/confirmations',
     edits: [['if (verifyConfirmation(sharing, confirmation))', 'if (true)']],

@@ -48,6 +48,9 @@ test('a payment that waits for lost ids says so also while its queue asks the ho
 test('a payment that was counted for a nonce which it has lost is planned with that amount', () =>
   assertNothingNew(1_010_728));
 
+test('a holder whose disk fails at the end of a resharing takes the new holders later', () =>
+  assertNothingNew(1_889_125));
+
 test('an approved payment says that its key is frozen at a named signer', () => assertNothingNew(1_006_102));
 
 test('a signer does not call a payment request done if a rejection has stopped its signing', async () => {
