@@ -24,13 +24,17 @@ export function reportFor(peer: PartyName, store: Keystore, key: StoredKey | und
     .slice(-MAX_REPORTED)
     .map(({ sharing }) => sharing.shid);
   const { shid, parties } = inForce(key).sharing;
-  if (!parties.includes(peer)) return { held: 'removed', sharings };
+  const confirmed = store.lastConfirmed(key.keyId)?.sharing.epoch ?? null;
+  const unverified = recoveryState.awaitsAttributes(id);
+  // This party's backup may be from before `peer` became a holder. The epoch lets `peer` tell.
+  if (!parties.includes(peer))
+    return { held: 'removed', sharings, ...(unverified && confirmed !== null && { confirmed, unverified }) };
   return {
     held: recoveryState.lacksAttributes(id)
       ? 'lost'
       : { terms: key.terms, shid, since: sharesSince(store, key).toISOString() },
     sharings,
-    confirmed: store.lastConfirmed(key.keyId)?.sharing.epoch ?? null,
-    unverified: recoveryState.awaitsAttributes(id),
+    confirmed,
+    unverified,
   };
 }

@@ -111,15 +111,23 @@ const holdersOf = ({ self, key }: RecoveryEvidence): PartyName[] =>
     .sharing.parties.filter((name) => name !== self)
     .toSorted();
 
-function attributesOf({ key, reports }: RecoveryEvidence, peer: PartyName): KeyAttributes | undefined {
-  const { held, unverified, confirmed } = reports.get(peer) ?? {};
+/**
+ * Whether `peer` is recovering too (`unverified`), from a backup that is older than this party's confirmed
+ * sharing. Its manifest was then signed with an old share, and it does not know the present holders.
+ */
+function isOutdated({ key, reports }: RecoveryEvidence, peer: PartyName): boolean {
+  const { unverified, confirmed } = reports.get(peer) ?? {};
   const { sharing, confirmation } = inForce(key);
-  // A peer that is recovering too (`unverified`) knows the attributes only from its manifest. Ignore them if
-  // the peer's confirmed sharing is older than this party's, because the manifest was then signed with an old
-  // share.
-  const isOutdated = unverified && confirmation && sharing.history && (confirmed ?? -1) < sharing.epoch;
-  return typeof held === 'object' && !isOutdated ? held.terms : undefined;
+  return Boolean(unverified && confirmation && sharing.history) && (confirmed ?? -1) < sharing.epoch;
 }
+
+function attributesOf(evidence: RecoveryEvidence, peer: PartyName): KeyAttributes | undefined {
+  const held = evidence.reports.get(peer)?.held;
+  return typeof held === 'object' && !isOutdated(evidence, peer) ? held.terms : undefined;
+}
+
+const reportsRemoval = (evidence: RecoveryEvidence, peer: PartyName): boolean =>
+  evidence.reports.get(peer)?.held === 'removed' && !isOutdated(evidence, peer);
 
 const textOf = ({ name, kinds, state }: KeyAttributes): string =>
   `${name ?? 'no name'}, signs ${kinds.toSorted().join(', ')}, ${state}`;
@@ -150,7 +158,7 @@ function trustedAmong({ trusted, reports }: RecoveryEvidence, parties: readonly 
  */
 function isCredible(evidence: RecoveryEvidence, group: readonly PartyName[]): boolean {
   const voting = trustedAmong(evidence, holdersOf(evidence)).filter(
-    (peer) => attributesOf(evidence, peer) !== undefined || evidence.reports.get(peer)!.held === 'removed',
+    (peer) => attributesOf(evidence, peer) !== undefined || reportsRemoval(evidence, peer),
   );
   return (
     satisfyPolicy(evidence, group) || (voting.length > 0 && voting.every((peer) => group.includes(peer)))
@@ -236,7 +244,7 @@ function newerAttributes(evidence: RecoveryEvidence): RecoveryStep | undefined {
  */
 function objectionOf(evidence: RecoveryEvidence, peer: PartyName): string | undefined {
   const { self, key, stage, reports } = evidence;
-  if (reports.get(peer)?.held === 'removed')
+  if (reportsRemoval(evidence, peer))
     return `${peer} reports that ${self} is not a holder; if that is right, run \`ecdsa-mpc keys forget KEY\``;
   if (isAhead(evidence, peer)) {
     const { unverified, confirmed } = reports.get(peer)!;

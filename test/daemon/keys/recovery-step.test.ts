@@ -213,3 +213,16 @@ test('ignores the attributes of a trusted holder that has recovered an earlier s
   released(stepOf(proved, { bob: { ...bob, confirmed: 0 } }, { trusted: ['bob'] }));
   takes(stepOf(proved, { bob: { ...bob, confirmed: 1 } }, { trusted: ['bob'] }), NEWER, 'bob');
 });
+
+test('is not held up by a peer whose backup is from before this party became a holder', () => {
+  const proved = stored(3, 4, 1, { confirmation: { sid: new Uint8Array(32), proofs: [] } });
+  const withDave = (more: Says): RecoveryStep =>
+    stepOf(proved, { bob: {}, charlie: {}, dave: { held: 'removed', sharings: [], ...more } });
+  released(withDave({ unverified: true, confirmed: 0 }));
+  for (const more of [
+    { unverified: true, confirmed: 1 },
+    { unverified: true, confirmed: 2 },
+    { confirmed: 0 },
+  ])
+    waits(withDave(more), /dave reports that alice is not a holder/);
+});

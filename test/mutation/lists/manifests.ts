@@ -153,9 +153,16 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a peer passes on attributes that were signed with an old share',
     file: 'daemon/keys/recovery-step',
-    edits: [['&& !isOutdated', '']],
+    edits: [["'object' && !isOutdated(evidence, peer)", "'object'"]],
     test: step,
     named: 'has recovered an earlier sharing',
+  },
+  {
+    name: 'a peer with an old backup keeps a new holder from recovering',
+    file: 'daemon/keys/recovery-step',
+    edits: [["'removed' && !isOutdated(evidence, peer)", "'removed'"]],
+    test: step,
+    named: 'from before this party became a holder',
   },
   {
     name: 'the drill believes a deletion in the manifests of old shares',

@@ -107,6 +107,9 @@ test('the report counts overlapping actions, and names the pairs that never over
 
 test('the refusal of a request ends no other request of its session', () => assertNothingNew(700_429));
 
+test('a new holder recovers beside one whose backup is from before it joined', () =>
+  assertNothingNew(889_154));
+
 test('a record shows no gap once a new transaction has taken the nonce', () => assertNothingNew(820_391));
 
 test('`status` leads two parties that began with old copies to the current shares', () =>
