@@ -28,7 +28,7 @@ import { type PaymentParts, TICK_MILLIS } from './parts.js';
 import { assetKeyOf, isDenied } from './plan.js';
 import { clientOf, isAllowed, largestFitting, requestFor, verdictOn } from './requests.js';
 import { openRowOf, runningFiles } from './running-files.js';
-import { budgetShortfallOf, coverageOf, type Reserved, reservedBy } from './shortfall.js';
+import { budgetShortfallOf, coverageOf, lacksRoom, type Reserved, reservedBy } from './shortfall.js';
 import { hasHook, isByPeople } from './signers.js';
 import { grantOf, type State } from './state.js';
 
@@ -77,7 +77,16 @@ export interface Prepared {
   readonly states: readonly State[];
   readonly nonce: number;
   readonly request: ValidRequest;
+  readonly funds: Funds;
 }
+
+/**
+ * Whether the rows of a file wait until the limits have room for all of them. After an interrupted signing
+ * they do not, because the limits may already count some, which would then count twice. Nor do they if
+ * people were asked about none of them. Those that do not fit are then planned again.
+ */
+const waitsForLimits = (jobs: readonly Job[]): boolean =>
+  jobs.every(({ tried }) => tried === undefined) && jobs.some(({ order }) => order.asked);
 
 /** Payments with the same result here can share a signing. */
 export const signingKeyOf = (parts: PaymentParts, { state, stored, order }: Job): string => {
@@ -135,10 +144,21 @@ export class Readiness {
     for (const alike of groupsOf(rows, ({ job }) => signingKeyOf(this.#parts, job))) {
       const own = alike.map(({ job }) => job);
       await unlessFailing(this.#parts, this.#jobs, own, () =>
-        this.#addSignings(alike, means.reserved, next, prepared),
+        this.#addSignings(alike, means, next, prepared),
       );
     }
     return prepared;
+  }
+
+  /**
+   * Whether the signing would begin a file for which the limits have no room any more. A peer's payment can
+   * be counted while a signing is prepared, or waits for that payment's nonce.
+   */
+  hasLostRoom({ jobs: [head], funds }: Prepared): boolean {
+    const file = this.#fileOf(head!);
+    if (file === undefined || file.hasBegun || file.jobs.length === 1 || !waitsForLimits(file.jobs))
+      return false;
+    return lacksRoom(this.#parts, { request: file.request, rows: file.jobs.map(openRowOf) }, funds);
   }
 
   /** Returns undefined for a job without an open payment request. */
@@ -184,15 +204,9 @@ export class Readiness {
         job.tried === undefined &&
         lowestFeeOf(job, usual) > highestFeeOf(job),
     );
-    // After an interrupted signing, the limits may already count some rows. The shortfall would count them
-    // twice, so it is ignored.
-    const mayBeCounted = jobs.some(({ tried }) => tried !== undefined);
-    // If people were asked about none of the rows, they do not wait for a limit. Those that do not fit are
-    // planned again.
-    const ignoresLimits = mayBeCounted || !jobs.some(({ order }) => order.asked);
     const obstacle = dear
       ? this.#highFees(dear, lowestFeeOf(dear, usual))
-      : ignoresLimits && shortfall?.cause === 'limit'
+      : shortfall?.cause === 'limit' && !waitsForLimits(jobs)
         ? undefined
         : shortfall;
     if (obstacle === undefined) {
@@ -322,7 +336,7 @@ export class Readiness {
   /** Adds signings for rows that can share one. Rows that need nobody get several if they must. */
   async #addSignings(
     all: readonly ReadyRow[],
-    reserved: Reserved,
+    { reserved, funds }: Means,
     next: { nonce: number; ahead: readonly SpendCount[] },
     prepared: Prepared[],
   ): Promise<void> {
@@ -377,6 +391,7 @@ export class Readiness {
           states: some.slice(0, size).map(({ state }) => state),
           nonce: next.nonce,
           request: fitting,
+          funds,
         });
         rows = asked === undefined ? rows.slice(size) : [];
         [next.nonce, next.ahead] = [next.nonce + size, judge(size)?.after() ?? []];

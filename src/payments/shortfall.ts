@@ -94,6 +94,10 @@ export function coverageOf(
   return { headroom, shortfall: shortfallIn(needs, rows.length) };
 }
 
+/** Whether the rows must wait for a budget or limit, even if no other file needs any of it. */
+export const lacksRoom = (parts: PaymentParts, file: OpenRows, funds: Funds): boolean =>
+  needsOf(parts, file, funds, []).some(isShort);
+
 /** Says which budget a signing would take from a running file. `ahead` is signed in the same turn. */
 export function budgetShortfallOf(
   parts: PaymentParts,

@@ -165,9 +165,9 @@ export class Signer {
     // If another payment holds the next nonce, the turn reserves the nonces behind it, because a signing is
     // soon over. If JSON-RPC holds it, nothing is reserved, because that can take hours.
     if (this.#turn === undefined && (isFree || holder !== undefined)) await this.#reserve(jobs, due, node);
-    const first = this.#turn?.signings[0]?.nonce;
-    if (first === next) this.#open(this.#turn!.signings);
-    else if (first !== undefined && (isFree || first < next)) {
+    const [first] = this.#turn?.signings ?? [];
+    if (first?.nonce === next && !this.#readiness.hasLostRoom(first)) this.#open(this.#turn!.signings);
+    else if (first !== undefined && (isFree || first.nonce <= next)) {
       this.#turn = undefined;
       this.#jobs.wake(due[0]!);
     }

@@ -134,6 +134,13 @@ export const mutants: readonly Mutant[] = [
     named: 'a holder that has missed a rejected request',
   },
   {
+    name: "a file begins although a peer's payment has taken its room",
+    file: 'payments/signing',
+    edits: [['&& !this.#readiness.hasLostRoom(first)', '']],
+    test: 'simulation/product/unwell/seeds',
+    named: 'has just taken its room in a budget',
+  },
+  {
     name: 'undoing a change revives approvals',
     file: 'payments/open-requests',
     edits: [['this.applyPolicy(jobs.all)', '{}']],

@@ -74,6 +74,9 @@ test('an approved payment waits for a signer with a slow disk, and lets the othe
 test('two leaders that want one nonce do not wait for a holder with a slow disk', () =>
   assertNothingNew(3_000_943));
 
+test("a file does not begin if a peer's payment has just taken its room in a budget", () =>
+  assertNothingNew(3_889_772));
+
 test('an aborted session that waits for a disk does not keep a limit reserved', () =>
   assertNothingNew(3_001_181));
 
