@@ -42,10 +42,12 @@ function roleOf(
   const isOutranked = job.hasOusted && leader !== undefined && leader < self;
   const isOwn =
     (job.signed !== undefined && !isOutranked) || (requestOf(state) !== undefined && last === self);
-  if (leader !== undefined && !isOwn && !(state.is === 'closing' && state.isCancelled))
-    return claim !== undefined && bindsOrder(claim) && !isSameOrder(claim.order, job.order)
-      ? { is: 'other order', order: claim.order }
-      : { is: 'watch', leader };
+  const isFollowing = leader !== undefined && !isOwn && !(state.is === 'closing' && state.isCancelled);
+  const isOther = claim !== undefined && bindsOrder(claim) && !isSameOrder(claim.order, job.order);
+  // The other order keeps the id also if no peer works on it, because this party's own vote would refuse.
+  if (isOther && (isFollowing || requestOf(state) === undefined))
+    return { is: 'other order', order: claim.order };
+  if (isFollowing) return { is: 'watch', leader };
   const isRecent = clock.millis() < (job.followedAt ?? Number.NEGATIVE_INFINITY) + TAKEOVER_MILLIS;
   const isAbsent = last !== undefined && last !== self && !isUp(last);
   return isRecent && isAbsent && state.is === 'watching'

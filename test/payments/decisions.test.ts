@@ -613,3 +613,29 @@ test("the sentences of earlier versions get their cause, whatever people's own w
   };
   for (const [reason, cause] of Object.entries(causes)) assert.equal(causeOfOld(reason), cause, reason);
 });
+
+/** Stores at all holders that an asked order of `ether` has given up its id in a race. */
+async function abandoned(id: string, ether: bigint): Promise<PayingDaemons> {
+  const cluster = await start();
+  await cluster.pay('alice', 'large', '5');
+  const { store } = cluster.daemons.at('alice').daemon.claims;
+  const { order, promised } = store.get([...store.names()][0]!)!;
+  assert.equal(order.asked, true);
+  const lost = { ...order, id, units: String(ether * ETHER), sum: undefined };
+  for (const party of PARTIES)
+    cluster.daemons.at(party).daemon.claims.store.put({ order: lost, promised, isAbandoned: true }, 'alice');
+  return cluster;
+}
+
+test('an id that an asked order has given up is free for another that needs nobody', async () => {
+  const cluster = await abandoned('raced', 5n);
+  await cluster.pay('bob', 'raced', '1');
+  await cluster.pass(10_000);
+  assert.match((await cluster.get('bob', 'raced')).state, /sent|paid/);
+});
+
+test('an asked order that has given up its id still needs people', async () => {
+  const cluster = await abandoned('raced', 1n);
+  await cluster.pay('bob', 'raced', '1');
+  await has(cluster, 'bob', 'raced', 'approval');
+});

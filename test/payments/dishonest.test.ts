@@ -341,10 +341,11 @@ test('a payment that people were asked about is not signed without a payment req
   const alice = await Requester.start();
   const order = { ...alice.order, units: '1', asked: true } as const;
   assert.equal(await alice.sign(undefined, { order }), 'signed');
-  alice.cluster.daemons
-    .at('bob')
-    .daemon.claims.store.put({ order, promised: { number: 1, party: 'alice' } }, 'alice');
-  assert.match(await alice.sign(undefined, { order }), /people were asked about the payment "invoice"/);
+  const { store } = alice.cluster.daemons.at('bob').daemon.claims;
+  for (const more of [{}, { isAbandoned: true }] as const) {
+    store.put({ order, promised: { number: 1, party: 'alice' }, ...more }, 'alice');
+    assert.match(await alice.sign(undefined, { order }), /people were asked about the payment "invoice"/);
+  }
 });
 
 test('a ceiling that passed in the mode `auto` does not waive the approval of an operator', async () => {

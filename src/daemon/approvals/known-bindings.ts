@@ -4,6 +4,7 @@ import { toHex } from '../../core/bytes.js';
 import type { DecodedItem } from '../../party/operation.js';
 import { boundOf, type Claim, nameOf, type Order } from '../claims/claim.js';
 import type { ClaimStore } from '../claims/claim-store.js';
+import { bindsOrder } from '../claims/votes.js';
 
 export type KnownClaims = Pick<ClaimStore, 'get' | 'withNonce'>;
 
@@ -27,14 +28,17 @@ export const wasAsked = (claim: Claim | undefined): boolean =>
   (claim?.order.asked ?? boundOf(claim)?.approvers) !== undefined;
 
 /** Returns what the holders have stored about the payment that a message names. */
-export function bindingOf(claims: KnownClaims, key: string, { path, payment }: DecodedItem): KnownBinding {
+export function bindingOf(claims: KnownClaims, key: string, item: DecodedItem): KnownBinding {
+  const { path, payment, message } = item;
   const claim = claims.get(nameOf({ key, path: path.join('/'), id: payment!.id }));
   const binding = claim?.isChosen ? boundOf(claim) : undefined;
+  // An order that has lost the race for its id leaves the id to any other order.
+  const isOfOtherOrder = claim !== undefined && !bindsOrder(claim) && !mayPay(toHex(message), claim.order);
   return {
     isClosed: claim?.isChosen === true && !binding,
     nonce: binding?.nonce,
     isStopped: binding !== undefined && (!!binding.stops || !mayPay(binding.transaction, claim!.order)),
-    isAsked: wasAsked(claim),
+    isAsked: wasAsked(claim) && !isOfOtherOrder,
   };
 }
 

@@ -141,6 +141,13 @@ export const mutants: readonly Mutant[] = [
     named: 'has just taken its room in a budget',
   },
   {
+    name: 'an asked order escapes people by giving up its id',
+    file: 'daemon/approvals/known-bindings',
+    edits: [['&& !mayPay(toHex(message), claim.order)', '']],
+    test: 'payments/dishonest',
+    named: 'is not signed without a payment request',
+  },
+  {
     name: 'undoing a change revives approvals',
     file: 'payments/open-requests',
     edits: [['this.applyPolicy(jobs.all)', '{}']],

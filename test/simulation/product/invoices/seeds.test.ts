@@ -51,6 +51,9 @@ test('a payment that was counted for a nonce which it has lost is planned with t
 test('a holder whose disk fails at the end of a resharing takes the new holders later', () =>
   assertNothingNew(1_889_125));
 
+test('a payment is refused if its id belongs to another on which no party works', () =>
+  assertNothingNew(1_960_192));
+
 test('an approved payment says that its key is frozen at a named signer', () => assertNothingNew(1_006_102));
 
 test('a signer does not call a payment request done if a rejection has stopped its signing', async () => {
