@@ -16,8 +16,9 @@ import { TORTURE } from '../torture.js';
 export const SHORT_PROOFS: string = `--import=${import.meta.url}`;
 
 if (!TORTURE) {
+  // A changed proof passes by chance once in C(32, closed) tries: 496 for 30, and ten million for 24.
   for (const scheme of ['rsa-oaep', 'hpke-p256', 'trustees', 'trustees-rsa'] as const)
-    Object.assign(cutOf(scheme), { instances: 32 });
+    Object.assign(cutOf(scheme), { instances: 32, closed: Math.min(cutOf(scheme).closed, 24) });
   // Under these names, the jobs make a worker thread import this module too.
   Object.assign(encryptJob, defineJob(import.meta.url, 'test short pve encrypt', encryptJob.run));
   Object.assign(verifyJob, defineJob(import.meta.url, 'test short pve verify', verifyJob.run));
