@@ -3,6 +3,8 @@
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import type { Rule } from '#src/approvals/policy.js';
+import { isLeftOut } from '#src/approvals/rules/payment-rules.js';
 import type { Payment } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
@@ -650,6 +652,29 @@ test('a new or renamed rule pays no part of a file that exceeds its limit', asyn
   assert.deepEqual([await stateOf(cluster, request), cluster.ledger.paid.length], ['cancelled', 1]);
   assert.equal(await waitingRequests(cluster, 'alice', 2), 1);
 });
+
+test('a rule that a request leaves out is still left out after it is renamed', () => {
+  const [renamed, other] = [
+    { name: 'renamed', totals: 'routine', approvals: 1 },
+    { name: 'routine', approvals: 1 },
+  ] as [Rule, Rule];
+  assert.equal(isLeftOut(renamed, [renamed], ['routine']), true);
+  assert.equal(isLeftOut(renamed, [renamed, other], ['routine']), false);
+});
+
+for (const cap of ['value', 'perDay'])
+  test(`the rest of a file does not fall to a lower tier with \`${cap}\``, async () => {
+    const routine = { ...RULES[2], name: 'routine', amount: undefined, perDay: '9', allow: [], [cap]: '1' };
+    const cluster = await start([routine, { ...RULES[2], including: 'cleo' }]);
+    const payments = rows('0.5', '2').map((row) => ({ ...row, asset: 'ETH' }));
+    await submit(cluster, payments);
+    await cluster.kill('alice');
+    await cluster.run('bob', 'pay', { payments: [payments[0]] });
+    await cluster.pass(45_000);
+    cluster.approve((await cluster.get('bob', 'row-0')).request!, 'bob', 'charlie');
+    await cluster.pass(5_000);
+    assert.equal(await waitingRequests(cluster, 'bob', 1), 1);
+  });
 
 test('a file that is cut for its fees keeps the approvers of its sum', async () => {
   const [petty, payroll] = [PETTY[0]!, { ...PETTY[1], of: ['ann', 'bea'] }];

@@ -122,14 +122,14 @@ export const mutants: readonly Mutant[] = [
     file: 'approvals/rules/payment-rules',
     edits: [['[rule.perDay, rule.perMonth]', '[]']],
     test: 'payments/requests',
-    named: 'new or renamed rule',
+    named: 'does not fall to a lower tier with `perDay`',
   },
   {
     name: 'a renamed rule is no longer left out',
     file: 'approvals/rules/payment-rules',
     edits: [['[name, totals];', '[name];']],
     test: 'payments/requests',
-    named: 'new or renamed rule',
+    named: 'still left out after it is renamed',
   },
   {
     name: 'a rule that is left out allows what the others deny',
@@ -157,7 +157,7 @@ export const mutants: readonly Mutant[] = [
     file: 'payments/plan',
     edits: [['[amount, value]', '[amount]']],
     test: 'payments/requests',
-    named: 'the rest of a file keeps its sum under',
+    named: 'does not fall to a lower tier with `value`',
   },
   {
     name: 'sums: a takeover fails a payment that waits for room',
