@@ -23,7 +23,7 @@ if (!TORTURE) process.env.NODE_OPTIONS = `${OPEN_TRANSFERS.NODE_OPTIONS} ${SHORT
 const NEW_OPTIONAL_ARGUMENT = /\.usage was "(.*)", and is "\1( \[(\.\.\.)?\])+"$/;
 
 /** The only trace of short proofs. The backups of cli/released-files verify only with the real number. */
-const FEWER_INSTANCES = /^backup inspect .*\binstances was 256, and is 32$/;
+const FEWER_INSTANCES = /^backup inspect .*\binstances was 256, and is 64$/;
 
 test('keeps every command, flag, field, event, error code and exit status of the recorded releases', async () => {
   const today = await runScript(REPOSITORY, command);
