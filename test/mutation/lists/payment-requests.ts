@@ -122,7 +122,7 @@ export const mutants: readonly Mutant[] = [
     file: 'approvals/rules/payment-rules',
     edits: [['[rule.perDay, rule.perMonth]', '[]']],
     test: 'payments/requests',
-    named: 'does not fall to a lower tier with `perDay`',
+    named: 'does not fall to a lower tier',
   },
   {
     name: 'a renamed rule is no longer left out',
@@ -157,7 +157,7 @@ export const mutants: readonly Mutant[] = [
     file: 'payments/plan',
     edits: [['[amount, value]', '[amount]']],
     test: 'payments/requests',
-    named: 'does not fall to a lower tier with `value`',
+    named: 'does not fall to a lower tier',
   },
   {
     name: 'sums: a takeover fails a payment that waits for room',
