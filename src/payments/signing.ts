@@ -30,6 +30,7 @@ import {
   hasRulesOnlyAtPeers,
   isByPeople,
   sendersExcludedFrom,
+  signersFor,
   slowSignerOf,
 } from './signers.js';
 import { grantOf, requestOf, type State } from './state.js';
@@ -442,16 +443,25 @@ export class Signer {
     return suspects.find((peer) => quorumTracker!.keepsFailing(peer));
   }
 
-  /**
-   * Ends a signing that has stalled. If a named signer keeps failing, the rows pause, so that other payments
-   * can pass. If a named signer is disconnected, they do not pause, so that they are first when it returns.
-   */
+  /** Ends a signing that has stalled. */
   #giveUp(jobs: readonly SigningJob[], request: string): void {
-    const { asked } = jobs[0]!.state.grant;
-    const failing = asked && this.#failingIn(request);
-    const millis = failing ? RESERVATION_MILLIS : asked && absenceOf(this.#parts, asked) ? 0 : TICK_MILLIS;
+    const failing = this.#failingIn(request);
+    const millis = this.#pauseAfterStall(jobs[0]!, failing);
     const why = failing ? `${failing} keeps failing` : 'its signers have not signed it in time';
     for (const job of jobs) this.#interrupt(job, why, millis);
+  }
+
+  /**
+   * A pause lets other payments take the nonce, and they may hold it for as long. So there is none if the
+   * next signing can do without the `failing` signer, or must be first when a named signer reconnects.
+   */
+  #pauseAfterStall({ state: { grant } }: SigningJob, failing: string | undefined): number {
+    if (grant.asked === undefined)
+      return failing && signersFor(this.#parts, this.#account.key, (peer) => peer !== failing)
+        ? 0
+        : TICK_MILLIS;
+    if (failing) return RESERVATION_MILLIS;
+    return absenceOf(this.#parts, grant.asked) ? 0 : TICK_MILLIS;
   }
 
   /**

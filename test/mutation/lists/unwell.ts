@@ -48,6 +48,13 @@ export const mutants: readonly Mutant[] = [
     named: 'a request that waits for a slow disk does not reach a peer that was lost meanwhile',
   },
   {
+    name: 'a payment that can do without a failing signer gives its nonce away',
+    file: 'payments/signing',
+    edits: [['failing && signersFor(', 'false && signersFor(']],
+    test: 'simulation/product/unwell/seeds',
+    named: 'a payment that can do without a failing signer',
+  },
+  {
     name: 'a console that is behind takes approvals',
     file: 'service/approvals/approvals',
     edits: [['daemon.exchange.mayHaveSuccessor(request.from)', 'false']],

@@ -141,6 +141,9 @@ test('a payment whose limit was used up during its interrupted signing fails, an
 test('a signing that only a signer with a full disk could finish is given up in time', () =>
   assertNothingNew(3_004_665));
 
+test('a payment that can do without a failing signer goes before one that names that signer', () =>
+  assertNothingNew(3_920_221));
+
 test('two leaders that bind one payment to the same nonce describe it alike', () =>
   assertNothingNew(3_006_266));
 
