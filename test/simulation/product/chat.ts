@@ -76,6 +76,11 @@ export class Chat {
     this.#guard(() => this.#requests!.recording(record));
   }
 
+  /** A real daemon aborts its signal at a fatal error. A simulated one is killed only after due timers. */
+  exited(): void {
+    this.#life = undefined;
+  }
+
   lost(): void {
     for (const memory of [this.#stored, this.#marks, this.#reminded, this.#ended]) memory.clear();
   }
@@ -97,7 +102,7 @@ export class Chat {
 
   #guard(act: () => void, life = this.#life): void {
     try {
-      if (life?.end.signal.aborted === false) act();
+      if (life === this.#life && life?.end.signal.aborted === false) act();
     } catch (cause) {
       const { code, message } = asMpcError(cause);
       if (code !== 'FILE')

@@ -79,6 +79,8 @@ test('finds a chat that reminds of a request that has ended', async ({ mock }) =
   );
 });
 
+test('a daemon that exits while it records a rejection sends no reminder', () => assertNothingNew(5_920_328));
+
 test('a change that has reached a restarted party is not posted as waiting when its request comes again', async () => {
   const change = { action: 'change-policy', approver: 'ann', approveAfter: 1_000, isDurable: true } as const;
   const { violations, trace } = await simulate({

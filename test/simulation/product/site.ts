@@ -483,6 +483,7 @@ export class Site {
     world.log(this.name, `${how}: ${message}`);
     if (!message.includes('EIO'))
       this.#cluster.note({ type: 'broke', party: this.name, reason: `${how}: ${code}: ${message}` });
+    this.#chat.exited();
     world.after(0, () => this.machine.kill());
     if (!this.#cluster.isRepaired) world.after(10 * SECOND, () => this.start());
   }
