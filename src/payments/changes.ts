@@ -6,6 +6,7 @@ import { isCalledOff, type Payment } from '../core/payment.js';
 import { boundOf } from '../daemon/claims/claim.js';
 import { isPending, transactionsOf } from '../service/ethereum/transaction-store.js';
 import type { User } from '../service/parts.js';
+import { callOf, distinct, endWith } from './call-ends.js';
 import { type FeeWishes, wishesOf } from './fees.js';
 import type { Job, Jobs } from './jobs.js';
 import { ANSWER_MILLIS, type Lookup } from './lookup.js';
@@ -176,11 +177,26 @@ export class Changes {
   }
 
   /**
-   * Closes a payment because an approver has rejected its request at the peer `from`. If that peer is
-   * connected and still leads the payment, it gets some time to do so itself. Left open, the payment could be
-   * repeated, and the other approvers would be asked again.
+   * Called when an approver has rejected a request of the peer `from`. A row that is closed here takes the
+   * rest of its call with it. One that was sent or has failed already cannot, so its call is ended directly.
    */
-  closeForPeer(name: string, from: PartyName, closing: string): void {
+  rejectedAtPeer(names: readonly string[], from: PartyName, reason: string): void {
+    const { store } = this.#parts.claims;
+    for (const name of names) this.#closeForPeer(name, from, reason);
+    const settled = names.flatMap((name) => (store.get(name)?.isChosen ? store.get(name)!.order : []));
+    for (const failed of distinct(settled.map((order) => ({ order, cause: 'rejected', reason }) as const))) {
+      const call = callOf(failed.order);
+      const isRest = ({ order, name }: Job): boolean => callOf(order) === call && !store.get(name)?.isChosen;
+      if (call !== undefined) endWith(this.#jobs, failed, this.#jobs.all.filter(isRest));
+    }
+  }
+
+  /**
+   * Closes a payment whose request an approver has rejected. If the peer `from` is connected and still leads
+   * the payment, it gets some time to do so itself. Left open, the payment could be repeated, and the other
+   * approvers would be asked again.
+   */
+  #closeForPeer(name: string, from: PartyName, closing: string): void {
     const { claims, service } = this.#parts;
     const { clock, isUp } = service.context;
     const claim = claims.store.get(name);

@@ -112,7 +112,8 @@ export class Payments {
     this.#queues = new Queues(this.#parts, this.#jobs, this.#tracker);
     this.#changes = new Changes(this.#parts, this.#jobs, this.#queues, this.#lookup, this.#replacements);
     this.#statements = new Statements(this.#parts, this.#lookup);
-    claims.rejected = (payment, from, reason) => this.#changes.closeForPeer(nameOf(payment), from, reason);
+    claims.rejected = (payments, from, reason) =>
+      this.#changes.rejectedAtPeer(payments.map(nameOf), from, reason);
     claims.confirming = (keys) => prepareConfirmation(this.#parts, this.#jobs, keys);
     service.usePayments({
       run: (name, params, user) => this.#handlers[name](params, new Payer(service, user), user),

@@ -12,8 +12,8 @@ import { fromHex, toHex } from '../core/bytes.js';
 import { groupsOf } from '../core/collections.js';
 import { Semaphore } from '../core/condition.js';
 import { asMpcError, MpcError } from '../core/errors.js';
-import type { Payment } from '../core/payment.js';
-import { type Refusal, reasonOf } from '../daemon/approvals/refusal.js';
+import type { Explanation, Payment } from '../core/payment.js';
+import { type Refusal, reasonOf, rejectionReason } from '../daemon/approvals/refusal.js';
 import {
   boundOf,
   chosenOf,
@@ -119,11 +119,25 @@ export class Submission {
       this.known.filter((order) => order.asked && boundOf(store.get(nameOf(order)))).map(callOf),
     );
     return this.known.flatMap((order) => {
-      const closing = closingOf(chosenOf(store.get(nameOf(order))));
+      const closing = this.#closingOf(order);
       return closing
         ? { ...closing, order: withAsked(this.#parts, order), isBesideSigned: signed.has(callOf(order)) }
         : [];
     });
+  }
+
+  /**
+   * Says why a payment has failed. A rejection of its request counts as the cause, even if its leader has
+   * closed it for another reason before it heard of that.
+   */
+  #closingOf(order: Order): Explanation | undefined {
+    const { claims, service } = this.#parts;
+    const binding = chosenOf(claims.store.get(nameOf(order)));
+    const closing = closingOf(binding);
+    if (closing === undefined || closing.cause === 'rejected' || binding?.request === undefined)
+      return closing;
+    const rejection = service.context.statements.decisions.pastRejectionOf(binding.request);
+    return rejection ? { cause: 'rejected', reason: rejectionReason(rejection) } : closing;
   }
 
   get warnings(): string[] {

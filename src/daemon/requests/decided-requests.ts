@@ -38,13 +38,12 @@ export const decidedRequests = (
     const { from, content, facts } = participant.find(id)?.request ?? {};
     initiator.refuse(id, rejection);
     participant.refuse(id, rejection);
-    for (const { payment, path } of content?.operation === 'sign' ? content.items : [])
-      if (payment !== undefined && payment.replaces === undefined)
-        claims.rejected(
-          { key: facts!.key!, path: path.join('/'), id: payment.id },
-          from!,
-          rejectionReason(rejection),
-        );
+    const payments = (content?.operation === 'sign' ? content.items : []).flatMap(({ payment, path }) =>
+      payment === undefined || payment.replaces !== undefined
+        ? []
+        : { key: facts!.key!, path: path.join('/'), id: payment.id },
+    );
+    if (payments.length > 0) claims.rejected(payments, from!, rejectionReason(rejection));
     participant.dormant.fail(id, new MpcError('REJECTED', rejectionReason(rejection)), 'rejected');
   },
 });

@@ -235,6 +235,11 @@ export class Decisions {
     );
   }
 
+  /** Returns the rejection of a request of any party, even if the request has ended. */
+  pastRejectionOf(id: string): PasskeyApproval | undefined {
+    return partiesOf(this.#context.cluster).flatMap((from) => this.#storedRejection(from, id) ?? [])[0];
+  }
+
   rejections(): StatementOf<'rejection'>[] {
     return this.#relayed.keys().flatMap((id) => {
       const relayed = this.#relayed.get(id);

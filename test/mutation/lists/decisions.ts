@@ -134,6 +134,20 @@ export const mutants: readonly Mutant[] = [
     named: 'a holder that has missed a rejected request',
   },
   {
+    name: 'a file goes on after the rejection of a row that was already sent',
+    file: 'payments/changes',
+    edits: [['if (call !== undefined) endWith', 'if (false) endWith']],
+    test: 'simulation/product/invoices/files',
+    named: 'whose row another party has sent',
+  },
+  {
+    name: 'a cancellation hides a rejection from a repeated file',
+    file: 'payments/submission',
+    edits: [['return rejection ? {', 'return false ? {']],
+    test: 'simulation/product/invoices/files',
+    named: 'a cancellation has overtaken its rejection',
+  },
+  {
     name: "a file begins although a peer's payment has taken its room",
     file: 'payments/signing',
     edits: [['&& !this.#readiness.hasLostRoom(first)', '']],

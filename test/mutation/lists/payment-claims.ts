@@ -204,7 +204,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a rejected payment is asked for again while its party is down',
     file: 'daemon/requests/decided-requests',
-    edits: [['payment.replaces === undefined', 'false']],
+    edits: [['payment.replaces !== undefined', 'true']],
     test: 'payments/outages',
     named: 'rejected while its party is down',
   },

@@ -159,6 +159,15 @@ test('a retry needs people if the leader of its file was lost just before it ask
 test('a rejected row is not asked for again at a party that was down, when its leader is lost', () =>
   assertNothingNew(4_888_023));
 
+test('the rejection of a request whose row another party has sent ends the rest of its file', () =>
+  assertNothingNew(5_930_137));
+
+test('a file is not paid in part when it is sent again, if a cancellation has overtaken its rejection', () =>
+  assertNothingNew(4_930_272));
+
+test('a retry may need people if its first attempt was cancelled just before they were asked', () =>
+  assertNothingNew(4_930_769));
+
 if (TORTURE)
   test('40 seeds with files show no violation', async () => {
     for (let seed = FIRST_FILE_SEED; seed < FIRST_FILE_SEED + 40; seed += 1) await assertNothingNew(seed);

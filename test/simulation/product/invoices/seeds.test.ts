@@ -54,6 +54,9 @@ test('a holder whose disk fails at the end of a resharing takes the new holders 
 test('a payment is refused if its id belongs to another on which no party works', () =>
   assertNothingNew(1_960_192));
 
+test('a signer that was cut off may deny a payment that others have signed meanwhile', () =>
+  assertNothingNew(1_930_287));
+
 test('an approved payment says that its key is frozen at a named signer', () => assertNothingNew(1_006_102));
 
 test('a signer does not call a payment request done if a rejection has stopped its signing', async () => {

@@ -92,6 +92,9 @@ function* unfairVerdicts(trace: Trace): Iterable<readonly [Fact<'denied' | 'show
   for (const fact of [...trace.honest('denied'), ...trace.honest('shown')]) {
     const request = trace.honest('requested', { id: fact.id, key: 'treasury', operation: 'sign' })[0];
     if (request === undefined || isPartOfFile(trace, request)) continue;
+    // A party that was cut off can judge a request once more before it hears that others have signed it. The
+    // totals then contain the payment itself, and the verdict holds nothing up.
+    if (request.role !== 'payment request' && trace.last('effect', { id: fact.id }, fact.n)) continue;
     // A requester that denies its own payment leaves out all rules, so only its own verdict says anything.
     const isForRecord =
       request.role === 'payment request' &&
@@ -100,7 +103,12 @@ function* unfairVerdicts(trace: Trace): Iterable<readonly [Fact<'denied' | 'show
     // A budget must not be the cause of a denial while it has room, also if the payment needs approvers.
     const onlyBudgets = fact.type === 'denied' && /Over \S+( month's)? budget/.test(fact.reason);
     // Once people were asked, the room of an automatic rule no longer matters (G5).
-    // The holders store that for a file before its request exists, so it can outlive the leader's crash.
+    // The holders store that before the request exists. So it can outlive the crash of a file's leader, or a
+    // cancellation in between.
+    const wasCalledOff = (id: string): boolean =>
+      trace
+        .all('told', { id }, request.n)
+        .some(({ cause }) => cause === 'cancelled' || cause === 'withdrawn');
     const wasAsked = request.ids?.flatMap(attemptsUpTo).some(
       (id) =>
         questionsAbout(trace, id, request.n).length > 0 ||
@@ -111,7 +119,8 @@ function* unfairVerdicts(trace: Trace): Iterable<readonly [Fact<'denied' | 'show
         trace
           .all('invoiced', { id }, request.n)
           .some(
-            ({ sum, amount }) => sum > amount && requestsFor(trace, id, 'signing', request.n).length === 0,
+            ({ sum, amount }) =>
+              (sum > amount || wasCalledOff(id)) && requestsFor(trace, id, 'signing', request.n).length === 0,
           ),
     );
     // A payment may have been found to need people long before it gets its request.
