@@ -16,6 +16,12 @@ export interface FailedRow extends Explanation {
  */
 export const callOf = ({ call, file }: Order): string | undefined => call ?? file?.id;
 
+/** Says why a row fails together with the `rejected` row of its call. */
+export const rejectedWith = (rejected: Order, reason: string): Explanation => ({
+  cause: 'file-rejected',
+  reason: `it was submitted with ${idText(rejected.id)}, which has failed: ${reason}`,
+});
+
 /**
  * Adds the rows that were first submitted with an asked one of `rows`. If a corrected file is rejected, the
  * rest of its first version would otherwise need less of the funds, and be paid alone.
@@ -46,12 +52,7 @@ export function endWith(jobs: Jobs, failed: FailedRow, rows: readonly Job[]): vo
   const isOnlyThisRow = cause === 'cancelled' || cause === 'payee-removed';
   const goesOn = isOnlyThisRow && (failed.isBesideSigned || open.some((job) => job.order.asked));
   for (const job of open)
-    if (isRejected(job))
-      jobs.move(job, {
-        is: 'cancelled',
-        cause: 'file-rejected',
-        reason: `it was submitted with ${idText(order.id)}, which has failed: ${reason}`,
-      });
+    if (isRejected(job)) jobs.move(job, { is: 'cancelled', ...rejectedWith(order, reason) });
     else if (!job.order.asked && !goesOn)
       jobs.move(job, {
         is: 'cancelled',

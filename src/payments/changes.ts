@@ -1,16 +1,15 @@
-/** Changes a payment after its submission: a caller cancels it or speeds it up, or an approver rejects it. */
+/** Changes a payment after its submission: a caller cancels it or speeds it up. */
 
 import type { PaymentParams } from '../api/payment-schemas.js';
-import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
+import { asMpcError, MpcError } from '../core/errors.js';
 import { isCalledOff, type Payment } from '../core/payment.js';
 import { boundOf } from '../daemon/claims/claim.js';
 import { isPending, transactionsOf } from '../service/ethereum/transaction-store.js';
 import type { User } from '../service/parts.js';
-import { callOf, distinct, endWith } from './call-ends.js';
 import { type FeeWishes, wishesOf } from './fees.js';
 import type { Job, Jobs } from './jobs.js';
 import { ANSWER_MILLIS, type Lookup } from './lookup.js';
-import { idText, type PaymentParts, TAKEOVER_MILLIS, waitsForText } from './parts.js';
+import { idText, type PaymentParts, waitsForText } from './parts.js';
 import { Payer } from './payer.js';
 import type { Queues } from './queues.js';
 import type { ReplacementKind } from './replacement-drafts.js';
@@ -174,47 +173,6 @@ export class Changes {
       signal,
     );
     return await this.#lookup.describeAll(names, signal);
-  }
-
-  /**
-   * Called when an approver has rejected a request of the peer `from`. A row that is closed here takes the
-   * rest of its call with it. One that was sent or has failed already cannot, so its call is ended directly.
-   */
-  rejectedAtPeer(names: readonly string[], from: PartyName, reason: string): void {
-    const { store } = this.#parts.claims;
-    for (const name of names) this.#closeForPeer(name, from, reason);
-    const settled = names.flatMap((name) => (store.get(name)?.isChosen ? store.get(name)!.order : []));
-    for (const failed of distinct(settled.map((order) => ({ order, cause: 'rejected', reason }) as const))) {
-      const call = callOf(failed.order);
-      const isRest = ({ order, name }: Job): boolean => callOf(order) === call && !store.get(name)?.isChosen;
-      if (call !== undefined) endWith(this.#jobs, failed, this.#jobs.all.filter(isRest));
-    }
-  }
-
-  /**
-   * Closes a payment whose request an approver has rejected. If the peer `from` is connected and still leads
-   * the payment, it gets some time to do so itself. Left open, the payment could be repeated, and the other
-   * approvers would be asked again.
-   */
-  #closeForPeer(name: string, from: PartyName, closing: string): void {
-    const { claims, service } = this.#parts;
-    const { clock, isUp } = service.context;
-    const claim = claims.store.get(name);
-    if (claim === undefined || claim.isChosen || claims.copies.holdersOf(claim.order.key).length === 0)
-      return;
-    const { order, promised } = claim;
-    const job =
-      this.#jobs.get(name) ??
-      this.#jobs.add({ order, owner: '', since: clock.now().getTime(), call: name, isForPeer: true });
-    this.#jobs.move(job, { is: 'cancelled', cause: 'rejected', reason: closing }, closing, {
-      order: { ...job.order, asked: true },
-    });
-    job.pausedUntil = promised.party === from && isUp(from) ? clock.millis() + TAKEOVER_MILLIS : 0;
-    job.followedAt = undefined;
-    // A holder that has missed the request cannot tell that the rejection is about this payment. If `from` is
-    // lost during the pause, that holder must follow this party, and not take the payment over.
-    claims.led.set(name, Infinity);
-    this.#queues.add(job);
   }
 
   /** See {@link PaymentCommands.cancelFor}. */

@@ -19,13 +19,17 @@ const RESUMED_CLAIMS = 1_000;
 export class Orphans {
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
-  /** The names of the payments whose binding is not chosen. */
   readonly #waiting = new Set<string>();
   #isScheduled = false;
 
   constructor(parts: PaymentParts, jobs: Jobs) {
     this.#jobs = jobs;
     this.#parts = parts;
+  }
+
+  /** The names of the payments whose binding is not chosen. */
+  get waiting(): ReadonlySet<string> {
+    return this.#waiting;
   }
 
   resume(): void {

@@ -42,6 +42,7 @@ import type { OpenRequests } from './open-requests.js';
 import { Orphans } from './orphans.js';
 import type { ChainNodes, PaymentParts } from './parts.js';
 import { Payer } from './payer.js';
+import { PeerRejections } from './peer-rejections.js';
 import { Queues } from './queues.js';
 import { Replacements } from './replacements.js';
 import { withdraw } from './requests.js';
@@ -80,6 +81,7 @@ export class Payments {
   readonly #lookup: Lookup;
   readonly #queues: Queues;
   readonly #changes: Changes;
+  readonly #orphans: Orphans;
   readonly #statements: Statements;
   /** The accounts whose JSON-RPC transactions are about to be checked for a gap. */
   readonly #closingGaps = new Set<string>();
@@ -112,8 +114,9 @@ export class Payments {
     this.#queues = new Queues(this.#parts, this.#jobs, this.#tracker);
     this.#changes = new Changes(this.#parts, this.#jobs, this.#queues, this.#lookup, this.#replacements);
     this.#statements = new Statements(this.#parts, this.#lookup);
-    claims.rejected = (payments, from, reason) =>
-      this.#changes.rejectedAtPeer(payments.map(nameOf), from, reason);
+    this.#orphans = new Orphans(this.#parts, this.#jobs);
+    const rejections = new PeerRejections(this.#parts, this.#jobs, this.#queues, this.#orphans);
+    claims.rejected = (payments, from, reason) => rejections.rejected(payments.map(nameOf), from, reason);
     claims.confirming = (keys) => prepareConfirmation(this.#parts, this.#jobs, keys);
     service.usePayments({
       run: (name, params, user) => this.#handlers[name](params, new Payer(service, user), user),
@@ -149,7 +152,7 @@ export class Payments {
     this.#queues.resume();
     this.transactions.resume();
     this.#replacements.resume();
-    new Orphans(this.#parts, this.#jobs).resume();
+    this.#orphans.resume();
     claims.store.watchers.add((_, claim) => {
       // If a claim holds no nonce, it may just have given one up. A JSON-RPC transaction may be waiting
       // behind that gap.

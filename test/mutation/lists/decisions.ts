@@ -128,17 +128,24 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a holder that knows of a rejection lets another take the payment over',
-    file: 'payments/changes',
+    file: 'payments/peer-rejections',
     edits: [['claims.led.set(name, Infinity);', ';']],
     test: 'payments/outages',
     named: 'a holder that has missed a rejected request',
   },
   {
     name: 'a file goes on after the rejection of a row that was already sent',
-    file: 'payments/changes',
-    edits: [['if (call !== undefined) endWith', 'if (false) endWith']],
+    file: 'payments/peer-rejections',
+    edits: [['if (failed !== undefined)', 'if (false)']],
     test: 'simulation/product/invoices/files',
     named: 'whose row another party has sent',
+  },
+  {
+    name: 'a holder that knows of a rejection lets another take the rest of the file over',
+    file: 'payments/peer-rejections',
+    edits: [['...this.#orphans.waiting, ', '']],
+    test: 'simulation/product/invoices/files',
+    named: 'the other request of a rejected file',
   },
   {
     name: 'a cancellation hides a rejection from a repeated file',

@@ -159,6 +159,9 @@ test('a retry needs people if the leader of its file was lost just before it ask
 test('a rejected row is not asked for again at a party that was down, when its leader is lost', () =>
   assertNothingNew(4_888_023));
 
+test('the other request of a rejected file is not asked for again, when its leader is lost', () =>
+  assertNothingNew(4_940_201));
+
 test('the rejection of a request whose row another party has sent ends the rest of its file', () =>
   assertNothingNew(5_930_137));
 
