@@ -7,6 +7,8 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { boundOf, type Claim, nameOf } from '#src/daemon/claims/claim.js';
 import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { TAKEOVER_MILLIS } from '#src/payments/parts.js';
+import { fileError } from '#src/storage/files/files.js';
+import { JournalFiles } from '#src/storage/journal/journal-files.js';
 import { approveAt, decisionAt } from '../support/approvals/people.js';
 import { assertAgreement, DaemonsWithKey, recordsOf } from '../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
@@ -104,6 +106,37 @@ test('a holder that has missed a rejected request does not ask again when its pa
   assert.equal((await cluster.get('charlie', 'large')).cause, 'rejected');
   assert.deepEqual(recordsOf(cluster.daemons, 'charlie', 'requested'), []);
 });
+
+for (const unreadable of ['rejected messages', 'rejections'])
+  test(`a rejection takes effect at once although a read of the journal fails: ${unreadable}`, async (t) => {
+    const cluster = await PayingDaemons.start(three);
+    const charlie = cluster.daemons.at('charlie');
+    const reject = async (id: string): Promise<string | undefined> => {
+      const request = (await cluster.pay('alice', id, '5')).request!;
+      await cluster.pass(1_000);
+      const { read } = JournalFiles.prototype;
+      let failures = id === 'large' ? 0 : 1;
+      const { mock } = t.mock.method(
+        JournalFiles.prototype,
+        'read',
+        function (this: JournalFiles, ...given: Parameters<typeof read>) {
+          if (given[0] === unreadable && failures-- > 0)
+            throw fileError('journal', { code: 'EIO' }, 'FILE', 'check the disk');
+          return read.apply(this, given);
+        },
+      );
+      charlie.context.statements.decide(
+        request,
+        decisionAt(charlie, 'ann', request, { decision: 'rejected' }),
+      );
+      mock.restore();
+      assert.ok(failures <= 0, 'the read has failed');
+      await cluster.pass(1_000);
+      return (await cluster.get('alice', id)).cause;
+    };
+    // The second rejection finds the entry of the first, because both payments have the same content.
+    assert.deepEqual([await reject('large'), await reject('large#2')], ['rejected', 'rejected']);
+  });
 
 test('the rejection of an earlier request ends a payment that another party has taken over', async () => {
   for (const isSeenByBob of [true, false]) {

@@ -43,8 +43,8 @@ export class EarlierRejections {
   add(rejected: LoggedPayments, rejection: EarlierRejection): void {
     for (const key of tableKeys(rejected)) {
       // The same request can be rejected twice: by a second approver, or again after a restart. Keep the
-      // first rejection.
-      if (this.#table.get(key)?.id === rejection.id) continue;
+      // first rejection. If a read error were thrown here, the new one would be logged but not applied.
+      if (this.#table.getIfIntact(key)?.id === rejection.id) continue;
       if (this.#keys.delete(key)) this.#table.delete(key);
       this.#table.put(key, rejection);
       this.#keys.add(key);

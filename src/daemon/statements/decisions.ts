@@ -121,7 +121,7 @@ export class Decisions {
     slot: ({ approval }) => approval.person,
     take: (statement, sender) => this.#takeRejection(statement, sender),
     audience: ({ id }, sender) =>
-      [...new Set([...this.#requests.peersOf(id), ...(this.#relayed.get(id)?.peers ?? [])])].filter(
+      [...new Set([...this.#requests.peersOf(id), ...(this.#relayed.getIfIntact(id)?.peers ?? [])])].filter(
         (peer) => peer !== sender,
       ),
     apply: ({ id, approval }, isNew) => {

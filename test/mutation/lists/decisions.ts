@@ -148,6 +148,20 @@ export const mutants: readonly Mutant[] = [
     named: 'the other request of a rejected file',
   },
   {
+    name: 'a failed read of an earlier rejection keeps a new one from taking effect',
+    file: 'daemon/history/earlier-rejections',
+    edits: [['this.#table.getIfIntact(key)', 'this.#table.get(key)']],
+    test: 'payments/outages',
+    named: 'although a read of the journal fails',
+  },
+  {
+    name: 'a failed read of its audience keeps a rejection from being relayed',
+    file: 'daemon/statements/decisions',
+    edits: [['this.#relayed.getIfIntact(id)?.peers', 'this.#relayed.get(id)?.peers']],
+    test: 'payments/outages',
+    named: 'although a read of the journal fails',
+  },
+  {
     name: 'a cancellation hides a rejection from a repeated file',
     file: 'payments/submission',
     edits: [['return rejection ? {', 'return false ? {']],
