@@ -1,5 +1,6 @@
 // Uses the console in Firefox, whose WebAuthn differs from Chromium's: signs in, approves, and enrols a passkey.
 import assert from 'node:assert/strict';
+import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { CONSOLES, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
@@ -25,7 +26,7 @@ const RULES = [
 ];
 const makeFolder = clusterFolders();
 
-testOnCopy('approvers can use Firefox', fileURLToPath(import.meta.url), 'firefox-esr', async () => {
+async function useConsole(): Promise<void> {
   using node = await StandInNode.start();
   const { cwd } = await makeFolder('firefox', NAMES, { multiplication: 'ot' });
   const daemons = await DaemonProcesses.prepare(cwd, NAMES, (self) => ({
@@ -82,4 +83,6 @@ testOnCopy('approvers can use Firefox', fileURLToPath(import.meta.url), 'firefox
   }
   await firefox.textAt('//h2[.="Your passkey is confirmed"]');
   assert.equal(fingerprints[0], fingerprints[1]);
-});
+}
+
+test('approvers can use Firefox', ...testOnCopy(fileURLToPath(import.meta.url), 'firefox-esr', useConsole));

@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { request } from 'node:https';
 import { join } from 'node:path';
+import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { writeWebCertificate } from '../support/network/web-certificate.js';
@@ -48,7 +49,7 @@ function call(port: number, path: string, secret = '', body?: object): Promise<[
   });
 }
 
-testOnCopy('the API and the console work behind nginx', fileURLToPath(import.meta.url), 'nginx', async () => {
+async function callThroughNginx(): Promise<void> {
   const { cwd } = await makeFolder('nginx', ['alice', 'bob'], { multiplication: 'ot' });
   const daemons = await DaemonProcesses.prepare(cwd, ['alice', 'bob'], (self) => ({
     approval: 'auto',
@@ -84,4 +85,9 @@ testOnCopy('the API and the console work behind nginx', fileURLToPath(import.met
   assert.match((await call(CONSOLE_PORT, '/'))[1], /<html/i);
   const { session } = JSON.parse((await call(CONSOLE_PORT, '/session', '', { link: link.split('#')[1] }))[1]);
   assert.equal((await call(CONSOLE_PORT, '/state', session))[0], 200);
-});
+}
+
+test(
+  'the API and the console work behind nginx',
+  ...testOnCopy(fileURLToPath(import.meta.url), 'nginx', callThroughNginx),
+);

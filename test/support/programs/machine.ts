@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
+import type { TestContext, TestOptions } from 'node:test';
 import { REPOSITORY, type Running, start } from '../processes/command.js';
 
 /**
@@ -58,18 +58,16 @@ export function onCopy(script: string, folder: string): Running {
   return running;
 }
 
+type TestBody = (context: TestContext) => Promise<void>;
+
 /**
- * Declares the only test of `file`, and runs it on a copy. So it can use fixed ports and change /etc, and the
- * `program` that it starts reaches nothing but loopback.
+ * Returns the options and body with which the only test of `file` runs on a copy. So it can use fixed ports
+ * and change /etc, and the `program` that it starts reaches nothing but loopback. The file must call `test`
+ * itself, because the runner counts a test for the file that declares it.
  */
-export function testOnCopy(
-  name: string,
-  file: string,
-  program: string,
-  body: (context: TestContext) => Promise<void>,
-): void {
+export function testOnCopy(file: string, program: string, body: TestBody): [TestOptions, TestBody] {
   const isMissing = spawnSync('sh', ['-c', 'command -v "$0"', program]).status !== 0;
-  test(name, { skip: isMissing ? `there is no ${program} here` : NO_COPY }, async (context) => {
+  const run: TestBody = async (context) => {
     if (process.env.TEST_IS_ON_COPY) {
       assert.deepEqual(Object.keys(networkInterfaces()), ['lo']);
       return await body(context);
@@ -78,5 +76,6 @@ export function testOnCopy(
       TEST_IS_ON_COPY=1 TMPDIR=/run '${process.execPath}' '${file}'`;
     const { status, stdout, stderr } = await onCopy(script, REPOSITORY).ended;
     assert.equal(status, 0, stdout + stderr);
-  });
+  };
+  return [{ skip: isMissing ? `there is no ${program} here` : NO_COPY }, run];
 }
