@@ -41,6 +41,7 @@ interface Link {
 
 /** Makes one user's calls, and notes how they end. Other users can act at each `yield`. */
 function* act(server: Server, user: string, plan: readonly Step[], link: Link, seen: unknown[]) {
+  let mayBeBarred = false;
   for (const [k, { kind, fault, order, delay }] of plan.entries()) {
     const [atUser, atServer] = [new AbortController(), new AbortController()];
     const codes: Record<string, string> = {};
@@ -68,7 +69,11 @@ function* act(server: Server, user: string, plan: readonly Step[], link: Link, s
       deliver();
       yield;
     }
-    if (!fault) assert.deepEqual(codes, { [user]: 'ok', [SERVER]: 'ok' }, `${kind} ${k} of ${user}`);
+    const isBarred = mayBeBarred && codes[SERVER] === 'PROTOCOL';
+    if (!fault && !isBarred)
+      assert.deepEqual(codes, { [user]: 'ok', [SERVER]: 'ok' }, `${kind} ${k} of ${user}`);
+    // A peer that breaks the protocol while a setup is in use gets no further call.
+    mayBeBarred ||= kind === 'sign' && fault === 'garbage';
     link.send = undefined;
     for (const end of [() => atUser.abort(), () => atServer.abort(), endSend, deliver]) {
       end();
