@@ -99,17 +99,6 @@ test('a payment does not fail because a node is stuck on an orphaned block', asy
   assert.deepEqual([violations, trace.all('undone').length, trace.last('told')?.state], [[], 1, 'paid']);
 });
 
-if (TORTURE)
-  test('finds that an id pays twice if a party counts votes that were never given', async ({ mock }) => {
-    mock.method(
-      Calls.prototype,
-      'make',
-      async (...[call, own]: Parameters<Calls['make']>) => new Map(call.holders.map((each) => [each, own])),
-    );
-    const { violations } = await simulate(AT_ONCE);
-    assert.ok(violations.some(({ check }) => check === 'G6 one payment for an id'));
-  });
-
 const invoice = (amount: number, approveAfter?: number) => ({
   action: 'invoice' as const,
   amount,
@@ -127,6 +116,21 @@ async function checksFailedBy(steps: Plan['steps']): Promise<string[]> {
   const { violations } = await simulate({ ...AT_ONCE, latency: 10, steps });
   return [...new Set(violations.map(({ check }) => check))];
 }
+
+test('finds that an id pays twice if a party counts votes that were never given', async ({ mock }) => {
+  const steps = [
+    at(0, 'bob', { action: 'kill', millis: 30_000 }),
+    at(1, 'alice', { ...invoice(1), repeats: [{ party: 'bob', after: 40_000 }] }),
+    at(20, 'alice', { action: 'kill', millis: 100_000 }),
+  ];
+  assert.deepEqual(await checksFailedBy(steps), []);
+  mock.method(
+    Calls.prototype,
+    'make',
+    async (...[call, own]: Parameters<Calls['make']>) => new Map(call.holders.map((each) => [each, own])),
+  );
+  assert.ok((await checksFailedBy(steps)).includes('G6 one payment for an id'));
+});
 
 test('finds that an id pays twice if its loss is confirmed while its transaction is unmined', async ({
   mock,
