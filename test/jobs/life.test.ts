@@ -62,7 +62,7 @@ const withoutNames = (text: string): string => text.replace(/\b(alice|bob|charli
 const MANUAL = withoutNames(
   [
     ...['deploy/production', 'deploy/tls', 'approvals/approvers'],
-    ...['operate/incidents', 'operate/recovery', 'operate/resharing'],
+    ...['operate/incidents', 'operate/keys', 'operate/recovery', 'operate/resharing'],
   ]
     .map((page) => readFileSync(join(REPOSITORY, 'docs', `${page}.md`), 'utf8'))
     .join(''),
