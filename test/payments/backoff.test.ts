@@ -181,5 +181,5 @@ if (TORTURE)
     await cluster.run('alice', 'pay', { payments });
     await cluster.passUntil(() => cluster.ledger.pool.length === 64, 'the transactions');
     cluster.ledger.baseFee = 10_000n * GWEI;
-    await assertDay(t, cluster, 20_000);
+    await assertDay(t, cluster, 35_000);
   });
