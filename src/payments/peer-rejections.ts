@@ -25,7 +25,10 @@ export class PeerRejections {
     this.#orphans = orphans;
   }
 
-  /** `names` are the rows of the rejected request. The rest of their calls ends even if they were sent. */
+  /**
+   * Closes the rows of the rejected request (`names`), and all open rows of the same calls. The latter end
+   * even if a rejected row has already been sent.
+   */
   rejected(names: readonly string[], from: PartyName, reason: string): void {
     const { store } = this.#parts.claims;
     const rejected = names.flatMap((name) => store.get(name)?.order ?? []);

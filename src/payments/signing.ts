@@ -452,8 +452,9 @@ export class Signer {
   }
 
   /**
-   * A pause lets other payments take the nonce, and they may hold it for as long. So there is none if the
-   * next signing can do without the `failing` signer, or must be first when a named signer reconnects.
+   * A pause lets other payments take the nonce. It is long if a named signer keeps failing, so that they can
+   * pass. There is none if another quorum can sign at once. There is none either if a named signer is
+   * disconnected, so that the rows are first when it returns.
    */
   #pauseAfterStall({ state: { grant } }: SigningJob, failing: string | undefined): number {
     if (grant.asked === undefined)
