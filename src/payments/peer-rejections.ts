@@ -12,6 +12,12 @@ import type { Orphans } from './orphans.js';
 import { type PaymentParts, TAKEOVER_MILLIS } from './parts.js';
 import type { Queues } from './queues.js';
 
+/** A peer chooses the call of its orders, and could name the call of a key that it does not hold. */
+function keyAndCallOf(order: Order): string | undefined {
+  const call = callOf(order);
+  return call === undefined ? undefined : `${order.key} ${call}`;
+}
+
 export class PeerRejections {
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
@@ -33,14 +39,19 @@ export class PeerRejections {
     const { store } = this.#parts.claims;
     const rejected = names.flatMap((name) => store.get(name)?.order ?? []);
     for (const order of rejected) this.#close(order, from, { cause: 'rejected', reason });
-    const byCall = new Map(rejected.toReversed().map((order) => [callOf(order), order]));
+    const byCall = new Map(rejected.toReversed().map((order) => [keyAndCallOf(order), order]));
     byCall.delete(undefined);
     const rest = new Set([...this.#orphans.waiting, ...this.#jobs.all.map(({ name }) => name)]);
     for (const name of names) rest.delete(name);
     for (const name of rest) {
-      const order = store.get(name)?.order ?? this.#jobs.get(name)?.order;
-      const failed = order && byCall.get(callOf(order));
-      if (failed !== undefined) this.#close(order!, from, rejectedWith(failed, reason));
+      try {
+        const order = store.get(name)?.order ?? this.#jobs.get(name)?.order;
+        const failed = order && byCall.get(keyAndCallOf(order));
+        if (failed !== undefined) this.#close(order!, from, rejectedWith(failed, reason));
+      } catch (cause) {
+        // The unreadable claim may belong to any call, and must not keep the other rows open.
+        this.#parts.warn(cause);
+      }
     }
   }
 

@@ -4,7 +4,7 @@ import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { boundOf, type Claim, nameOf } from '#src/daemon/claims/claim.js';
+import { boundOf, type Claim, nameOf, type Order } from '#src/daemon/claims/claim.js';
 import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { TAKEOVER_MILLIS } from '#src/payments/parts.js';
 import { fileError } from '#src/storage/files/files.js';
@@ -137,6 +137,44 @@ for (const unreadable of ['rejected messages', 'rejections'])
     // The second rejection finds the entry of the first, because both payments have the same content.
     assert.deepEqual([await reject('large'), await reject('large#2')], ['rejected', 'rejected']);
   });
+
+/** Has bob reject a payment of alice, after he has stored an open claim of the same call for each of `rows`. */
+async function rejectBeside(
+  cluster: PayingDaemons,
+  rows: readonly Partial<Order>[],
+  beforeRejection: () => void,
+): Promise<boolean[]> {
+  const { request } = await cluster.pay('alice', 'large', '5');
+  await cluster.pass(1_000);
+  const { store, led } = cluster.daemons.at('bob').daemon.claims;
+  const claim = claimAt(cluster, 'bob', 'large')!;
+  const orders = rows.map((row) => ({ ...claim.order, ...row }));
+  for (const order of orders) store.put({ ...claim, order }, 'alice');
+  beforeRejection();
+  cluster.reject(request!, 'bob');
+  return orders.map((order) => led.has(nameOf(order)));
+}
+
+test('a rejection closes no row of another key, although its claim names the same call', async (t) => {
+  const cluster = await PayingDaemons.start(three);
+  const { copies } = cluster.daemons.at('bob').daemon.claims;
+  const rows = [{ id: 'same key' }, { id: 'other key', key: '00'.repeat(16) }];
+  const holdBothKeys = (): void => void t.mock.method(copies, 'holdersOf', () => PARTIES);
+  assert.deepEqual(await rejectBeside(cluster, rows, holdBothKeys), [true, false]);
+});
+
+test('a rejection closes the other rows of its call although one claim cannot be read', async (t) => {
+  const cluster = await PayingDaemons.start(three);
+  const { store } = cluster.daemons.at('bob').daemon.claims;
+  const get = store.get.bind(store);
+  const damage = (): void =>
+    void t.mock.method(store, 'get', (name: string) => {
+      if (get(name)?.order.id === 'damaged') throw fileError('journal', { code: 'EIO' }, 'FILE', 'check it');
+      return get(name);
+    });
+  assert.deepEqual(await rejectBeside(cluster, [{ id: 'damaged' }, { id: 'intact' }], damage), [false, true]);
+  assert.ok(cluster.warnings.some(({ code }) => code === 'FILE'));
+});
 
 test('the rejection of an earlier request ends a payment that another party has taken over', async () => {
   for (const isSeenByBob of [true, false]) {

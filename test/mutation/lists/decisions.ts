@@ -148,6 +148,20 @@ export const mutants: readonly Mutant[] = [
     named: 'the other request of a rejected file',
   },
   {
+    name: 'a rejection closes the rows of another key',
+    file: 'payments/peer-rejections',
+    edits: [['call === undefined ? undefined :', 'true ? call :']],
+    test: 'payments/outages',
+    named: 'closes no row of another key',
+  },
+  {
+    name: 'an unreadable claim keeps the rows of a rejected call open',
+    file: 'payments/peer-rejections',
+    edits: [['this.#parts.warn(cause);', 'throw cause;']],
+    test: 'payments/outages',
+    named: 'although one claim cannot be read',
+  },
+  {
     name: 'a failed read of an earlier rejection keeps a new one from taking effect',
     file: 'daemon/history/earlier-rejections',
     edits: [['this.#table.getIfIntact(key)', 'this.#table.get(key)']],
