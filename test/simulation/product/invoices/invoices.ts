@@ -252,7 +252,9 @@ export class Invoices {
     for (const { id, at: party, reason = '', cause } of all) {
       // A holder that has got no call for the payment only repeats what the others have told it.
       const rows = trace.all('invoiced', { party, id }).flatMap((row) => callOf(trace, row));
-      if (rows.length === 0 || !trace.last('told', { party, id })) continue;
+      // A leader can have restarted before it answered its caller. Its peers still send people there.
+      const isLeader = all.some((each) => each.id === id && each.reason?.startsWith(`waits until ${party} `));
+      if (rows.length === 0 || !(isLeader || trace.last('told', { party, id }))) continue;
       const requests = all.flatMap((each) => (rows.some((row) => row.id === each.id) && each.request) || []);
       cluster.note({ type: 'still waiting', party, id, reason, cause, requests });
     }

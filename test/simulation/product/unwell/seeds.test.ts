@@ -93,6 +93,9 @@ test('a leader that is behind on the policy does not keep its nonce from the oth
 test('a signer that is behind asks nobody about a file that the present policy pays automatically', () =>
   assertNothingNew(3_960_012));
 
+test('the last row of a leader that was behind on the policy waits for the new budget', () =>
+  assertNothingNew(3_970_658));
+
 test('a file that nobody was asked about is judged anew when its limit is used up', () =>
   assertNothingNew(3_437_134));
 
