@@ -14,6 +14,7 @@ import { clusterJson, eventsIn } from '../support/processes/cluster-folder.js';
 import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
 import { NPM_ENVIRONMENT } from '../support/programs/npm.js';
 import { either, TORTURE } from '../support/torture.js';
+import { takeFirstSteps } from './first-steps.js';
 
 const folder = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'ecdsa-mpc-install-')));
 after(() => fs.rmSync(folder, { recursive: true }));
@@ -116,7 +117,7 @@ test('npx and make sign right after `git clone`, and only the example cluster ge
 });
 
 if (TORTURE)
-  test('a local install from a git URL provides the command and the SDK', async () => {
+  test('a local install from a git URL provides the command, the SDK and the library', async () => {
     const project = join(folder, 'project');
     fs.mkdirSync(project);
     fs.writeFileSync(join(project, 'package.json'), '{"private":true}');
@@ -124,6 +125,7 @@ if (TORTURE)
     assert.equal((await shell('node_modules/.bin/ecdsa-mpc --version', project)).stdout, `${version}\n`);
     const program = "import { connect } from 'ecdsa-mpc'; console.log(typeof connect)";
     assert.equal((await shell(`node --input-type=module --eval "${program}"`, project)).stdout, 'function\n');
+    await takeFirstSteps(project);
   });
 
 if (TORTURE)

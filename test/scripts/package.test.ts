@@ -24,6 +24,7 @@ import { Transcript } from '../support/programs/transcript.js';
 import { assertCompiles } from '../support/programs/typescript.js';
 import { TORTURE } from '../support/torture.js';
 import { assertAsInManual } from './demo-in-manual.js';
+import { takeFirstSteps } from './first-steps.js';
 import { tryWallet } from './wallet-example.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-package-test-'));
@@ -116,12 +117,22 @@ const APPLICATION = `
     await cluster.stop();
   }`;
 
+/** Installs the tarball in a new project, and returns its folder. */
+async function newProject(): Promise<string> {
+  const cwd = mkdtempSync(join(folder, 'application-'));
+  const alone = ['--ignore-scripts', '--offline', `--cache=${join(cwd, 'cache')}`];
+  const installed = await start('npm', ['install', `--prefix=${cwd}`, ...alone, join(folder, file)]).ended;
+  assert.equal(installed.status, 0, installed.stderr);
+  return cwd;
+}
+
+if (TORTURE)
+  test('the release tarball runs the demo, pays through `dev`, and signs with the library', async () =>
+    takeFirstSteps(await newProject()));
+
 if (TORTURE)
   test('an application with the release tarball compiles, and runs daemons with a console', async () => {
-    const cwd = mkdtempSync(join(folder, 'application-'));
-    const alone = ['--ignore-scripts', '--offline', `--cache=${join(cwd, 'cache')}`];
-    const installed = await start('npm', ['install', `--prefix=${cwd}`, ...alone, join(folder, file)]).ended;
-    assert.equal(installed.status, 0, installed.stderr);
+    const cwd = await newProject();
     const ran = await start(process.execPath, ['--input-type=module', '--eval', APPLICATION], { cwd }).ended;
     assert.equal(ran.stdout, 'function 200\n', ran.stderr);
 
