@@ -6,6 +6,7 @@ import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { boundOf, type Claim, nameOf, type Order } from '#src/daemon/claims/claim.js';
 import { recoveryStateOf } from '#src/party/backups/losses.js';
+import { Jobs } from '#src/payments/jobs.js';
 import { TAKEOVER_MILLIS } from '#src/payments/parts.js';
 import { fileError } from '#src/storage/files/files.js';
 import { JournalFiles } from '#src/storage/journal/journal-files.js';
@@ -155,12 +156,20 @@ async function rejectBeside(
   return orders.map((order) => led.has(nameOf(order)));
 }
 
+async function assertFailsWithCall(cluster: PayingDaemons, id: string): Promise<void> {
+  await cluster.pass(TAKEOVER_MILLIS);
+  for (const self of PARTIES)
+    assert.equal((await cluster.reaches(self, id, 'failed')).cause, 'file-rejected');
+  assert.deepEqual(cluster.ledger.paid, []);
+}
+
 test('a rejection closes no row of another key, although its claim names the same call', async (t) => {
   const cluster = await PayingDaemons.start(three);
   const { copies } = cluster.daemons.at('bob').daemon.claims;
   const rows = [{ id: 'same key' }, { id: 'other key', key: '00'.repeat(16) }];
   const holdBothKeys = (): void => void t.mock.method(copies, 'holdersOf', () => PARTIES);
   assert.deepEqual(await rejectBeside(cluster, rows, holdBothKeys), [true, false]);
+  await assertFailsWithCall(cluster, 'same key');
 });
 
 test('a rejection closes the other rows of its call although one claim cannot be read', async (t) => {
@@ -174,6 +183,40 @@ test('a rejection closes the other rows of its call although one claim cannot be
     });
   assert.deepEqual(await rejectBeside(cluster, [{ id: 'damaged' }, { id: 'intact' }], damage), [false, true]);
   assert.ok(cluster.warnings.some(({ code }) => code === 'FILE'));
+  await assertFailsWithCall(cluster, 'intact');
+});
+
+test('a rejection closes the other rows of its call although one cannot be stored', async (t) => {
+  const cluster = await PayingDaemons.start(three);
+  const { add } = Jobs.prototype;
+  const damage = (): void =>
+    void t.mock.method(Jobs.prototype, 'add', function (this: Jobs, ...given: Parameters<typeof add>) {
+      if (given[0].order.id === 'damaged') throw fileError('journal', { code: 'EIO' }, 'FILE', 'check it');
+      return add.apply(this, given);
+    });
+  assert.deepEqual(await rejectBeside(cluster, [{ id: 'damaged' }, { id: 'intact' }], damage), [false, true]);
+  assert.ok(cluster.warnings.some(({ code }) => code === 'FILE'));
+  await assertFailsWithCall(cluster, 'intact');
+});
+
+test('a rejection closes a row that a holder was asked to pay, before its claim has arrived there', async (t) => {
+  const cluster = await PayingDaemons.start(three);
+  // The token's row needs nobody, so the rejected request does not name it.
+  const payments = [
+    { id: 'large', amount: '5', asset: 'ETH', to: ACME },
+    { id: 'small', amount: '5', asset: 'USDC', to: ACME },
+  ];
+  for (const self of ['alice', 'bob']) await cluster.run(self, 'pay', { payments });
+  const { request } = await cluster.get('alice', 'large');
+  const { store, led } = cluster.daemons.at('bob').daemon.claims;
+  const small = nameOf({ key: cluster.key, path: '', id: 'small' });
+  const get = store.get.bind(store);
+  const { mock } = t.mock.method(store, 'get', (name: string) => (name === small ? undefined : get(name)));
+  assert.ok(!led.has(small));
+  cluster.reject(request!, 'bob');
+  mock.restore();
+  assert.ok(led.has(small));
+  await assertFailsWithCall(cluster, 'small');
 });
 
 test('the rejection of an earlier request ends a payment that another party has taken over', async () => {

@@ -162,6 +162,13 @@ export const mutants: readonly Mutant[] = [
     named: 'although one claim cannot be read',
   },
   {
+    name: 'a rejection leaves a row open whose claim has not arrived',
+    file: 'payments/peer-rejections',
+    edits: [[' ?? this.#jobs.get(name)?.order', '']],
+    test: 'payments/outages',
+    named: 'before its claim has arrived',
+  },
+  {
     name: 'a failed read of an earlier rejection keeps a new one from taking effect',
     file: 'daemon/history/earlier-rejections',
     edits: [['this.#table.getIfIntact(key)', 'this.#table.get(key)']],
