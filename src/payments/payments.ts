@@ -42,8 +42,8 @@ import type { OpenRequests } from './open-requests.js';
 import { Orphans } from './orphans.js';
 import type { ChainNodes, PaymentParts } from './parts.js';
 import { Payer } from './payer.js';
-import { PeerRejections } from './peer-rejections.js';
 import { Queues } from './queues.js';
+import { Rejections } from './rejections.js';
 import { Replacements } from './replacements.js';
 import { withdraw } from './requests.js';
 import { Statements } from './statements.js';
@@ -115,7 +115,7 @@ export class Payments {
     this.#changes = new Changes(this.#parts, this.#jobs, this.#queues, this.#lookup, this.#replacements);
     this.#statements = new Statements(this.#parts, this.#lookup);
     this.#orphans = new Orphans(this.#parts, this.#jobs);
-    const rejections = new PeerRejections(this.#parts, this.#jobs, this.#queues, this.#orphans);
+    const rejections = new Rejections(this.#parts, this.#jobs, this.#queues, this.#orphans);
     claims.rejected = (payments, from, reason) => rejections.rejected(payments.map(nameOf), from, reason);
     claims.confirming = (keys) => prepareConfirmation(this.#parts, this.#jobs, keys);
     service.usePayments({

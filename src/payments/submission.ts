@@ -315,6 +315,8 @@ export class Submission {
       earlier: known.filter((order) => order && order.file?.id !== this.#file!.id).length,
       continues: unlessEmpty(this.#earlierVersions(known)),
     };
+    const repeated = unlessEmpty(this.#repeatedCalls(known));
+    const origin = { call: this.#call, ...(repeated && { repeats: repeated }) };
     for (const [at, params] of this.#params.entries())
       await this.#about(params, async () => {
         const earlier = known[at];
@@ -336,9 +338,7 @@ export class Submission {
           throw earlier === undefined ? error : otherOrderError(earlier);
         });
         if (earlier === undefined)
-          given.push(
-            Object.assign(order, { call: this.#call }, file && { since, file: { ...file, row: at } }),
-          );
+          given.push(Object.assign(order, origin, file && { since, file: { ...file, row: at } }));
         else if (!isSameOrder(earlier, order)) throw otherOrderError(earlier);
       });
     this.known = known.filter((order) => order !== undefined);
@@ -368,6 +368,15 @@ export class Submission {
     if (denied?.verdict?.is !== 'deny') return;
     const error = deniedError(denied, denied.verdict.refusal);
     await this.#about(denied.rows[0]!.order, () => Promise.reject(error));
+  }
+
+  /** Returns the first calls of the open rows about which people were asked. */
+  #repeatedCalls(known: readonly (Order | undefined)[]): string[] {
+    const calls = known.flatMap((order, at) => {
+      const isOpen = order !== undefined && !this.#parts.claims.store.get(this.names[at]!)?.isChosen;
+      return isOpen && withAsked(this.#parts, order).asked ? (callOf(order) ?? []) : [];
+    });
+    return [...new Set(calls)].filter((call) => call !== this.#call).slice(-MAX_CONTINUED);
   }
 
   /**

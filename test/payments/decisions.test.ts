@@ -205,6 +205,54 @@ for (const second of ['alice', 'bob'])
     assert.deepEqual(cluster.ledger.offered, []);
   });
 
+for (const file of ['june.csv', 'june (2).csv', undefined])
+  test(`a rejected correction ends the first version although its party is down: ${file ?? 'no file'}`, async () => {
+    const cluster = await start();
+    const [kept, wrong, right] = [row('kept', '3'), row('wrong', '2'), row('right', '2')];
+    const [first] = await submit(cluster, 'alice', [kept, wrong], file && 'june.csv');
+    await submit(cluster, 'alice', [row('other', '2')]);
+    await cluster.pass(5_000);
+    await submit(cluster, 'charlie', [kept, right], file);
+    cluster.ledger.funds.coin = 4n * ETHER;
+    cluster.approve(first!.request!);
+    await has(cluster, 'alice', 'wrong', 'funds');
+    const { request } = await has(cluster, 'charlie', 'right', 'approval');
+    await cluster.kill('charlie');
+    cluster.reject(request!, 'bob');
+    for (const id of ['kept', 'wrong']) await has(cluster, 'alice', id, 'file-rejected', 'failed');
+    await has(cluster, 'alice', 'other', 'approval');
+    assert.deepEqual(cluster.ledger.offered, []);
+  });
+
+test('a rejected call spares the rest of an earlier one, if it has repeated no open asked row of it', async () => {
+  const cluster = await start();
+  await submit(cluster, 'alice', [slow('alone'), slow('tied')]);
+  await submit(cluster, 'alice', [row('cancelled', '2'), row('open', '2')]);
+  await cluster.run('alice', 'cancel-payment', { id: 'cancelled' });
+  const [large] = await submit(cluster, 'alice', [FILE[0]!, slow('tied'), row('cancelled', '2')]);
+  cluster.reject(large!.request!);
+  await has(cluster, 'alice', 'large', 'rejected', 'failed');
+  await cluster.pass(40_000);
+  await has(cluster, 'alice', 'alone', 'fees');
+  await has(cluster, 'alice', 'open', 'approval');
+});
+
+for (const isAddedLater of [false, true])
+  test(`a rejection during the last signing of its request ends a row that needs nobody${isAddedLater ? ', and was added later' : ''}`, async () => {
+    const cluster = await start();
+    const payments = [FILE[0]!, FILE[2]!];
+    if (isAddedLater) await submit(cluster, 'alice', [FILE[0]!]);
+    const [large] = await submit(cluster, 'alice', payments);
+    cluster.drops = ({ from, frame }) => {
+      if (from !== 'bob' || frame.kind !== 'round' || frame.round !== 'partial signature') return false;
+      cluster.drops = () => false;
+      queueMicrotask(() => cluster.reject(large!.request!, 'bob'));
+      return false;
+    };
+    cluster.approve(large!.request!);
+    await has(cluster, 'alice', 'token', 'file-rejected', 'failed');
+  });
+
 test("a shop's numbered orders are no retries, and a retry that skips a number is one", async () => {
   const cluster = await start();
   await reject(cluster, [row('order#41', '5'), row('invoice', '5')]);

@@ -71,6 +71,14 @@ export const orderSchema = paymentRefSchema.extend({
     .string()
     .regex(/^[0-9a-f]{16}$/)
     .optional(),
+  /**
+   * The earlier calls whose asked rows that call has repeated. They fail if this order is rejected. A file
+   * from before version 0.7 is named by its id.
+   */
+  repeats: z
+    .array(z.string().regex(/^([0-9a-f]{16}){1,2}$/))
+    .max(MAX_CONTINUED)
+    .optional(),
   file: z
     .strictObject({
       id: keyHexField,

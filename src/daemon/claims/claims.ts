@@ -97,7 +97,7 @@ export class Claims implements Disposable {
   readonly otherNonces: OtherNonces;
   /** The payments that this party works on, each with the monotonic time from which peers may take over. */
   readonly led = new Map<string, number>();
-  /** Called when an approver has rejected a request of the peer `from` for these payments. */
+  /** Called when an approver has rejected a request of the party `from` for these payments. */
   rejected: (payments: readonly PaymentRef[], from: PartyName, reason: string) => void = () => {};
   /** Answers the question of another holder. It never rejects. */
   asked: (from: PartyName, payments: readonly PaymentRef[], question: Question) => Promise<boolean> = () =>

@@ -35,7 +35,7 @@ export const decidedRequests = (
   review: (id) => daemon().reviews.review(id),
   refuse(id, rejection) {
     const { initiator, participant, claims } = daemon();
-    const { from, content, facts } = participant.find(id)?.request ?? {};
+    const { from, content, facts } = (initiator.find(id) ?? participant.find(id))?.request ?? {};
     initiator.refuse(id, rejection);
     participant.refuse(id, rejection);
     const payments = (content?.operation === 'sign' ? content.items : []).flatMap(({ payment, path }) =>

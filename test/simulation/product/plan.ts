@@ -6,6 +6,7 @@
 import { Dice } from '../world.js';
 import { type BUDGET_EDITS, type PlannedBudget, withBudget } from './budgets.js';
 import { CALLER_DRAWS, CHAIN_AREAS, CHAIN_NEEDS, NODE_DRAWS } from './chain/draws.js';
+import { FIRST_CORRECTION_SEED, withCorrection } from './invoices/correction-draws.js';
 import { FIRST_INVOICE_SEED, INVOICE_AREAS, INVOICE_DRAWS } from './invoices/draws.js';
 import {
   FILE_DRAWS,
@@ -493,6 +494,7 @@ export function planOf(seed: number): Plan {
   const dice = new Dice(seed);
   if (seed >= FIRST_FILE_SEED) {
     const plan = { seed, ...filePlanOf(dice, (action, setup) => DRAWS[action](dice, setup, MINUTE)) };
+    if (seed >= FIRST_CORRECTION_SEED) return withCorrection(dice, plan);
     return seed >= FIRST_SENDER_SEED ? withSenders(dice, plan) : plan;
   }
   const isUnwell = seed >= FIRST_UNWELL_SEED;

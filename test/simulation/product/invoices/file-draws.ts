@@ -51,6 +51,8 @@ export const FILE_DRAWS = {
     ...decision(dice),
     how: dice.pick(['unchanged', 'unchanged', 'corrected', 'corrected', 'last row'] as const),
   }),
+  /** Sends the file again with a new row in place of its last one. A single row is kept. */
+  'correct-file': (dice: Dice) => ({ ...choice(dice), ...decision(dice), isRenamed: dice.oneIn(2) }),
   /** Speeds up one row, which takes along the rows before it. `maxFee` is in ether. */
   'speed-up-file': (dice: Dice) => ({ ...choice(dice), maxFee: dice.pick([undefined, undefined, '0.009']) }),
   'cancel-file': choice,

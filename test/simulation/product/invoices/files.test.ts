@@ -35,6 +35,16 @@ const STORIES: Record<string, Story> = {
     reaches: 'a rejection of a part of a call',
     paid: [],
   },
+  'a rejected correction ends the approved first version, although its party is down': {
+    steps: [
+      at(0, 'alice', { ...file([6, 6], 'approve'), after: 4_000 }),
+      at(1, 'carol', { action: 'correct-file', choice: 0, isRenamed: true, answer: 'reject', after: 6_000 }),
+      at(3, 'alice', raise(600)),
+      at(5, 'carol', { action: 'kill', millis: 70_000 }),
+    ],
+    reaches: 'a rejected correction',
+    paid: [],
+  },
   'a corrected retry needs people at a party that has missed the rejection': {
     steps: [
       at(0, 'carol', { action: 'kill', millis: 10_000 }),

@@ -1,4 +1,4 @@
-/** Plays the callers that submit files, and that repeat, retry, speed up and withdraw them. */
+/** Plays the callers that submit files, and that repeat, correct, retry, speed up and withdraw them. */
 import { asMpcError } from '#src/core/errors.js';
 import { unanswered } from '#src/endpoints/poll.js';
 import type { Endpoint } from '#src/library/endpoint.js';
@@ -29,7 +29,7 @@ const NO_PROBES = { intervalMillis: DAY, answerMillis: DAY };
 const decisionOf = ({
   answer,
   after,
-}: Step<'file' | 'retry-file'>): Pick<Order, 'approveAfter' | 'rejectAfter'> => ({
+}: Step<'file' | 'retry-file' | 'correct-file'>): Pick<Order, 'approveAfter' | 'rejectAfter'> => ({
   approveAfter: answer === 'approve' ? after : undefined,
   rejectAfter: answer === 'reject' ? after : undefined,
 });
@@ -65,6 +65,12 @@ export class Files {
       },
       'repeat-file': withChosen((file, site) => this.#submit(file, site)),
       'retry-file': withChosen((file, site, step: Step<'retry-file'>) => this.#retry(file, site, step)),
+      'correct-file': withChosen(({ name, rows }, site, step: Step<'correct-file'>) => {
+        // The new row comes first, because approvers reject the request that has a call's first row.
+        const added = invoices.orders.add({ amount: 6, to: PAYEES[0], ...decisionOf(step) });
+        const kept = rows.slice(0, Math.max(1, rows.length - 1));
+        return this.#submit(this.#add([added, ...kept], step.isRenamed ? undefined : name), site);
+      }),
       'speed-up-file': withChosen(({ rows }, site, { maxFee }: Step<'speed-up-file'>) =>
         invoices.ask(site, 'speed-up-payment', rows.at(-1)!.id, { maxFee }),
       ),
@@ -74,8 +80,8 @@ export class Files {
     };
   }
 
-  #add(rows: readonly Order[]): File {
-    this.#files.push({ name: `file-${this.#files.length}.csv`, rows });
+  #add(rows: readonly Order[], name = `file-${this.#files.length}.csv`): File {
+    this.#files.push({ name, rows });
     return this.#files.at(-1)!;
   }
 

@@ -125,6 +125,16 @@ const EXAMPLES: Record<keyof typeof DECISION_CHECKS, Record<string, (wrong: bool
       sent(['b']),
     ],
   },
+  'G5 rejected correction': {
+    'the row that it has replaced': (wrong) => [
+      APPROVED,
+      { type: 'told', party, id: 'a', wei: 'a', state: 'waiting' },
+      call(1, wrong ? ['a', 'c'] : ['c']),
+      asked('correction', ['c']),
+      rejected('correction'),
+      sent(['b'], 'file'),
+    ],
+  },
   'G5 undecided call': {
     'an automatic row': (wrong) => [asked('file', ['a']), !wrong && approved('file'), sent(['b'])],
   },

@@ -5,6 +5,7 @@
 import {
   attemptsUpTo,
   callOf,
+  correctionsOf,
   hasApprovals,
   questionsAbout,
   rejectionsOf,
@@ -85,6 +86,22 @@ export const DECISION_CHECKS = {
         );
       if (trace.all('invoiced', { id }, signing.n).every((each) => callOf(trace, each).some(isRejected)))
         yield [offer, `${signing.party} pays ${id} after a rejection of its call`];
+    }
+  },
+
+  /** A party that has started after the request may lack it, and then cannot tell which payments it names. */
+  *'G5 rejected correction'(trace) {
+    for (const { id, offer, signing } of keepsIds(trace) ? sentPayments(trace) : []) {
+      const { party, n } = signing;
+      const isKnownAsRejected = (request: Fact<'requested'>): boolean =>
+        rejectionsOf(trace, request, n).some(
+          (heard) =>
+            heard.party === party &&
+            (trace.last('started', { party }, heard.n)?.n ?? 0) < request.n &&
+            trace.survives(heard, n),
+        );
+      if (correctionsOf(trace, id).some((row) => questionsAbout(trace, row.id).some(isKnownAsRejected)))
+        yield [offer, `${party} pays ${id} after a rejection of its correction`];
     }
   },
 

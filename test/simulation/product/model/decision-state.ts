@@ -53,6 +53,24 @@ export const rejectionsOf = (trace: Trace, { id }: Fact<'requested'>, end = Infi
     .all('prohibited', { what: 'rejection', subject: id })
     .flatMap(({ name }) => trace.all('heard', { name }, end));
 
+/**
+ * Returns the new rows of the calls that have repeated a waiting row of the first call of `id`, after people
+ * were asked about that row.
+ */
+export function correctionsOf(trace: Trace, id: string): Fact<'invoiced'>[] {
+  const firstOf = (row: Pick<Fact<'invoiced'>, 'id'>): Fact<'invoiced'> =>
+    trace.all('invoiced', { id: row.id })[0]!;
+  const { call } = firstOf({ id });
+  const isWaiting = ({ id, n }: Fact<'invoiced'>): boolean =>
+    questionsAbout(trace, id, n).length > 0 &&
+    requestsFor(trace, id, 'signing', n).length === 0 &&
+    trace.last('told', { id }, n)?.state === 'waiting';
+  return trace
+    .all('invoiced')
+    .filter((row) => row.call !== call && firstOf(row).call === call && isWaiting(row))
+    .flatMap((row) => callOf(trace, row).filter((each) => firstOf(each) === each));
+}
+
 export interface SentPayment {
   readonly id: string;
   readonly payee: string;

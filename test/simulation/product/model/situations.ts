@@ -2,6 +2,7 @@
 import {
   attemptsUpTo,
   callOf,
+  correctionsOf,
   hasApprovals,
   questionsAbout,
   rejectionsOf,
@@ -37,6 +38,10 @@ function* ofPaymentRequest(trace: Trace, asked: Fact<'requested'>): Iterable<str
   const row = trace.last('invoiced', { party, id: ids[0] ?? '' }, n);
   if (row && callOf(trace, row).length > ids.length && rejectionsOf(trace, asked).length > 0)
     yield 'a rejection of a part of a call';
+  const corrections = row
+    ? correctionsOf(trace, row.id).flatMap((each) => questionsAbout(trace, each.id))
+    : [];
+  if (corrections.some((each) => rejectionsOf(trace, each).length > 0)) yield 'a rejected correction';
   const senders = new Set(sendersOf(trace, asked));
   if (signing && trace.all('approved', { id }).some(({ approver }) => senders.has(approver)))
     yield senders.size > 1 ? 'an approval by one of two senders' : 'an approval by the sender';
