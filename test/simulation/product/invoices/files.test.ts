@@ -181,6 +181,17 @@ test('a file is not paid in part when it is sent again, if a cancellation has ov
 test('a retry may need people if its first attempt was cancelled just before they were asked', () =>
   assertNothingNew(4_930_769));
 
+test('the new row of a correction is judged alone once the first version is withdrawn', async () => {
+  for (const seed of [6_000_278, 6_000_384]) await assertNothingNew(seed);
+});
+
+test('a late rejection of another file does not end an approved one, once their shared row is paid', () =>
+  assertNothingNew(6_000_287));
+
+test('people may approve the new row of a correction after they have rejected the first version', async () => {
+  for (const seed of [6_000_647, 6_000_953, 6_001_027]) await assertNothingNew(seed);
+});
+
 if (TORTURE)
   test('40 seeds with files show no violation', async () => {
     for (let seed = FIRST_FILE_SEED; seed < FIRST_FILE_SEED + 40; seed += 1) await assertNothingNew(seed);

@@ -9,6 +9,7 @@ import {
   hasApprovals,
   questionsAbout,
   rejectionsOf,
+  repeatsWithdrawn,
   requestsFor,
   sendersOf,
   sentPayments,
@@ -62,6 +63,22 @@ function isCalm(trace: Trace, end: number): boolean {
 /** What a transfer must be allowed to cost in gwei: 125 % of the base fee, and a tip of 1. */
 const leastFeeAt = (baseFee: number): number => 21_000 * (1.25 * baseFee + 1);
 
+/**
+ * Whether `request` is of another file, which shares `row` with its call, and that row was sent by the trace
+ * position `end`. Nothing ties the two files together after that.
+ */
+function isPaidApartFrom(
+  trace: Trace,
+  row: Fact<'invoiced'>,
+  request: Fact<'requested'>,
+  end: number,
+): boolean {
+  const ids = callOf(trace, row).map(({ id }) => id);
+  return (
+    request.ids!.some((id) => !ids.includes(id)) && trace.last('offered', { wei: row.wei }, end) !== undefined
+  );
+}
+
 export const DECISION_CHECKS = {
   *'G5 asked payment'(trace) {
     for (const { id, offer, signing } of keepsIds(trace) ? sentPayments(trace) : []) {
@@ -73,15 +90,25 @@ export const DECISION_CHECKS = {
 
   /**
    * A row that somebody has also sent without the rejected ones is judged alone. People may approve a row
-   * that was first sent after the rejection, such as a retry.
+   * that was first sent after the rejection, such as a retry. They may also approve a row that a correction
+   * has added, if they are asked after the rejection of the first version.
    */
   *'G5 rejected call'(trace) {
     for (const { id, offer, signing } of keepsIds(trace) ? sentPayments(trace) : []) {
-      const since = hasApprovals(trace, signing.of, offer.n) ? (trace.all('invoiced', { id })[0]?.n ?? 0) : 0;
+      const [first] = trace.all('invoiced', { id });
+      const approvedSince = (row: Fact<'invoiced'>): number => {
+        if (!hasApprovals(trace, signing.of, offer.n)) return 0;
+        const isAdded = trace.all('invoiced', { id: row.id })[0]!.call !== first?.call;
+        return (isAdded ? trace.last('requested', { id: signing.of! }) : first)?.n ?? 0;
+      };
       const isRejected = (row: Fact<'invoiced'>): boolean =>
         questionsAbout(trace, row.id).some((request) =>
           rejectionsOf(trace, request, signing.n).some(
-            (heard) => heard.n > since && heard.party === signing.party && trace.survives(heard, signing.n),
+            (heard) =>
+              heard.n > approvedSince(row) &&
+              heard.party === signing.party &&
+              trace.survives(heard, signing.n) &&
+              !isPaidApartFrom(trace, row, request, heard.n),
           ),
         );
       if (trace.all('invoiced', { id }, signing.n).every((each) => callOf(trace, each).some(isRejected)))
@@ -112,6 +139,7 @@ export const DECISION_CHECKS = {
         const questions = questionsAbout(trace, row.id, signing.n);
         if (row.id === id || questions.some((each) => hasApprovals(trace, each.id, signing.n))) return false;
         if (trace.last('invoice cancelled', { id: row.id }, signing.n)) return false;
+        if (repeatsWithdrawn(trace, row, signing.n)) return false;
         return questions.some(
           (each) => rejectionsOf(trace, each).length > 0 || !trace.last('failed', { id: each.id }, row.n),
         );

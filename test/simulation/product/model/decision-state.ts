@@ -71,6 +71,12 @@ export function correctionsOf(trace: Trace, id: string): Fact<'invoiced'>[] {
     .flatMap((row) => callOf(trace, row).filter((each) => firstOf(each) === each));
 }
 
+/** Whether a row repeats one of an earlier file, which was withdrawn by the trace position `end`. */
+export const repeatsWithdrawn = (trace: Trace, { id, n }: Fact<'invoiced'>, end: number): boolean =>
+  trace.last('invoiced', { id }, n) !== undefined &&
+  trace.actions(end).includes('cancel-file') &&
+  trace.last('told', { id, cause: 'withdrawn' }, end) !== undefined;
+
 export interface SentPayment {
   readonly id: string;
   readonly payee: string;
