@@ -6,10 +6,11 @@ import type { OrderParams } from '#src/api/payment-schemas.js';
 import { fromHex } from '#src/core/bytes.js';
 import type { Payment, PaymentCause } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { nameOf } from '#src/daemon/claims/claim.js';
+import { MAX_CONTINUED, nameOf } from '#src/daemon/claims/claim.js';
 import { causeOfOld } from '#src/daemon/claims/stored-causes.js';
 import { assertAgreement, DaemonsWithKey } from '../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RESHARING_POLICY, RULES } from '../support/daemons/payments.js';
+import type { Sent } from '../support/daemons/stored-partials.js';
 import { ETHER, GWEI } from '../support/network/ledger.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -237,21 +238,65 @@ test('a rejected call spares the rest of an earlier one, if it has repeated no o
   await has(cluster, 'alice', 'open', 'approval');
 });
 
-for (const isAddedLater of [false, true])
-  test(`a rejection during the last signing of its request ends a row that needs nobody${isAddedLater ? ', and was added later' : ''}`, async () => {
-    const cluster = await start();
-    const payments = [FILE[0]!, FILE[2]!];
-    if (isAddedLater) await submit(cluster, 'alice', [FILE[0]!]);
-    const [large] = await submit(cluster, 'alice', payments);
-    cluster.drops = ({ from, frame }) => {
-      if (from !== 'bob' || frame.kind !== 'round' || frame.round !== 'partial signature') return false;
-      cluster.drops = () => false;
-      queueMicrotask(() => cluster.reject(large!.request!, 'bob'));
-      return false;
-    };
-    cluster.approve(large!.request!);
-    await has(cluster, 'alice', 'token', 'file-rejected', 'failed');
-  });
+test('a rejected call ends the earlier ones at another party, also more calls than its order can name', async () => {
+  const cluster = await start();
+  const kept = rowsOf(MAX_CONTINUED + 1, '2');
+  await submit(cluster, 'alice', [kept[0]!, row('wrong', '2')]);
+  for (const each of kept.slice(1)) await submit(cluster, 'alice', [each]);
+  const [right] = await submit(cluster, 'bob', [row('right', '2'), ...kept]);
+  cluster.reject(right!.request!, 'bob');
+  await has(cluster, 'alice', 'wrong', 'file-rejected', 'failed');
+});
+
+/** Approves the request, and rejects it at `self` just after the first frame for which `isDue` holds. */
+function rejectLate(
+  cluster: PayingDaemons,
+  request: string,
+  self: string,
+  isDue: (sent: Sent) => boolean,
+): void {
+  cluster.drops = (sent) => {
+    if (!isDue(sent)) return false;
+    cluster.drops = () => false;
+    queueMicrotask(() => cluster.reject(request, self));
+    return false;
+  };
+  cluster.approve(request);
+}
+
+test('a rejection during the last signing of its request ends a row that needs nobody', async () => {
+  const cluster = await start();
+  const [large] = await submit(cluster, 'alice', [FILE[0]!, FILE[2]!]);
+  const isPartial = ({ from, frame }: Sent): boolean =>
+    from === 'bob' && frame.kind === 'round' && frame.round === 'partial signature';
+  rejectLate(cluster, large!.request!, 'bob', isPartial);
+  await has(cluster, 'alice', 'token', 'file-rejected', 'failed');
+});
+
+test('the rejection of a request ends a row that was added later, also while its last row is being claimed', async () => {
+  const cluster = await start();
+  const [large] = await submit(cluster, 'alice', [FILE[0]!]);
+  await submit(cluster, 'alice', [FILE[0]!, FILE[2]!]);
+  const { store } = cluster.daemons.at('alice').daemon.claims;
+  const name = nameOf({ key: cluster.key, path: '', id: 'large' });
+  rejectLate(cluster, large!.request!, 'alice', () => store.get(name)?.accepted !== undefined);
+  await cluster.reaches('alice', 'large', 'paid');
+  await has(cluster, 'alice', 'token', 'file-rejected', 'failed');
+});
+
+test('a party that knows of a rejection pays no row that is added to that file, although its row was cancelled first', async () => {
+  const cluster = await start();
+  const [large] = await submit(cluster, 'alice', [FILE[0]!]);
+  // Only bob's votes reach the leader, and not the rejection.
+  cluster.drops = (sent) =>
+    sent.from === 'bob' && 'subject' in sent.frame && !sent.frame.subject.startsWith('claim');
+  cluster.reject(large!.request!, 'bob');
+  await cluster.run('alice', 'cancel-payment', { id: 'large' });
+  await has(cluster, 'bob', 'large', 'cancelled', 'failed');
+  cluster.drops = () => false;
+  await submit(cluster, 'bob', [FILE[0]!, FILE[2]!]);
+  await has(cluster, 'bob', 'token', 'file-rejected', 'failed');
+});
 
 test("a shop's numbered orders are no retries, and a retry that skips a number is one", async () => {
   const cluster = await start();

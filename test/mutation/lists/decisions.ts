@@ -171,7 +171,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a rejected correction leaves the first version open while its party is down',
     file: 'payments/rejections',
-    edits: [['order.repeats ?? []', '[] as string[]']],
+    edits: [['order.repeats ?? []', '[]']],
     test: 'simulation/product/invoices/files',
     named: 'a rejected correction ends',
   },
@@ -197,11 +197,11 @@ export const mutants: readonly Mutant[] = [
     named: 'during the last signing',
   },
   {
-    name: 'a rejection during a signing leaves an added row open',
+    name: 'a rejection during a claim leaves an added row open',
     file: 'payments/rejections',
     edits: [[' ?? joined.get(nameOf(order))', '']],
     test,
-    named: 'and was added later',
+    named: 'while its last row is being claimed',
   },
   {
     name: 'a failed read of an earlier rejection keeps a new one from taking effect',
@@ -221,8 +221,8 @@ export const mutants: readonly Mutant[] = [
     name: 'a cancellation hides a rejection from a repeated file',
     file: 'payments/submission',
     edits: [['return rejection ? {', 'return false ? {']],
-    test: 'simulation/product/invoices/files',
-    named: 'a cancellation has overtaken its rejection',
+    test,
+    named: 'although its row was cancelled first',
   },
   {
     name: "a file begins although a peer's payment has taken its room",
@@ -374,7 +374,7 @@ export const mutants: readonly Mutant[] = [
     file: 'payments/call-ends',
     edits: [["cause === 'file-rejected' &&", 'false &&']],
     test: 'payments/decisions',
-    named: 'rejecting a corrected file at',
+    named: 'more calls than its order can name',
   },
   {
     name: 'a file escapes the rejection of an invoice from Send',
