@@ -40,7 +40,7 @@ export const mutants: readonly Mutant[] = [
     file: 'payments/call-ends',
     edits: [['if (isRejected(job))', 'if (false)']],
     test,
-    named: 'all rows of a call go before people',
+    named: 'more calls than its order can name',
   },
   {
     name: 'a row outlives the approval that it waits for',
