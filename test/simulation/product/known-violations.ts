@@ -31,4 +31,20 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
     where: ({ seed }) => seed === 3_970_799,
     seed: 3_970_799,
   },
+  // People have approved the file, so its automatic row is prepared. A change of the rules voids their
+  // approvals before its signing opens, and only the other rows wait for new ones.
+  'an automatic row is paid on approvals that were voided a moment ago': {
+    symptoms: { 'G3 whole file': /without the approvers whom the whole file needs/ },
+    after: [['change-policy']],
+    where: ({ seed }) => seed === 6_980_511,
+    seed: 6_980_511,
+  },
+  // Both parties restart, and the first takes its row back. The second then counts only the rest of its
+  // approved file against the budget. No limit is exceeded.
+  'a file is paid in part if another party leads a row that it shares': {
+    symptoms: { 'G8 covered file': /begins a file that "ether" cannot cover/ },
+    after: [['correct-file'], ['kill']],
+    where: ({ seed }) => seed === 6_982_014,
+    seed: 6_982_014,
+  },
 };

@@ -182,7 +182,7 @@ test('a retry may need people if its first attempt was cancelled just before the
   assertNothingNew(4_930_769));
 
 test('the new row of a correction is judged alone once the first version is withdrawn', async () => {
-  for (const seed of [6_000_278, 6_000_384]) await assertNothingNew(seed);
+  for (const seed of [6_000_278, 6_000_384, 6_980_810, 6_981_034]) await assertNothingNew(seed);
 });
 
 test('a late rejection of another file does not end an approved one, once their shared row is paid', () =>

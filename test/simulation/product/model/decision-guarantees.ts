@@ -7,9 +7,9 @@ import {
   callOf,
   correctionsOf,
   hasApprovals,
+  isWithdrawnApartFrom,
   questionsAbout,
   rejectionsOf,
-  repeatsWithdrawn,
   requestsFor,
   sendersOf,
   sentPayments,
@@ -139,7 +139,7 @@ export const DECISION_CHECKS = {
         const questions = questionsAbout(trace, row.id, signing.n);
         if (row.id === id || questions.some((each) => hasApprovals(trace, each.id, signing.n))) return false;
         if (trace.last('invoice cancelled', { id: row.id }, signing.n)) return false;
-        if (repeatsWithdrawn(trace, row, signing.n)) return false;
+        if (isWithdrawnApartFrom(trace, row.id, id, signing.n)) return false;
         return questions.some(
           (each) => rejectionsOf(trace, each).length > 0 || !trace.last('failed', { id: each.id }, row.n),
         );

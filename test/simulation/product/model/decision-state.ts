@@ -71,11 +71,10 @@ export function correctionsOf(trace: Trace, id: string): Fact<'invoiced'>[] {
     .flatMap((row) => callOf(trace, row).filter((each) => firstOf(each) === each));
 }
 
-/** Whether a row repeats one of an earlier file, which was withdrawn by the trace position `end`. */
-export const repeatsWithdrawn = (trace: Trace, { id, n }: Fact<'invoiced'>, end: number): boolean =>
-  trace.last('invoiced', { id }, n) !== undefined &&
-  trace.actions(end).includes('cancel-file') &&
-  trace.last('told', { id, cause: 'withdrawn' }, end) !== undefined;
+/** Whether a row was withdrawn by the trace position `end`, and is also in a file without the row `paid`. */
+export const isWithdrawnApartFrom = (trace: Trace, id: string, paid: string, end: number): boolean =>
+  trace.last('told', { id, cause: 'withdrawn' }, end) !== undefined &&
+  trace.all('invoiced', { id }, end).some((row) => callOf(trace, row).every((each) => each.id !== paid));
 
 export interface SentPayment {
   readonly id: string;

@@ -2,7 +2,7 @@
  * Checks that an id pays at most once and its state is true (G6), that an approval pays once (G3), that a
  * payment can be stopped (G3, G5), and that payments end without waiting for each other (G8).
  */
-import { callOf, repeatsWithdrawn } from './decision-state.js';
+import { callOf, isWithdrawnApartFrom } from './decision-state.js';
 import type { Check } from './guarantees.js';
 import { mayExceedBudget } from './limit-state.js';
 import { allowingAt, type Moment, paymentRequestOf, rowOf, tenths } from './state.js';
@@ -58,14 +58,16 @@ const unapprovedSignings = (trace: Trace): Fact<'signing'>[] =>
 
 /**
  * Returns the sum of a call without the rows that smaller calls may have taken before it was answered, and
- * without those that were withdrawn with an earlier file before `signing`.
+ * without those that were withdrawn with another file before `signing`.
  */
 function restOf(trace: Trace, invoiced: Fact<'invoiced'>, signing: Fact): number {
   const [{ party, time, sum }, rows] = [invoiced, callOf(trace, invoiced)];
   const answers = rows.map(({ id }) => trace.all('told', { party, id }).find((told) => told.time > time));
   const end = Math.max(...answers.map((told) => told?.n ?? Infinity));
   const rest = rows.filter(({ id }) => trace.all('invoiced', { id }, end).every((each) => each.sum >= sum));
-  return rest.reduce((all, row) => all + (repeatsWithdrawn(trace, row, signing.n) ? 0 : row.amount), 0);
+  return rest
+    .filter(({ id }) => !isWithdrawnApartFrom(trace, id, invoiced.id, signing.n))
+    .reduce((all, { amount }) => all + amount, 0);
 }
 
 /** The actions that give no reason for a payment to fail. */
