@@ -9,6 +9,7 @@ import { errorIn } from '../support/daemons/daemon-processes.js';
 import { buildRelease, LACKS_RELEASES } from '../support/released/checkout.js';
 import { isIn, PAYS, PaymentUpgrade, RULES } from '../support/released/payment-upgrade.js';
 import { PARTIES } from '../support/released/release.js';
+import { TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';
 
 /** Only an automatic rule pays this address, so 0.6.0 keeps its rows out of their file's request. */
@@ -104,7 +105,8 @@ describe('payments that 0.6.0 has left', { skip: LACKS_RELEASES }, () => {
     const speedUp = await cluster.change('speed-up-payment', 'half sped up', { maxFee: '0.005', tip: '60' });
     assert.equal(await cluster.askAnn(speedUp), 'waiting');
     await cluster.askAnn(await cluster.ask('half approved', 'parked', 'token row'));
-    await cluster.pay('charlie', 'half approved');
+    // In the long form, alice is away for so long that charlie would take a repeated payment over.
+    if (!TORTURE) await cluster.pay('charlie', 'half approved');
     await cluster.ask('rejected later', 'withdrawn later');
     await cluster.ask('waiting');
     await cluster.pay('charlie', 'taken over');
