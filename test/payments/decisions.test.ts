@@ -6,8 +6,9 @@ import type { OrderParams } from '#src/api/payment-schemas.js';
 import { fromHex } from '#src/core/bytes.js';
 import type { Payment, PaymentCause } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { MAX_CONTINUED, nameOf } from '#src/daemon/claims/claim.js';
+import { type Claim, MAX_CONTINUED, nameOf } from '#src/daemon/claims/claim.js';
 import { causeOfOld } from '#src/daemon/claims/stored-causes.js';
+import { jobSchema } from '#src/payments/jobs.js';
 import { assertAgreement, DaemonsWithKey } from '../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RESHARING_POLICY, RULES } from '../support/daemons/payments.js';
 import type { Sent } from '../support/daemons/stored-partials.js';
@@ -45,6 +46,9 @@ const submit = async (
   payments: OrderParams[],
   file?: string,
 ): Promise<Payment[]> => (await cluster.run(self, 'pay', { payments, file })).payments;
+
+const claimOf = (cluster: PayingDaemons, self: string, id: string): Claim =>
+  cluster.daemons.at(self).daemon.claims.store.get(nameOf({ key: cluster.key, path: '', id }))!;
 
 const causesOf = (payments: readonly Payment[]): string => payments.map(({ cause }) => cause).join();
 
@@ -224,6 +228,50 @@ for (const file of ['june.csv', 'june (2).csv', undefined])
     await has(cluster, 'alice', 'other', 'approval');
     assert.deepEqual(cluster.ledger.offered, []);
   });
+
+test('a rejected correction ends a first version that 0.6 has stored, although its party is down', async () => {
+  const cluster = await start();
+  const [kept, wrong, right] = [row('kept', '3'), row('wrong', '2'), row('right', '2')];
+  await submit(cluster, 'alice', [kept, wrong], 'june.csv');
+  await cluster.pass(5_000);
+  // The orders of 0.6 name their file, but not their call.
+  for (const self of PARTIES) {
+    const { context, daemon } = cluster.daemons.at(self);
+    const jobs = context.journal.table('payment jobs', jobSchema);
+    for (const { id } of [kept, wrong]) {
+      const name = nameOf({ key: cluster.key, path: '', id });
+      const [claim, job] = [daemon.claims.store.get(name)!, jobs.get(name)];
+      const order = { ...claim.order, call: undefined };
+      daemon.claims.store.put({ ...claim, order }, 'alice');
+      if (job !== undefined) jobs.put(name, { ...job, order });
+    }
+    await context.synced();
+  }
+  for (const self of PARTIES) await cluster.kill(self);
+  for (const self of PARTIES) await cluster.up(self);
+  await submit(cluster, 'charlie', [kept, right], 'june.csv');
+  const { request } = await has(cluster, 'charlie', 'right', 'approval');
+  const { order } = claimOf(cluster, 'bob', 'right');
+  assert.deepEqual(order.repeats, [claimOf(cluster, 'bob', 'wrong').order.file!.id]);
+  await cluster.kill('charlie');
+  cluster.reject(request!, 'bob');
+  for (const id of ['kept', 'wrong']) await has(cluster, 'alice', id, 'file-rejected', 'failed');
+  assert.deepEqual(cluster.ledger.offered, []);
+});
+
+test('a repeat that completes a partly known call does not name that call as an earlier one', async () => {
+  const cluster = await start();
+  const payments = [row('known', '3'), row('missing', '2')];
+  await submit(cluster, 'alice', payments);
+  await cluster.pass(5_000);
+  await cluster.kill('alice');
+  for (const self of ['bob', 'charlie'])
+    cluster.daemons.at(self).daemon.claims.store.delete(claimOf(cluster, self, 'missing'));
+  await submit(cluster, 'bob', payments);
+  const { order } = claimOf(cluster, 'bob', 'missing');
+  assert.equal(order.call, claimOf(cluster, 'bob', 'known').order.call);
+  assert.equal(order.repeats, undefined);
+});
 
 test('a rejected call spares the rest of an earlier one, if it has repeated no open asked row of it', async () => {
   const cluster = await start();

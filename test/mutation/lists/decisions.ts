@@ -176,6 +176,20 @@ export const mutants: readonly Mutant[] = [
     named: 'a rejected correction ends',
   },
   {
+    name: 'a correction cannot name a file of version 0.6',
+    file: 'daemon/claims/claim',
+    edits: [['([0-9a-f]{16}){1,2}', '[0-9a-f]{16}']],
+    test,
+    named: 'a first version that 0.6 has stored',
+  },
+  {
+    name: 'an order names its own call as an earlier one',
+    file: 'payments/submission',
+    edits: [['.filter((call) => call !== this.#call)', '']],
+    test,
+    named: 'a partly known call',
+  },
+  {
     name: 'a rejected call ends an earlier one that needs nobody',
     file: 'payments/submission',
     edits: [['isOpen && withAsked(this.#parts, order).asked', 'isOpen']],
