@@ -47,6 +47,17 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
     where: ({ seed }) => seed === 6_982_014,
     seed: 6_982_014,
   },
+  // While a file is being checked, one of its rows fails with another file, which people have rejected. Its
+  // new row is then judged alone, as if the file had come a moment later. Nobody was asked about that row.
+  'a new row is judged alone if the rest of its file has just failed with another one': {
+    symptoms: {
+      'G3 whole file': /without the approvers whom the whole file needs/,
+      'G5 undecided call': /although people have not approved its call/,
+    },
+    after: [['correct-file']],
+    where: ({ seed }) => seed === 6_991_618,
+    seed: 6_991_618,
+  },
   // Three parties get one id at once. It rightly waits for a budget at the one that leads it, but the others
   // name the party with the highest ballot, which only follows.
   'a waiting payment names the wrong party as its leader': {

@@ -196,3 +196,7 @@ if (TORTURE)
   test('40 seeds with files show no violation', async () => {
     for (let seed = FIRST_FILE_SEED; seed < FIRST_FILE_SEED + 40; seed += 1) await assertNothingNew(seed);
   });
+
+test('people may approve the rest of a file after they have rejected another one that overtook it', async () => {
+  for (const seed of [6_990_295, 6_990_701, 6_991_032, 6_991_262]) await assertNothingNew(seed);
+});

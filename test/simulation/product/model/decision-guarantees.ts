@@ -64,18 +64,15 @@ function isCalm(trace: Trace, end: number): boolean {
 const leastFeeAt = (baseFee: number): number => 21_000 * (1.25 * baseFee + 1);
 
 /**
- * Whether `request` is of another file, which shares `row` with its call, and that row was sent by the trace
- * position `end`. Nothing ties the two files together after that.
+ * Whether `request` is of another file, which was submitted within a second of the call of `row`. Either file
+ * can take effect first, and neither need know of the other.
  */
-function isPaidApartFrom(
-  trace: Trace,
-  row: Fact<'invoiced'>,
-  request: Fact<'requested'>,
-  end: number,
-): boolean {
+function isOfRacingFile(trace: Trace, row: Fact<'invoiced'>, request: Fact<'requested'>): boolean {
   const ids = callOf(trace, row).map(({ id }) => id);
-  return (
-    request.ids!.some((id) => !ids.includes(id)) && trace.last('offered', { wei: row.wei }, end) !== undefined
+  return request.ids!.some(
+    (id) =>
+      !ids.includes(id) &&
+      trace.all('invoiced', { id }).some(({ time }) => Math.abs(time - row.time) < 1_000),
   );
 }
 
@@ -91,24 +88,26 @@ export const DECISION_CHECKS = {
   /**
    * A row that somebody has also sent without the rejected ones is judged alone. People may approve a row
    * that was first sent after the rejection, such as a retry. They may also approve a row that a correction
-   * has added, if they are asked after the rejection of the first version.
+   * has added, if they are asked after the rejection of the first version. Of two racing files, either can be
+   * that correction, and nothing ties them together once their shared row is paid.
    */
   *'G5 rejected call'(trace) {
     for (const { id, offer, signing } of keepsIds(trace) ? sentPayments(trace) : []) {
       const [first] = trace.all('invoiced', { id });
-      const approvedSince = (row: Fact<'invoiced'>): number => {
+      const approvedSince = (row: Fact<'invoiced'>, rejected: Fact<'requested'>): number => {
         if (!hasApprovals(trace, signing.of, offer.n)) return 0;
-        const isAdded = trace.all('invoiced', { id: row.id })[0]!.call !== first?.call;
+        const firstOfRow = trace.all('invoiced', { id: row.id })[0]!;
+        const isAdded = firstOfRow.call !== first?.call || isOfRacingFile(trace, firstOfRow, rejected);
         return (isAdded ? trace.last('requested', { id: signing.of! }) : first)?.n ?? 0;
       };
       const isRejected = (row: Fact<'invoiced'>): boolean =>
         questionsAbout(trace, row.id).some((request) =>
           rejectionsOf(trace, request, signing.n).some(
             (heard) =>
-              heard.n > approvedSince(row) &&
+              heard.n > approvedSince(row, request) &&
               heard.party === signing.party &&
               trace.survives(heard, signing.n) &&
-              !isPaidApartFrom(trace, row, request, heard.n),
+              !(isOfRacingFile(trace, row, request) && trace.last('offered', { wei: row.wei }, heard.n)),
           ),
         );
       if (trace.all('invoiced', { id }, signing.n).every((each) => callOf(trace, each).some(isRejected)))
