@@ -58,6 +58,22 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
     where: ({ seed }) => seed === 6_991_618,
     seed: 6_991_618,
   },
+  // Two parties get overlapping files at once. The shared row is shown in one file, and later counts as a row
+  // of the other, which people approve and nobody withdraws.
+  'a row moves to a racing file, and is not withdrawn with its first one': {
+    symptoms: { 'G5 cancelled file': /after it has cancelled/ },
+    after: [['correct-file'], ['cancel-file']],
+    where: ({ seed }) => seed === 6_996_163,
+    seed: 6_996_163,
+  },
+  // One of two racing files is withdrawn with their shared row, and rejected after that. The other file's
+  // request stays open, and people approve it minutes after the rejection.
+  'the rejection of a withdrawn file leaves a racing one open': {
+    symptoms: { 'G5 rejected call': /after a rejection of its call/ },
+    after: [['correct-file'], ['cancel-file']],
+    where: ({ seed }) => seed === 6_996_332,
+    seed: 6_996_332,
+  },
   // Three parties get one id at once. It rightly waits for a budget at the one that leads it, but the others
   // name the party with the highest ballot, which only follows.
   'a waiting payment names the wrong party as its leader': {
