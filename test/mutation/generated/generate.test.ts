@@ -79,12 +79,14 @@ test('every explained mutant exists, as do those of the binding factor and the t
 });
 
 test('only a test that passes without the mutant kills it', async (t) => {
-  const program = 'export function f(x) { if (x < 0 || x > 9 || x === 5) throw new Error(); }';
+  const program = `export function f(x) { if (x < 0 || x > 9 || x === 5) throw new Error(); }
+    export const g = (run) => run.check(() => Promise.resolve(false));`;
   const tests = `import assert from 'node:assert';
     import { test } from 'node:test';
-    import { f } from '../program.js';
+    import { f, g } from '../program.js';
     test('refuses (-1)', () => assert.throws(() => f(-1)));
-    test('checks nothing', () => { try { f(10); } catch {} });`;
+    test('checks nothing', () => { try { f(10); } catch {} });
+    test('refuses later', async () => assert.equal(await g({ check: (verify) => verify() }), false));`;
   const repository = mkdtempSync(join(tmpdir(), 'program-'));
   t.after(() => rmSync(repository, { recursive: true }));
   mkdirSync(join(repository, 'dist/test'), { recursive: true });
@@ -102,6 +104,7 @@ test('only a test that passes without the mutant kills it', async (t) => {
   assert.deepEqual(await verdictOf(0), { is: 'killed', why: 'good: refuses (-1)' });
   assert.deepEqual(await verdictOf(1), { is: 'survived', why: 'good passed' });
   assert.deepEqual(await verdictOf(2), { is: 'survived', why: 'no test triggers it' });
+  assert.deepEqual(await verdictOf(3), { is: 'killed', why: 'good: refuses later' });
   assert.equal((await verdictOf(0, 'bad')).is, 'broken');
   assert.match((await verdictOf(0, 'good', { start: 0 })).why, /does not load/);
 });

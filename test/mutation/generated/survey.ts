@@ -17,11 +17,12 @@ export interface Surveyed {
 
 /**
  * Worker threads and child processes append to the same log. They have no `__seen`, since they do not know
- * when a test begins.
+ * when a test begins. A promise is always truthy, so the probe also looks at its result.
  */
 const prelude = (log: string): string => `import { appendFileSync as __append } from 'node:fs';
 function __log(line) { __append(${JSON.stringify(log)}, JSON.stringify(line) + '\\n'); }
 function __probe(id, harmless, value) {
+  if (value instanceof Promise) value.then((result) => __probe(id, harmless, result), () => {});
   if (Boolean(value) !== harmless && !globalThis.__seen?.has(id)) { globalThis.__seen?.add(id); __log(id); }
   return value;
 }`;
