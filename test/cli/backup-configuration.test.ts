@@ -24,8 +24,10 @@ import { NO_LOG } from '#src/party/key-log.js';
 import { KeyRing } from '#src/party/key-ring.js';
 import { findConfiguration } from '#src/party/recovery/configuration.js';
 import { runDrill } from '#src/party/recovery/drill.js';
+import { readBackup } from '#src/party/recovery/files.js';
 import { findInFolders } from '#src/party/recovery/find-quorum.js';
 import { readBackupFolder } from '#src/party/recovery/folder.js';
+import { readRelatedFiles } from '#src/party/recovery/one-backup.js';
 import type { BackupSubject } from '#src/protocol/backup/backup-file.js';
 import { printId } from '#src/protocol/key-share.js';
 import { backUpAll } from '#src/service/backups/backup-all.js';
@@ -234,6 +236,14 @@ test('an invented key cannot vouch for a configuration alone', async () => {
   assert.match(unfolded(ended), new RegExp(`no manifest of the key ${id.slice(0, 8)} vouches for it`));
 });
 
+test('the files related to a single backup include no backup of another key', async () => {
+  const folder = copyOf('alice', await inventedKey('an earlier file'));
+  const name = fs.readdirSync(live.alice!).find((each) => each.endsWith('.backup'))!;
+  const file = join(folder, name);
+  const { others } = await readRelatedFiles({ file, backup: readBackup(file) }, assert.fail);
+  assert.deepEqual([...new Set(others.map(({ backup }) => printId(backup.subject.keyId)))], [id]);
+});
+
 test('a configuration with a setting that is never backed up does not count, whoever vouches for it', async () => {
   const genuine = JSON.parse(read(live.alice!, NAME));
   const stateWith = async (settings: object): Promise<string> => {
@@ -380,6 +390,21 @@ test('the backup folder keeps a configuration that counts if a key cannot vouch,
   assert.deepEqual(save(next), ['unvouched', next, true]);
   for (const name of ['invented.backup', 'invented.manifest']) fs.rmSync(join(folder, name));
   assert.deepEqual(save(text), ['valid', text, undefined]);
+});
+
+test('a backup folder that was away is searched for keys that cannot vouch when it returns', async () => {
+  const [manifests, folder] = [manifestsOf(alice.keystore), live.alice!];
+  const stray = Object.entries(await inventedKey('an earlier file'));
+  const away = join(folderOf(), 'away');
+  fs.renameSync(folder, away);
+  Array.from(manifests.saveConfiguration(folder));
+  for (const [name, content] of stray) fs.writeFileSync(join(away, name), content);
+  fs.renameSync(away, folder);
+  Array.from(manifests.saveConfiguration(folder));
+  assert.match(manifests.configurationProblem ?? '', /cannot sign invented\.manifest/);
+  for (const [name] of stray) fs.rmSync(join(folder, name));
+  Array.from(manifests.saveConfiguration(folder));
+  assert.equal(manifests.configurationProblem, undefined);
 });
 
 test('a recovered key that the operator erases need not vouch for later configurations', async () => {

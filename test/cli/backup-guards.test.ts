@@ -93,7 +93,7 @@ const recovering = (path: string, more: object = {}, until = signal): Promise<vo
  * Captures the JSON events that commands print from now on. Other output, such as the test report, passes
  * through.
  */
-function eventsOf(t: TestContext): { event: string; present?: string[] }[] {
+function eventsOf(t: TestContext): { event: string; party?: string; present?: string[] }[] {
   const events: { event: string }[] = [];
   const write = process.stdout.write.bind(process.stdout);
   t.mock.method(process.stdout, 'write', (...args: Parameters<typeof write>) =>
@@ -108,6 +108,7 @@ test('refuses invalid options for the recovery of a single backup', async () => 
     recovering(file, { check: true, out: join(cwd, 'share') }),
     /--check and --out cannot be combined/,
   );
+  await assert.rejects(recovering(file, { epoch: new Map([['00', 2]]) }), /--epoch is for a folder/);
   await assert.rejects(recovering(file, { trust: ['zoe'] }), /zoe is not another party/);
   await assert.rejects(recovering(file, { recoveryKey: undefined }), /--recovery-key is missing/);
   await assert.rejects(recovering(file, { self: 'bob', recoveryKey: undefined }), /share of alice, not bob/);
@@ -131,6 +132,12 @@ test('copies of a backup, and two sharings of one epoch, count as one recovered 
     ['backup-opened', 'result'],
   );
   assert.equal(mock.callCount(), 2);
+});
+
+test('--check takes the party from the folder, also beside a cluster file', async (t) => {
+  const events = eventsOf(t);
+  await recovering(folderOf(newest), { self: undefined, check: true });
+  assert.equal(events.at(-1)?.party, 'alice');
 });
 
 test('an earlier share is stored if the newest backup does not open, and the command fails', async (t) => {

@@ -130,6 +130,14 @@ test('a key waits for a name that another key has, and two keys can swap their n
   assert.deepEqual(recoveryStateOf(store).keys, []);
 });
 
+test('a key without a name does not wait for another key without one', () => {
+  const { store, keyId, bothTell } = recovered();
+  using other = testKey('P-256', POLICY).share(0);
+  store.addSharing(other, 'keygen');
+  bothTell(heldWith({ number: 2 }));
+  assert.deepEqual([store.key(keyId)!.terms.number, recoveryStateOf(store).keys], [2, []]);
+});
+
 test('reveals nothing about a key to a peer that does not hold it', () => {
   const { recovery, keyId, posted } = recovered();
   recovery.linkUp('dave');

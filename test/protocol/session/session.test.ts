@@ -352,6 +352,18 @@ test('the failure of a session ends its jobs, which fail with it', async () => {
   assert.equal(errorAt(outcomes, 'alice').code, 'PEER_ABORTED');
 });
 
+test('a failed session starts no job, not even one that would run to the end', async () => {
+  const results: bigint[] = [];
+  const outcomes = await runParties(['alice', 'bob'], (party) =>
+    party.session({ rounds: ROUNDS }, async (run) => {
+      if (run.self === 'bob') throw new Error('bob is broken');
+      await until(() => run.signal.aborted, 'the end of the session');
+      results.push(await run.compute(square, { x: 2n }, { toTheEnd: true }));
+    }),
+  );
+  assert.deepEqual([errorAt(outcomes, 'alice').code, results], ['PEER_ABORTED', []]);
+});
+
 test('all that is pending is rejected with the first failure, also what nobody awaits', async () => {
   const outcomes = await runParties(['alice', 'bob'], (party) =>
     party.session({ rounds: ROUNDS }, async (run) => {
