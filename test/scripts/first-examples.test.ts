@@ -2,22 +2,17 @@
 //
 // A ceremony costs ten CPU seconds, so the examples run only until a party listens for its peers. It has
 // checked all its options by then. In the long form, the example of `make help` runs to its end. The targets
-// that take minutes or hours are only expanded, with `make --dry-run`.
+// that take minutes or hours are only expanded here; help-examples.test.ts runs their examples.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import { delimiter, join } from 'node:path';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { allMutants } from '../mutation/mutant.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
-import {
-  LAUNCHER,
-  REPOSITORY,
-  type Running,
-  start,
-  withoutMachineCas,
-} from '../support/processes/command.js';
+import { LAUNCHER, REPOSITORY } from '../support/processes/command.js';
 import { Transcript } from '../support/programs/transcript.js';
 import { either, TORTURE } from '../support/torture.js';
+import { outputOf, shell } from './make-shell.js';
 
 const read = (path: string): string => fs.readFileSync(join(REPOSITORY, path), 'utf8');
 const matches = (text: string, pattern: RegExp): string[] =>
@@ -35,30 +30,14 @@ fs.mkdirSync(bin, { recursive: true });
 fs.symlinkSync(LAUNCHER, join(bin, 'ecdsa-mpc'));
 for (const name of ['Makefile', 'scripts']) fs.symlinkSync(join(REPOSITORY, name), join(cwd, name));
 
-/** Starts a line of shell in a process group of its own, without the variables that an outer make has set. */
-function shell(line: string): Running {
-  const outer = Object.entries(withoutMachineCas()).filter(
-    ([name]) => !/^(MAKE.*|MFLAGS|MESSAGE|CONFIG|ARGS|SEEDS?|SIZE|REF|npm_.*)$/.test(name),
-  );
-  const env = { ...Object.fromEntries(outer), PATH: `${bin}${delimiter}${process.env.PATH}` };
-  const script = `make() { command make --old-file=build "$@"; }\n${line}`;
-  return start('sh', ['-c', script], { cwd, env, detached: true });
-}
-
-async function outputOf(line: string): Promise<string> {
-  const { status, stdout, stderr } = await shell(line).ended;
-  assert.equal(status, 0, `${line}\n${stderr}`);
-  return stdout;
-}
-
 async function assertStarts(line: string): Promise<void> {
-  const running = shell(line);
+  const running = shell(line, cwd);
   await running.prints(/Listening on /).catch((error: Error) => assert.fail(`${line}: ${error.message}`));
   process.kill(-running.child.pid!, 'SIGTERM');
   await running.ended;
 }
 
-const help = await outputOf('make help');
+const help = await outputOf('make help', cwd);
 const VARIABLE = /\b([A-Z_]+=(?:"[^"]*"|\w[\w.]*))/g;
 
 test('`make help` lists every target, and each takes the variables of its line', async () => {
@@ -70,9 +49,9 @@ test('`make help` lists every target, and each takes the variables of its line',
     [...new Set(declared)].map((name) => name.replace('%', 'alice')).sort(),
   );
   for (const line of lines) {
-    const plain = await outputOf(`make --dry-run ${targetOf(line)}`);
+    const plain = await outputOf(`make --dry-run ${targetOf(line)}`, cwd);
     for (const variable of matches(line, VARIABLE)) {
-      const recipe = await outputOf(`make --dry-run ${targetOf(line)} ${variable}`);
+      const recipe = await outputOf(`make --dry-run ${targetOf(line)} ${variable}`, cwd);
       const isExported = recipe.includes(`"$${variable.split('=')[0]}"`);
       assert.ok(recipe !== plain || isExported, `${targetOf(line)} ignores ${variable}`);
     }
@@ -86,7 +65,7 @@ test('the ceremony takes the options that `make help` shows', async () => {
   assert.ok(variables.length >= 4);
   const line = `make demo ${variables.join(' ')}`;
   if (!TORTURE) return await assertStarts(line);
-  assert.match(await outputOf(line), /^All 4 parties have finished$/m);
+  assert.match(await outputOf(line, cwd), /^All 4 parties have finished$/m);
   for (const name of names) assert.ok(fs.existsSync(join(cwd, `backup-${name}.hex`)), name);
 });
 

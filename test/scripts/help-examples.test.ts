@@ -1,0 +1,36 @@
+// Runs the examples of `make help` for the tools of development, in this checkout. They take ten minutes.
+// first-examples.test.ts has those of the ceremony.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { REPOSITORY } from '../support/processes/command.js';
+import { outputOf } from './make-shell.js';
+
+const make = (args: string): Promise<string> => outputOf(`make ${args}`, REPOSITORY);
+
+/** What each example prints if its variables have taken effect. */
+const REPORTS: Readonly<Record<string, RegExp>> = {
+  'simulate SEEDS=1000': /^1000 seeds in/m,
+  'simulate-product SEEDS=200': /^Histories with violations, of 200,/m,
+  'simulate-product SEED=2': /no violation/,
+  'forge SEEDS=1000': /^1000 seeds in/m,
+  'mutate ARGS=presign': /^\d\d mutants in .* 0 survived/m,
+  'mutate-sample SEED=2 SIZE=50': /^50 of \d+ mutants, seed 2:/m,
+};
+
+test('`make help` has no other examples', async () => {
+  const lines = (await make('help')).matchAll(/^make (\S+) +(.+)$/gm);
+  const examples = Array.from(lines).flatMap(([, target, text]) =>
+    Array.from(text!.matchAll(/(?:[A-Z]+=\w+ )+/g), ([variables]) => `${target} ${variables.trim()}`),
+  );
+  assert.deepEqual(examples, [...Object.keys(REPORTS), 'bench-against REF=COMMIT']);
+});
+
+for (const [example, report] of Object.entries(REPORTS))
+  test(`make ${example}`, async () => assert.match(await make(example), report));
+
+test('make bench-against, with the shortest comparison', async () => {
+  assert.match(
+    await make('bench-against REF=HEAD ARGS=single'),
+    /^\| a signature, one after the other \| \d/m,
+  );
+});
