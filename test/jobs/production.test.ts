@@ -201,10 +201,15 @@ test('`setup` leads from empty folders to a paid invoice in 11 commands, and rep
       return caKey;
     },
   };
+  // charlie confirms the policy only after alice has named the key.
+  const late: Script = {
+    'Let this policy decide': () => (/Waiting for .*charlie to confirm/.test(alice.text) ? 'yes' : undefined),
+  };
   const founded = Promise.all(
     team.map((each, at) => {
       const own = each === alice ? founder : { 'Your choice': choosing(each, '2') };
-      return each.setup({ ...newMachine(each, printed[at]!, anvil.url), ...own }, TORTURE);
+      const script = { ...newMachine(each, printed[at]!, anvil.url), ...own, ...(each === charlie && late) };
+      return each.setup(script, TORTURE);
     }),
   );
   const faults: string[] = [];

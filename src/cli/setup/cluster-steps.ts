@@ -175,7 +175,15 @@ export async function awaitKey(machine: Machine, dialog: Dialog): Promise<void> 
     name = await dialog.waitOrAsk(awaited, 'To create it here, type its name, such as treasury: ');
     if (name === undefined || name === 'skip') return;
   }
+  await dialog.waitOrAsk(() => awaitedConfirmations(machine), GO_ON);
   await keygen({ ...options, name, curve: 'secp256k1', kinds: ['text', 'ethereum'] }, context);
+}
+
+/** A peer refuses every request until its operator has confirmed the first approval policy. */
+async function awaitedConfirmations(machine: Machine): Promise<string | undefined> {
+  const { hash, peers } = await machine.ask('approval-policy', {});
+  const late = peers.filter((each) => each.hash !== hash).map(({ peer }) => peer);
+  return late.length === 0 ? undefined : `${late.join(', ')} to confirm the approval policy`;
 }
 
 export async function awaitBackups(machine: Machine, dialog: Dialog): Promise<void> {
