@@ -82,7 +82,7 @@ spec:
       initContainers:
         - name: prepare
           # Built from examples/docker. Name the image in your own registry by its digest.
-          image: &image registry.example.org/ecdsa-mpc:0.7.0
+          image: &image registry.example.org/ecdsa-mpc:0.8.0
           # An empty volume may be a lost one, so the operator must recover the party or call it new. fsGroup can open the files to the group.
           command:
             - sh

@@ -13,7 +13,7 @@ import { MAX_HELLO_BYTES } from './limits.js';
  * after any change to the format or the meaning of what parties send each other: the hello, the frames of
  * `src/network/frame.ts`, or the messages inside them. Then add the previous version to `RELEASES`.
  */
-export const TRANSPORT_VERSION = 6;
+export const TRANSPORT_VERSION = 7;
 
 /** The releases that speak each earlier version of the transport. A hello says nothing more precise. */
 const RELEASES: Readonly<Record<number, string>> = {
@@ -22,6 +22,7 @@ const RELEASES: Readonly<Record<number, string>> = {
   3: '0.3 or 0.4',
   4: '0.5',
   5: '0.6',
+  6: '0.7',
 };
 
 /** The error for a peer that speaks the version `theirs` of the transport, and so cannot connect. */

@@ -20,12 +20,6 @@ import type { Network } from '../../protocol/session/network.js';
 import type { Router } from '../../protocol/session/session.js';
 import { PeerTable } from './peer-table.js';
 
-/**
- * Installed apps cannot upgrade together with their server, so this number does not follow the daemons'
- * protocol version, and the messages of released calls must not change.
- */
-const LIBRARY_PROTOCOL_VERSION = 6;
-
 /** A call has at most two sessions, whose names are one of these prefixes and the call's id. */
 export const PREFIXES: readonly string[] = ['1 ', '2 '];
 
@@ -93,7 +87,6 @@ export class CallRouter<C extends RoutedCall> {
   next({ channels }: C): Router {
     const index = channels.length;
     return {
-      version: LIBRARY_PROTOCOL_VERSION,
       open: (options) => {
         const network = { self: this.#self, parties: options.parties, send: this.#send };
         channels[index] = new Channel(network, () => {}, options);
@@ -164,7 +157,7 @@ export class CallRouter<C extends RoutedCall> {
   /** If the bytes are no frame, every open session with their sender fails. */
   #decode(from: PartyName, bytes: Uint8Array): Frame | undefined {
     try {
-      return decodeFrame(bytes, LIBRARY_PROTOCOL_VERSION);
+      return decodeFrame(bytes);
     } catch (error) {
       for (const { channels } of this.callsWith(from))
         for (const channel of channels)

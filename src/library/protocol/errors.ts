@@ -2,6 +2,7 @@
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import { brokeProtocol } from '../../protocol/session/blame.js';
+import { OtherProtocolError } from '../../protocol/session/hello.js';
 
 export const messageOf = (cause: unknown): string => printable(asMpcError(cause).message);
 
@@ -31,11 +32,14 @@ export function explained(error: MpcError, peers: readonly PartyName[]): MpcErro
     const hint = 'check that peer, and that the transport loses, changes and reorders nothing';
     return new MpcError(code, message, { culprits, hint });
   }
+  if (error instanceof OtherProtocolError)
+    return new MpcError(code, message, {
+      hint: `${error.hint}: see "Upgrade the library" in docs/operate/upgrading.md`,
+    });
   // A peer's word on its shares is no reason to name anybody.
   if (code === 'DISAGREEMENT') {
     const hint =
-      'make the same call at every party, with the share that was saved last, since a refresh revokes older ' +
-      'ones; path, settle, reshare and importKey need version 0.7';
+      'make the same call at every party, with the share that was saved last, since a refresh revokes older ones';
     return new MpcError(code, message, { hint });
   }
   return error;

@@ -7,20 +7,22 @@ import { encode } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
 import { printable, quotedPair } from '../../core/untrusted.js';
-import type { HelloFrame } from './frames.js';
+import { type HelloFrame, PROTOCOL_VERSION } from './frames.js';
 import { type HeldSharing, ofPeer, type PeerMap, peerMap } from './run.js';
 
 const SHOWN_DIFFERENCES = 5;
 const HINT = 'start every party with the same version, configuration, key and message';
 
-export const versionsDiffer = (peer: PartyName, theirs: number, own: number): MpcError =>
-  new MpcError(
-    'DISAGREEMENT',
-    `${peer} speaks version ${theirs} of the protocol, this party version ${own}`,
-    {
-      hint: `upgrade ecdsa-mpc ${theirs < own ? `at ${peer}` : 'here'}`,
-    },
-  );
+/** The error for a peer whose hello has the protocol version `theirs`. */
+export class OtherProtocolError extends MpcError {
+  constructor(peer: PartyName, theirs: number) {
+    super(
+      'DISAGREEMENT',
+      `${peer} speaks version ${theirs} of the protocol, this party version ${PROTOCOL_VERSION}`,
+      { hint: `upgrade ecdsa-mpc ${theirs < PROTOCOL_VERSION ? `at ${peer}` : 'here'}` },
+    );
+  }
+}
 
 /**
  * Throws `DISAGREEMENT` when the descriptor of `peer` differs. The message shows each field with both values.

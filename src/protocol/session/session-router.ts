@@ -17,7 +17,6 @@ import {
   type Frame,
   isHello,
   type OperationFrame,
-  PROTOCOL_VERSION,
 } from './frames.js';
 import type { Network } from './network.js';
 
@@ -66,7 +65,6 @@ export interface SessionRouterOptions {
 
 export class SessionRouter {
   readonly network: Network;
-  readonly version = PROTOCOL_VERSION;
   readonly #options: SessionRouterOptions;
   readonly #unsubscribe: () => void;
   readonly #open = new Map<string, Channel>();

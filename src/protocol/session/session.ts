@@ -9,7 +9,7 @@ import { whenAborted } from '../../core/abort-signal.js';
 import type { Random } from '../../core/bytes.js';
 import { asMpcError, invariant, type PartyName } from '../../core/errors.js';
 import type { Channel, ChannelOptions } from './channel.js';
-import { type HelloFrame, MAX_SHARINGS, NONCE_BYTES } from './frames.js';
+import { type HelloFrame, MAX_SHARINGS, NONCE_BYTES, PROTOCOL_VERSION } from './frames.js';
 import type { AnyRound, Compute, HeldSharing, Progress, Run } from './run.js';
 import { SessionRun } from './session-run.js';
 
@@ -24,8 +24,6 @@ export type Descriptor = Readonly<Record<string, DescriptorValue>>;
 
 /** Connects a session to the network. */
 export interface Router {
-  /** The protocol version that this party sends, and requires of its peers. */
-  readonly version: number;
   open(options: ChannelOptions): Channel;
   /** Gives a new channel the frames that have arrived for it. */
   deliverEarly(channel: Channel): void;
@@ -68,7 +66,7 @@ export async function withSession<T>(
 ): Promise<T> {
   const { rounds, signal } = options;
   const parties = options.parties.toSorted();
-  const channel = router.open({ parties, rounds, hello: helloOf(options, parties, router.version) });
+  const channel = router.open({ parties, rounds, hello: helloOf(options, parties) });
   const stopListening = whenAborted(signal, (reason) => channel.giveUp(reason));
   let run: SessionRun | undefined;
   try {
@@ -89,7 +87,7 @@ export async function withSession<T>(
   }
 }
 
-function helloOf(options: SessionOptions, parties: readonly PartyName[], version: number): HelloFrame {
+function helloOf(options: SessionOptions, parties: readonly PartyName[]): HelloFrame {
   invariant(
     options.descriptor.parties === undefined,
     'the descriptor’s field parties is added by the session',
@@ -97,7 +95,7 @@ function helloOf(options: SessionOptions, parties: readonly PartyName[], version
   return {
     kind: 'hello',
     operation: options.operation,
-    version,
+    version: PROTOCOL_VERSION,
     descriptor: { ...options.descriptor, parties: parties.join(', ') },
     sharings: listed(options.sharings ?? []).map(({ epoch, shid }) => ({ epoch, shid })),
     nonce: options.random(NONCE_BYTES),

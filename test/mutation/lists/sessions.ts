@@ -245,9 +245,9 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a well-formed hello of another version is accepted',
     file: 'protocol/session/channel',
-    edits: [['frame.version !== version', 'false']],
+    edits: [['frame.version !== PROTOCOL_VERSION', 'false']],
     test: 'library/protocol/released',
-    named: 'the library refuses a hello',
+    named: 'refuses a hello that differs only in its version',
   },
   {
     name: 'an operation can be opened twice',

@@ -146,7 +146,6 @@ test('a hello of another version is understood as far as it must be', () => {
   const later = { kind: 'hello', operation: 'a', version: 99, other: [1, 2] };
   assert.deepEqual(decodeFrame(framed(later)), { kind: 'foreign hello', operation: 'a', version: 99 });
   assert.throws(() => decodeFrame(framed({ ...later, version: PROTOCOL_VERSION })), UndecodableError);
-  assert.throws(() => decodeFrame(framed(later), 99), UndecodableError);
 });
 
 test('a control message has a body of the length that its header says, at most 2 MiB, which the network takes', () => {

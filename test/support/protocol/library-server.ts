@@ -1,6 +1,6 @@
 /** A server of `ecdsa-mpc/protocol` with one party object, and its users, on links that a test controls. */
 import { createParty, type MpcError, type Party, type Transport } from '#src/library/protocol/protocol.js';
-import { decodeFrame, encodeFrame, type Frame } from '#src/protocol/session/frames.js';
+import { decodeFrame, encodeFrame, type Frame, PROTOCOL_VERSION } from '#src/protocol/session/frames.js';
 import { DIGEST } from './library.js';
 
 export const SERVER = 'server';
@@ -19,7 +19,7 @@ export const helloOf = (user: string, session: string): Uint8Array =>
   encodeFrame({
     kind: 'hello',
     operation: `1 ${session}`,
-    version: 6,
+    version: PROTOCOL_VERSION,
     descriptor: { call: 'keygen', curve: 'P-256', threshold: 2, parties: [user, SERVER].sort().join(', ') },
     sharings: [],
     nonce: new Uint8Array(32),

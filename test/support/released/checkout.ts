@@ -13,6 +13,7 @@ export const COMMITS = {
   '0.4.0': '2a68cda1',
   '0.5.0': '08ee9585',
   '0.6.0': 'bbb2c36e',
+  '0.7.0': 'af81d13f',
 } as const;
 export type Release = keyof typeof COMMITS;
 
