@@ -4,7 +4,7 @@
  * (docs/security/protocol.md §1).
  */
 import type { ClusterConfig } from '../config/cluster.js';
-import { anyOf } from '../core/abort-signal.js';
+import { anyOf, whenAborted } from '../core/abort-signal.js';
 import type { Random } from '../core/bytes.js';
 import { type PartyName, throwIfAborted } from '../core/errors.js';
 import { formatPolicy, type Policy } from '../crypto/access/policy.js';
@@ -59,11 +59,14 @@ export interface SessionPlan {
   readonly terms?: Descriptor | undefined;
 }
 
-/** Runs `body` in a session. If the session fails, throws its error. */
+/**
+ * Runs `body` in a session. If the session fails, throws its error. A body that goes on after its last use of
+ * the plan's pairwise setup calls `leaveSetup`. From then on, the session does not end with that setup.
+ */
 export async function openSession<T>(
   context: SessionContext,
   { id, operation, parties, rounds, keyId, sharings = [], setup, terms }: SessionPlan,
-  body: (run: Run) => Promise<T>,
+  body: (run: Run, leaveSetup: () => void) => Promise<T>,
 ): Promise<T> {
   const { cluster, authority, curve, policy, multiplication, random, compute, progress } = context;
   // If the participants' descriptors differ, the error lists the differences in the order of these fields.
@@ -78,17 +81,24 @@ export async function openSession<T>(
   if (keyId !== undefined) descriptor.key = printId(keyId);
   if (setup !== undefined) descriptor.setup = printId(setup.sid);
   Object.assign(descriptor, terms);
-  const voided = setup?.multiplication.voided;
-  using ending = voided && anyOf(context.signal, voided);
+  let voided = setup?.multiplication.voided;
+  using ending = voided && anyOf(context.signal);
+  const stopListening = whenAborted(voided, (reason) => ending?.abort(reason));
+  const leaveSetup = (): void => {
+    stopListening();
+    voided = undefined;
+  };
   const { signal } = ending ?? context;
   const options = { operation: id, parties, descriptor, sharings, rounds, signal, random, compute, progress };
   try {
-    return await context.withSession(options, body);
+    return await context.withSession(options, (run) => body(run, leaveSetup));
   } catch (error) {
     // If the pairwise setup became invalid because a peer cheated, report that, even if the session first
     // failed for another reason. The peer may have caused the other failure in order to hide its cheating.
     throwIfAborted(voided);
     throw error;
+  } finally {
+    stopListening();
   }
 }
 

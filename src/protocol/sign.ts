@@ -25,14 +25,18 @@ import type { Descriptor } from './session/session.js';
 export { MAX_ITEMS };
 
 /** A signature to make. */
-export interface SigningItem {
-  readonly presignature: Presignature;
+export interface DigestItem {
   /** The digest that ECDSA signs, 32 bytes. Every signer computes it from the message itself. */
   readonly digest: Uint8Array;
   /** The key under which the signature verifies: X_e = X + e·G. For the stored key itself e = 0. */
   readonly publicKey: Point;
   /** e, with 0 ≤ e < q. Default: 0. */
   readonly offset?: bigint | undefined;
+}
+
+/** A signature to make, with its presignature. */
+export interface SigningItem extends DigestItem {
+  readonly presignature: Presignature;
 }
 
 interface ReservedItem extends SigningItem {
@@ -62,10 +66,8 @@ export interface ReservedItems extends Disposable {
 export function reserveItems(items: readonly SigningItem[]): ReservedItems {
   const [first] = items;
   invariant(first && items.length <= MAX_ITEMS, `${items.length} signatures in one session`);
-  const { curve } = first.publicKey;
   const { shid, quorum } = first.presignature.binding;
   const names = items.map(({ presignature }) => toHex(presignature.binding.sid));
-  const numbers = items.map(({ digest }) => curve.mod(bytesToBigint(digest)));
   for (const { binding } of items.map(({ presignature }) => presignature))
     invariant(
       equalBytes(binding.shid, shid) && binding.quorum.join() === quorum.join(),
@@ -73,11 +75,7 @@ export function reserveItems(items: readonly SigningItem[]): ReservedItems {
     );
   if (new Set(names).size < names.length)
     throw new MpcError('USAGE', 'two signatures with one presignature would reveal the private key');
-  if (numbers.includes(0n))
-    throw new MpcError(
-      'USAGE',
-      'the digest is 0 modulo the order of the curve: anybody can sign it without the key',
-    );
+  const numbers = numbersOf(items);
 
   const reserved: ReservedItem[] = [];
   const dispose = () => {
@@ -101,13 +99,35 @@ export function reserveItems(items: readonly SigningItem[]): ReservedItems {
   return { items: reserved, descriptor: Object.fromEntries(descriptor), [Symbol.dispose]: dispose };
 }
 
-const itemTerms = (
-  { digest, publicKey }: Pick<SigningItem, 'digest' | 'publicKey'>,
-  b: number,
-  presignature: string,
-): readonly (readonly [string, string])[] => [
+/** Returns each digest mod q. Throws `USAGE` if one is 0. */
+function numbersOf(items: readonly DigestItem[]): readonly bigint[] {
+  const numbers = items.map(({ digest, publicKey }) => publicKey.curve.mod(bytesToBigint(digest)));
+  if (numbers.includes(0n))
+    throw new MpcError(
+      'USAGE',
+      'the digest is 0 modulo the order of the curve: anybody can sign it without the key',
+    );
+  return numbers;
+}
+
+/**
+ * The part of a descriptor that names the signatures, for a session that makes its own presignatures. Throws
+ * `USAGE` for a digest that is 0 mod q.
+ */
+export function digestsDescriptor(items: readonly DigestItem[]): Descriptor {
+  numbersOf(items);
+  return Object.fromEntries(items.flatMap(digestTerms));
+}
+
+type Terms = readonly (readonly [string, string])[];
+
+const digestTerms = ({ digest, publicKey }: DigestItem, b: number): Terms => [
   [`digest ${b + 1}`, toHex(digest)],
   [`public key ${b + 1}`, toHex(publicKey.toBytes())],
+];
+
+const itemTerms = (item: DigestItem, b: number, presignature: string): Terms => [
+  ...digestTerms(item, b),
   [`presignature ${b + 1}`, presignature],
 ];
 

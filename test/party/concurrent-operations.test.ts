@@ -130,7 +130,7 @@ describe('an operation without exclusive use of the key', () => {
     const intercept: Intercept = (from, _to, bytes) => {
       const frame = decodeFrame(bytes);
       if (frame.kind !== 'round' || from !== 'alice' || frame.step !== 'presign') return undefined;
-      if (frame.operation !== 'one presign') return [];
+      if (frame.operation !== 'one signature') return [];
       return [garbled(frame)];
     };
     const request = requestOf(PARTIES);

@@ -19,6 +19,7 @@ import { copyFolder } from '../support/storage/copy-folder.js';
 import { failing } from '../support/storage/failing-store.js';
 import { testHistory } from '../support/storage/stored-keys.js';
 import { type CommandOptions, type Home, Homes } from '../support/storage/stores.js';
+import { until } from '../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const curve = curveByName('P-256');
@@ -412,7 +413,7 @@ test('a failed check in one session invalidates the pairwise setup for all sessi
     if (frame.kind !== 'round' || from !== 'alice' || frame.step !== 'presign') return undefined;
     // In the first session, bob gets a corrupted message. In the second he gets no message at all, so that
     // only the invalidated setup can end it.
-    if (frame.operation !== 'one presign') return [];
+    if (frame.operation !== 'one signature') return [];
     return [garbled(frame)];
   };
   const request = { quorum: parties, receivers: ['bob'], message: randomBytes(20) };
@@ -423,6 +424,33 @@ test('a failed check in one session invalidates the pairwise setup for all sessi
     assert.ok('error' in outcome);
     assert.equal(outcome.error.code, 'PROTOCOL');
   }
+});
+
+test('a pairwise setup that becomes invalid does not hide that partial signatures have left', async () => {
+  const parties = ['alice', 'bob'];
+  const homes = newHomes(parties, 'ot');
+  const { keyId } = await generate(homes);
+  let hasLeft = false;
+  const intercept: Intercept = (from, _to, bytes) => {
+    const frame = decodeFrame(bytes);
+    if (frame.kind !== 'round') return undefined;
+    hasLeft ||= frame.round === 'partial signature';
+    // Bob waits in the first session, until alice has been caught in the second.
+    if (frame.round === 'answer') return [];
+    const isSecond = frame.operation === 'two signature' && frame.round === 'commit';
+    return isSecond && from === 'alice' ? [garbled(frame)] : undefined;
+  };
+  const request = { quorum: parties, receivers: ['alice'], message: randomBytes(20) };
+  const both = async ({ keys, work }: Home) => {
+    const stopping = new AbortController();
+    const stoppable = { ...work, session: { ...work.session, signal: stopping.signal } };
+    const first = outcomeOf(keys.sign(stoppable, 'one', keyId, request));
+    await until(() => hasLeft, 'the partial signature');
+    const second = await outcomeOf(keys.sign(work, 'two', keyId, request));
+    stopping.abort(new MpcError('INTERRUPTED', 'the user has had enough'));
+    return [await first, second].map((outcome) => ('error' in outcome ? outcome.error.code : 'signed'));
+  };
+  assert.deepEqual(valuesOf(await homes.command(both, { intercept }))[1], ['UNDECIDED', 'PROTOCOL']);
 });
 
 test('cancelling one operation does not disturb others that share its pairwise setup', async () => {

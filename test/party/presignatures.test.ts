@@ -127,6 +127,23 @@ describe('presignatures', () => {
   });
 });
 
+describe('without a presignature', () => {
+  test('the signers settle, and then presign and sign in one session that names the digest', async () => {
+    const request = requestOf(['alice']);
+    const digests = new Map<string, unknown>();
+    const intercept: Intercept = (_from, _to, bytes) => {
+      const frame = decodeFrame(bytes);
+      if (frame.kind === 'hello') digests.set(frame.operation, frame.descriptor['digest 1']);
+      return undefined;
+    };
+    const sign = ({ keys, work }: Home) => keys.sign(work, 'one', keyId, request);
+    const [der] = valuesOf(await homes.command(sign, { parties: QUORUM, intercept }));
+    assertSigned(request, der);
+    const digest = Buffer.from(messageDigest(request.message)).toString('hex');
+    assert.deepEqual(Object.fromEntries(digests), { one: undefined, 'one signature': digest });
+  });
+});
+
 describe('before a party releases its partial signature', () => {
   const SENT = 'sign partial signature';
 

@@ -7,7 +7,7 @@ import { dkg, dkgRounds } from '../../protocol/dkg.js';
 import { importKey, importRounds } from '../../protocol/import.js';
 import { type KeyShare, printId, type Sharing } from '../../protocol/key-share.js';
 import { otMultiplication } from '../../protocol/multiplication/ot.js';
-import { presign, presignRounds } from '../../protocol/presign.js';
+import { presignAndSign, presignAndSignRounds } from '../../protocol/presign-and-sign.js';
 import { refreshRounds, refreshWithoutSetup } from '../../protocol/refresh.js';
 import { brokeProtocol } from '../../protocol/session/blame.js';
 import { MAX_SHARINGS } from '../../protocol/session/frames.js';
@@ -15,7 +15,6 @@ import { type AnyRound, confirmRound, type Run } from '../../protocol/session/ru
 import { setup, setupRounds } from '../../protocol/setup.js';
 import { isShareOf } from '../../protocol/share-check.js';
 import { confirmShare, shareProofRound } from '../../protocol/share-proof.js';
-import { reserveItems, sign, signRounds } from '../../protocol/sign.js';
 import { checkArgument } from '../arguments.js';
 import type { Call } from './calls.js';
 import { importerRound, proveImporter } from './import-proof.js';
@@ -33,8 +32,7 @@ export const settledRound = confirmRound('refresh', 'settled');
 
 export const signingRounds = (curve: Curve, withSetup: boolean): readonly AnyRound[] => [
   ...(withSetup ? setupRounds(otMultiplication(curve)) : []),
-  ...Object.values(presignRounds(otMultiplication(curve), 1)),
-  ...signRounds(curve, 1),
+  ...presignAndSignRounds(otMultiplication(curve), 1),
 ];
 
 export class Operations {
@@ -119,10 +117,11 @@ export class Operations {
       // This check can outlive its session, and nobody may learn its result before the peer is barred.
       pairwise.multiplication.beforeVoid = (peer) =>
         call.bar(brokeProtocol([peer], 'the check of its oblivious transfers fails'));
-      using presignature = (await presign(run, { share, setup: pairwise, multiplication }))[0]!;
-      setups.endTurn();
-      using reserved = reserveItems([{ presignature, digest, publicKey, offset }]);
-      return await sign(run, { reserved, receivers: parties, gate: async () => {} });
+      const items = [{ digest, publicKey, offset }];
+      return await presignAndSign(run, { share, setup: pairwise, multiplication }, items, () => {
+        setups.endTurn();
+        return { receivers: parties, gate: async () => {} };
+      });
     });
     // Only this session uses secrets that a cheater could learn by trying again: those of the setup.
     signing.catch((error: MpcError) => call.bar(error));

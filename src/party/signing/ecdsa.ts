@@ -7,17 +7,19 @@ import { invariant, MpcError } from '../../core/errors.js';
 import type { Signature } from '../../crypto/curve/ecdsa.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
+import { presignAndSign, presignAndSignRounds } from '../../protocol/presign-and-sign.js';
 import {
+  type DigestItem,
+  digestsDescriptor,
   reserveItems,
   signAgain,
   signRounds,
   sign as signSession,
   storedDescriptor,
 } from '../../protocol/sign.js';
-import type { KeyContext, SignInputs } from '../operation.js';
+import type { DecodedItem, KeyContext, SignInputs } from '../operation.js';
 import { listOf, openSession } from '../session.js';
 import { decodeItems } from './messages.js';
-import { presignBatch } from './presign.js';
 import {
   descriptorWithMessageHash,
   keyAt,
@@ -32,22 +34,15 @@ export const ecdsa: SignatureScheme = {
 
   sign: (context, asked) =>
     context.presignatures === undefined
-      ? presignAndSign(context, asked)
+      ? signUnprepared(context, asked)
       : signPrepared(context, context.presignatures, asked),
 
   resendSession(sharing, messages, { partials, presignatures }) {
-    const items = messages
-      .flatMap(({ digests }) => digests)
-      .map(({ digest, path }, b) => {
-        const partial = partials[b]!;
-        invariant('w' in partial, 'a stored share is of another scheme');
-        return {
-          digest,
-          publicKey: keyAt(sharing, path).publicKey,
-          partial,
-          presignature: presignatures[b]!,
-        };
-      });
+    const items = itemsOf(sharing, messages).map(({ digest, publicKey }, b) => {
+      const partial = partials[b]!;
+      invariant('w' in partial, 'a stored share is of another scheme');
+      return { digest, publicKey, partial, presignature: presignatures[b]! };
+    });
     return {
       rounds: signRounds(sharing.curve, items.length),
       terms: storedDescriptor(items),
@@ -56,21 +51,52 @@ export const ecdsa: SignatureScheme = {
   },
 };
 
-async function presignAndSign(
+/** Agrees on a sharing and a pairwise setup, and then presigns and signs in one session. */
+async function signUnprepared(
   context: KeyContext & SignInputs,
   asked: SigningParameters,
 ): Promise<SignOutcome> {
-  const { keys, session, name, shared } = context;
-  const { key, quorum, items } = asked;
+  const { keys, session, name, shared, gate, keeperOf } = context;
+  const { key: keyId, quorum, receivers } = asked;
   const use = { operation: 'sign', parties: quorum, terms: descriptorWithMessageHash(asked), shared };
-  using state = await keys.open(context, key, use);
-  const { sharing } = state.share;
-  const messages = context.messages ?? (await decodeItems(items, sharing, session.cluster));
-  const count = messages.flatMap(({ digests }) => digests).length;
-  const presignatures = await presignBatch(session, `${name} presign`, state, quorum, count);
-  context.presigned?.();
-  return await signWith({ ...context, name: `${name} signature`, messages }, sharing, presignatures, asked);
+  using state = await keys.open(context, keyId, use);
+  const { share, setup } = state;
+  const { sharing } = share;
+  const { multiplication } = session;
+  const items = itemsOf(
+    sharing,
+    context.messages ?? (await decodeItems(asked.items, sharing, session.cluster)),
+  );
+  const digests = items.map(({ digest }) => digest);
+  const plan = {
+    id: `${name} signature`,
+    operation: 'sign',
+    parties: quorum,
+    keyId,
+    sharings: [sharing],
+    rounds: presignAndSignRounds(multiplication, items.length),
+    setup,
+    terms: Object.assign(signingDescriptor(asked), digestsDescriptor(items)),
+  };
+  const signatures = await openSession(session, plan, (run, leaveSetup) =>
+    presignAndSign(run, { share, setup, multiplication }, items, (presignatures) => {
+      // The error of a setup that becomes invalid later must not hide that partial signatures have left.
+      leaveSetup();
+      context.presigned?.();
+      const facts = { keyId, epoch: sharing.epoch, quorum, receivers, digests, presignatures };
+      return { receivers, gate: () => gate(facts, run.signal), keeper: keeperOf?.(facts) };
+    }),
+  );
+  return { sharing, receivers, signatures };
 }
+
+const itemsOf = (sharing: Sharing, messages: readonly DecodedItem[]): DigestItem[] =>
+  messages
+    .flatMap(({ digests }) => digests)
+    .map(({ digest, path }) => {
+      const { publicKey, offset } = keyAt(sharing, path);
+      return { digest, publicKey, offset };
+    });
 
 /**
  * Signs with existing presignatures. This needs only one protocol session, and reads no secret from the key
@@ -115,11 +141,11 @@ export async function signWith(
       invariant(listOf(binding.quorum) === listOf(quorum), 'a presignature was used with another quorum');
     }
     const decodings = messages ?? (await decodeItems(asked.items, sharing, session.cluster));
-    const digests = decodings.flatMap((decoded) => decoded.digests);
-    const items = digests.map(({ digest, path }, b) => ({
+    const items = itemsOf(sharing, decodings).map(({ digest, publicKey, offset }, b) => ({
       presignature: presignatures[b]!,
       digest,
-      ...keyAt(sharing, path),
+      publicKey,
+      offset,
     }));
     // The first message of the session tells the peers which presignatures are used. Reserve the
     // presignatures before that, so that no other request can use them.
@@ -129,7 +155,7 @@ export async function signWith(
       epoch,
       quorum,
       receivers,
-      digests: digests.map(({ digest }) => digest),
+      digests: items.map(({ digest }) => digest),
       presignatures: presignatures.map(({ binding }) => binding.sid),
     };
     const plan = {

@@ -1,7 +1,4 @@
-/**
- * Creates presignatures (docs/security/protocol.md §8). They are either used at once, or kept by a daemon for
- * later requests.
- */
+/** Creates presignatures that a daemon keeps for later requests (docs/security/protocol.md §8). */
 
 import { reduceQuorum } from '../../crypto/access/policy.js';
 import { isEcdsa } from '../../crypto/curve/names.js';

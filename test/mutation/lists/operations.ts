@@ -142,9 +142,40 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'partial signatures are released without passing the gate',
     file: 'party/signing/ecdsa',
-    edits: [['gate(facts, run.signal)', 'undefined']],
+    edits: [
+      [
+        'reserved, receivers, gate: () => gate(facts, run.signal)',
+        'reserved, receivers, gate: () => undefined',
+      ],
+    ],
     test: 'party/presignatures',
     named: 'its gate is called, after all parties have sent their hello',
+  },
+  {
+    name: 'a session that presigns releases its partial signatures without passing the gate',
+    file: 'party/signing/ecdsa',
+    edits: [
+      [
+        'return { receivers, gate: () => gate(facts, run.signal)',
+        'return { receivers, gate: () => undefined',
+      ],
+    ],
+    test: 'party/presignatures',
+    named: 'an error at the gate of',
+  },
+  {
+    name: 'the signers of a session that presigns need not agree on the digests',
+    file: 'party/signing/ecdsa',
+    edits: [['signingDescriptor(asked), digestsDescriptor(items))', 'signingDescriptor(asked))']],
+    test: 'party/presignatures',
+    named: 'presign and sign in one session that names the digest',
+  },
+  {
+    name: 'an invalid pairwise setup hides that partial signatures have left',
+    file: 'party/signing/ecdsa',
+    edits: [['leaveSetup();', '']],
+    test: 'party/key-ring',
+    named: 'does not hide that partial signatures have left',
   },
   {
     name: 'a new key may sign message types that can be confused',

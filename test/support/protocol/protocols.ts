@@ -11,6 +11,7 @@ import type { Curve } from '#src/crypto/curve/curve.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
 import type { Signature } from '#src/crypto/curve/ecdsa.js';
 import { securityLevel } from '#src/crypto/math/params.js';
+import type { Delivery } from '#src/protocol/deliver-partials.js';
 import { dkg, dkgRounds } from '#src/protocol/dkg.js';
 import { type KeyShare, makeKeyShare } from '#src/protocol/key-share.js';
 import type { Multiplication, MultiplicationSetup } from '#src/protocol/multiplication/multiplication.js';
@@ -21,10 +22,20 @@ import {
   paillierMultiplication,
 } from '#src/protocol/multiplication/paillier.js';
 import { type Presignature, presign, presignRounds } from '#src/protocol/presign.js';
+import { presignAndSign, presignAndSignRounds } from '#src/protocol/presign-and-sign.js';
 import type { SharingState } from '#src/protocol/refresh.js';
 import { sharingState } from '#src/protocol/refresh.js';
 import { type PairwiseSetup, setup, setupRounds } from '#src/protocol/setup.js';
-import { reserveItems, type SignInput, type SigningItem, sign, signRounds } from '#src/protocol/sign.js';
+import {
+  type DigestItem,
+  digestsDescriptor,
+  type EcdsaPartial,
+  reserveItems,
+  type SignInput,
+  type SigningItem,
+  sign,
+  signRounds,
+} from '#src/protocol/sign.js';
 import { runParties, type TestOptions, type TestParty, valuesOf } from './memory-network.js';
 import { otSetups } from './ot.js';
 import { testRingPedersen, testSafePrimes } from './primes.js';
@@ -160,6 +171,22 @@ export const signAt = async (
   const item = { presignature, publicKey, digest: messageDigest(message) };
   const signatures = await signItemsAt(party, [item], { gate: async () => {}, receivers }, operation);
   return signatures?.[0]?.der;
+};
+
+/** Presigns and signs `items` in one session of `quorum`. */
+export const presignAndSignAt = (
+  party: TestParty,
+  quorum: readonly PartyName[],
+  { share, setup }: SharingState,
+  multiplication: Multiplication,
+  items: readonly DigestItem[],
+  delivery: Delivery<EcdsaPartial>,
+): Promise<readonly Signature[] | undefined> => {
+  const rounds = presignAndSignRounds(multiplication, items.length);
+  return party.session(
+    { operation: 'sign', parties: quorum, descriptor: digestsDescriptor(items), rounds },
+    (run) => presignAndSign(run, { share, setup, multiplication }, items, () => delivery),
+  );
 };
 
 /** Generates a key among all parties of the policy, and adds setups from {@link quickSetups}. */
