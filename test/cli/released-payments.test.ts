@@ -82,8 +82,8 @@ for (const release of releases)
       assert.equal((await pay(daemons, 'charlie', 'rejected')).state, 'failed');
     });
 
-    // The short form continues the payments of 0.5 here, and those of 0.6 in upgraded-payments.test.ts.
-    if (!TORTURE && release === 'payments-0.6.0') return;
+    // The short form continues the payments of 0.5 and 0.6 here, and those of 0.7 in upgraded-payments.test.ts.
+    if (!TORTURE && release === 'payments-0.7.0') return;
 
     test('sends a payment again, and keeps all approvals except those of an unsigned payment of 0.5', async () => {
       const { ledger } = node;

@@ -47,11 +47,11 @@ const POLICY = {
  * no fixture has its open JSON-RPC transactions, or its freezes and suspensions that peers have missed. The
  * short form takes only the latest release.
  */
-const ORIGINS = [['0.6.0', '0.6'], ...either([], [['0.4.0', '0.3 or 0.4'] as const])] as const;
+const ORIGINS = [['0.7.0', '0.7'], ...either([], [['0.4.0', '0.3 or 0.4'] as const])] as const;
 type Origin = (typeof ORIGINS)[number][0];
 
 /** Each SDK has to be built, so the short form takes only the oldest and the latest. */
-const SDKS = ['0.3.0', ...either([], ['0.4.0', '0.5.0'] as const), '0.6.0'] as const;
+const SDKS = ['0.3.0', ...either([], ['0.4.0', '0.5.0', '0.6.0'] as const), '0.7.0'] as const;
 type Sdk = (typeof SDKS)[number];
 
 /** The amounts of the payments with ids, which are named after the quorum that makes them. */

@@ -1,5 +1,5 @@
-// Upgrades real daemons of 0.6.0 one at a time, while they have payments in every state. Each payment must be
-// paid at most once, and what people have decided must last. The tests build on each other.
+// Upgrades real daemons of a release one at a time, while they have payments in every state. Each payment
+// must be paid at most once, and what people have decided must last. The tests of a release build on each other.
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,15 +9,18 @@ import { errorIn } from '../support/daemons/daemon-processes.js';
 import { buildRelease, LACKS_RELEASES } from '../support/released/checkout.js';
 import { isIn, PAYS, PaymentUpgrade, RULES } from '../support/released/payment-upgrade.js';
 import { PARTIES } from '../support/released/release.js';
-import { TORTURE } from '../support/torture.js';
+import { either, TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';
 
-/** Only an automatic rule pays this address, so 0.6.0 keeps its rows out of their file's request. */
+/** The releases to upgrade from. The short form takes only the latest. */
+const ORIGINS = ['0.7.0', ...either([], ['0.6.0'] as const)] as const;
+
+/** Only an automatic rule pays this address, so the release keeps its rows out of their file's request. */
 const COURIER = `0x${'33'.repeat(20)}`;
 const rules = [...RULES, { ...PAYS, name: 'courier', to: COURIER, amount: '1', approvals: 0 }];
 const GENEROUS = { ...PAYS, name: 'generous', amount: '50', approvals: 0 };
 
-/** The orders that 0.6.0 gets. More than 1 ETH in a call needs two approvers. */
+/** The orders that the release gets. More than 1 ETH in a call needs two approvers. */
 const OLD_ORDERS = {
   paid: { amount: '0.1' },
   denied: { amount: '500', asset: 'USDC' },
@@ -55,7 +58,7 @@ const ORDERS = {
 } as const;
 type Id = keyof typeof ORDERS;
 
-describe('payments that 0.6.0 has left', { skip: LACKS_RELEASES }, () => {
+function testUpgrade(origin: (typeof ORIGINS)[number]): void {
   const cluster = new PaymentUpgrade<Id>(ORDERS);
   const old = {} as Record<Id, Payment>;
   let release: string;
@@ -82,7 +85,7 @@ describe('payments that 0.6.0 has left', { skip: LACKS_RELEASES }, () => {
   }
 
   before(async () => {
-    release = buildRelease('0.6.0', 'program');
+    release = buildRelease(origin, 'program');
     // The failures must be in the ledger's archive at the upgrade, however fast the machine is.
     const archive = join(release, 'dist/service/ledger/archive.js');
     writeFileSync(archive, readFileSync(archive, 'utf8').replace('after(SAVE_MILLIS,', 'after(0,'));
@@ -96,7 +99,10 @@ describe('payments that 0.6.0 has left', { skip: LACKS_RELEASES }, () => {
     await cluster.askAnn(await cluster.ask('rejected'), 'paid already');
     await cluster.askAnn(await cluster.ask('rejected row', 'other rejected row'), 'a typo');
     await cluster.askAnn(await cluster.ask('vetoed', 'withdrawn'), 'the wrong month');
-    await cluster.reached('withdrawn', ({ state, reason }) => state === 'waiting' && /repeat/i.test(reason!));
+    // In 0.6.0, the automatic row of a rejected file goes on waiting.
+    await cluster.reached('withdrawn', ({ state, reason }) =>
+      origin === '0.6.0' ? state === 'waiting' && /repeat/i.test(reason!) : state === 'failed',
+    );
     cluster.ledger.isAutomatic = false;
     for (const id of ['half sped up', 'slow', 'regretted'] as const) {
       await cluster.approve(await cluster.ask(id));
@@ -169,7 +175,7 @@ describe('payments that 0.6.0 has left', { skip: LACKS_RELEASES }, () => {
   test('the automatic rows of a rejected file fail, whether the rejection came before the upgrade or after it', async () => {
     await cluster.askAnn(old['rejected later'].request!, 'not ordered');
     await assertFails('rejected later', 'rejected');
-    await assertFails('withdrawn', 'withdrawn');
+    await assertFails('withdrawn', origin === '0.6.0' ? 'withdrawn' : 'file-rejected');
     await assertFails('withdrawn later', 'file-rejected');
   });
 
@@ -216,11 +222,16 @@ describe('payments that 0.6.0 has left', { skip: LACKS_RELEASES }, () => {
 
   test('the continued audit logs verify', () => cluster.stopAndVerifyLogs());
 
-  test('0.6.0 refuses the upgraded state folder, and says why', async () => {
-    await cluster.daemons.stopAll();
-    cluster.daemons.install('bob', join(release, 'scripts/ecdsa-mpc.js'));
-    const { code, message } = errorIn(await cluster.daemons.command('bob', 'serve', '--json').ended);
-    assert.equal(code, 'FILE');
-    assert.match(message, /journal.* newer version/);
-  });
-});
+  // 0.7.0 has the stored formats of this version.
+  if (origin === '0.6.0')
+    test('the release refuses the upgraded state folder, and says why', async () => {
+      await cluster.daemons.stopAll();
+      cluster.daemons.install('bob', join(release, 'scripts/ecdsa-mpc.js'));
+      const { code, message } = errorIn(await cluster.daemons.command('bob', 'serve', '--json').ended);
+      assert.equal(code, 'FILE');
+      assert.match(message, /journal.* newer version/);
+    });
+}
+
+for (const origin of ORIGINS)
+  describe(`payments that ${origin} has left`, { skip: LACKS_RELEASES }, () => testUpgrade(origin));

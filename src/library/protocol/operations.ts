@@ -98,7 +98,6 @@ export class Operations {
     const parties = signersOf(held.sharing, options.signers);
     using setups = this.#setups.use(held.sharing, parties);
 
-    // The field is left out for the root key, so that a peer of 0.6 refuses only what it cannot do.
     const derived = path.length > 0 && { path: path.join('/') };
     const agreed = { call: 'sign', key: printId(keyId), digest: toHex(digest), ...derived };
     const { share, found } = await call.session(

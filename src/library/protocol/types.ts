@@ -81,7 +81,7 @@ export interface RefreshOptions extends CallOptions {
   readonly save: Save;
   /**
    * Resolves only when every holder has dropped its old share, so that older copies sign no more. All holders
-   * must give the same value, and version 0.6 lacks it. Default: false.
+   * must give the same value. Default: false.
    */
   readonly settle?: boolean | undefined;
 }
