@@ -4,7 +4,7 @@
  * or run at the same time, so that the ratios are valid even on a noisy machine. Each version runs its own
  * costs.ts, so the messages that costs.ts accepts must not change.
  *
- * It prints the ratio of the medians, and the range of single ratios. If that range includes 1, the run has
+ * It prints the median of the turns' ratios, and the range of those ratios. If that range includes 1, the run has
  * shown no difference. ARGS names the {@link COMPARISONS} to run, which take up to 15 minutes each. In
  * `service`, the earlier daemons get a pool of 64. For equal pools in `waiting`, set `PRESIGNATURES=64`.
  */
@@ -13,11 +13,13 @@ import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { CurveName } from '#src/crypto/curve/curve.js';
+import { compareBackups } from './backups.js';
 import { launcherOf } from './cluster.js';
 import { COMMANDS, costOf, nameOf } from './commands.js';
 import type { Answer, Question, Step } from './costs.js';
 import { Daemons, type Setting } from './daemons.js';
 import { LIMITED, prepareLimited, WORKLOADS } from './everyday.js';
+import { compareChromium } from './library.js';
 import { QUICK, ROOT, rounded } from './measure.js';
 import { comparePayments } from './payments.js';
 import { type AtOnce, type Both, inTurns, Samples } from './samples.js';
@@ -32,6 +34,7 @@ import {
   compareSingle,
   compareTrial,
   compareWaits,
+  largest,
 } from './waits.js';
 
 const KEYS = QUICK ? 1 : 3;
@@ -145,8 +148,6 @@ const figureOf = <K extends string>(
   [before, now]: Both<Readonly<Record<K, number>>>,
   key: K,
 ): Both<number> => [before[key], now[key]];
-
-const largest = async ({ sizes }: Daemons): Promise<number> => Math.max(...sizes.memory);
 
 /**
  * Compares the total CPU time of all daemons for a signature and for a key generation, and the memory of the
@@ -271,7 +272,8 @@ const WHOLE: Comparisons = {
 };
 /**
  * All comparisons that can be named, including the individual parts of `service` and `waits`. `waiting`,
- * `everyday` and `limits` need version 0.3 or later, `waits` needs 0.4, and `payments` 0.5.
+ * `everyday` and `limits` need version 0.3 or later, `waits` needs 0.4, `payments` 0.5, and `chromium` and
+ * `backups` 0.6.
  */
 const COMPARISONS: Comparisons = {
   ...WHOLE,
@@ -285,6 +287,8 @@ const COMPARISONS: Comparisons = {
   ready: compareReady,
   trial: compareTrial,
   demo: compareDemo,
+  chromium: compareChromium,
+  backups: compareBackups,
   waiting: compareWaiting,
   everyday: compareEveryday,
   limits: compareLimited,

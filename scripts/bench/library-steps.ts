@@ -1,13 +1,19 @@
-/** The work that `library.ts` measures. The same file runs in Node.js, and bundled in Chromium. */
-import { createParty, type KeygenOptions, memoryTransports } from '#src/library/protocol/protocol.js';
+/** The work that `library.ts` measures, in Node.js and in Chromium. */
+import type * as Library from '#src/library/protocol/protocol.js';
 
 export interface Steps {
   keygen(): Promise<void>;
   sign(count: number): Promise<void>;
 }
 
-/** Both parties of a 2-of-2 key, in this thread. */
-export function stepsOf(curve: KeygenOptions['curve']): Steps {
+/**
+ * Both parties of a 2-of-2 key, in this thread, with the library of any version. The function is passed on as
+ * its source text, so it must use nothing else of this module.
+ */
+export function stepsOf(
+  { createParty, memoryTransports }: typeof Library,
+  curve: Library.KeygenOptions['curve'],
+): Steps {
   const parties = ['alice', 'bob'] as const;
   const transports = memoryTransports(parties);
   const both = parties.map((self) => createParty({ self, transport: transports[self] }));

@@ -1,17 +1,22 @@
-/** `ecdsa-mpc/protocol` in Chromium beside Node.js, and the size of its bundle. */
+/** `ecdsa-mpc/protocol` in Chromium, beside Node.js or an earlier version, and the size of its bundle. */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
-import { chromium } from 'playwright-core';
+import { type Browser, chromium } from 'playwright-core';
 import { bundle } from '#test/support/programs/bundle.js';
 import { CHROMIUM } from '#test/support/programs/chromium.js';
+import { stepsOf } from './library-steps.js';
 import { duration, middle, printTable, QUICK, ROOT, rounded } from './measure.js';
+import { type Both, inTurns, Samples } from './samples.js';
 
 const RUNS = QUICK ? 1 : 7;
 const [WARM_UP, LATER] = QUICK ? [1, 1] : [10, 50];
-const STEPS = fileURLToPath(new URL('library-steps.js', import.meta.url));
+const CURVES = ['secp256k1', 'P-256'] as const;
 const EXAMPLE = join(ROOT, 'examples/wallet');
+
+const entryOf = (root: string): string => join(root, 'dist/library/protocol/protocol.js');
+
+const WORK = ['a key and its first signature', 'a later signature'] as const;
 
 /** The CPU times of a key with its first signature, and of a later signature. */
 type Times = readonly [first: number, later: number];
@@ -31,7 +36,7 @@ const MEASURE = `(async () => {
 async function printSizes(): Promise<void> {
   const rows: string[][] = [];
   for (const [what, names] of Object.entries({ '`createParty` only': '{ createParty }', everything: '*' })) {
-    const code = await bundle(EXAMPLE, join(ROOT, 'dist/library/protocol/protocol.js'), names);
+    const code = await bundle(EXAMPLE, entryOf(ROOT), names);
     const sizes = [Buffer.byteLength(code), gzipSync(code).length];
     rows.push([what, ...sizes.map((size) => `${Math.ceil(size / 1000)} kB`)]);
   }
@@ -39,7 +44,7 @@ async function printSizes(): Promise<void> {
 }
 
 function inNode(curve: string): Times {
-  const script = `const steps = (await import(${JSON.stringify(STEPS)})).stepsOf('${curve}');
+  const script = `const steps = (${stepsOf})(await import(${JSON.stringify(entryOf(ROOT))}), '${curve}');
     const cpu = () => (process.cpuUsage().user + process.cpuUsage().system) / 1000;
     console.log(JSON.stringify(await ${MEASURE}));`;
   return JSON.parse(
@@ -47,35 +52,59 @@ function inNode(curve: string): Times {
   );
 }
 
-export async function benchLibrary(): Promise<void> {
+/** Returns the library of the version in the folder `root`, as a script for a page. */
+function scriptOf(root: string): Promise<string> {
   execFileSync('sh', [join(ROOT, 'scripts/wallet.sh')], { stdio: 'inherit' });
-  const script = await bundle(EXAMPLE, STEPS);
-  const browser = await chromium.launch({
-    executablePath: CHROMIUM!,
-    chromiumSandbox: process.getuid?.() !== 0,
+  return bundle(EXAMPLE, entryOf(root), '{ createParty, memoryTransports }');
+}
+
+const launch = (): Promise<Browser> =>
+  chromium.launch({ executablePath: CHROMIUM!, chromiumSandbox: process.getuid?.() !== 0 });
+
+/** A new context has a new renderer process. All its threads count, as do those of Node.js. */
+async function inChromium(browser: Browser, script: string, curve: string): Promise<Times> {
+  const page = await browser.newPage();
+  const devtools = await page.context().newCDPSession(page);
+  await devtools.send('Performance.enable');
+  await page.exposeFunction('cpu', async () => {
+    const { metrics } = await devtools.send('Performance.getMetrics');
+    return 1000 * metrics.find(({ name }) => name === 'ProcessTime')!.value;
   });
+  await page.addScriptTag({ content: `${script}; const steps = (${stepsOf})(bundled, '${curve}');` });
+  const times = await page.evaluate<Times>(MEASURE);
+  await page.close();
+  return times;
+}
 
-  /** A new context has a new renderer process. All its threads count, as do those of Node.js. */
-  async function inChromium(curve: string): Promise<Times> {
-    const page = await browser.newPage();
-    const devtools = await page.context().newCDPSession(page);
-    await devtools.send('Performance.enable');
-    await page.exposeFunction('cpu', async () => {
-      const { metrics } = await devtools.send('Performance.getMetrics');
-      return 1000 * metrics.find(({ name }) => name === 'ProcessTime')!.value;
-    });
-    await page.addScriptTag({ content: `${script}; const steps = bundled.stepsOf('${curve}');` });
-    const times = await page.evaluate<Times>(MEASURE);
-    await page.close();
-    return times;
+const titleOf = (browser: Browser): string =>
+  `The library: CPU of both parties of a 2-of-2 key, in Chromium ${browser.version()}`;
+
+export async function compareChromium(roots: Both<string>): Promise<void> {
+  const scripts = [await scriptOf(roots[0]), await scriptOf(roots[1])] as const;
+  const samples = new Samples();
+  const browser = await launch();
+  try {
+    for (const curve of CURVES)
+      for (let run = 0; run < RUNS; run += 1) {
+        const [before, now] = await inTurns(run, (which) => inChromium(browser, scripts[which], curve));
+        for (const [k, what] of WORK.entries()) samples.add(`${curve}, ${what}`, [before[k]!, now[k]!]);
+      }
+  } finally {
+    await browser.close();
   }
+  samples.print(titleOf(browser));
+}
 
+export async function benchLibrary(): Promise<void> {
+  const script = await scriptOf(ROOT);
+  const browser = await launch();
   const rows: string[][] = [];
   try {
-    for (const curve of ['secp256k1', 'P-256']) {
+    for (const curve of CURVES) {
       const runs: (readonly [Times, Times])[] = [];
-      for (let run = 0; run < RUNS; run += 1) runs.push([inNode(curve), await inChromium(curve)]);
-      for (const [k, what] of ['a key and its first signature', 'a later signature'].entries()) {
+      for (let run = 0; run < RUNS; run += 1)
+        runs.push([inNode(curve), await inChromium(browser, script, curve)]);
+      for (const [k, what] of WORK.entries()) {
         const [node, page] = [0, 1].map((where) => duration(middle(runs.map((run) => run[where]![k]!))));
         rows.push([curve, what, node!, page!, rounded(middle(runs.map(([a, b]) => b[k]! / a[k]!)))]);
       }
@@ -83,7 +112,6 @@ export async function benchLibrary(): Promise<void> {
   } finally {
     await browser.close();
   }
-  const title = `The library: CPU of both parties of a 2-of-2 key, in Chromium ${browser.version()}`;
-  printTable(title, ['curve', 'work', 'Node.js, `openssl`', 'Chromium', 'ratio'], rows);
+  printTable(titleOf(browser), ['curve', 'work', 'Node.js, `openssl`', 'Chromium', 'ratio'], rows);
   await printSizes();
 }

@@ -29,6 +29,14 @@ export function cpuMillis(run: () => unknown, times: number): number {
   return middle(samples);
 }
 
+/** Returns the CPU time of one call of `run` in milliseconds, across all threads of the process. */
+export async function cpuMillisOf(run: () => Promise<unknown>): Promise<number> {
+  const before = process.cpuUsage();
+  await run();
+  const { user, system } = process.cpuUsage(before);
+  return (user + system) / 1000;
+}
+
 /** Returns the CPU time that all threads of a process have used so far, in milliseconds. Linux only. */
 export const cpuOfProcess = (pid: number): number => cpuIn(`/proc/${pid}/stat`);
 

@@ -12,11 +12,15 @@ export type AtOnce = <T>(act: (daemons: Daemons) => Promise<T>) => Promise<Both<
 export class Samples {
   readonly #samples = new Map<string, Both<number>[]>();
 
+  get isEmpty(): boolean {
+    return this.#samples.size === 0;
+  }
+
   add(name: string, sample: Both<number>): void {
     this.#samples.set(name, [...(this.#samples.get(name) ?? []), sample]);
   }
 
-  /** Prints both medians and their ratio. The range of the ratios of individual turns shows the noise. */
+  /** Prints both medians, and the median of the turns' ratios. The range of these ratios shows the noise. */
   print(title: string, format = duration, columns: Both<string> = ['earlier version', 'this version']): void {
     const rows = [...this.#samples].map(([name, samples]) => {
       const [before, now] = [
@@ -25,7 +29,7 @@ export class Samples {
       ];
       const ratios = samples.map(([first, last]) => last / first);
       const range = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`;
-      return [name, format(before), format(now), (now / before).toFixed(2), range];
+      return [name, format(before), format(now), middle(ratios).toFixed(2), range];
     });
     printTable(title, ['', ...columns, 'ratio', 'single ratios'], rows);
   }

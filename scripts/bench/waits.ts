@@ -4,11 +4,11 @@
  *
  * The rows for daemons use a 2-of-3 key on secp256k1, and include refilling the pool. The others include all
  * processes that the command starts, and the demo its search for primes. A figure is the median of three
- * samples, of 20 for a new key, or of five for the demo in each arithmetic. The refresh runs once.
+ * samples, of 20 for a new key, or of seven for the demo. The refresh runs once. Memory is the resident
+ * memory of the largest daemon, after each sample of signatures.
  */
 import { delimiter, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { ARITHMETICS } from '#src/core/arithmetic-choice.js';
 import { start, withoutMachineCas } from '#test/support/processes/command.js';
 import { launcherOf } from './cluster.js';
 import { costOf } from './commands.js';
@@ -18,7 +18,7 @@ import { type AtOnce, type Both, Samples } from './samples.js';
 import { loadAt, TURNS, WALLET } from './service.js';
 
 const KEYS = QUICK ? 1 : 20;
-const DEMOS = QUICK ? 1 : 5;
+const DEMOS = QUICK ? 1 : 7;
 
 /**
  * The number of signatures in a warm-up. Node.js optimises a function after a number of calls, so equal
@@ -27,7 +27,7 @@ const DEMOS = QUICK ? 1 : 5;
 const WARM_UP = QUICK ? 8 : 400;
 
 /** A measurement with the daemons of both versions. */
-type OfDaemons = (atOnce: AtOnce, samples: Samples) => Promise<void>;
+type OfDaemons = (atOnce: AtOnce, samples: Samples, memory: Samples) => Promise<void>;
 
 /** A measurement that starts its own processes. */
 type OfCommands = (roots: Both<string>, samples: Samples) => Promise<void>;
@@ -66,14 +66,20 @@ const firstSignature: OfDaemons = async (atOnce, samples) => {
     samples.add('a new key and its first signature', await atOnce(measure));
 };
 
+/** Returns the resident memory of the largest daemon, in MB. */
+export const largest = async ({ sizes }: Daemons): Promise<number> => Math.max(...sizes.memory);
+
 const signatures =
   (name: string, count: number, atATime: number): OfDaemons =>
-  async (atOnce, samples) => {
+  async (atOnce, samples, memory) => {
     await atOnce((daemons) => daemons.keygen(WALLET.curve));
     await atOnce((daemons) => daemons.sign(WARM_UP, 8));
     const measure = async (daemons: Daemons): Promise<number> =>
       (await cpuOf(daemons, () => daemons.sign(count, atATime))) / count;
-    for (let turn = 0; turn < TURNS; turn += 1) samples.add(name, await atOnce(measure));
+    for (let turn = 0; turn < TURNS; turn += 1) {
+      samples.add(name, await atOnce(measure));
+      memory.add(name, await atOnce(largest));
+    }
   };
 
 const single = signatures('a signature, one after the other', QUICK ? 4 : 150, 1);
@@ -127,33 +133,28 @@ const trial: OfCommands = async (roots, samples) => {
     samples.add('`make trial`, until its first link', await atBoth(roots, command));
 };
 
+/** Runs the command of `make demo`. */
 const demo: OfCommands = async (roots, samples) => {
-  // Three ceremonies at once can take longer than the default limit of earlier versions.
-  const args = ['demo', '--timeout', '10m'];
-  for (let turn = 0; turn < DEMOS; turn += 1) {
-    // The earlier version runs with its defaults, because it may not know `--arithmetic`.
-    const [before, ...now] = await Promise.all([
-      costOf({ args }, roots[0]),
-      ...ARITHMETICS.map((name) => costOf({ args: [...args, '--arithmetic', name] }, roots[1])),
-    ]);
-    for (const [k, name] of ARITHMETICS.entries())
-      samples.add(`\`demo\` with \`${name}\``, [before.cpu, now[k]!.cpu]);
-  }
+  // Two ceremonies at once can take longer than the default limit of earlier versions.
+  const command = async (root: string): Promise<number> =>
+    (await costOf({ args: ['demo', '--timeout', '10m'] }, root)).cpu;
+  for (let turn = 0; turn < DEMOS; turn += 1) samples.add('`make demo`', await atBoth(roots, command));
 };
 
 /** Returns a comparison that prints these measurements in one table. */
 const comparisonOf =
   (ofDaemons: readonly OfDaemons[], ofCommands: readonly OfCommands[] = []) =>
   async (roots: Both<string>): Promise<void> => {
-    const samples = new Samples();
+    const [samples, memory] = [new Samples(), new Samples()];
     if (ofDaemons.length > 0) {
       await using earlier = await Daemons.start(WALLET, roots[0]);
       await using present = await Daemons.start(WALLET, roots[1]);
       for (const measure of ofDaemons)
-        await measure((act) => Promise.all([act(earlier), act(present)]), samples);
+        await measure((act) => Promise.all([act(earlier), act(present)]), samples, memory);
     }
     for (const measure of ofCommands) await measure(roots, samples);
     samples.print('CPU of all parties: a ratio below 1 is a gain');
+    if (!memory.isEmpty) memory.print('Memory of the largest daemon', (megabytes) => `${megabytes} MB`);
   };
 
 export const compareWaits = comparisonOf([keys, firstSignature, single, bulk], [ready, demo]);
