@@ -15,8 +15,8 @@ const below = (bits: number): fc.Arbitrary<bigint> => fc.bigInt({ min: 0n, max: 
 const signed = (bits: number): fc.Arbitrary<bigint> =>
   fc.bigInt({ min: -(1n << BigInt(bits)), max: 1n << BigInt(bits) });
 
-/** Lengths around those at which the number of words, of folds or of digits changes. */
-const LENGTHS = [2, 3, 63, 64, 65, 128, 448, 449, 511, 512, 513, 1024, 1472, 1473, 1536, 2047, 2048, 3072];
+/** Lengths around those at which the number of words or of digits changes. */
+const LENGTHS = [2, 3, 63, 64, 65, 128, 160, 161, 511, 512, 513, 1024, 1408, 1409, 1536, 2047, 2048, 3072];
 
 /** Odd moduli, also those just above and just below a power of 2. */
 const moduli = fc

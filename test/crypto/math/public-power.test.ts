@@ -79,7 +79,7 @@ test('many powers of one base equal single powers, for all moduli and lengths of
   );
 });
 
-test('many powers of one base for every number of exponents up to three groups of eight', () => {
+test('many powers of one base for up to 24 exponents', () => {
   for (let count = 0; count <= 24; count += 1) {
     const exponents = Array.from({ length: count }, (_, i) => (N * BigInt(i + 1)) >> BigInt(1800 + 3 * i));
     assert.deepEqual(

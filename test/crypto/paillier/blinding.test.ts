@@ -50,7 +50,9 @@ for (const folder of ['crypto/math', 'crypto/paillier']) {
   mkdirSync(join(copy, folder), { recursive: true });
   for (const name of readdirSync(join(DIST, folder))) {
     const [from, to] = [join(DIST, folder, name), join(copy, folder, name)];
-    if (name.endsWith('.js')) writeFileSync(to, observed(readFileSync(from, 'utf8')));
+    // The products in floating point have no BigInt, and would be slow under observation.
+    if (name.endsWith('.js') && name !== 'montgomery.js')
+      writeFileSync(to, observed(readFileSync(from, 'utf8')));
     else symlinkSync(from, to);
   }
 }
