@@ -67,6 +67,7 @@ const roundsOf = memoized((curve: Curve, step: DealingParams['step'], commitment
       name: 'commit',
       broadcast: z.strictObject({ V: bytesField(32) }),
       maxBytes: 64,
+      echo: 'rides',
     }),
     open: mixedRound({
       step,
@@ -80,6 +81,7 @@ const roundsOf = memoized((curve: Curve, step: DealingParams['step'], commitment
       /** The share is null for a participant that is not in the policy. */
       direct: z.strictObject({ share: scalarField(curve).nullable() }),
       maxBytes: 1024 + 40 * count,
+      echo: 'rides',
     }),
   };
 });
@@ -96,6 +98,9 @@ function commitment(run: Run, params: DealingParams, dealer: PartyName, opening:
 /**
  * Runs the dealing among all parties of `run`. `secret` is this party's a_i where `constants` names it.
  * Aborts naming the dealers whose commitment, proof or share is invalid.
+ *
+ * The echo of the openings rides on the caller's next round. The caller may store the result before that: the
+ * openings fit commitments on which all agree, so all parties that get a result get the same sharing.
  */
 export async function deal(run: Run, params: DealingParams, secret = 0n): Promise<Dealt> {
   const { curve, policy } = params;
@@ -115,7 +120,8 @@ export async function deal(run: Run, params: DealingParams, secret = 0n): Promis
   };
   const committed = await run.broadcast(rounds.commit, { V: commitment(run, params, run.self, opening) });
 
-  // Round 2
+  // Round 2, with the echo of round 1. A dealer that has shown two commitments sees the openings before the
+  // echo exposes it. But they do not depend on the commitments, and no honest party gets past this round.
   const direct = peerMap(run.peers, (peer) => ({ share: shares.get(peer) ?? null }));
   const opened = await run.broadcastAndExchange(rounds.open, opening, direct);
 

@@ -50,6 +50,7 @@ const roundsOf = memoized((curve: Curve) => ({
     name: 'known',
     broadcast: z.strictObject({ epoch: epochField }),
     maxBytes: 16,
+    echo: 'rides',
   }),
   confirm: shareProofRound(curve, step),
 }));

@@ -18,17 +18,18 @@ const MAX_PENDING = 16;
 const MAX_HELD = 1024;
 
 const step = 'pending';
-const listRound = (name: string, most: number) =>
+const listRound = (name: string, most: number, echo: 'own' | 'rides') =>
   broadcastRound({
     step,
     name,
     broadcast: z.strictObject({ shids: z.array(bytesField(32)).max(most) }),
     maxBytes: 64 + 40 * most,
+    echo,
   });
 
 const roundsOf = memoized((curve: Curve) => ({
-  pending: listRound('pending', MAX_PENDING),
-  held: listRound('held', MAX_HELD),
+  pending: listRound('pending', MAX_PENDING, 'rides'),
+  held: listRound('held', MAX_HELD, 'own'),
   confirm: shareProofRound(curve, step),
 }));
 

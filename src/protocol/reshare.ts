@@ -64,6 +64,7 @@ const roundsOf = memoized((curve: Curve) => ({
       sharings: z.array(z.strictObject({ sharing: recordField, confirmed: z.boolean() })).max(MAX_KNOWN),
     }),
     maxBytes: 64 + MAX_KNOWN * (RECORD_MAX_BYTES + 32),
+    echo: 'rides',
   }),
   old: shareProofRound(curve, 'old share'),
   noted: confirmRound(step, 'noted'),

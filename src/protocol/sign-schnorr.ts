@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import { Secret, toHex } from '../core/bytes.js';
-import { bytesField, listField } from '../core/codec.js';
+import { listField } from '../core/codec.js';
 import { invariant, MpcError, type PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import { hash } from '../core/transcript.js';
@@ -33,13 +33,12 @@ import { scalarBytes, takePairs } from './multiplication/multiplication.js';
 import {
   type AnyRound,
   broadcastRound,
-  DIGEST_BYTES,
+  confirmRound,
   directRound,
   ofPeer,
   type PeerMap,
   peerMap,
   type Run,
-  toEach,
 } from './session/run.js';
 import type { Descriptor } from './session/session.js';
 
@@ -77,12 +76,7 @@ const roundsOf = memoized((curve: Curve, count: number) => ({
     echo: 'rides',
     maxBytes: 64 + 80 * count,
   }),
-  ready: directRound({
-    step,
-    name: 'ready',
-    direct: z.strictObject({ echo: bytesField(DIGEST_BYTES) }),
-    maxBytes: 64,
-  }),
+  ready: confirmRound(step, 'ready'),
   partial: directRound({
     step,
     name: 'partial signature',
@@ -132,14 +126,14 @@ export async function signSchnorr(
   // Round 1: the nonce points
   const partials = await makePartials(run, share, items);
   const echo = run.echo(rounds.nonces);
-  const delivery = deliveryOf(items.map((_, b) => hash('schnorr nonces', [echo, BigInt(b)])));
+  const names = items.map((_, b) => hash('schnorr nonces', [echo, BigInt(b)]));
+  const delivery = deliveryOf(names);
   const storing = delivery.keeper?.made(partials);
   const areStored = storing !== undefined && (await storing);
 
-  // Round 2: the echo of the nonce points. Without it, a signer who was shown other nonces would send a
+  // Round 2, with the echo of the nonce points. Without it, a signer who was shown other nonces would send a
   // partial signature that looks wrong, and would be named as the culprit although it is honest.
-  const ready = await run.exchange(rounds.ready, toEach(run.peers, { echo }));
-  run.checkEcho(rounds.nonces, (peer) => ofPeer(ready, peer).echo);
+  await run.confirm(rounds.ready, names[0]!);
 
   // Rounds 3 and 4
   return await deliver(run, items, partials, delivery, areStored);
@@ -156,8 +150,7 @@ export async function signSchnorrAgain(
 ): Promise<readonly Signature[] | undefined> {
   // No message of a round is returned before the hello echoes of all signers have been compared.
   const [{ K, name }] = items as readonly [StoredSchnorrItem];
-  const ready = await run.exchange(roundsOf(K.curve, items.length).ready, toEach(run.peers, { echo: name }));
-  run.compare('nonces', name, (peer) => ofPeer(ready, peer).echo);
+  await run.confirm(roundsOf(K.curve, items.length).ready, name);
   const partials = items.map(({ partial }) => partial);
   return await deliver(run, items, partials, delivery, true);
 }

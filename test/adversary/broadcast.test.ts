@@ -21,6 +21,7 @@ import type { RoundFrame } from '#src/protocol/session/frames.js';
 import { setupRounds } from '#src/protocol/setup.js';
 import { signRounds } from '#src/protocol/sign.js';
 import {
+  assertNamed,
   assertNobodyNamed,
   CHEAT,
   cheatingAs,
@@ -109,7 +110,9 @@ test('there is a lie for every round that has a broadcast', () => {
 });
 
 for (const [place, field] of Object.entries(LIES)) {
-  test(`equivocation in ${place}: nobody is named, and nobody goes on`, async () => {
+  // The opening of a dealing meets its commitment before the echo, and that names the dealer.
+  const isNamed = /^(keygen|refresh)\/open$/.test(place);
+  test(`equivocation in ${place}: ${isNamed ? 'the dealer' : 'nobody'} is named, and nobody goes on`, async () => {
     const [step = '', round = ''] = place.split('/');
     const lie = (frame: RoundFrame) =>
       frame.step === step && frame.round === round
@@ -120,7 +123,8 @@ for (const [place, field] of Object.entries(LIES)) {
     const reason = new RegExp(
       `view of ${step} round ${round} differs from (alice|bob)'s: someone equivocated`,
     );
-    assertNobodyNamed(outcomes, reason);
+    if (isNamed) assertNamed(outcomes, /dealing commitment/);
+    else assertNobodyNamed(outcomes, reason);
   });
 }
 

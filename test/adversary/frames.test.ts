@@ -7,7 +7,7 @@ import { after, describe, test } from 'node:test';
 import type { PlainData } from '#src/core/codec.js';
 import { ERROR_CODES, type ErrorCode, MpcError } from '#src/core/errors.js';
 import { decodeFrame, type Frame, header } from '#src/protocol/session/frames.js';
-import type { HeldSharing, Run } from '#src/protocol/session/run.js';
+import { confirmRound, type HeldSharing, type Run } from '#src/protocol/session/run.js';
 import { converse, ROUNDS } from '../protocol/session/protocol.js';
 import {
   assertHarmless,
@@ -26,7 +26,7 @@ import {
 } from '../support/cheats/attacks.js';
 import { mutationsOf } from '../support/cheats/mutations.js';
 import { ABSENT, type Absent, at, leafPaths, samePlain, withAt } from '../support/cheats/plain.js';
-import { putTogether, takeApart } from '../support/cheats/raw-frames.js';
+import { putTogether, roundHeader, takeApart } from '../support/cheats/raw-frames.js';
 import { CHEAT, type Scenario } from '../support/cheats/scenarios.js';
 import { type Intercept, type TestParty, valuesOf } from '../support/protocol/memory-network.js';
 import { type FieldPath, fieldsOf } from '../support/released/schemas.js';
@@ -75,6 +75,18 @@ const aborted = scenarioOf('a session that the cheat aborts', async () => {
   throw new MpcError('PROTOCOL', 'bob broke the protocol', { culprits: ['bob'] });
 });
 
+const nothing = confirmRound('test', 'nothing');
+/** Nobody has a message in the first round, so the hello echoes have frames of their own. */
+const quiet: Scenario<Talk> = {
+  ...honest,
+  name: 'a session whose first round is empty',
+  act: (party) =>
+    party.session({ rounds: [nothing, ...ROUNDS] }, async (run) => {
+      await run.exchange(nothing, new Map(), []);
+      return await converse(run);
+    }),
+};
+
 /** A frame that the cheat sends: a kind, and of messages a round. */
 interface SentFrame {
   readonly kind: string;
@@ -103,7 +115,7 @@ async function record(scenario: Scenario<Talk>, seed: string): Promise<readonly 
     return undefined;
   };
   const { outcomes } = await perform(scenario, { intercept }, seed);
-  if (scenario === honest) valuesOf(outcomes);
+  if (scenario !== aborted) valuesOf(outcomes);
   return said;
 }
 
@@ -139,6 +151,7 @@ const EXPECTED: Readonly<Record<string, Expect>> = {
   'hello echo.digest': refusedAs('EQUIVOCATION'),
   'round.operation': unheard,
   'round.sid': assertUnheard,
+  'round.echo': refusedAs('EQUIVOCATION', 'PROTOCOL'),
   'round.step': refusedAs('PROTOCOL'),
   'round.round': refusedAs('PROTOCOL'),
   'round.broadcast': refusedAs('PROTOCOL'),
@@ -352,9 +365,10 @@ const WHOLE: Readonly<Record<string, Whole>> = {
   },
 };
 
-const scenarioWith = (kind: string): Scenario<Talk> => (kind === 'abort' ? aborted : honest);
+const scenarioWith = (kind: string): Scenario<Talk> =>
+  ({ abort: aborted, 'hello echo': quiet })[kind] ?? honest;
 
-for (const option of header.options) {
+for (const option of [...header.options, roundHeader]) {
   const [kind = ''] = option.shape.kind.values;
   describe(kind, async () => {
     const scenario = scenarioWith(kind);

@@ -312,7 +312,7 @@ test('a wrong oblivious transfer ends all running calls with its sender, and bar
     const partials = tamper({ from: 'alice', step: 'sign' }, (bytes) => [bytes]);
     team.intercept = firstOf(
       tamper({ from: CHEAT, operation: '2 bad', round: 'commit' }, flipBit('direct.message1.t')),
-      tamper({ from: CHEAT, operation: '2 held', round: 'commit' }, () => []),
+      tamper({ from: CHEAT, operation: '2 held', kind: 'round' }, () => []),
       partials,
     );
     const running = [start('alice', 'held'), start('alice', 'not joined')];

@@ -46,7 +46,6 @@ test('the compiled schema of frame headers agrees with the original', () => {
       nonce: bytes,
     },
     { kind: 'hello echo', operation, digest: bytes },
-    { kind: 'round', operation, sid: bytes, step: 'sign', round: 'ready', broadcast: null, direct: 9 },
     { kind: 'waiting', operation, place: 'the hello', peers: ['bob'] },
     { kind: 'control', subject: 'end', length: 9 },
   ];

@@ -81,6 +81,7 @@ const frames: fc.Arbitrary<SentFrame | ControlFrame> = fc.oneof(
   fc.record({ kind: fc.constant('hello echo' as const), operation: label, digest }),
   fc.record({
     kind: fc.constant('round' as const),
+    echo: fc.option(digest),
     ...{ operation: label, sid: digest, step: label, round: label, broadcast: part, direct: part },
   }),
   fc.record({
@@ -347,7 +348,7 @@ test('memory stays bounded when a peer floods a party with frames for open and u
   opening.catch(() => {});
   const frame = (operation: string, size: number, round = '1'): Uint8Array =>
     encodeFrame({
-      ...{ kind: 'round', operation, sid: random(32), step: 'test', round, direct: null },
+      ...{ kind: 'round', operation, sid: random(32), step: 'test', round, echo: null, direct: null },
       broadcast: new Uint8Array(size),
     });
   const flood = () => {

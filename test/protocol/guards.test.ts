@@ -87,7 +87,10 @@ test('stored partial signatures of different nonces are not sent', async () => {
   const delivery = { receivers: TWO, gate: async () => assert.fail('about to send') };
   const again = (run: Run) =>
     signSchnorrAgain(run, [{ ...item, partial: share, name: randomBytes(32) }], delivery);
-  assert.match(await failureOf(again, { rounds: schnorrRoundsAgain(sharing.curve, 1) }), /nonces/);
+  assert.match(
+    await failureOf(again, { rounds: schnorrRoundsAgain(sharing.curve, 1) }),
+    /view of schnorr round ready differs/,
+  );
 });
 
 test('receivers send each other no answer', async () => {

@@ -34,8 +34,7 @@ async function signAll(
 ) {
   const intercept: Intercept = (from, _to, bytes) => {
     const frame = decodeFrame(bytes);
-    if (from === 'bob' && frame.kind !== 'hello echo')
-      sentByBob.push(frame.kind === 'round' ? frame.round : frame.kind);
+    if (from === 'bob') sentByBob.push(frame.kind === 'round' ? frame.round : frame.kind);
     return undefined;
   };
   const live = Secret.live;

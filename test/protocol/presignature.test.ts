@@ -101,8 +101,8 @@ test('a signature takes two messages after the opening, and nothing heavy: no jo
   );
   assert.ok(verify(curve, publicKey, messageDigest(message), valueAt(outcomes, 'alice')![0]!.der));
   assert.equal(valueAt(outcomes, 'bob'), undefined);
-  assert.deepEqual(sent.get('alice'), ['hello', 'hello echo', 'ready', 'answer']);
-  assert.deepEqual(sent.get('bob'), ['hello', 'hello echo', 'ready', 'partial signature']);
+  assert.deepEqual(sent.get('alice'), ['hello', 'ready', 'answer']);
+  assert.deepEqual(sent.get('bob'), ['hello', 'ready', 'partial signature']);
 });
 
 test('a presignature dies with the sharing that it was made from', async () => {

@@ -2,10 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';
+import { toHex } from '#src/core/bytes.js';
 import { bytesField } from '#src/core/codec.js';
 import { CONTROL_SCHEMAS } from '#src/daemon/control-messages.js';
 import { helloSchema, TRANSPORT_VERSION } from '#src/network/hello.js';
-import { header, PROTOCOL_VERSION } from '#src/protocol/session/frames.js';
+import { encodeFrame, header, PROTOCOL_VERSION, type RoundFrame } from '#src/protocol/session/frames.js';
 import type { AnyRound } from '#src/protocol/session/run.js';
 import { allScenarios } from '../support/cheats/scenarios.js';
 import { rounds } from '../support/protocol/all-rounds.js';
@@ -23,9 +24,21 @@ function describeRound(round: AnyRound): string {
   ].join('\n');
 }
 
+const ROUND_FRAME: RoundFrame = {
+  kind: 'round',
+  operation: 'operation',
+  step: 'step',
+  round: 'round',
+  sid: new Uint8Array(32).fill(1),
+  echo: new Uint8Array(32).fill(2),
+  broadcast: Uint8Array.of(3),
+  direct: Uint8Array.of(4, 4),
+};
+
 /** All messages between parties, as text. */
 const messages = [
   describeSchema('header of every frame', header).join('\n'),
+  `frame of a round: ${toHex(encodeFrame(ROUND_FRAME))}`,
   ...new Set(rounds.map(describeRound)),
   ...Object.entries(CONTROL_SCHEMAS).map(([subject, schema]) =>
     describeSchema(`control message ${subject}`, schema).join('\n'),

@@ -86,7 +86,7 @@ function* act(server: Server, user: string, plan: readonly Step[], link: Link, s
 function withoutRandomness(frame: Frame): unknown {
   if (frame.kind === 'hello') return [frame.operation, frame.descriptor.call, frame.descriptor.parties];
   if (frame.kind === 'round') return [frame.operation, frame.step, frame.round];
-  return frame.kind === 'hello echo' ? frame.operation : frame;
+  return frame;
 }
 
 /** Runs the plans in a random interleaving, and returns what each user has seen. */

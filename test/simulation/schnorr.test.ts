@@ -98,7 +98,7 @@ describe('the simulation finds an injected bug:', () => {
   });
 
   test('an honest signer that is blamed after being shown different nonces', async ({ mock }) => {
-    mock.method(SessionRun.prototype, 'checkEcho', () => {});
+    mock.method(SessionRun.prototype, 'compare', () => {});
     await assertFound(/blames an honest party/, AMONG_THREE_SIGNERS);
   });
 });

@@ -6,7 +6,7 @@ import { toHex } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';
 import type { Commitment } from '#src/crypto/schnorr/frost.js';
-import type { Run } from '#src/protocol/session/run.js';
+import type { AnyRound, Run } from '#src/protocol/session/run.js';
 import type { Machine } from './machine.js';
 
 export class RoundWatch {
@@ -47,24 +47,30 @@ export class RoundWatch {
   }
 
   #watchNonces(run: Run): Run {
-    const [broadcast, exchange] = [run.broadcast.bind(run), run.exchange.bind(run)];
-    let isNew = false;
+    const [broadcast, exchange, confirm] = [
+      run.broadcast.bind(run),
+      run.exchange.bind(run),
+      run.confirm.bind(run),
+    ];
+    let nonces: AnyRound | undefined;
     let names = (_b: number): Uint8Array | undefined => undefined;
-    const watched: Pick<Run, 'broadcast' | 'exchange'> = {
+    const watched: Pick<Run, 'broadcast' | 'exchange' | 'confirm'> = {
       broadcast: (round, message) => {
         if (round.step === 'schnorr') {
-          isNew = true;
+          nonces = round;
           this.#shown(run.self, message as readonly Commitment[]);
         }
         return broadcast(round, message);
       },
+      confirm: (round, first) => {
+        // When stored partial signatures are sent again, only the name of the first nonces is known.
+        const echo = nonces && run.echo(nonces);
+        names = (b) => (echo ? hash('schnorr nonces', [echo, BigInt(b)]) : b === 0 ? first : undefined);
+        return confirm(round, first);
+      },
       exchange: (round, messages, from) => {
         const [message] = round.step === 'schnorr' ? messages.values() : [];
-        const { echo, z = [] } = (message ?? {}) as { echo?: Uint8Array; z?: readonly bigint[] };
-        // When stored partial signatures are sent again, the `ready` message carries the identifier of the
-        // first nonces instead of a new echo.
-        if (echo !== undefined)
-          names = (b) => (isNew ? hash('schnorr nonces', [echo, BigInt(b)]) : b === 0 ? echo : undefined);
+        const { z = [] } = (message ?? {}) as { z?: readonly bigint[] };
         for (const [b, share] of z.entries()) this.#sent(run.self, names(b), share);
         return exchange(round, messages, from);
       },

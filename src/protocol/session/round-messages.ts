@@ -3,12 +3,12 @@
  * not allow is refused, and the error names its sender.
  */
 import { equalBytes } from '../../core/bytes.js';
-import { bytesField } from '../../core/codec.js';
 import { invariant, type PartyName } from '../../core/errors.js';
+import { memoized } from '../../core/memoized.js';
 import { quoted } from '../../core/untrusted.js';
 import { brokeProtocol } from './blame.js';
 import { MAX_LABEL, type RoundFrame } from './frames.js';
-import { type AnyRound, DIGEST_BYTES, directRound, type Round } from './run.js';
+import { type AnyRound, confirmRound, type Round } from './run.js';
 
 interface Stored {
   readonly frame: RoundFrame;
@@ -16,44 +16,42 @@ interface Stored {
   readonly bytes: Uint8Array;
 }
 
-/** The names are printable, so the line break separates them unambiguously. */
-const keyOf = (step: string, name: string): string => `${step}\n${name}`;
-
 /** The name of a round in error messages. */
 export const placeOf = (round: { readonly step: string; readonly name: string }): string =>
   `${round.step} round ${round.name}`;
 
-const digestField = bytesField(DIGEST_BYTES);
-
 /** The exchange of echoes that follows `round` if its echo is `own`. */
-export const echoRound = (round: Pick<AnyRound, 'step' | 'name'>): Round<never, Uint8Array> =>
-  directRound({
-    step: round.step,
-    name: `${round.name} echo`,
-    maxBytes: DIGEST_BYTES + 8,
-    direct: digestField,
-  });
+export const echoRound = memoized(
+  (round: Pick<AnyRound, 'step' | 'name'>): Round<never, Uint8Array> =>
+    confirmRound(round.step, `${round.name} echo`),
+);
 
 export class RoundMessages {
-  readonly #rounds: readonly AnyRound[];
-  readonly #positions: ReadonlyMap<string, number>;
-  readonly #stored = new Map<PartyName, Map<number, Stored>>();
+  readonly #rounds: AnyRound[] = [];
+  /** The messages of each peer, by the index of their round. */
+  readonly #stored = new Map<PartyName, (Stored | undefined)[]>();
   /** Index of the current round. */
   #current = -1;
 
   constructor(rounds: readonly AnyRound[]) {
-    this.#rounds = rounds.flatMap((round) => (round.echo === 'own' ? [round, echoRound(round)] : [round]));
-    this.#positions = new Map(this.#rounds.map((round, at) => [keyOf(round.step, round.name), at]));
-    invariant(this.#positions.size === this.#rounds.length, 'a round is declared twice');
-    for (const round of this.#rounds)
-      invariant(placeOf(round).length <= MAX_LABEL, `the name of ${placeOf(round)} is too long`);
+    for (const round of rounds) {
+      this.#declare(round);
+      if (round.echo === 'own') this.#declare(echoRound(round));
+    }
+  }
+
+  #declare(round: AnyRound): void {
+    invariant(this.#find(round.step, round.name) < 0, 'a round is declared twice');
+    invariant(placeOf(round).length <= MAX_LABEL, `the name of ${placeOf(round)} is too long`);
+    this.#rounds.push(round);
   }
 
   /**
    * Makes `round` the current one. Rounds must not be skipped: peers would see this party as too far ahead.
    */
   enter(round: AnyRound): void {
-    const position = this.#position(round);
+    const position = this.#find(round.step, round.name);
+    invariant(position >= 0, `${placeOf(round)} is not declared by this session`);
     invariant(position === this.#current + 1, `${placeOf(round)} is entered out of order`);
     this.#current = position;
   }
@@ -63,37 +61,44 @@ export class RoundMessages {
     return round ? placeOf(round) : 'the opening';
   }
 
-  /** The message of `peer` in `round`; `undefined` until it has arrived. */
-  message(round: AnyRound, peer: PartyName): RoundFrame | undefined {
-    return this.#stored.get(peer)?.get(this.#position(round))?.frame;
+  isOfFirstRound(frame: RoundFrame): boolean {
+    return this.#find(frame.step, frame.round) === 0;
+  }
+
+  /** The message of `peer` in the current round; `undefined` until it has arrived. */
+  message(peer: PartyName): RoundFrame | undefined {
+    return this.#stored.get(peer)?.[this.#current]?.frame;
   }
 
   /**
    * Stores the message of `peer`; ignores a repetition of the same bytes. Throws `PROTOCOL` naming `peer`
    * when the round does not exist or is more than one ahead of the current one, when the message is too large
-   * or lacks a part, and when `peer` has already sent a different message for this round.
+   * or lacks a part or an echo, and when `peer` has already sent a different message for this round.
    */
   put(peer: PartyName, frame: RoundFrame, bytes: Uint8Array): void {
-    const position = this.#positions.get(keyOf(frame.step, frame.round));
-    const round = position === undefined ? undefined : this.#rounds[position];
-    if (position === undefined || !round) {
+    const position = this.#find(frame.step, frame.round);
+    if (position < 0) {
       const name = quoted(`${frame.step} round ${frame.round}`);
       throw brokeProtocol([peer], `a message of ${name}, which this protocol does not have`);
     }
-    const mine = this.#stored.get(peer) ?? new Map<number, Stored>();
-    const earlier = mine.get(position);
+    const round = this.#rounds[position]!;
+    const mine = this.#stored.get(peer) ?? [];
+    const earlier = mine[position];
     if (earlier && equalBytes(earlier.bytes, bytes)) return;
     if (earlier) throw brokeProtocol([peer], `two different messages of ${placeOf(round)}`);
     if (position > this.#current + 1)
       throw brokeProtocol([peer], `a message of ${placeOf(round)}, more than one round ahead`);
     checkShape(peer, round, frame);
-    this.#stored.set(peer, mine.set(position, { frame, bytes }));
+    const needsEcho = position === 0 || this.#rounds[position - 1]!.echo === 'rides';
+    if (needsEcho !== (frame.echo !== null))
+      throw brokeProtocol([peer], `a message of ${placeOf(round)} ${needsEcho ? 'without' : 'with'} an echo`);
+    mine[position] = { frame, bytes };
+    this.#stored.set(peer, mine);
   }
 
-  #position(round: AnyRound): number {
-    const position = this.#positions.get(keyOf(round.step, round.name));
-    invariant(position !== undefined, `${placeOf(round)} is not declared by this session`);
-    return position;
+  /** The index of a round, or -1 if the session does not have it. */
+  #find(step: string, name: string): number {
+    return this.#rounds.findIndex((round) => round.name === name && round.step === step);
   }
 }
 

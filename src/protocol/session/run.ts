@@ -27,8 +27,9 @@ export async function peerMapAsync<T>(
 /**
  * How the participants compare a round's broadcast parts (docs/security/protocol.md §1, reliable broadcast):
  * - `own`: by an exchange of hashes that follows the round at once.
- * - `rides`: by a hash in the protocol's next message, from {@link Run.echo}, checked with
- *   {@link Run.checkEcho}.
+ * - `rides`: by a hash in the frames of the next round, in which everybody must send to everybody. That round
+ *   ends only if all hashes agree. What a party sends in it, or stores before it, must be safe even if the
+ *   parties have received different broadcasts.
  * - `none`: the round has no broadcast part.
  */
 export type Echo = 'own' | 'rides' | 'none';
@@ -169,7 +170,7 @@ export interface Run {
 
   /**
    * Starts `work` on each peer's message of a later `round` as soon as the message has arrived and is
-   * decoded, while others are missing. Call the returned function when the round is complete, to get the
+   * decoded, while others are missing, unless its echo differs. Call the returned function when the round is complete, to get the
    * result for a peer: then the order of arrival has no effect. Several callbacks for one round start in the
    * order in which they were registered, and may use the results of earlier ones. A failed session waits for
    * all work that has started.
@@ -182,10 +183,7 @@ export interface Run {
   /** H("echo"; sid, step, round, all broadcast parts) of a completed round. */
   echo(round: Round<unknown, unknown>): Uint8Array;
 
-  /**
-   * Compares the peers' echoes of a round whose echo `rides`. Throws `EQUIVOCATION`, naming nobody, if one
-   * differs.
-   */
+  /** Like {@link compare}, for the echo of `round`. */
   checkEcho(round: Round<unknown, unknown>, echoOf: (peer: PartyName) => Uint8Array): void;
 
   /** Throws `EQUIVOCATION`, naming nobody, if a peer's value for `what` is not `own`. */

@@ -7,7 +7,7 @@ import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
 import { printable } from '../../core/untrusted.js';
 import { brokeProtocol, viewsDiffer } from './blame.js';
-import type { Channel } from './channel.js';
+import type { Agreement, Channel } from './channel.js';
 import type { RoundFrame } from './frames.js';
 import { echoRound, placeOf } from './round-messages.js';
 import {
@@ -32,11 +32,15 @@ interface Parts {
   readonly direct: Uint8Array | null;
 }
 
+/** The echo of a broadcast, which rides on the messages of the next round. */
+interface Riding {
+  readonly place: string;
+  readonly echo: Uint8Array;
+}
+
 export interface RunOptions {
   readonly channel: Channel;
-  readonly sid: Uint8Array;
-  readonly sharing: HeldSharing | undefined;
-  readonly epochs: PeerMap<number>;
+  readonly agreement: Agreement;
   readonly random: Run['random'];
   readonly compute: Compute;
   readonly progress: Progress;
@@ -56,22 +60,24 @@ export class SessionRun implements Run {
   readonly #compute: Compute;
   /** This party's echo of every completed broadcast round. */
   readonly #echoes = new Map<string, Uint8Array>();
-  /** Rounds whose echo `rides` and has not been compared yet. */
-  readonly #unchecked = new Set<string>();
   /** The callbacks of {@link onArrival} for each round, in the order of registration. */
   readonly #onArrival = new Map<string, ((peer: PartyName, message: unknown) => void)[]>();
   /** The results of all callbacks that have started. */
   readonly #begun: Promise<unknown>[] = [];
+  /** This party's hello echo, until it has been sent. */
+  #helloEcho: Uint8Array | null;
+  #riding: Riding | undefined;
   #exchanging = false;
   #describe = (failure: MpcError): MpcError => failure;
 
-  constructor({ channel, sid, sharing, epochs, random, compute, progress }: RunOptions) {
+  constructor({ channel, agreement, random, compute, progress }: RunOptions) {
     this.self = channel.self;
     this.parties = channel.parties;
     this.peers = channel.peers;
-    this.sid = sid;
-    this.sharing = sharing;
-    this.epochs = epochs;
+    this.sid = agreement.sid;
+    this.sharing = agreement.sharing;
+    this.epochs = agreement.epochs;
+    this.#helloEcho = agreement.echo;
     this.signal = channel.signal;
     this.random = random;
     this.progress = progress;
@@ -80,15 +86,11 @@ export class SessionRun implements Run {
   }
 
   broadcast<B>(round: Round<B, never>, message: B): Promise<PeerMap<B>> {
-    return kept(async () => {
+    return kept(() => {
       const broadcast = encodePart(round, round.broadcast, message);
-      const sent = toEach(this.peers, { broadcast, direct: null });
-      const received = await this.#exchange(round, sent, this.peers, (peer, parts) => ({
-        bytes: present(parts.broadcast),
-        value: this.#arrived(round, peer, decodePart(peer, round, round.broadcast, parts.broadcast)),
-      }));
-      await this.#echo(round, broadcast, received);
-      return peerMap(this.peers, (peer) => ofPeer(received, peer).value);
+      return this.#round(round, toEach(this.peers, { broadcast, direct: null }), this.peers, (peer, parts) =>
+        decodePart(peer, round, round.broadcast, parts.broadcast),
+      );
     });
   }
 
@@ -102,8 +104,8 @@ export class SessionRun implements Run {
         broadcast: null,
         direct: encodePart(round, round.direct, ofPeer(messages, peer)),
       }));
-      return this.#exchange(round, sent, from, (peer, parts) =>
-        this.#arrived(round, peer, decodePart(peer, round, round.direct, parts.direct)),
+      return this.#round(round, sent, from, (peer, parts) =>
+        decodePart(peer, round, round.direct, parts.direct),
       );
     });
   }
@@ -113,21 +115,16 @@ export class SessionRun implements Run {
     message: B,
     direct: PeerMap<D>,
   ): Promise<PeerMap<{ readonly broadcast: B; readonly direct: D }>> {
-    return kept(async () => {
+    return kept(() => {
       const broadcast = encodePart(round, round.broadcast, message);
       const sent = peerMap(this.peers, (peer) => ({
         broadcast,
         direct: encodePart(round, round.direct, ofPeer(direct, peer)),
       }));
-      const received = await this.#exchange(round, sent, this.peers, (peer, parts) => ({
-        bytes: present(parts.broadcast),
-        value: this.#arrived(round, peer, {
-          broadcast: decodePart(peer, round, round.broadcast, parts.broadcast),
-          direct: decodePart(peer, round, round.direct, parts.direct),
-        }),
+      return this.#round(round, sent, this.peers, (peer, parts) => ({
+        broadcast: decodePart(peer, round, round.broadcast, parts.broadcast),
+        direct: decodePart(peer, round, round.direct, parts.direct),
       }));
-      await this.#echo(round, broadcast, received);
-      return peerMap(this.peers, (peer) => ofPeer(received, peer).value);
     });
   }
 
@@ -154,7 +151,6 @@ export class SessionRun implements Run {
 
   checkEcho(round: AnyRound, echoOf: (peer: PartyName) => Uint8Array): void {
     this.compare(placeOf(round), this.echo(round), echoOf);
-    this.#unchecked.delete(placeOf(round));
   }
 
   compare(what: string, own: Uint8Array, theirs: (peer: PartyName) => Uint8Array): void {
@@ -203,10 +199,10 @@ export class SessionRun implements Run {
     });
   }
 
-  /** Resolves when the session may end. Throws `BUG` when the protocol never compared an echo that rides. */
+  /** Resolves when the session may end. Throws `BUG` when an echo had no round to ride on. */
   async finished(): Promise<void> {
-    const [round] = this.#unchecked;
-    invariant(round === undefined, `the echo of ${round} was never compared`);
+    invariant(!this.#riding, `the echo of ${this.#riding?.place} was never compared`);
+    this.#sendHelloEcho(this.peers);
     await this.#channel.agreed();
   }
 
@@ -218,55 +214,93 @@ export class SessionRun implements Run {
     await Promise.allSettled(this.#begun);
   }
 
-  /** Sends the parts in `sent` and reads those of `from`, after all hello echoes have been compared. */
-  async #exchange<T>(
+  /** Sends the parts in `sent`, and returns the decoded messages of `from`, after the echoes that are due. */
+  async #round<T>(
     round: AnyRound,
     sent: PeerMap<Parts>,
     from: readonly PartyName[],
-    read: (peer: PartyName, frame: RoundFrame) => T,
+    decode: (peer: PartyName, parts: Parts) => T,
   ): Promise<PeerMap<T>> {
     const unknown = [...sent.keys(), ...from].filter((party) => !this.peers.includes(party));
     invariant(unknown.length === 0, `not participants of this session: ${unknown.join(', ')}`);
     // Rounds must not overlap. Otherwise this party could get two rounds ahead of a peer, which would then
     // blame this party.
     invariant(!this.#exchanging, `${placeOf(round)} starts before the last round has ended`);
+    const riding = this.#riding;
+    const isAmongAll = sent.size === this.peers.length && from.length === this.peers.length;
+    invariant(!riding || isAmongAll, `an echo cannot ride on ${placeOf(round)}, which leaves out a peer`);
     this.#exchanging = true;
+    let received: PeerMap<{ readonly frame: RoundFrame; readonly message: T }>;
     try {
-      this.#channel.enter(round);
-      for (const [peer, parts] of sent) this.#send(round, peer, parts);
-      return await this.#channel.messages(round, from, read);
+      this.#send(round, sent);
+      received = await this.#channel.messages(from, (peer, frame) => {
+        const message = decode(peer, frame);
+        // With another view, the message of an honest peer could fail its checks.
+        if (!riding || equalBytes(present(frame.echo), riding.echo)) this.#arrived(round, peer, message);
+        return { frame, message };
+      });
     } finally {
       this.#exchanging = false;
     }
+    const frameOf = (peer: PartyName): RoundFrame => ofPeer(received, peer).frame;
+    if (riding) this.compare(riding.place, riding.echo, (peer) => present(frameOf(peer).echo));
+    this.#riding = undefined;
+    if (round.echo !== 'none') await this.#echo(round, sent, frameOf);
+    return peerMap(from, (peer) => ofPeer(received, peer).message);
   }
 
-  /** Starts the {@link onArrival} callbacks for a message, and returns the message. */
-  #arrived<M>(round: AnyRound, peer: PartyName, message: M): M {
+  /** Starts the {@link onArrival} callbacks for a message. */
+  #arrived(round: AnyRound, peer: PartyName, message: unknown): void {
     for (const begin of this.#onArrival.get(placeOf(round)) ?? []) begin(peer, message);
-    return message;
   }
 
-  #send(round: AnyRound, to: PartyName, parts: Parts): void {
+  /** Enters `round`, and sends its messages with the echo that rides on them. */
+  #send(round: AnyRound, sent: PeerMap<Parts>): void {
     const { step, name } = round;
+    const { sid } = this;
     const { operation } = this.#channel;
-    const size = (parts.broadcast?.length ?? 0) + (parts.direct?.length ?? 0);
-    invariant(size <= round.maxBytes, `a message of ${placeOf(round)} is longer than its limit`);
-    this.#channel.send([to], { kind: 'round', operation, sid: this.sid, step, round: name, ...parts });
+    const echo = this.#helloEcho ?? this.#riding?.echo ?? null;
+    this.#channel.enter(round);
+    for (const [peer, { broadcast, direct }] of sent) {
+      const size = (broadcast?.length ?? 0) + (direct?.length ?? 0);
+      invariant(size <= round.maxBytes, `a message of ${placeOf(round)} is longer than its limit`);
+      this.#channel.send([peer], {
+        kind: 'round',
+        operation,
+        sid,
+        step,
+        round: name,
+        echo,
+        broadcast,
+        direct,
+      });
+    }
+    this.#sendHelloEcho(this.peers.filter((peer) => !sent.has(peer)));
+  }
+
+  /** Sends the hello echo in a frame of its own to `peers`, unless the first round is past. */
+  #sendHelloEcho(peers: readonly PartyName[]): void {
+    const digest = this.#helloEcho;
+    this.#helloEcho = null;
+    if (digest && peers.length > 0)
+      this.#channel.send(peers, { kind: 'hello echo', operation: this.#channel.operation, digest });
   }
 
   /** Hashes all broadcast parts. If the round's echo is `own`, compares the hash with every peer's. */
-  async #echo(
-    round: AnyRound,
-    own: Uint8Array,
-    received: PeerMap<{ readonly bytes: Uint8Array }>,
-  ): Promise<void> {
-    const parts = this.parties.map((party) => (party === this.self ? own : ofPeer(received, party).bytes));
+  async #echo(round: AnyRound, sent: PeerMap<Parts>, received: (peer: PartyName) => Parts): Promise<void> {
+    const [own] = sent.values();
+    const parts = this.parties.map((party) =>
+      present((party === this.self ? own! : received(party)).broadcast),
+    );
+    const place = placeOf(round);
     const echo = hash('echo', [this.sid, round.step, round.name, parts]);
-    this.#echoes.set(placeOf(round), echo);
-    if (round.echo === 'rides') this.#unchecked.add(placeOf(round));
-    if (round.echo !== 'own') return;
+    this.#echoes.set(place, echo);
+    if (round.echo === 'rides') {
+      this.#riding = { place, echo };
+      return;
+    }
     const echoes = await this.exchange(echoRound(round), toEach(this.peers, echo));
-    this.compare(placeOf(round), echo, (peer) => ofPeer(echoes, peer));
+    this.compare(place, echo, (peer) => ofPeer(echoes, peer));
   }
 }
 

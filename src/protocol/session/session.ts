@@ -64,7 +64,7 @@ export async function withSession<T>(
   options: SessionOptions,
   body: (run: Run) => Promise<T>,
 ): Promise<T> {
-  const { rounds, signal } = options;
+  const { rounds, signal, random, compute, progress = () => {} } = options;
   const parties = options.parties.toSorted();
   const channel = router.open({ parties, rounds, hello: helloOf(options, parties) });
   const stopListening = whenAborted(signal, (reason) => channel.giveUp(reason));
@@ -72,7 +72,7 @@ export async function withSession<T>(
   try {
     const opening = channel.open();
     router.deliverEarly(channel);
-    run = new SessionRun({ channel, ...(await opening), ...runOptions(options) });
+    run = new SessionRun({ channel, agreement: await opening, random, compute, progress });
     const result = await body(run);
     await run.finished();
     return result;
@@ -108,9 +108,3 @@ function helloOf(options: SessionOptions, parties: readonly PartyName[]): HelloF
  */
 const listed = (held: readonly HeldSharing[]): readonly HeldSharing[] =>
   held.length <= MAX_SHARINGS ? held : [...held.slice(0, MAX_SHARINGS - 1), ...held.slice(-1)];
-
-const runOptions = ({ random, compute, progress }: SessionOptions) => ({
-  random,
-  compute,
-  progress: progress ?? (() => {}),
-});

@@ -25,7 +25,7 @@ const PARTIES = ['alice', 'bob', 'charlie'];
 const isStep = (sent: Sent): boolean =>
   sent.frame.kind === 'round'
     ? either(['sign', 'schnorr'].includes(sent.frame.step), true)
-    : either(['end'], ['request', 'answer', 'begin', 'hello', 'hello echo', 'end']).includes(nameOf(sent));
+    : either(['end'], ['request', 'answer', 'begin', 'hello', 'end']).includes(nameOf(sent));
 
 const killPointOf = (sent: Sent): string => `${nameOf(sent)} from ${sent.from} to ${sent.to}`;
 

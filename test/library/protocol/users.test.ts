@@ -58,7 +58,7 @@ test("a hello before, during or after another user's call gets no answer, and wa
       void codeOf(server.call(SERVER, 'keygen', user, end));
       await idle();
       const kinds = server.takeSent(user).map(({ kind }) => kind);
-      assert.deepEqual(kinds.slice(0, 2), ['hello', 'hello echo'], user);
+      assert.deepEqual(kinds.slice(0, 2), ['hello', 'round'], user);
       server.inject(user, Uint8Array.of(1));
       await idle();
       assert.equal(server.takeSent(user).at(-1)?.kind, 'abort');

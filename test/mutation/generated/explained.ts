@@ -36,11 +36,6 @@ const BY_REASON: Readonly<Record<string, readonly string[]>> = {
   'The operand narrows a type: the catch block gives the same result.': [
     'protocol/backup/recipient recipientFromSpki: always true recipient !== undefined',
   ],
-  'The operand narrows a type: a round exists exactly if its position does.': [
-    'protocol/session/round-messages put: always true round',
-    'protocol/session/round-messages put: always false position === undefined',
-    'protocol/session/round-messages put: always false position === undefined #2',
-  ],
   'The assertion narrows a type: the compiler checks which parts a round has, and checkShape refuses a message without them.':
     [
       'protocol/session/session-run present: always true part',

@@ -71,9 +71,10 @@ export const mutants: readonly Mutant[] = [
     named: 'no nonce serves twice',
   },
   {
-    name: 'the echo of the nonces is not compared',
+    name: 'the signers do not compare the nonces',
     ...session,
-    edits: [['run.checkEcho(rounds.nonces,', 'void (rounds.nonces,']],
+    file: 'protocol/session/session-run',
+    edits: [['if (others.length > 0)', 'if (false)']],
     named: 'if one signer gets other nonce points',
   },
   {

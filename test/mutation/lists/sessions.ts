@@ -205,17 +205,51 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'echoes of a broadcast are not compared',
     file: 'protocol/session/session-run',
-    edits: [['this.compare(placeOf(round), echo, (peer) => ofPeer(echoes, peer));', '']],
+    edits: [['this.compare(place, echo, (peer) => ofPeer(echoes, peer));', '']],
     test: 'protocol/session/blame',
     named: 'a broadcast that differs from peer to peer',
   },
   {
     name: 'an echo that is attached to a later message is not compared',
     file: 'protocol/session/session-run',
-    edits: [['this.compare(placeOf(round), this.echo(round), echoOf);', '']],
+    edits: [['if (riding) this.compare(', 'if (false) this.compare(']],
     test: 'protocol/session/blame',
     named: 'whose echo rides is compared as well',
   },
+  {
+    name: 'work begins on a message whose echo differs',
+    file: 'protocol/session/session-run',
+    edits: [['if (!riding || equalBytes(', 'if (true || equalBytes(']],
+    test: 'protocol/session/arrival',
+    named: 'no work begins on a message of round',
+  },
+  {
+    name: 'an echo rides on a round that leaves out a peer',
+    file: 'protocol/session/session-run',
+    edits: [['!riding || isAmongAll', 'true']],
+    test: 'protocol/session/session',
+    named: 'an echo that rides on a round without some',
+  },
+  {
+    name: 'a message may lack the echo that rides on it, or have one too many',
+    file: 'protocol/session/round-messages',
+    edits: [['needsEcho !== (frame.echo !== null)', 'false']],
+    test: 'protocol/session/refusal',
+    named: 'a message with an echo that its round has not',
+  },
+  ...[
+    ['unknown flags', 'flags > (HAS_BROADCAST | HAS_DIRECT | HAS_ECHO)'],
+    ['any names', '!isLabel(text)'],
+    ['bytes after its parts', 'at + broadcastLength + directLength !== bytes.length'],
+  ].map(
+    ([what, guard]): Mutant => ({
+      name: `a round message may have ${what}`,
+      file: 'protocol/session/frames',
+      edits: [[guard!, 'false']],
+      test: 'protocol/session/frames',
+      named: 'a round message has one encoding',
+    }),
+  ),
   {
     name: 'confirmations are not compared',
     file: 'protocol/session/session-run',

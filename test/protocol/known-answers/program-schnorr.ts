@@ -57,6 +57,7 @@ export async function runSchnorr(
 
   let names: readonly Uint8Array[] = [];
   const kept = new Map<string, readonly SchnorrPartial[]>();
+  let echo: Uint8Array | undefined;
   const { opening, results, sent, drawn } = await session(
     `${seed} sign`,
     quorum,
@@ -68,6 +69,7 @@ export async function runSchnorr(
     async (run) => {
       using share = makeKeyShare(sharing, run.self, Secret.fromBigint(curve.mod(xs.get(run.self)!), 32));
       return await signSchnorr(run, share, items, (given) => {
+        echo = run.echo(schnorrRounds(curve, items.length)[0]!);
         names = given;
         return {
           gate: async () => {},
@@ -81,7 +83,7 @@ export async function runSchnorr(
     shid: sharing.shid,
     ...opening,
     nonces: byParty(quorum, (j) => sent(j, 'nonces', 'broadcast')),
-    echo: sent('alice', 'ready', 'direct').echo,
+    echo,
     signatures: items.map(({ K, g, t }, b) => ({
       K,
       g: Number(g),

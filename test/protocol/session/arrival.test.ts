@@ -6,7 +6,7 @@ import { randomBytes } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
 import { defineJob } from '#src/protocol/compute/job.js';
-import { type AnyRound, ofPeer, type Run, toEach } from '#src/protocol/session/run.js';
+import { type AnyRound, type Run, toEach } from '#src/protocol/session/run.js';
 import { holdBack } from '../../support/cheats/held-back.js';
 import { type Held, rehearse } from '../../support/cheats/rehearsed.js';
 import { flipBit, setField, type Target, tamper } from '../../support/cheats/tamper.js';
@@ -52,15 +52,14 @@ const telling = (log: (event: string) => void) => async (run: Run) => {
   const tell = run.self === 'alice' ? log : () => {};
   run.onArrival(first, (peer, word) => tell(`1 ${peer} ${word[0]}`));
   run.onArrival(second, (peer, { broadcast, direct }) => tell(`2 ${peer} ${broadcast.x} ${direct.y}`));
-  run.onArrival(third, (peer, { echo }) => tell(`3 ${peer} ${echo.length}`));
+  run.onArrival(third, (peer, { note }) => tell(`3 ${peer} ${note.length}`));
   const own = run.parties.indexOf(run.self);
   await run.broadcast(first, new Uint8Array(32).fill(own));
   tell('1 is complete');
   const x = BigInt(own);
   await run.broadcastAndExchange(second, { x }, toAll(run, { y: 10n + x, to: '' }));
   tell('2 is complete');
-  const echoes = await run.exchange(third, toAll(run, { echo: run.echo(second) }));
-  run.checkEcho(second, (peer) => ofPeer(echoes, peer).echo);
+  await run.exchange(third, toAll(run, { note: run.sid }));
   tell('3 is complete');
   await run.confirm(last, run.sid);
 };
@@ -89,24 +88,18 @@ for (const round of ['1', '2', '3'])
     assert.deepEqual(ofThis(log).slice(2), EVENTS[round]?.slice(2));
   });
 
-test('no work begins before all participants agree on the session', async () => {
-  const log: string[] = [];
-  const [echo, messages] = (['hello echo', 'round'] as const).map((kind) =>
-    holdBack({ ...ALL, kind }, () => assert.deepEqual(log, [])),
-  );
-  valuesOf(
-    await rehearsal(
+for (const round of ['1', '3'])
+  test(`no work begins on a message of round ${round} whose echo differs`, async () => {
+    const log: string[] = [];
+    const { intercept } = tamper({ ...ALL, round }, flipBit('echo'));
+    const outcomes = await rehearsal(
       telling((event) => log.push(event)),
-      {
-        rounds: ROUNDS,
-        intercept: (...sent) =>
-          echo!.intercept(...sent) ?? (log.length > 0 ? undefined : messages!.intercept(...sent)),
-        heldBack: () => [...echo!.heldBack(), ...messages!.heldBack()],
-      },
-    ),
-  );
-  assert.equal(log.length, 12);
-});
+      { rounds: ROUNDS, intercept },
+    );
+    assert.equal(errorAt(outcomes, 'alice').code, 'EQUIVOCATION');
+    assert.ok(log.includes(EVENTS[round]![0]!));
+    assert.ok(!log.some((event) => event.startsWith(`${round} charlie`) || event === `${round} is complete`));
+  });
 
 test('several works on a round begin in their order, and a later one gets what an earlier one came to', async () => {
   const outcomes = await rehearsal(async (run) => {

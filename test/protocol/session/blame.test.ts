@@ -51,7 +51,7 @@ test('a broadcast part of a mixed round whose echo rides is compared as well', a
 test('a wrong echo, riding or not, and a wrong confirmation', async () => {
   for (const [round, path] of [
     ['1 echo', 'direct'],
-    ['3', 'direct.echo'],
+    ['3', 'echo'],
     ['confirm', 'direct'],
   ] as const) {
     const outcomes = await cheated({ from: 'bob', to: 'alice', round }, flipBit(path));

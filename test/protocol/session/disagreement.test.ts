@@ -4,7 +4,7 @@ import { encode } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
 import { encodeFrame, PROTOCOL_VERSION } from '#src/protocol/session/frames.js';
 import type { Descriptor, SessionOptions } from '#src/protocol/session/session.js';
-import { editFrame, firstOf, replaceBytes, setField, tamper } from '../../support/cheats/tamper.js';
+import { editFrame, replaceBytes, setField, tamper } from '../../support/cheats/tamper.js';
 import {
   errorAt,
   type Intercept,
@@ -237,7 +237,6 @@ test('sharings, listed differently to different peers, are equivocation too', as
 });
 
 test('no round completes before every hello echo has come and is equal', async () => {
-  const missing = tamper({ from: 'bob', to: 'alice', kind: 'hello echo' }, () => []);
   const early = tamper({ from: 'bob', to: 'alice', kind: 'round' }, () => []);
   const controller = new AbortController();
   const outcomes = runParties(
@@ -247,7 +246,7 @@ test('no round completes before every hello echo has come and is equal', async (
         await converse(run);
         return 'completed';
       }),
-    { intercept: firstOf(missing, early) },
+    { intercept: early.intercept },
   );
   for (let turn = 0; turn < 50; turn += 1) await new Promise(setImmediate);
   controller.abort(new Error('enough'));
@@ -275,10 +274,7 @@ test('a round waits for the hello echo of a party that sends nothing in it', asy
 });
 
 test('a wrong hello echo is a difference of views', async () => {
-  const cheat = tamper(
-    { from: 'bob', to: 'alice', kind: 'hello echo' },
-    setField('digest', new Uint8Array(32)),
-  );
+  const cheat = tamper({ from: 'bob', to: 'alice', round: '1' }, setField('echo', new Uint8Array(32)));
   const outcomes = await runParties(
     ['alice', 'bob'],
     (party) => party.session({ rounds: ROUNDS }, converse),

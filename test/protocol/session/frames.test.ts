@@ -40,6 +40,7 @@ const frames: fc.Arbitrary<SentFrame | ControlFrame> = fc.oneof(
     sid: digest,
     step: label,
     round: label,
+    echo: fc.option(digest),
     broadcast: part,
     direct: part,
   }),
@@ -118,28 +119,39 @@ test('a header has exactly the fields of its kind', () => {
     { ...good, kind: 'hello' },
     { kind: 'abort', operation: 'a', code: 'BUG', culprits: [], reason: 'x'.repeat(501) },
     { kind: 'waiting', operation: 'a', place: 'here', peers: Array.from({ length: 65 }, () => 'bob') },
-    {
-      kind: 'round',
-      operation: 'a',
-      sid: new Uint8Array(32),
-      step: '1',
-      round: '1',
-      broadcast: -1,
-      direct: null,
-    },
-    {
-      kind: 'round',
-      operation: 'a',
-      sid: new Uint8Array(32),
-      step: '1',
-      round: '1',
-      broadcast: 5,
-      direct: null,
-    },
+    { ...good, kind: 'round' },
     [],
     'hello',
   ])
     assert.throws(() => decodeFrame(framed(bad)), UndecodableError);
+});
+
+test('a round message has one encoding, and everything near it is refused', () => {
+  const sid = new Uint8Array(32).fill(7);
+  const echo = new Uint8Array(32).fill(8);
+  const named = (...name: number[]) => [name.length, ...name, 1, 0x73, 1, 0x72, ...sid, ...echo];
+  const parts = [0, 0, 0, 1, 0, 0, 0, 2, 9, 5, 6];
+  const good = [0x87, ...named(0x6f), ...parts];
+  const frame = { kind: 'round', operation: 'o', step: 's', round: 'r', sid, echo } as const;
+  assert.deepEqual(
+    [...encodeFrame({ ...frame, broadcast: Uint8Array.of(9), direct: Uint8Array.of(5, 6) })],
+    good,
+  );
+  for (const bad of [
+    good.with(0, 0x8f),
+    good.with(0, 0xc7),
+    good.with(-11, 0xff),
+    [...good, 0],
+    ...good.map((_, length) => good.slice(0, length)),
+    ...[[], [0x0a], [0x7f], [0xc3, 0xa9], Array(129).fill(0x6f)].map((name) => [
+      0x87,
+      ...named(...name),
+      ...parts,
+    ]),
+  ])
+    assert.throws(() => decodeFrame(Uint8Array.from(bad)), UndecodableError);
+  for (const change of [{ step: 'é' }, { round: '' }, { echo: new Uint8Array(31) }])
+    assert.throws(() => encodeFrame({ ...frame, broadcast: null, direct: null, ...change }), { code: 'BUG' });
 });
 
 test('a hello of another version is understood as far as it must be', () => {

@@ -144,13 +144,13 @@ test('what a peer said it waits for is out of date once it speaks', async () => 
   const timer = new AbortController();
   const { party } = gathering(['alice', 'bob']);
   const alice = failure(party('alice').session({ rounds: BRIEF, signal: timer.signal }, idle));
-  const bob = failure(party('bob').session({ rounds: BRIEF, signal: timer.signal }, idle));
+  const speak = (run: Run) => run.broadcast(first, run.random(32));
+  const bob = failure(party('bob').session({ rounds: BRIEF, signal: timer.signal }, speak));
   party('bob').router.announceWaiting();
   await settle();
   timer.abort(new MpcError('TIMEOUT', 'timed out'));
-  const messages = [(await alice).message, (await bob).message];
-  for (const message of messages)
-    assert.equal(message, 'timed out: this party was still at work after the opening');
+  assert.equal((await alice).message, 'timed out: this party was still at work after the opening');
+  await bob;
 });
 
 /** Does nothing until the session fails. */
@@ -540,12 +540,12 @@ test('a session that has failed sends nothing more', async () => {
     { intercept: record },
   );
   assert.equal(errorAt(outcomes, 'alice').code, 'PEER_ABORTED');
-  assert.deepEqual(sent, ['hello', 'hello echo', '1', '1 echo', 'abort']);
+  assert.deepEqual(sent, ['hello', '1', '1 echo', 'abort']);
 });
 
 test('an abort that arrives together with the last hello echo is not missed', async () => {
   const abort = encodeFrame(abortFrame('test', new MpcError('PROTOCOL', 'charlie cheats')));
-  const together = tamper({ from: 'bob', kind: 'hello echo' }, (bytes) => [bytes, abort]);
+  const together = tamper({ from: 'bob', round: '1' }, (bytes) => [bytes, abort]);
   const silent = tamper({ from: 'bob', kind: 'round' }, drop);
   const { party } = gathering(['alice', 'bob'], firstOf(together, silent));
   const results = ['alice', 'bob'].map((name) => failure(party(name).session({ rounds: ROUNDS }, converse)));

@@ -73,14 +73,18 @@ const edited = (change: (frame: RoundFrame) => Partial<RoundFrame>): Action => {
   };
 };
 
+/** Replaces a message of the first round by the hello echo that rides on it. */
+const helloEcho: Action = (bytes) => {
+  const { operation, echo } = decodeFrame(bytes) as RoundFrame;
+  return [encodeFrame({ kind: 'hello echo', operation, digest: echo! })];
+};
+
 // Byte-identical repeats are dropped in silence
 
 harmless('a repeated hello', { kind: 'hello' }, repeat);
-harmless('a repeated hello echo', { kind: 'hello echo' }, repeat);
+harmless('a hello echo that also has a frame of its own', { round: '1' }, andAlso(helloEcho));
 for (const round of ['1', '1 echo', '2', '3', 'confirm'])
   harmless(`a repeated message of round ${round}`, { kind: 'round', round }, repeat);
-
-harmless('a message that changes places with the next', { kind: 'round' }, delay(1));
 
 test('harmless: a message as long as its round allows', async () => {
   const exact = broadcastRound({ step: 'test', name: 'exact', maxBytes: 34, broadcast: bytesField(32) });
@@ -100,8 +104,8 @@ refused(
 );
 refused(
   'a different second hello echo',
-  { kind: 'hello echo' },
-  andAlso(flipBit('digest')),
+  { round: '1' },
+  andAlso(flipBit('echo')),
   /two different hello echoes/,
 );
 refused(
@@ -120,7 +124,7 @@ refused(
   'a different second message, when the first was read long ago',
   { round: '3' },
   (bytes) => [
-    ...edited((frame) => ({ round: '1', direct: null, broadcast: encode(frame.sid) }))(bytes, {
+    ...edited((frame) => ({ round: '1', echo: null, direct: null, broadcast: encode(frame.sid) }))(bytes, {
       ...FROM_BOB,
       count: 0,
     }),
@@ -162,6 +166,19 @@ refused(
   { round: '3' },
   edited(({ direct }) => ({ broadcast: direct, direct: new Uint8Array(0) })),
   /without the parts/,
+);
+
+refused(
+  'a message without the echo that rides on it',
+  { round: '3' },
+  edited(() => ({ echo: null })),
+  /a message of test round 3 without an echo/,
+);
+refused(
+  'a message with an echo that its round has not',
+  { round: '2' },
+  edited(({ sid }) => ({ echo: sid })),
+  /a message of test round 2 with an echo/,
 );
 
 // An undecodable body
@@ -234,7 +251,7 @@ refused(
 refused(
   'a message more than one round ahead',
   { round: '1' },
-  andAlso(edited(({ sid }) => ({ round: '3', broadcast: null, direct: encode({ echo: sid }) }))),
+  andAlso(edited(({ sid }) => ({ round: '3', broadcast: null, direct: encode({ note: sid }) }))),
   /test round 3, more than one round ahead|more than one message before/,
 );
 refused(
@@ -246,9 +263,14 @@ refused(
 
 // The order of hello, hello echo and first message
 
-refused('a message before the hello echo', { kind: 'hello echo' }, drop, /a message before its hello echo/);
+refused(
+  'a message before the hello echo',
+  { round: '1' },
+  edited(() => ({ echo: null })),
+  /a message before its hello echo/,
+);
 refused('a hello echo before the hello', { kind: 'hello' }, drop, /a hello echo before its hello/);
-refused('a hello after the hello echo', { kind: 'hello' }, delay(1), /before its hello/);
+refused('a hello after the hello echo', {}, delay(1), /before its hello/);
 
 test('refused: more than the first round of a session that is not open yet', async () => {
   const cluster = new MemoryCluster(PARTIES);
@@ -262,7 +284,13 @@ test('refused: more than the first round of a session that is not open yet', asy
   );
   opened.catch(() => {});
   await settle();
-  const message = { kind: 'round', operation: 'test', sid: new Uint8Array(32), step: 'test' } as const;
+  const message = {
+    kind: 'round',
+    operation: 'test',
+    sid: new Uint8Array(32),
+    step: 'test',
+    echo: null,
+  } as const;
   const send = (frame: SentFrame) => cluster.deliver('bob', 'alice', encodeFrame(frame));
   send({ kind: 'hello echo', operation: 'test', digest: new Uint8Array(32) });
   send({ ...message, round: '1', broadcast: Uint8Array.of(1), direct: null });
@@ -386,6 +414,7 @@ test('the tamperer sees what was sent', () => {
     sid: new Uint8Array(32),
     step: 'test',
     round: '1',
+    echo: null,
     broadcast: encode({ list: [1, 2], name: 'x' }),
     direct: null,
   };

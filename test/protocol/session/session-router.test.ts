@@ -33,6 +33,7 @@ const message = (operation: string, size: number, round = '1'): SentFrame => ({
   sid: new Uint8Array(32),
   step: 'test',
   round,
+  echo: null,
   broadcast: new Uint8Array(size),
   direct: null,
 });
@@ -63,19 +64,19 @@ async function ending(alice: TestParty, operation: string): Promise<MpcError> {
 }
 
 const WAITS_FOR_HELLO = /not heard from bob \(the hello\)/;
-const WAITS_FOR_ECHO = /not heard from bob \(the hello echo\)/;
+const WAITS_FOR_ROUND = /not heard from bob \(test round 1\)/;
 
 test('a hello waits for its operation', async () => {
   const alice = await aliceWith([hello('a'), hello('b')]);
-  assert.match((await ending(alice, 'b')).message, WAITS_FOR_ECHO);
-  assert.match((await ending(alice, 'a')).message, WAITS_FOR_ECHO);
+  assert.match((await ending(alice, 'b')).message, WAITS_FOR_ROUND);
+  assert.match((await ending(alice, 'a')).message, WAITS_FOR_ROUND);
   assert.match((await ending(alice, 'c')).message, WAITS_FOR_HELLO);
 });
 
 test('two different hellos that came early are blamed when the operation is opened; equal ones are one', async () => {
   const alice = await aliceWith([hello('a', 1), hello('a', 2), hello('b', 1), hello('b', 1)]);
   assert.equal((await ending(alice, 'a')).message, 'bob broke the protocol: two different hellos');
-  assert.match((await ending(alice, 'b')).message, WAITS_FOR_ECHO);
+  assert.match((await ending(alice, 'b')).message, WAITS_FOR_ROUND);
 });
 
 test('more than hello and first round of an operation not open here is blamed when it is opened', async () => {
@@ -105,12 +106,12 @@ test('at most 64 operations wait per peer: the oldest give way, and it is logged
   assert.equal(alice.notices.length, 6);
   assert.match(alice.notices[0]!, /^bob: early messages for "operation 0": too many wait/);
   assert.match((await ending(alice, 'operation 5')).message, WAITS_FOR_HELLO);
-  assert.match((await ending(alice, 'operation 6')).message, WAITS_FOR_ECHO);
+  assert.match((await ending(alice, 'operation 6')).message, WAITS_FOR_ROUND);
 });
 
 test('what was taken up waits no longer', async () => {
   const alice = await aliceWith(Array.from({ length: 64 }, (_, index) => hello(`operation ${index}`)));
-  assert.match((await ending(alice, 'operation 0')).message, WAITS_FOR_ECHO);
+  assert.match((await ending(alice, 'operation 0')).message, WAITS_FOR_ROUND);
   const { cluster } = alice;
   cluster.deliver('bob', 'alice', encodeFrame(hello('one more')));
   await settle();

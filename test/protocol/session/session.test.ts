@@ -103,6 +103,25 @@ test('echo = H("echo"; sid, step, round, all broadcast parts in canonical order)
   }
 });
 
+test('the hello echo rides on the first round, and has a frame only for a peer that gets no message', async () => {
+  const sent: string[] = [];
+  const intercept: Intercept = (from, to, bytes) => {
+    const frame = decodeFrame(bytes);
+    if (from === 'alice') sent.push(`${frame.kind} to ${to}`);
+    return undefined;
+  };
+  const talk = (run: Run) =>
+    run.exchange(
+      last,
+      new Map(run.self === 'alice' ? [['bob', run.sid]] : []),
+      run.self === 'bob' ? ['alice'] : [],
+    );
+  valuesOf(
+    await runParties(PARTIES.slice(0, 3), (party) => party.session({ rounds: [last] }, talk), { intercept }),
+  );
+  assert.deepEqual(sent, ['hello to bob', 'hello to charlie', 'round to bob', 'hello echo to charlie']);
+});
+
 test('parties may open minutes apart: what came early waits', async () => {
   const cluster = new MemoryCluster(PARTIES);
   const parties = PARTIES.map((name) => testParty(cluster, name));
@@ -422,7 +441,7 @@ misuse(
   'a round within another',
   (run) => {
     void run.broadcastAndExchange(second, { x: 1n }, toAll(run, { y: 1n, to: '' }));
-    return run.exchange(third, toAll(run, { echo: run.sid }));
+    return run.exchange(third, toAll(run, { note: run.sid }));
   },
   /starts before the last round has ended/,
 );
@@ -431,10 +450,23 @@ misuse(
   (run) => run.broadcastAndExchange(second, { x: 1n }, toAll(run, { y: 1n, to: '' })),
   /the echo of test round 2 was never compared/,
 );
+for (const [what, hasReceivers] of [
+  ['sender', true],
+  ['receiver', false],
+] as const)
+  misuse(
+    `an echo that rides on a round without some ${what}`,
+    async (run) => {
+      await run.broadcastAndExchange(second, { x: 1n }, toAll(run, { y: 1n, to: '' }));
+      const messages = hasReceivers ? toAll(run, { note: run.sid }) : new Map();
+      await run.exchange(third, messages, hasReceivers ? [] : run.peers);
+    },
+    /an echo cannot ride on test round 3/,
+  );
 misuse('an echo before its broadcast', async (run) => run.echo(second), /has not finished/);
 misuse(
   'a message for somebody who takes no part',
-  (run) => run.exchange(third, new Map([['dave', { echo: run.sid }]])),
+  (run) => run.exchange(third, new Map([['dave', { note: run.sid }]])),
   /not participants of this session: dave/,
 );
 misuse(
@@ -454,7 +486,7 @@ misuse(
 );
 misuse(
   'a message that does not fit its schema',
-  (run) => run.exchange(third, toAll(run, { echo: new Uint8Array(31) })),
+  (run) => run.exchange(third, toAll(run, { note: new Uint8Array(31) })),
   /not 32 bytes long/,
 );
 
@@ -504,7 +536,7 @@ test('a bug: an operation opened twice, or used after its end', async () => {
     await assert.rejects(party.session({}, sidOf), { code: 'BUG', message: 'test is opened twice' });
     await assert.rejects(
       kept!.check('anything', () => true),
-      { message: 'test was used after its end' },
+      { message: 'a session was used after its end' },
     );
   });
   valuesOf(outcomes);

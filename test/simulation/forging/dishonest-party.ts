@@ -300,7 +300,7 @@ export class DishonestParty implements Distortion {
     const withEchoes = rounds.flatMap((round) =>
       round.echo === 'own' ? [round, echoRound(round)] : [round],
     );
-    const roundNames = ['hello', 'hello echo', ...withEchoes.map(placeOf)];
+    const roundNames = ['hello', ...withEchoes.map(placeOf)];
     const place = dice.pick(roundNames.slice(-dice.pick([1, 1, 1, 2, 3, roundNames.length])));
     const peers = parties.filter((name) => this.#peers.includes(name));
     const some = dice.below(5) < 3 ? peers : [dice.pick(peers)];

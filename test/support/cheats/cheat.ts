@@ -3,6 +3,7 @@
  * broadcast to every peer, and adjusts the echoes in both directions so that they match. The echo check
  * therefore passes, and only the check of the changed field can detect the attack.
  */
+import { equalBytes } from '#src/core/bytes.js';
 import { decode, encode, type PlainData } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';
@@ -35,11 +36,6 @@ export interface Forgery {
    * broadcasts.
    */
   readonly covered: boolean;
-  /**
-   * The rounds whose direct message has a field `echo`. Each maps to the earlier round that this field
-   * echoes.
-   */
-  readonly ridesOn?: Readonly<Record<string, string>>;
 }
 
 export interface Cheat {
@@ -50,18 +46,51 @@ export interface Cheat {
 
 export const MESSAGE_LIMIT = 1 << 24;
 const ECHO = ' echo';
-const RIDES_ON: Readonly<Record<string, string>> = { 'presign/open': 'commit', 'schnorr/ready': 'nonces' };
 
 export const keyOf = ({ step, round }: RoundAddress): string => `${step}/${round}`;
 
-type Views = Map<string, Map<PartyName, Uint8Array>>;
+/** The broadcast parts of each round, by their senders. */
+export type Views = Map<string, Map<PartyName, Uint8Array>>;
+
+/** The echo of the round `key`, or undefined while a broadcast part is missing. */
+export function echoOf(
+  parties: readonly PartyName[],
+  sid: Uint8Array,
+  key: string,
+  bodies: ReadonlyMap<PartyName, Uint8Array> | undefined,
+): Uint8Array | undefined {
+  const parts = parties.toSorted().map((party) => bodies?.get(party));
+  return parts.every((part) => part !== undefined)
+    ? hash('echo', [sid, ...key.split('/'), parts])
+    : undefined;
+}
+
+export const isEqual = (a: Uint8Array | undefined, b: Uint8Array): boolean =>
+  a !== undefined && equalBytes(a, b);
+
+/** Replaces every echo in a frame: the one that rides on it, and one that is its message. */
+export function withEchoes(frame: RoundFrame, change: (echo: Uint8Array) => Uint8Array): RoundFrame {
+  const { direct, round, step } = frame;
+  const echo = frame.echo && change(frame.echo);
+  if (direct === null) return { ...frame, echo };
+  if (round.endsWith(ECHO))
+    return { ...frame, direct: encode(change(decode(direct, MESSAGE_LIMIT) as Uint8Array)) };
+  if (keyOf(frame) === 'presign/open') {
+    const body = decode(direct, MESSAGE_LIMIT) as { readonly [key: string]: PlainData };
+    return { ...frame, echo, direct: encode({ ...body, echo }) };
+  }
+  // The name of the first nonces is a hash of their echo.
+  if (echo && step === 'schnorr')
+    return { ...frame, echo, direct: encode(hash('schnorr nonces', [echo, 0n])) };
+  return { ...frame, echo };
+}
 
 /**
  * Forges the messages that the cheater sends to `parties`. The cheater's own abort frames are dropped, so the
  * honest parties must detect the problem themselves.
  */
 export function forge(parties: readonly PartyName[], forgery: Forgery): Cheat {
-  const { cheat, forged, covered, ridesOn = RIDES_ON } = forgery;
+  const { cheat, forged, covered } = forgery;
   let hits = 0;
   /**
    * Each party's broadcast in each round. `shown` has the version that its peers receive, and `truth` the
@@ -74,31 +103,23 @@ export function forge(parties: readonly PartyName[], forgery: Forgery): Cheat {
     const key = keyOf(frame);
     views.set(key, (views.get(key) ?? new Map()).set(from, frame.broadcast));
   };
-  const echoOf = (views: Views, frame: RoundFrame, round: string): Uint8Array | undefined => {
-    const bodies = views.get(`${frame.step}/${round}`);
-    const parts = parties.toSorted().map((party) => bodies?.get(party));
-    if (!parts.every((part) => part !== undefined)) return undefined;
-    return hash('echo', [frame.sid, frame.step, round, parts]);
+  /** Returns the echo of `shown` or `truth` in place of an echo of the other. */
+  const translated = (echo: Uint8Array, sid: Uint8Array, to: PartyName): Uint8Array => {
+    const [ofSender, ofReceiver] = to === cheat ? [shown, truth] : [truth, shown];
+    const key = [...ofSender.keys()].find((each) =>
+      isEqual(echoOf(parties, sid, each, ofSender.get(each)), echo),
+    );
+    return key === undefined ? echo : echoOf(parties, sid, key, ofReceiver.get(key))!;
   };
 
   /**
-   * Rewrites the echo in a frame from or to the cheater, so that it matches the broadcasts that the receiver
-   * `to` has seen. Returns the frame unchanged if it has no echo.
+   * Rewrites the echoes in a frame from or to the cheater, so that they match the broadcasts that the receiver
+   * `to` has seen.
    */
-  const coveredUp = (frame: RoundFrame, from: PartyName, to: PartyName): RoundFrame => {
-    const { direct, round } = frame;
-    if (!covered || direct === null || (from !== cheat && to !== cheat)) return frame;
-    const views = to === cheat ? truth : shown;
-    if (round.endsWith(ECHO)) {
-      const echo = echoOf(views, frame, round.slice(0, -ECHO.length));
-      return echo ? { ...frame, direct: encode(echo) } : frame;
-    }
-    const ridden = ridesOn[keyOf(frame)];
-    const echo = ridden === undefined ? undefined : echoOf(views, frame, ridden);
-    if (!echo) return frame;
-    const body = decode(direct, MESSAGE_LIMIT) as { readonly [key: string]: PlainData };
-    return { ...frame, direct: encode({ ...body, echo }) };
-  };
+  const coveredUp = (frame: RoundFrame, from: PartyName, to: PartyName): RoundFrame =>
+    covered && (from === cheat || to === cheat)
+      ? withEchoes(frame, (echo) => translated(echo, frame.sid, to))
+      : frame;
 
   const intercept: Intercept = (from, to, bytes) => {
     const frame = decodeFrame(bytes);

@@ -4,6 +4,7 @@
  * expected outcome. Further rows attack each message as a whole.
  */
 import { z } from 'zod';
+import { equalBytes } from '#src/core/bytes.js';
 import { decode, encode, type PlainData } from '#src/core/codec.js';
 import type { ErrorCode, PartyName } from '#src/core/errors.js';
 import { curveByName, POINT_BYTES } from '#src/crypto/curve/curve.js';
@@ -91,6 +92,9 @@ function isPoints(part: PlainData | Absent): boolean {
   const point = (k: number) => curve.point(points.subarray(POINT_BYTES * k, POINT_BYTES * (k + 1)));
   return Array.from({ length: points.length / POINT_BYTES }, (_, k) => point(k)).every(Boolean);
 }
+
+/** The broadcasts that are checked against their commitments before their echo is compared. */
+const OPENINGS = /^(keygen|import|refresh|reshare)\/open\.broadcast\b/;
 
 /** The fields that are checked before all other fields of their message. */
 const FIRST_CHECKED = /^presign\/open\.direct\.echo$|\/confirm\.direct\.digest$/;
@@ -282,7 +286,7 @@ export class Table {
     }
     const codesOf = (falsified: Falsified): readonly ErrorCode[] => {
       const { fits, nobody } = falsified;
-      if (!fits) return ['PROTOCOL'];
+      if (!fits || OPENINGS.test(printField(field))) return ['PROTOCOL'];
       if (isUnseen(falsified)) return [];
       if (covered && CLAIMS.test(printField(field))) return [];
       return nobody || (field.part === 'broadcast' && !covered) ? ['EQUIVOCATION'] : ['PROTOCOL'];
@@ -361,11 +365,19 @@ export class Table {
     const isLast = sent.slice(index + 1).every(({ frame }) => frame.operation !== operation);
     const other = this.#other.find(place, CHEAT, VICTIM)!;
     const altered = encodeFrame({ ...message.frame, ...alteredPart(message.frame) });
+    // The hello echo rides on the first message, so no later message may come without that one.
+    const hasHelloEcho = !earlier && message.frame.echo !== null;
+    const unlessTooEarly =
+      (expect: WholeRow['expect']): WholeRow['expect'] =>
+      (failed) =>
+        hasHelloEcho && /before its hello echo|has restarted/.test(failed.get(VICTIM)?.message ?? '')
+          ? assertRefused(failed, [VICTIM], ['PROTOCOL', 'PEER_LEFT'])
+          : expect(failed);
     const rows: WholeRow[] = [
-      { name: 'dropped', deed: () => [], expect: assertUnheard },
+      { name: 'dropped', deed: () => [], expect: unlessTooEarly(assertUnheard) },
       { name: 'repeated', deed: (bytes) => [bytes, bytes], expect: assertHarmless },
-      { name: 'held back until nothing else moves', deed: 'late', expect: assertHarmless },
-      { name: 'overtaken by the next', deed: 'overtaken', expect: assertHarmless },
+      { name: 'held back until nothing else moves', deed: 'late', expect: unlessTooEarly(assertHarmless) },
+      { name: 'overtaken by the next', deed: 'overtaken', expect: unlessTooEarly(assertHarmless) },
       {
         name: 'followed by another that differs',
         deed: (bytes) => [bytes, altered],
@@ -373,19 +385,22 @@ export class Table {
         // arrives.
         expect: (failed) => (isLast && failed.size === 0) || assertRefused(failed, [VICTIM], ['PROTOCOL']),
       },
-      { name: "another session's frame", deed: () => [other.bytes], expect: assertUnheard },
+      {
+        name: "another session's frame",
+        deed: () => [other.bytes],
+        expect: hasHelloEcho ? (failed) => assertRefused(failed, [VICTIM], ['EQUIVOCATION']) : assertUnheard,
+      },
     ];
     if (earlier) {
       const { broadcast, direct } = earlier.frame;
       const renamed = encodeFrame({ ...message.frame, broadcast, direct });
-      rows.push(
-        { name: 'an earlier one again', deed: () => [earlier.bytes], expect: assertUnheard },
-        {
+      rows.push({ name: 'an earlier one again', deed: () => [earlier.bytes], expect: assertUnheard });
+      if (!equalBytes(renamed, message.bytes))
+        rows.push({
           name: 'an earlier one under its name',
           deed: () => [renamed],
           expect: (failed) => assertRefused(failed, [VICTIM], ['PROTOCOL', 'EQUIVOCATION']),
-        },
-      );
+        });
     }
     return rows;
   }

@@ -3,14 +3,10 @@
  * sends each party the echo that this party expects. Only the echoes between the honest parties can reveal
  * the attack.
  */
-import { decode, encode, type PlainData } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
-import { hash } from '#src/core/transcript.js';
 import { decodeFrame, encodeFrame, type RoundFrame } from '#src/protocol/session/frames.js';
 import type { Intercept } from '../protocol/memory-network.js';
-
-const ECHO = ' echo';
-const LIMIT = 1 << 24;
+import { echoOf, isEqual, type Views, withEchoes } from './cheat.js';
 
 export interface TwoFaced {
   readonly cheat: PartyName;
@@ -22,23 +18,19 @@ export interface TwoFaced {
 }
 
 export function twoFaced(parties: readonly PartyName[], { cheat, victim, lie }: TwoFaced): Intercept {
-  /** The broadcasts that each party has seen, including its own, indexed by party, round and sender. */
-  const views = new Map<string, Uint8Array>();
+  /** The broadcasts that each party has seen, including its own. */
+  const views = new Map(parties.map((party): [PartyName, Views] => [party, new Map()]));
   const note = (seenBy: PartyName, place: string, from: PartyName, body: Uint8Array | null) => {
-    if (body !== null) views.set([seenBy, place, from].join(), body);
-  };
-  const echoFor = (to: PartyName, { sid, step }: RoundFrame, round: string): Uint8Array => {
-    const bodies = parties.map((from) => views.get([to, `${step}/${round}`, from].join())!);
-    return hash('echo', [sid, step, round, bodies]);
+    const seen = views.get(seenBy)!;
+    if (body !== null) seen.set(place, (seen.get(place) ?? new Map()).set(from, body));
   };
   const coveredUp = (frame: RoundFrame, to: PartyName): RoundFrame => {
-    const { direct, round, step } = frame;
-    if (direct === null) return frame;
-    if (round.endsWith(ECHO))
-      return { ...frame, direct: encode(echoFor(to, frame, round.slice(0, -ECHO.length))) };
-    if (`${step}/${round}` !== 'presign/open') return frame;
-    const body = decode(direct, LIMIT) as { readonly [key: string]: PlainData };
-    return { ...frame, direct: encode({ ...body, echo: echoFor(to, frame, 'commit') }) };
+    const echoAt = (party: PartyName, place: string) =>
+      echoOf(parties, frame.sid, place, views.get(party)!.get(place));
+    return withEchoes(frame, (echo) => {
+      const place = [...views.get(cheat)!.keys()].find((each) => isEqual(echoAt(cheat, each), echo));
+      return place === undefined ? echo : echoAt(to, place)!;
+    });
   };
   return (from, to, bytes) => {
     const frame = decodeFrame(bytes);
