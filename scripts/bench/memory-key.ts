@@ -18,7 +18,7 @@ import {
 } from '#src/protocol/refresh.js';
 import type { Compute } from '#src/protocol/session/run.js';
 import { MemoryCluster, type TestParty, testParty } from '#test/support/protocol/memory-network.js';
-import { keygenAt, presignAt, setUpAt, signAt } from '#test/support/protocol/protocols.js';
+import { keygenAt, presignAt, setUpAt, signAt, UNRECORDED } from '#test/support/protocol/protocols.js';
 
 export const NAMES: readonly PartyName[] = [
   ...['alice', 'bob', 'charlie', 'dave', 'erin', 'frank', 'grace', 'heidi'],
@@ -142,7 +142,7 @@ export class MemoryKey implements Disposable {
         const { share } = this.#stateOf(party);
         const multiplication = this.#multiplicationOf(party.self);
         const rounds = refreshRounds(share.sharing, multiplication);
-        return party.session({ operation, rounds }, (run) => refresh(run, share, multiplication));
+        return party.session({ operation, rounds }, (run) => refresh(run, share, multiplication, UNRECORDED));
       },
       (states) => {
         this[Symbol.dispose]();

@@ -1,6 +1,6 @@
 /**
- * Our side of peers.ts: the operations of a 2-of-3 key with `ot`, with all parties in this thread. The network
- * and the session routers last, as in a daemon. Jobs run directly, as in the library.
+ * Our side of peers.ts: the operations of a 2-of-3 key with `ot`, with all parties in this thread. The
+ * network and the session routers last, as in a daemon. Jobs run directly, as in the library.
  */
 import { randomBytes, toHex } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
@@ -20,6 +20,7 @@ import { confirmedSetup, confirmedSetupRounds, type PairwiseSetup } from '#src/p
 import { digestsDescriptor } from '#src/protocol/sign.js';
 import { schnorrDescriptor, schnorrRounds, signSchnorr } from '#src/protocol/sign-schnorr.js';
 import { MemoryCluster } from '#test/support/protocol/memory-network.js';
+import { UNRECORDED } from '#test/support/protocol/protocols.js';
 import { bareRuns } from './bare-run.js';
 import { MESSAGE } from './crates.js';
 
@@ -107,7 +108,7 @@ export class OurKey implements Disposable {
     const multiplication = otMultiplication(curve);
     this.#setups ??= await among(
       this.#plan('setup', SIGNERS, confirmedSetupRounds(multiplication)),
-      (run, i) => confirmedSetup(run, multiplication, this.#shares[i]!),
+      (run, i) => confirmedSetup(run, multiplication, this.#shares[i]!, UNRECORDED),
     );
     const items = Array.from({ length: count }, () => ({ digest: messageDigest(BYTES), publicKey }));
     const plan = this.#plan(

@@ -1,5 +1,11 @@
 /** Caches values that are expensive to compute and never change, such as the schemas of messages. */
 
+/** Calls `make` when its result is first needed, and only then. */
+export function once<T>(make: () => T): () => T {
+  let made: T | undefined;
+  return () => (made ??= make());
+}
+
 /**
  * Wraps `make` in a cache. `make` is called once for each combination of the object `of` and the arguments
  * `key`. A result of undefined is not cached.

@@ -7,9 +7,11 @@
  * AES-256-CTR stream.
  */
 import { platform } from '#platform';
+import { usesKernel } from './arithmetic-choice.js';
 import { bigintToBytes, bytesToBigint, signedToBytes } from './bytes.js';
 import { invariant } from './errors.js';
-import type { Hasher } from './platform/platform.js';
+import { once } from './memoized.js';
+import { generateShake, type Shake } from './shake.js';
 
 const DOMAIN = 'ecdsa-mpc/v1/';
 
@@ -25,70 +27,90 @@ export interface SignedField {
  */
 export type HashField = Uint8Array | string | bigint | SignedField | readonly HashField[];
 
+const generatedShake = once(generateShake);
+
+const shakeOfPlatform: Shake = (inputs, outputs, parts) => {
+  const inputLength = inputs.length / parts;
+  const outputLength = outputs.length / parts;
+  for (let part = 0; part < parts; part += 1) {
+    const digest = platform.shake256(
+      inputs.subarray(part * inputLength, (part + 1) * inputLength),
+      outputLength,
+    );
+    outputs.set(digest, part * outputLength);
+    digest.fill(0);
+  }
+};
+
+/** Adds the byte strings of a field to `strings`. */
+function flatten(field: HashField, strings: Uint8Array[]): void {
+  if (field instanceof Uint8Array) strings.push(field);
+  else if (typeof field === 'string') strings.push(platform.toUtf8(field));
+  else if (typeof field === 'bigint') strings.push(bigintToBytes(field));
+  else if ('signed' in field) strings.push(signedToBytes(field.signed));
+  else for (const item of [BigInt(field.length), ...field]) flatten(item, strings);
+}
+
+/** The number of bytes in which SP 800-185 §2.3.1 writes the bits of so many bytes. */
+function widthOf(length: number): number {
+  let width = 1;
+  for (let rest = 8 * length; rest >= 256; rest = Math.floor(rest / 256)) width += 1;
+  return width;
+}
+
+/** Writes those bytes, and returns their end. */
+function writeBits(to: Uint8Array, at: number, length: number): number {
+  const end = at + widthOf(length);
+  for (let k = end - 1, rest = 8 * length; k >= at; k -= 1, rest = Math.floor(rest / 256)) to[k] = rest % 256;
+  return end;
+}
+
 /**
- * A buffer that collects short fields, so that they can be hashed in one call. For a short field, the call
- * into OpenSSL costs more than the hashing itself. The fields may be secret, so the buffer is wiped after
- * use.
+ * Holds all but very long inputs, because a new buffer takes longer than a short hash. It is zero between
+ * calls.
  */
-const collected = new Uint8Array(4096);
+const reused = new Uint8Array(65_536);
 
-/** The maximum number of bytes that the method `HashInput.length` writes. */
-const LENGTH_BYTES = 7;
-
-/** Writes the input of one hash. All instances share one buffer, so only one may be in use at a time. */
-class HashInput {
-  readonly #hash: Hasher;
-  #end = 0;
-
-  constructor(hash: Hasher) {
-    this.#hash = hash;
-  }
-
-  field(field: HashField): void {
-    if (field instanceof Uint8Array) this.#string(field);
-    else if (typeof field === 'string') this.#string(platform.toUtf8(field));
-    else if (typeof field === 'bigint') this.#string(bigintToBytes(field));
-    else if ('signed' in field) this.#string(signedToBytes(field.signed));
-    else {
-      this.field(BigInt(field.length));
-      for (const item of field) this.field(item);
+/**
+ * Hashes the fields once for each item, which takes the place of the last field. The items are as long as
+ * that field. Without items, it hashes the fields as they are.
+ */
+function hashAll(
+  tag: string,
+  fields: readonly HashField[],
+  length: number,
+  items?: readonly Uint8Array[],
+): Uint8Array {
+  invariant(length > 0 && length <= 4096, 'hash: use hashStream for long outputs');
+  const strings: Uint8Array[] = [];
+  for (const field of [DOMAIN + tag, ...fields]) flatten(field, strings);
+  const lastEnd = strings.reduce((sum, string) => sum + 1 + widthOf(string.length) + string.length, 0);
+  const size = lastEnd + widthOf(length) + 1;
+  const count = items?.length ?? 1;
+  const inputs =
+    count * size <= reused.length ? reused.subarray(0, count * size) : new Uint8Array(count * size);
+  try {
+    // encode_string of each field (§2.3.2), and right_encode of the output's length
+    let at = 0;
+    for (const string of strings) {
+      inputs[at] = widthOf(string.length);
+      at = writeBits(inputs, at + 1, string.length);
+      inputs.set(string, at);
+      at += string.length;
     }
-  }
+    inputs[writeBits(inputs, at, length)] = widthOf(length);
 
-  /**
-   * Writes `left_encode` or `right_encode` of SP 800-185 §2.3.1: the value in as few bytes as possible,
-   * preceded or followed by the number of those bytes.
-   */
-  length(value: number, side: 'left' | 'right'): void {
-    if (this.#end + LENGTH_BYTES > collected.length) this.flush();
-    let bytes = 1;
-    for (let rest = value; rest >= 256; rest = Math.floor(rest / 256)) bytes += 1;
-    if (side === 'left') collected[this.#end++] = bytes;
-    for (let k = bytes - 1, rest = value; k >= 0; k -= 1, rest = Math.floor(rest / 256))
-      collected[this.#end + k] = rest % 256;
-    this.#end += bytes;
-    if (side === 'right') collected[this.#end++] = bytes;
-  }
-
-  /** Hashes and wipes what was collected. */
-  flush(): void {
-    const bytes = new Uint8Array(collected.buffer, 0, this.#end);
-    this.#hash.update(bytes);
-    bytes.fill(0);
-    this.#end = 0;
-  }
-
-  /** encode_string of SP 800-185 §2.3.2. */
-  #string(value: Uint8Array): void {
-    const bytes = value.length;
-    this.length(bytes * 8, 'left');
-    if (this.#end + bytes > collected.length) {
-      this.flush();
-      this.#hash.update(value);
-      return;
+    for (const [i, item] of items?.entries() ?? []) {
+      invariant(item.length === strings.at(-1)!.length, 'hashEach: the items have different lengths');
+      inputs.copyWithin(i * size, 0, size);
+      inputs.set(item, i * size + lastEnd - item.length);
     }
-    collected.set(value, this.#end);
-    this.#end += bytes;
+    const outputs = new Uint8Array(count * length);
+    (usesKernel() ? generatedShake() : shakeOfPlatform)(inputs, outputs, count);
+    return outputs;
+  } finally {
+    // The fields may be secret.
+    inputs.fill(0);
   }
 }
 
@@ -99,23 +121,16 @@ class HashInput {
  * the fields are not hashed: the string 'a', the byte 0x61 and the integer 97 count as the same field. So all
  * calls with the same tag must pass fields of the same types, in the same order.
  */
-export function hash(tag: string, fields: readonly HashField[], length = 32): Uint8Array {
-  invariant(length > 0 && length <= 4096, 'hash: use hashStream for long outputs');
-  const shake = platform.shake256(length);
-  const input = new HashInput(shake);
-  try {
-    input.field(DOMAIN + tag);
-    for (const field of fields) input.field(field);
-    input.length(length * 8, 'right');
-  } finally {
-    input.flush();
-  }
-  // Copy the digest and wipe the original, because the hash may also be secret.
-  const digest = shake.digest();
-  const output = new Uint8Array(digest);
-  digest.fill(0);
-  return output;
-}
+export const hash = (tag: string, fields: readonly HashField[], length = 32): Uint8Array =>
+  hashAll(tag, fields, length);
+
+/** H(tag; fields, item) for each of one or more items of equal length, one after the other. */
+export const hashEach = (
+  tag: string,
+  fields: readonly HashField[],
+  items: readonly Uint8Array[],
+  length: number,
+): Uint8Array => hashAll(tag, [...fields, items[0]!], length, items);
 
 /** H(tag; fields) as a scalar: 48 bytes, reduced modulo `q`. */
 export const hashToScalar = (tag: string, fields: readonly HashField[], q: bigint): bigint =>

@@ -10,6 +10,7 @@ import {
   curveByName,
   type Point,
 } from '../crypto/curve/curve.js';
+import type { Secrecy } from '../crypto/curve/group.js';
 import { defineJob } from './compute/job.js';
 import { scalarBytes, scalarsIn } from './multiplication/multiplication.js';
 import type { Run } from './session/run.js';
@@ -27,7 +28,7 @@ interface BaseInput {
 
 interface CheckInput {
   readonly name: CurveName;
-  readonly method: 'areMultiples' | 'areMultiplesPublic';
+  readonly secrecy: Secrecy;
   readonly Ps: readonly Coordinates[];
   readonly Qs: readonly Coordinates[];
   readonly secret: { readonly ks: Uint8Array; readonly ds: Uint8Array };
@@ -41,10 +42,11 @@ const baseJob = defineJob(MODULE, 'multiply base', ({ name, method, secret }: Ba
   curveByName(name)[method](scalarsIn(secret)).map(coordinatesOf),
 );
 
-const checkJob = defineJob(MODULE, 'check multiples', (input: CheckInput, { random }) => {
-  const curve = curveByName(input.name);
-  const [Ps, Qs] = [curve.uncheckedPoints(input.Ps), curve.uncheckedPoints(input.Qs)];
-  return curve[input.method](Ps, scalarsIn(input.secret.ks), Qs, scalarsIn(input.secret.ds), random);
+const checkJob = defineJob(MODULE, 'check multiples', ({ name, secrecy, secret, ...points }: CheckInput) => {
+  const curve = curveByName(name);
+  const Ps = curve.uncheckedPoints(points.Ps);
+  const Qs = curve.uncheckedPoints(points.Qs);
+  return curve.areMultiples({ Ps, ks: scalarsIn(secret.ks), Qs, ds: scalarsIn(secret.ds) }, secrecy);
 });
 
 const multiplying =
@@ -60,15 +62,15 @@ const multiplying =
 type Equations = [Ps: readonly Point[], ks: readonly bigint[], Qs: readonly Point[], ds: readonly bigint[]];
 
 const checking =
-  (method: CheckInput['method'], options: { readonly toTheEnd: boolean }) =>
+  (secrecy: Secrecy, options: { readonly toTheEnd: boolean }) =>
   async (run: Run, curve: Curve, ...[Ps, ks, Qs, ds]: Equations): Promise<boolean> => {
     // A session that has failed cannot start a job, so a check that must still complete runs in this thread.
     if (ks.length <= MAX_INLINE || (options.toTheEnd && run.signal.aborted))
-      return curve[method](Ps, ks, Qs, ds, run.random);
+      return curve.areMultiples({ Ps, ks, Qs, ds }, secrecy);
     using k = secretOf(curve, ks);
     using d = secretOf(curve, ds);
     const secret = { ks: k.bytes, ds: d.bytes };
-    const input = { name: curve.name, method, Ps: Ps.map(coordinatesOf), Qs: Qs.map(coordinatesOf), secret };
+    const input = { name: curve.name, secrecy, Ps: Ps.map(coordinatesOf), Qs: Qs.map(coordinatesOf), secret };
     return await run.compute(checkJob, input, options);
   };
 
@@ -76,10 +78,10 @@ const checking =
 // while a thread computes.
 export const multiplyBaseAll = multiplying('multiplyBaseAll');
 export const multiplyBasePublic = multiplying('multiplyBasePublic');
-export const areMultiples = checking('areMultiples', { toTheEnd: false });
+export const areMultiples = checking('secret', { toTheEnd: false });
 
 /**
  * This check outlives its session: a receiver that has all partial signatures must still verify and store the
  * signatures.
  */
-export const areMultiplesPublic = checking('areMultiplesPublic', { toTheEnd: true });
+export const areMultiplesPublic = checking('public', { toTheEnd: true });

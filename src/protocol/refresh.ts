@@ -12,7 +12,7 @@ import { chainCodeOf } from '../crypto/curve/derivation.js';
 import { deal, dealingRounds } from './dealing.js';
 import type { KeyShare, Sharing } from './key-share.js';
 import { makeKeyShare, makeSharing } from './key-share.js';
-import type { Multiplication } from './multiplication/multiplication.js';
+import type { Multiplication, OnFailedCheck } from './multiplication/multiplication.js';
 import type { AnyRound, Run } from './session/run.js';
 import type { PairwiseSetup } from './setup.js';
 import { setup, setupRounds } from './setup.js';
@@ -53,11 +53,12 @@ export async function refresh(
   run: Run,
   old: KeyShare,
   multiplication: Multiplication,
+  onFailedCheck: OnFailedCheck,
   store?: (candidate: SharingState) => Promise<void>,
 ): Promise<SharingState> {
   const { curve } = old.sharing;
   const share = await refreshShare(run, old);
-  const pairwise = await disposeOnFailure(share, () => setup(run, multiplication));
+  const pairwise = await disposeOnFailure(share, () => setup(run, multiplication, onFailedCheck));
   const state = sharingState(share, pairwise);
   const confirmation = await storeAndConfirm(run, proofRound(curve), 'holding', share, state, store);
   return sharingState({ ...share, confirmation }, pairwise);

@@ -8,7 +8,7 @@ import { bytesField } from '../core/codec.js';
 import type { PartyName } from '../core/errors.js';
 import { hash, hashToScalar } from '../core/transcript.js';
 import type { KeyShare } from './key-share.js';
-import type { Multiplication, MultiplicationSetup } from './multiplication/multiplication.js';
+import type { Multiplication, MultiplicationSetup, OnFailedCheck } from './multiplication/multiplication.js';
 import type { AnyRound, MessageOf, PeerMap, Run } from './session/run.js';
 import { directRound, ofPeer, peerMap } from './session/run.js';
 import { shareProofRound, storeAndConfirm } from './share-proof.js';
@@ -94,11 +94,20 @@ export const pairwiseSetup = (parts: Omit<PairwiseSetup, typeof Symbol.dispose>)
 });
 
 /** Creates a pairwise setup with all peers, as a part of the session `run`. The caller disposes it. */
-export async function setup(run: Run, multiplication: Multiplication): Promise<PairwiseSetup> {
+export async function setup(
+  run: Run,
+  multiplication: Multiplication,
+  onFailedCheck: OnFailedCheck,
+): Promise<PairwiseSetup> {
   const seeds = await zeroSeeds(run);
   try {
     const { sid, parties } = run;
-    return pairwiseSetup({ sid, parties, seeds, multiplication: await multiplication.setup(run) });
+    return pairwiseSetup({
+      sid,
+      parties,
+      seeds,
+      multiplication: await multiplication.setup(run, onFailedCheck),
+    });
   } catch (error) {
     for (const seed of seeds.values()) seed.dispose();
     throw error;
@@ -114,9 +123,10 @@ export async function confirmedSetup(
   run: Run,
   multiplication: Multiplication,
   share: KeyShare,
+  onFailedCheck: OnFailedCheck,
   store?: (made: PairwiseSetup) => Promise<void>,
 ): Promise<PairwiseSetup> {
-  const made = await setup(run, multiplication);
+  const made = await setup(run, multiplication, onFailedCheck);
   await storeAndConfirm(run, shareProofRound(multiplication.curve, step), 'setup', share, made, store);
   return made;
 }

@@ -35,7 +35,7 @@ import { Presigners } from '../support/cheats/presigning.js';
 import { twoFaced } from '../support/cheats/two-faced.js';
 import { runParties, type TestParty } from '../support/protocol/memory-network.js';
 import { testPrivateKey } from '../support/protocol/primes.js';
-import { keygenAt, setUpAt, testMultiplication } from '../support/protocol/protocols.js';
+import { keygenAt, setUpAt, testMultiplication, UNRECORDED } from '../support/protocol/protocols.js';
 import { either } from '../support/torture.js';
 
 const curve = curveByName('P-256');
@@ -66,7 +66,9 @@ const acts: Readonly<Record<string, (party: TestParty) => Promise<unknown>>> = {
     const { share } = presigners.states.get(party.self)!;
     const multiplication = multiplicationOf(party);
     const rounds = refreshRounds(share.sharing, multiplication);
-    return party.session({ operation: 'refresh', rounds }, (run) => refresh(run, share, multiplication));
+    return party.session({ operation: 'refresh', rounds }, (run) =>
+      refresh(run, share, multiplication, UNRECORDED),
+    );
   },
   presign: (party) => presigners.presignAs(party),
 };

@@ -25,7 +25,7 @@ const failingSign = (team: Team) => Promise.all(team.each((name, call) => errorO
 
 /** Counts the pairwise setups that alice begins from now on. */
 function countSetups(team: Team): { readonly hits: number } {
-  const counter = tamper({ from: 'alice', to: team.names[1]!, round: 'choose' }, (bytes) => [bytes]);
+  const counter = tamper({ from: 'alice', to: team.names[1]!, round: 'base transfers' }, (bytes) => [bytes]);
   team.intercept = counter.intercept;
   return counter;
 }

@@ -13,7 +13,7 @@ import { assertNamed, CHEAT } from '../support/cheats/cheating.js';
 import { Presigners } from '../support/cheats/presigning.js';
 import { setField, tamper } from '../support/cheats/tamper.js';
 import { type Intercept, runParties, type TestParty, valuesOf } from '../support/protocol/memory-network.js';
-import { keygenAt, testMultiplication } from '../support/protocol/protocols.js';
+import { keygenAt, testMultiplication, UNRECORDED } from '../support/protocol/protocols.js';
 import { either } from '../support/torture.js';
 
 const parties = ['alice', CHEAT];
@@ -66,7 +66,9 @@ const refreshed = (party: TestParty) => {
   const { share } = presigners.states.get(party.self)!;
   const multiplication = testMultiplication(curve, parties.indexOf(party.self));
   const rounds = refreshRounds(share.sharing, multiplication);
-  return party.session({ operation: 'refresh', rounds }, (run) => refresh(run, share, multiplication));
+  return party.session({ operation: 'refresh', rounds }, (run) =>
+    refresh(run, share, multiplication, UNRECORDED),
+  );
 };
 
 /** The paths of all points in plain data. */

@@ -26,7 +26,7 @@ import {
 } from '../support/cheats/cheating.js';
 import { type Dealing, dealingAs } from '../support/cheats/dealing.js';
 import { runParties, type TestParty, valuesOf } from '../support/protocol/memory-network.js';
-import { keygenAt, testMultiplication } from '../support/protocol/protocols.js';
+import { keygenAt, testMultiplication, UNRECORDED } from '../support/protocol/protocols.js';
 
 const curve = curveByName('P-256');
 const parties = ['alice', 'bob', CHEAT];
@@ -38,7 +38,9 @@ const refreshOf = (share: (name: PartyName) => KeyShare) => (party: TestParty) =
   const old = share(party.self);
   const multiplication = testMultiplication(curve, parties.indexOf(party.self));
   const rounds = refreshRounds(old.sharing, multiplication);
-  return party.session({ operation: 'refresh', rounds }, (run) => refresh(run, old, multiplication));
+  return party.session({ operation: 'refresh', rounds }, (run) =>
+    refresh(run, old, multiplication, UNRECORDED),
+  );
 };
 
 /** Runs a refresh in which mallory deals as given. */

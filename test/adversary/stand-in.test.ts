@@ -17,6 +17,7 @@ import { decodeFrame, type HelloFrame, type RoundFrame } from '#src/protocol/ses
 import { type AnyRound, peerMap, type Run } from '#src/protocol/session/run.js';
 import { confirmedSetupRounds, setup } from '#src/protocol/setup.js';
 import { errorAt, type Intercept, valuesOf } from '../support/protocol/memory-network.js';
+import { UNRECORDED } from '../support/protocol/protocols.js';
 import { assertSignature } from '../support/protocol/signatures.js';
 import { type Home, Homes } from '../support/storage/stores.js';
 
@@ -149,7 +150,7 @@ describe('an impostor in the place of charlie', () => {
         const rounds = refreshRounds(sharing, multiplication);
         return await stranger.join(home, 'r refresh', rounds, async (run) => {
           await deal(run, { step: 'refresh', curve, policy });
-          using _setup = await setup(run, multiplication);
+          using _setup = await setup(run, multiplication, UNRECORDED);
           await stranger.repeat(run, 'r refresh', rounds.at(-1)!);
           return -1;
         });
@@ -219,7 +220,7 @@ describe('an impostor in the place of charlie', () => {
         const { multiplication } = work.session;
         const rounds = confirmedSetupRounds(multiplication);
         return await stranger.join(home, 's setup', rounds, async (run) => {
-          using _setup = await setup(run, multiplication);
+          using _setup = await setup(run, multiplication, UNRECORDED);
           await stranger.repeat(run, 's setup', rounds.at(-1)!);
         });
       },

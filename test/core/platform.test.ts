@@ -15,12 +15,14 @@ test('both platforms give the same results, also for parts of a buffer', () => {
   fc.assert(
     fc.property(anyPart, part(32), part(48), fc.string({ unit: 'binary' }), (data, key, blocks, text) => {
       const results = (platform: Platform) => {
-        const shake = platform.shake256(data.length + 1);
-        for (const each of [data, key]) shake.update(each);
         const encrypt = platform.aesBlocks(key.subarray(16));
         const withMark = platform.toUtf8(`\ufeff${text}\ud800`);
         const bytes = [
-          ...[shake.digest(), platform.sha256(data), platform.hmacSha512(key, data)],
+          ...[
+            platform.shake256(data, data.length + 1),
+            platform.sha256(data),
+            platform.hmacSha512(key, data),
+          ],
           ...[platform.aesStream(key, data.length), encrypt(blocks), encrypt(key)],
           ...[withMark, platform.parseHex(node.toHex(data).toUpperCase())],
         ];

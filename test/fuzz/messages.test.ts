@@ -27,7 +27,14 @@ import {
   unlessRefused,
 } from '../support/input/fuzz.js';
 import { type Intercept, runParties, valuesOf } from '../support/protocol/memory-network.js';
-import { copyOf, presignAt, quickKey, signAt, testMultiplication } from '../support/protocol/protocols.js';
+import {
+  copyOf,
+  presignAt,
+  quickKey,
+  signAt,
+  testMultiplication,
+  UNRECORDED,
+} from '../support/protocol/protocols.js';
 
 const curve = curveByName('secp256k1');
 const PARTIES = ['alice', 'bob'];
@@ -57,7 +64,7 @@ before(async () => {
     const multiplication = testMultiplication(curve, PARTIES.indexOf(party.self));
     const { share } = states.get(party.self)!;
     using refreshed = await party.session({ rounds: refreshRounds(share.sharing, multiplication) }, (run) =>
-      refresh(run, share, multiplication),
+      refresh(run, share, multiplication, UNRECORDED),
     );
     // Sign once for each receiver. Alice sends a partial signature when bob is the receiver, and an answer
     // when she is the receiver.

@@ -53,8 +53,8 @@ const HEAVY = [
   { name: 'paillier', step: 'paillier', round: 'prove', job: paillierJobs.verifyModulus.name },
   { name: 'paillier', step: 'presign', round: 'commit', job: paillierJobs.respond.name },
   { name: 'paillier', step: 'presign', round: 'open', job: paillierJobs.finish.name },
-  { name: 'ot', step: 'ot', round: 'choose', job: otJobs.transfer.name },
-  { name: 'ot', step: 'ot', round: 'transfer', job: otJobs.receive.name },
+  { name: 'ot', step: 'ot', round: 'base transfers', job: otJobs.transfer.name },
+  { name: 'ot', step: 'ot', round: 'reversal', job: otJobs.acceptReversal.name },
   { name: 'ot', step: 'presign', round: 'commit', job: otJobs.respond.name },
   { name: 'ot', step: 'presign', round: 'open', job: otJobs.finish.name },
 ] as const satisfies readonly {
@@ -177,7 +177,7 @@ test('ot: keys that a job returns after the pairwise setup has failed are wiped'
   };
   const outcomes = await meet({
     act: (party) => act(party.self === 'alice' ? interrupted(party) : party),
-    late: { step: 'ot', round: 'choose' },
+    late: { step: 'ot', round: 'base transfers' },
   });
   assert.equal(errorAt(outcomes, 'alice').code, 'INTERRUPTED');
   assert.ok(late > 0);

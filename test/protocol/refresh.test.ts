@@ -16,7 +16,14 @@ import {
   testParty,
   valuesOf,
 } from '../support/protocol/memory-network.js';
-import { keygenAt, presignAt, setUpAt, signAt, testMultiplication } from '../support/protocol/protocols.js';
+import {
+  keygenAt,
+  presignAt,
+  setUpAt,
+  signAt,
+  testMultiplication,
+  UNRECORDED,
+} from '../support/protocol/protocols.js';
 import { verify } from '../support/protocol/signatures.js';
 import { either } from '../support/torture.js';
 
@@ -50,7 +57,7 @@ for (const name of ['paillier', ...either([], ['ot' as const])] as const) {
         const first = await signsAt(party, state, multiplication, ['alice', 'bob'], 'first');
         const rounds = refreshRounds(share.sharing, multiplication);
         using refreshed = await party.session({ operation: 'refresh', rounds }, (run) =>
-          refresh(run, share, multiplication),
+          refresh(run, share, multiplication, UNRECORDED),
         );
         const second = await signsAt(party, refreshed, multiplication, ['bob', 'charlie'], 'second');
         const mixed = await outcomeOf(
@@ -100,7 +107,7 @@ test('the history: a chain code for the life of the key, and an epoch above all 
       // Alice has a candidate of a refresh that was cut off before bob had stored anything.
       const sharings = party.self === 'alice' ? [candidate, old.sharing] : [old.sharing];
       using state = await party.session({ operation, rounds, sharings }, (run) =>
-        refresh(run, old, multiplication),
+        refresh(run, old, multiplication, UNRECORDED),
       );
       return { ...state.share.sharing.history!, epoch: state.share.sharing.epoch };
     };

@@ -11,7 +11,7 @@ import { verifyConfirmation } from '#src/protocol/share-proof.js';
 import { assertNamed, CHEAT } from '../support/cheats/cheating.js';
 import { Recording } from '../support/cheats/recording.js';
 import { garbled, type Intercept, runParties, valueAt } from '../support/protocol/memory-network.js';
-import { keygenAt } from '../support/protocol/protocols.js';
+import { keygenAt, UNRECORDED } from '../support/protocol/protocols.js';
 
 const parties = ['alice', CHEAT];
 const curve = curveByName('P-256');
@@ -28,7 +28,7 @@ const setUp = (intercept: Intercept) =>
     parties,
     ({ self, session }) =>
       session({ rounds: confirmedSetupRounds(multiplication) }, (run) =>
-        confirmedSetup(run, multiplication, valueAt(shares, self)),
+        confirmedSetup(run, multiplication, valueAt(shares, self), UNRECORDED),
       ),
     { intercept },
   );

@@ -16,9 +16,12 @@ import {
 } from '#src/core/bytes.js';
 import { listField } from '#src/core/codec.js';
 import { type Coordinates, type Curve, curveByName, Point } from '#src/crypto/curve/curve.js';
+import { ENCODINGS } from '#src/crypto/curve/encodings.js';
 import { scalarField } from '#src/crypto/curve/fields.js';
+import type { GroupPoint } from '#src/crypto/curve/group.js';
 import { isEcdsa } from '#src/crypto/curve/names.js';
-import type { NoblePoint } from '#src/crypto/curve/parameters.js';
+import { ED25519_PREFIX } from '#src/crypto/curve/public-key.js';
+import type { Affine, Sum } from '#src/crypto/kernel/points.js';
 import { short, suiteOf } from '#src/crypto/schnorr/suites.js';
 import { type Ciphertext, cover, cutOf, infoHash, SALT_BYTES, SEED_BYTES } from '#src/protocol/backup/pve.js';
 import { encryptJob, verifyJob } from '#src/protocol/backup/pve-jobs.js';
@@ -40,17 +43,17 @@ export type SimulatedCurve = (typeof CURVES)[number];
  * has an odd y.
  */
 class Multiple {
+  readonly X: bigint;
+  readonly Y: bigint;
   readonly Z = 1n;
-  readonly x: bigint;
-  readonly y: bigint;
 
   constructor(
     readonly k: bigint,
     readonly curve: Curve,
   ) {
     const isOdd = curve.name === 'BIP-340' && 2n * k > curve.q;
-    this.x = isOdd ? curve.q - k : k;
-    this.y = isOdd ? 1n : 0n;
+    this.X = isOdd ? curve.q - k : k;
+    this.Y = isOdd ? 1n : 0n;
   }
 
   is0 = (): boolean => this.k === 0n;
@@ -59,10 +62,6 @@ class Multiple {
   negate = (): Multiple => this.#of(-this.k);
   multiplyUnsafe = (k: bigint): Multiple => this.#of(this.k * k);
   equals = ({ k }: Multiple): boolean => this.k === k;
-  toBytes = (): Uint8Array =>
-    this.curve.name === 'Ed25519'
-      ? bigintToBytes(this.x, 32)
-      : bigintToBytes(((2n + this.y) << 256n) + this.x, 33);
 
   #of(k: bigint): Multiple {
     return new Multiple(this.curve.mod(k), this.curve);
@@ -94,11 +93,18 @@ export function isSchnorrSignature(signature: Uint8Array, M: Uint8Array, K: Poin
 
 /** Replaces `curve` with the simulated group for the rest of this process. */
 export function replaceGroup(curve: Curve): Curve {
-  const pointOf = (k: bigint) => new Point(curve, new Multiple(curve.mod(k), curve) as unknown as NoblePoint);
+  const pointOf = (k: bigint) => new Point(curve, new Multiple(curve.mod(k), curve) as unknown as GroupPoint);
   const numberOf = (point: Point): bigint => (point.isIdentity ? 0n : point.y === 1n ? -point.x : point.x);
-  const multiplyBaseAll = (scalars: readonly bigint[]) => scalars.map(pointOf);
-  const multiplyAll = (points: readonly Point[], scalars: readonly bigint[]) =>
-    points.map((point, i) => pointOf(numberOf(point) * scalars[i]!));
+  const sumOf = ({ ofBase = 0n, multiples = [], points = [] }: Sum<Point>): Point => {
+    const terms = [...multiples.map(([P, k]) => numberOf(P) * k), ...points.map(numberOf)];
+    return pointOf(terms.reduce((sum, term) => sum + term, ofBase));
+  };
+  // The encoding of Ed25519 would keep only the sign of x.
+  if (curve.name === 'Ed25519')
+    Object.assign(ENCODINGS.Ed25519, {
+      compressed: ({ x }: Affine) => concatBytes(Uint8Array.of(ED25519_PREFIX), bigintToBytes(x, 32)),
+      forUsers: ({ x }: Affine) => bigintToBytes(x, 32),
+    });
   return Object.assign(curve, {
     G: pointOf(1n),
     identity: pointOf(0n),
@@ -110,15 +116,8 @@ export function replaceGroup(curve: Curve): Curve {
     uncheckedPoints: (list: readonly Coordinates[]) =>
       list.map((xy) => pointOf(xy === null ? 0n : xy[1] === 1n ? -xy[0] : xy[0])),
     multiplyBase: pointOf,
-    multiplyBaseAll,
-    multiplyBasePublic: multiplyBaseAll,
-    multiplyAll,
-    areMultiples: (...[Ps, ks, Qs, ds]: Parameters<Curve['areMultiples']>) =>
-      multiplyAll(Ps, ks).every((multiple, i) => multiple.equals(Qs[i]!.add(pointOf(ds[i]!)))),
-    multiplyAllPublic: multiplyAll,
-    addAll: (points: readonly Point[], others: readonly Point[]) =>
-      points.map((point, i) => point.add(others[i]!)),
-    normalized: (points: readonly Point[]) => points,
+    sums: (sums: readonly Sum<Point>[]) => sums.map(sumOf),
+    multiplesOf: (P: Point, scalars: readonly bigint[]) => scalars.map((k) => pointOf(numberOf(P) * k)),
   });
 }
 

@@ -72,8 +72,8 @@ function multiples(name: 'P-256' | 'secp256k1'): Readonly<Record<string, Operati
   const on = curveByName(name);
   const point = on.multiplyBase(bytesToBigint(scalar()));
   const ofG = (k: bigint) => on.multiplyBaseAll([k]);
-  const ofPoint = (k: bigint) => on.multiplyAll([point], [k]);
-  const checked = (k: bigint) => on.areMultiples([point, point], [k, k], [point, point], [k, k], randomBytes);
+  const ofPoint = (k: bigint) => on.sums([{ multiples: [[point, k]] }]);
+  const checked = (k: bigint) => on.areMultiples({ Ps: [point], ks: [k], Qs: [point], ds: [k] }, 'secret');
   return {
     [`multiple of the base point, ${name}`]: onNumber(ofG),
     [`G times a short secret, ${name}`]: onNumber(ofG, shortScalar()),

@@ -30,12 +30,18 @@ export const platform: Platform = {
   },
   sha256: (data) => createHash('sha256').update(data).digest(),
   hmacSha512: (key, data) => createHmac('sha512', key).update(data).digest(),
-  shake256: (outputLength) => createHash('shake256', { outputLength }),
+  shake256: (data, outputLength) => createHash('shake256', { outputLength }).update(data).digest(),
   aesStream: (key, length) =>
     new Uint8Array(createCipheriv('aes-256-ctr', key, new Uint8Array(16)).update(new Uint8Array(length))),
   aesBlocks(key) {
     const cipher = createCipheriv('aes-128-ecb', key, null);
     return (blocks) => cipher.update(blocks);
+  },
+  publicKeyOf(curve, scalar) {
+    // The object keeps the scalar, so it is not reused.
+    const key = createECDH(curve);
+    key.setPrivateKey(scalar);
+    return key.getPublicKey();
   },
   allowManyListeners: (signal) => setMaxListeners(0, signal),
 };

@@ -5,11 +5,6 @@
  * `portable.ts` runs in browsers. The import `#platform` of package.json chooses between them.
  */
 
-export interface Hasher {
-  update(data: Uint8Array): unknown;
-  digest(): Uint8Array;
-}
-
 export interface Platform {
   /** Fills `bytes` from the system's secure generator, and returns them. */
   readonly fillRandom: (bytes: Uint8Array) => Uint8Array;
@@ -26,11 +21,16 @@ export interface Platform {
   readonly textsIn: (bytes: Uint8Array) => (start: number, end: number) => string;
   readonly sha256: (data: Uint8Array) => Uint8Array;
   readonly hmacSha512: (key: Uint8Array, data: Uint8Array) => Uint8Array;
-  readonly shake256: (outputLength: number) => Hasher;
+  readonly shake256: (data: Uint8Array, outputLength: number) => Uint8Array;
   /** The first `length` bytes of the key stream of AES-256-CTR, with the counter starting at 0. */
   readonly aesStream: (key: Uint8Array, length: number) => Uint8Array;
   /** Returns a function that encrypts whole blocks with AES-128, each by itself. */
   readonly aesBlocks: (key: Uint8Array) => (blocks: Uint8Array) => Uint8Array;
+  /**
+   * The 65 bytes of scalar·G, for 32 bytes with 0 < scalar < q, if the runtime computes that in constant
+   * time.
+   */
+  readonly publicKeyOf?: (curve: 'prime256v1' | 'secp256k1', scalar: Uint8Array) => Uint8Array;
   /** Turns off the warning about too many listeners on `signal`. */
   readonly allowManyListeners: (signal: AbortSignal) => void;
 }

@@ -32,7 +32,7 @@ export const platform: Platform = {
   textsIn: (bytes) => (start, end) => decoder.decode(bytes.subarray(start, end)),
   sha256,
   hmacSha512: (key, data) => hmac(sha512, key, data),
-  shake256: (dkLen) => shake256.create({ dkLen }),
+  shake256: (data, dkLen) => shake256(data, { dkLen }),
   aesStream: (key, length) => ctr(key, new Uint8Array(16)).encrypt(new Uint8Array(length)),
   aesBlocks: (key) => (blocks) => ecb(key, { disablePadding: true }).encrypt(blocks),
   allowManyListeners: () => {},

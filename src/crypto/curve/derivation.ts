@@ -77,7 +77,7 @@ function childOf({ publicKey, chainCode, offset }: DerivedKey, index: number): D
     const digest = platform.hmacSha512(chainCode, concatBytes(data, indexBytes));
     const [left, right] = [bytesToBigint(digest.subarray(0, 32)), Uint8Array.from(digest.subarray(32))];
     if (left < curve.q) {
-      const child = publicKey.add(curve.multiplyBase(left));
+      const child = curve.sums([{ ofBase: left, points: [publicKey] }])[0]!;
       if (!child.isIdentity) return { publicKey: child, chainCode: right, offset: curve.mod(offset + left) };
     }
     data = concatBytes(Uint8Array.of(1), right);

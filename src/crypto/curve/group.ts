@@ -1,16 +1,12 @@
 /**
- * The interface of a group of prime order that curve.ts needs. sec1.ts implements it for Weierstrass curves,
- * and ed25519.ts for Ed25519.
+ * What curve.ts needs of a group of prime order. noble-groups.ts and kernel-groups.ts implement it, with the
+ * same results and the same class of points.
  */
-import type { CurveName } from './names.js';
-import type { HashSuite, NobleField } from './parameters.js';
+import type { Affine, Projective, Sum } from '../kernel/points.js';
+import type { WithVectors } from '../kernel/vectors.js';
 
-/** A point as @noble/curves represents it, on either form of curve: x = X/Z. */
-export interface GroupPoint {
-  readonly X: bigint;
-  readonly Z: bigint;
-  readonly x: bigint;
-  readonly y: bigint;
+/** A point as @noble/curves represents it, on either form of curve. */
+export interface GroupPoint extends Projective, Affine {
   add(other: GroupPoint): GroupPoint;
   subtract(other: GroupPoint): GroupPoint;
   negate(): GroupPoint;
@@ -19,37 +15,19 @@ export interface GroupPoint {
   is0(): boolean;
 }
 
-/** All scalars are in [0, q). The multiplications are those of `CurveParameters`. */
+/** The time of a computation may depend on public scalars. */
+export type Secrecy = 'secret' | 'public';
+
+/** All scalars are in [0, q). All results have Z = 1, except for the identity. */
 export interface Group {
-  readonly name: CurveName;
-  readonly group: {
-    readonly BASE: GroupPoint;
-    readonly ZERO: GroupPoint;
-    fromAffine(point: { x: bigint; y: bigint }): GroupPoint;
-    readonly Fp: NobleField;
-    readonly Fn: NobleField;
-  };
-  /** The hash-to-curve suite. It is optional, because only the pairwise setup of ECDSA hashes to a curve. */
-  readonly hashSuite?: HashSuite;
-  /** 33 bytes, for a point other than the identity. */
-  encode(point: GroupPoint): Uint8Array;
-  /** The form in which users get a public key. */
-  encodeForUsers(point: GroupPoint): Uint8Array;
-  /** Throws unless the 33 bytes are the one encoding of a point of the group, other than the identity. */
-  decode(bytes: Uint8Array): GroupPoint;
-  /** The same points with Z = 1, except for the identity. */
-  normalize(points: GroupPoint[]): GroupPoint[];
-  /** k·G for a long-lived secret k ≠ 0. */
-  multiplyBase(k: bigint): GroupPoint;
-  multiplyBaseAll(scalars: readonly bigint[]): GroupPoint[];
-  multiplyBasePublic(scalars: readonly bigint[]): GroupPoint[];
-  multiplyAll(points: readonly GroupPoint[], scalars: readonly bigint[]): GroupPoint[];
-  xsOfMultiples?(points: readonly GroupPoint[], scalars: readonly bigint[]): bigint[];
-  areMultiples?(
-    Ps: readonly GroupPoint[],
-    ks: readonly bigint[],
-    Qs: readonly GroupPoint[],
-    ds: readonly bigint[],
-  ): boolean;
-  multiplyAllPublic(points: readonly GroupPoint[], scalars: readonly bigint[]): GroupPoint[];
+  sums(sums: readonly Sum<GroupPoint>[], secrecy: Secrecy): GroupPoint[];
+  /** k_i·P for many secret k_i. */
+  multiplesOf(P: GroupPoint, scalars: readonly bigint[]): GroupPoint[];
+  /**
+   * `undefined` unless the 33 bytes are the one encoding of a point of the group, other than the identity.
+   */
+  decode(bytes: Uint8Array): GroupPoint | undefined;
+  /** hash_to_curve of RFC 9380, for outputs of expand_message. Only the curves of ECDSA have it. */
+  readonly hash?: (inputs: readonly Uint8Array[]) => GroupPoint[];
+  readonly withVectors: WithVectors;
 }

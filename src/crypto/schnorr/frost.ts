@@ -40,13 +40,15 @@ export function bindingFactors(K: Point, M: Uint8Array, commitments: readonly Co
 }
 
 /** R = Σ D_j + ρ_j·E_j (§4.5), which may be the identity. */
-export function noncePoint(curve: Curve, commitments: readonly Commitment[], rhos: readonly bigint[]): Point {
-  const bound = curve.multiplyAllPublic(
-    commitments.map(({ E }) => E),
-    rhos,
-  );
-  return curve.normalized([curve.sum([...bound, ...commitments.map(({ D }) => D)])])[0]!;
-}
+export const noncePoint = (
+  curve: Curve,
+  commitments: readonly Commitment[],
+  rhos: readonly bigint[],
+): Point =>
+  curve.publicSum({
+    multiples: commitments.map(({ E }, j) => [E, rhos[j]!]),
+    points: commitments.map(({ D }) => D),
+  });
 
 /** c (§4.6). */
 export const challengeOf = (R: Point, K: Point, M: Uint8Array): bigint =>
@@ -83,9 +85,10 @@ export interface PartialStatement extends Factors, Pick<Commitment, 'D' | 'E'> {
 /** Whether z·G = σ(R)·(D + ρ·E) + weight·X (§5.4). */
 export function isFrostPartial(z: bigint, R: Point, { D, E, X, rho, weight }: PartialStatement): boolean {
   const { curve } = R;
-  const [bound, weighted] = curve.multiplyAllPublic([E, X], [rho, weight]);
-  const nonce = D.add(bound!).multiplyPublic(suiteOf(curve).sign(R));
-  return curve.multiplyBasePublic([z])[0]!.equals(nonce.add(weighted!));
+  const nonce = curve
+    .publicSum({ multiples: [[E, rho]], points: [D] })
+    .multiplyPublic(suiteOf(curve).sign(R));
+  return curve.publicSum({ ofBase: z, multiples: [[X, -weight]] }).equals(nonce);
 }
 
 /** short(R) ‖ sc(z), 64 bytes (§5.3). */

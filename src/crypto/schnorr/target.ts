@@ -30,8 +30,8 @@ function taprootTarget({ K, g, t }: Target): Target {
   const tweak = bytesToBigint(schnorr.utils.taggedHash('TapTweak', short(K)));
   if (tweak >= curve.q)
     throw new MpcError('USAGE', 'the key has no Taproot address', { hint: 'use another derived key' });
-  const [output] = curve.normalized([K.add(curve.multiplyBasePublic([tweak])[0]!)]);
-  return oriented({ K: output!, g, t: curve.mod(t + tweak) });
+  const output = curve.publicSum({ ofBase: tweak, points: [K] });
+  return oriented({ K: output, g, t: curve.mod(t + tweak) });
 }
 
 /** The target that the derived key X + e·G signs for. */

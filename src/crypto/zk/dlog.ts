@@ -50,6 +50,5 @@ export function verify(ctx: ProofContext, statement: Statement, proof: Proof): b
   if ([X, A].some((point) => point.curve !== curve || point.isIdentity)) return false;
 
   const e = challengeOf(ctx, X, A, curve.q);
-  const [eX] = curve.multiplyAllPublic([X], [e]);
-  return curve.multiplyBase(z).equals(A.add(eX!));
+  return curve.publicSum({ ofBase: z, multiples: [[X, -e]] }).equals(A);
 }

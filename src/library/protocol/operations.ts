@@ -6,6 +6,7 @@ import { type Curve, curveByName } from '../../crypto/curve/curve.js';
 import { dkg, dkgRounds } from '../../protocol/dkg.js';
 import { importKey, importRounds } from '../../protocol/import.js';
 import { type KeyShare, printId, type Sharing } from '../../protocol/key-share.js';
+import type { OnFailedCheck } from '../../protocol/multiplication/multiplication.js';
 import { otMultiplication } from '../../protocol/multiplication/ot.js';
 import { presignAndSign, presignAndSignRounds } from '../../protocol/presign-and-sign.js';
 import { refreshRounds, refreshWithoutSetup } from '../../protocol/refresh.js';
@@ -112,10 +113,11 @@ export class Operations {
     const descriptor = { ...agreed, setup: found ? toHex(found.sid) : 'new' };
     const rounds = signingRounds(curve, !found);
     const signing = call.session({ parties, descriptor, sharings: [share.sharing], rounds }, async (run) => {
-      const pairwise = found ?? setups.keep(await setup(run, multiplication), share.sharing);
-      // This check can outlive its session, and nobody may learn its result before the peer is barred.
-      pairwise.multiplication.beforeVoid = (peer) =>
+      // Such a check can outlive its session, and nobody may learn its result before the peer is barred.
+      const bar: OnFailedCheck = (peer) =>
         call.bar(brokeProtocol([peer], 'the check of its oblivious transfers fails'));
+      const pairwise = found ?? setups.keep(await setup(run, multiplication, bar), share.sharing);
+      pairwise.multiplication.beforeVoid = bar;
       const items = [{ digest, publicKey, offset }];
       return await presignAndSign(run, { share, setup: pairwise, multiplication }, items, () => {
         setups.endTurn();

@@ -4,6 +4,7 @@
  *
  * This folder connects the protocols of src/protocol to that interface. It may use no module of Node.js.
  */
+import { usesKernel } from '../../core/arithmetic-choice.js';
 import { randomBytes } from '../../core/bytes.js';
 import type { Work } from './calls.js';
 import { partyWith } from './party.js';
@@ -24,3 +25,9 @@ const IN_THIS_THREAD: Work = {
 
 /** Creates one party. It listens to `transport` until it is closed. Throws `USAGE` for invalid options. */
 export const createParty = (options: PartyOptions): Party => partyWith(IN_THIS_THREAD, options);
+
+/**
+ * What the library computes with here. Where WebAssembly is missing or forbidden, it is `typescript`, which
+ * gives the same results, but is slower and not constant-time.
+ */
+export const arithmetic = (): 'webassembly' | 'typescript' => (usesKernel() ? 'webassembly' : 'typescript');

@@ -197,7 +197,9 @@ async function renewShares(
     // have committed to the refresh (`context.gate()`), and the outcome would be unknown.
     if (context.backupTarget === undefined) context.autoBackup?.checkFolder(keys.store, keyId);
     if (multiplication === undefined) return await refreshWithoutSetup(run, old, store);
-    const state = await refreshSession(run, old, multiplication, (made) => store(made.share, made.setup));
+    const state = await refreshSession(run, old, multiplication, keys.onFailedSetup(keyId, run), (made) =>
+      store(made.share, made.setup),
+    );
     state.setup[Symbol.dispose]();
     return state.share;
   });

@@ -82,6 +82,12 @@ export interface IdleWork {
   readonly random: Random;
 }
 
+/**
+ * Called with a peer whose message has failed a check that depends on this party's secrets, before any peer
+ * can learn of that. It must keep the peer from trying again unnoticed.
+ */
+export type OnFailedCheck = (peer: PartyName) => void;
+
 export interface Messages {
   readonly message1: z.ZodType;
   readonly message2: z.ZodType;
@@ -129,7 +135,7 @@ export interface MultiplicationSetup extends Disposable {
    * Called with the peer whose message failed the check, before `voided` is aborted. The callback must ensure
    * that the stored setup is never read again.
    */
-  beforeVoid: ((peer: PartyName) => void) | undefined;
+  beforeVoid: OnFailedCheck | undefined;
 }
 
 /**
@@ -148,7 +154,7 @@ export interface Multiplication {
   /** Schemas of the two messages of a use for `count` presignatures. */
   messages(count: number): Messages;
   /** Runs the pairwise setup with every peer of `run`. The caller disposes the result. */
-  setup(run: Run): Promise<MultiplicationSetup>;
+  setup(run: Run, onFailedCheck: OnFailedCheck): Promise<MultiplicationSetup>;
   /**
    * Restores a setup that {@link MultiplicationSetup.save} has saved. Throws `FILE` when `saved` is something
    * else.

@@ -1,19 +1,21 @@
 /**
  * Base transfers: 128 oblivious transfers of random 16-byte keys (docs/security/protocol.md §7, `ot`).
- * Endemic oblivious transfer of Masny and Rindal (ePrint 2019/706) from Diffie–Hellman, with RFC 9380 as the
- * random oracle to the curve.
+ * McQuoid–Rosulek–Roy, "Batching Base Oblivious Transfers" (ePrint 2021/682), Figure 3, with Diffie–Hellman
+ * as the key agreement, and the programmable-once function of Masny and Rindal (Figure 6). Neither message
+ * depends on the other, so both are sent at once.
  *
- * The roles are reversed: the multiplication's sender S chooses, by the bits Δ_i, and its receiver R gets
+ * The roles are those of the multiplication: its sender S chooses, by the bits Δ_i, and its receiver R gets
  * both keys k_{i,0}, k_{i,1} of each transfer. R learns nothing about Δ, because p_{i,0} and p_{i,1} are both
- * uniform. S learns nothing about k_{i,1−Δ_i}, because it would need the logarithm of p_{i,1−Δ_i} + Hc(1−Δ_i;
- * i, p_{i,Δ_i}).
+ * uniform. S learns nothing about k_{i,1−Δ_i}, because it would need a·B_{i,1−Δ_i}, for a point that comes
+ * from a hash. One secret a serves all transfers. So each key hashes i and its choice bit: otherwise S could
+ * make keys equal by repeating points, which breaks the extension.
  *
  * Points and keys are stored one after another in byte strings. Every choice by Δ is made with masks, in
  * constant time.
  */
-import { concatBytes } from '../../core/bytes.js';
+import { concatBytes, Secret } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
-import { type HashField, hash } from '../../core/transcript.js';
+import { type HashField, hash, hashEach } from '../../core/transcript.js';
 import {
   type Curve,
   type CurveName,
@@ -21,7 +23,7 @@ import {
   POINT_BYTES,
   type Point,
 } from '../../crypto/curve/curve.js';
-import { type HashInput, hashToCurve, suiteOf } from '../../crypto/curve/hash-to-curve.js';
+import { UNIFORM_BYTES } from '../../crypto/kernel/points.js';
 import type { JobContext } from '../session/run.js';
 import { scalarBytes, scalarsIn } from './multiplication.js';
 
@@ -36,23 +38,21 @@ export interface OtContext {
   readonly sender: PartyName;
 }
 
-const text = new TextEncoder();
-
-/**
- * The first fields of every hash. Texts are encoded here, once, because they are hashed hundreds of times.
- */
+/** The first fields of every hash. */
 export const otFields = ({ sid, step, curve, receiver, sender }: OtContext): readonly HashField[] => [
   sid,
-  ...[step, curve, receiver, sender].map((field) => text.encode(field)),
+  step,
+  curve,
+  receiver,
+  sender,
 ];
 
 /** The number of base transfers of an ordered pair. */
 export const BASE_TRANSFERS = 128;
 export const KEY_BYTES = 16;
 
-/** Length of p_{0,0} ‖ p_{0,1} ‖ p_{1,0} ‖ …, and of A_0 ‖ A_1 ‖ …. */
+/** Length of p_{0,0} ‖ p_{0,1} ‖ p_{1,0} ‖ …. */
 export const CHOICE_POINTS_BYTES = 2 * BASE_TRANSFERS * POINT_BYTES;
-export const TRANSFER_POINTS_BYTES = BASE_TRANSFERS * POINT_BYTES;
 
 const KEYS_BYTES = BASE_TRANSFERS * KEY_BYTES;
 const TRANSCRIPT_BYTES = 32;
@@ -85,142 +85,145 @@ export const bitOf = (bits: Uint8Array, i: number): number => (bits[i >> 3]! >>>
 export const item = (bytes: Uint8Array, i: number, length: number): Uint8Array =>
   bytes.subarray(i * length, (i + 1) * length);
 
-/**
- * Returns the function that makes the input of Hc(x; i, p). x may be secret, so it is added to the domain
- * separation tag by arithmetic: a table of two tags would be read at an index that depends on x.
- */
-function maskInputs(ctx: OtContext, curve: Curve) {
-  const before = text.encode('ecdsa-mpc/v1/base ot ');
-  const after = text.encode(` with ${suiteOf(curve)}`);
-  return (x: number, i: number, p: Uint8Array): HashInput => ({
-    message: hash('base ot point', [...otFields(ctx), BigInt(i), p]),
-    dst: concatBytes(before, Uint8Array.of(0x30 + x), after),
-  });
+/** All equal parts of `length` bytes. */
+export const itemsOf = (bytes: Uint8Array, length: number): Uint8Array[] =>
+  Array.from({ length: bytes.length / length }, (_, i) => item(bytes, i, length));
+
+/** The choice bit x of transfer i. */
+export type Choice = (i: number) => number;
+
+/** H(tag; fields, i ‖ x ‖ value_i) for each transfer i and its choice bit x, which have one byte each. */
+export function hashTransfers(
+  tag: string,
+  fields: readonly HashField[],
+  choice: Choice,
+  values: readonly Uint8Array[],
+  length: number,
+): Secret {
+  const itemBytes = 2 + values[0]!.length;
+  using all = Secret.own(new Uint8Array(values.length * itemBytes));
+  const items = itemsOf(all.bytes, itemBytes);
+  for (const [i, each] of items.entries()) {
+    each[0] = i;
+    each[1] = choice(i);
+    each.set(values[i]!, 2);
+  }
+  return Secret.own(hashEach(tag, fields, items, length));
+}
+
+/** Hc(i, x, p_{i,1−x}) for each transfer. */
+function masksOf(ctx: OtContext, choice: Choice, others: readonly Uint8Array[]): Point[] {
+  using hashes = hashTransfers('base ot point', otFields(ctx), choice, others, UNIFORM_BYTES);
+  return curveByName(ctx.curve).pointsOfHashes(itemsOf(hashes.bytes, UNIFORM_BYTES));
+}
+
+/** k_{i,x} = H("base ot"; T, i ‖ x ‖ K_{i,x}) for each transfer. K_{i,x} is its Diffie–Hellman point. */
+function keysOf(ctx: OtContext, transcript: Uint8Array, choice: Choice, K: readonly Point[]): Secret {
+  const encoded = K.map((point) => point.toBytes());
+  try {
+    return hashTransfers('base ot', [...otFields(ctx), transcript], choice, encoded, KEY_BYTES);
+  } finally {
+    for (const bytes of encoded) bytes.fill(0);
+  }
 }
 
 /**
- * Returns the function that writes k_{i,x} = H("base ot"; i, x, p_{i,0}, p_{i,1}, A_i, shared) to `keys`.
- * `shared` is the Diffie–Hellman point of transfer i and choice x.
+ * T = H("ot base transcript"; all p_{i,0}, p_{i,1}, A). Both parties keep it, and every use is bound to it.
  */
-function keyWriter(ctx: OtContext, points: Uint8Array, A: Uint8Array, keys: Uint8Array) {
-  return (place: number, i: number, x: number, shared: Point): void => {
-    const [p0, p1] = [item(points, 2 * i, POINT_BYTES), item(points, 2 * i + 1, POINT_BYTES)];
-    const encoded = shared.toBytes();
-    const fields = [BigInt(i), Uint8Array.of(x), p0, p1, item(A, i, POINT_BYTES), encoded];
-    const key = hash('base ot', [...otFields(ctx), ...fields], KEY_BYTES);
-    encoded.fill(0);
-    keys.set(key, place * KEY_BYTES);
-    key.fill(0);
-  };
-}
-
-/**
- * T = H("ot base transcript"; all p_{i,0}, p_{i,1}, all A_i). Both parties keep it, and every use is bound to
- * it.
- */
-const transcriptOf = (ctx: OtContext, points: Uint8Array, A: Uint8Array): Uint8Array =>
+const transcriptOf = (ctx: OtContext, { points, A }: Exchanged): Uint8Array =>
   hash('ot base transcript', [...otFields(ctx), points, A]);
 
 // The following functions run as jobs (ot-jobs.ts), so they take the arguments of a job.
 
 type Randomness = Pick<JobContext, 'random'>;
 
-/** S: draws Δ and the b_i, and makes the points p_{i,0}, p_{i,1} that hide Δ. */
-export function choose({ context }: { readonly context: OtContext }, { random }: Randomness) {
-  const curve = curveByName(context.curve);
-  const delta = random(DELTA_BYTES);
-  const draw = () => Array.from({ length: BASE_TRANSFERS }, () => curve.randomScalar(random));
-  const scalars = draw();
-  const others = curve.multiplyBaseAll(draw()).map((point) => point.toBytes());
-  const maskInput = maskInputs(context, curve);
-  const masks = hashToCurve(
-    curve,
-    others.map((other, i) => maskInput(bitOf(delta, i), i, other)),
-    { secret: true },
-  );
-  const masked = curve.normalized(curve.multiplyBaseAll(scalars).map((B_i, i) => B_i.subtract(masks[i]!)));
-
-  const points = new Uint8Array(CHOICE_POINTS_BYTES);
-  for (const [i, point] of masked.entries()) {
-    const [chosen, other] = [point.toBytes(), others[i]!];
-    const [p0, p1] = [item(points, 2 * i, POINT_BYTES), item(points, 2 * i + 1, POINT_BYTES)];
-    // p_{i,0} is the chosen one unless Δ_i is 1.
-    const mask = -bitOf(delta, i);
-    for (let k = 0; k < POINT_BYTES; k += 1) {
-      const swap = mask & (chosen[k]! ^ other[k]!);
-      p0[k] = chosen[k]! ^ swap;
-      p1[k] = other[k]! ^ swap;
-    }
-  }
-  return { points, secret: { delta, b: scalarBytes(scalars) } };
-}
-
-/**
- * R: computes the A_i, and the state that it keeps. Returns undefined if S has sent something that is not a
- * point, or that leads to the identity. S would know a key that comes from the identity without any b_i.
- */
-export function transfer(
-  { context, points }: { readonly context: OtContext; readonly points: Uint8Array },
-  { random }: Randomness,
-) {
-  const curve = curveByName(context.curve);
-  const bases = basesOf(context, curve, points);
-  if (bases === undefined) return undefined;
-
-  const a = Array.from({ length: BASE_TRANSFERS }, () => curve.randomScalar(random));
-  const [multiplesOfG, ...shared] = curve.multiplyPairs(...bases, a);
-  const A = concatBytes(...multiplesOfG.map((A_i) => A_i.toBytes()));
-  const kept = new Uint8Array(RECEIVER_BYTES);
-  kept.set(transcriptOf(context, points, A));
-  const writeKey = keyWriter(context, points, A, kept.subarray(TRANSCRIPT_BYTES));
-  for (const [x, ofBases] of shared.entries())
-    for (const [i, point] of ofBases.entries()) writeKey(x * BASE_TRANSFERS + i, i, x, point);
-  return { A, secret: { kept } };
-}
-
-/** Decodes the points in `bytes`. Returns undefined if one of the encodings is not a point. */
-function pointsIn(curve: Curve, bytes: Uint8Array): Point[] | undefined {
-  const length = bytes.length / POINT_BYTES;
-  const points = Array.from({ length }, (_, i) => curve.point(item(bytes, i, POINT_BYTES)));
-  return points.every((point) => point !== undefined) ? points : undefined;
-}
-
-/**
- * All p_{i,x} + Hc(x; i, p_{i,1−x}), for x = 0 and x = 1. Returns undefined if an encoding is not a point, or
- * a sum is the identity.
- */
-function basesOf(ctx: OtContext, curve: Curve, points: Uint8Array): [Point[], Point[]] | undefined {
-  const decoded = pointsIn(curve, points);
-  if (decoded === undefined) return undefined;
-  const maskInput = maskInputs(ctx, curve);
-  const inputs = decoded.map((_, k) => maskInput(k & 1, k >> 1, item(points, k ^ 1, POINT_BYTES)));
-  const masks = hashToCurve(curve, inputs, { secret: false });
-  const bases = decoded.map((p, k) => p.add(masks[k]!));
-  if (bases.some((base) => base.isIdentity)) return undefined;
-  return [bases.filter((_, k) => k % 2 === 0), bases.filter((_, k) => k % 2 === 1)];
-}
-
-/** S: computes the state that it keeps. Returns undefined if R has sent something that is not a point. */
-export function receive({
-  context,
-  points,
-  A,
-  secret: { delta, b },
-}: {
+export interface Input {
   readonly context: OtContext;
+}
+
+/** The messages of S and of R. */
+export interface Exchanged {
   readonly points: Uint8Array;
   readonly A: Uint8Array;
-  readonly secret: { readonly delta: Uint8Array; readonly b: Uint8Array };
-}) {
-  const curve = curveByName(context.curve);
-  const answers = pointsIn(curve, A);
-  if (answers === undefined) return undefined;
+}
 
-  const kept = new Uint8Array(SENDER_BYTES);
-  kept.set(transcriptOf(context, points, A));
-  kept.set(delta, TRANSCRIPT_BYTES);
-  const writeKey = keyWriter(context, points, A, kept.subarray(TRANSCRIPT_BYTES + DELTA_BYTES));
-  for (const [i, point] of curve.multiplyAll(answers, scalarsIn(b)).entries())
-    writeKey(i, i, bitOf(delta, i), point);
-  return { secret: { kept } };
+/** R: draws a, and makes A = a·G. */
+export function offer({ context }: Input, { random }: Randomness) {
+  const curve = curveByName(context.curve);
+  const a = curve.randomScalar(random);
+  return { A: curve.multiplyBaseAll([a])[0]!.toBytes(), secret: { a: scalarBytes([a]) } };
+}
+
+/** S: draws Δ and the b_i, and makes the points p_{i,0}, p_{i,1} with B_{i,Δ_i} = b_i·G. */
+export function choose({ context }: Input, { random }: Randomness) {
+  const curve = curveByName(context.curve);
+  const delta = random(DELTA_BYTES);
+  const draw = (): bigint[] => Array.from({ length: BASE_TRANSFERS }, () => curve.randomScalar(random));
+  const b = draw();
+  const others = curve.multiplyBaseAll(draw()).map((point) => point.toBytes());
+  const masks = masksOf(context, (i) => bitOf(delta, i), others);
+  const programmed = curve.sums(b.map((b_i, i) => ({ ofBase: b_i, points: [masks[i]!.negate()] })));
+
+  const points = new Uint8Array(CHOICE_POINTS_BYTES);
+  for (const [i, other] of others.entries()) {
+    const chosen = programmed[i]!.toBytes();
+    // p_{i,0} is the chosen one unless Δ_i is 1.
+    const mask = -bitOf(delta, i);
+    for (let k = 0, at = 2 * i * POINT_BYTES; k < POINT_BYTES; k += 1, at += 1) {
+      const swap = mask & (chosen[k]! ^ other[k]!);
+      points[at] = chosen[k]! ^ swap;
+      points[at + POINT_BYTES] = other[k]! ^ swap;
+    }
+    // Either of the two would tell Δ_i.
+    chosen.fill(0);
+    other.fill(0);
+  }
+  return { points, secret: { delta, b: scalarBytes(b) } };
+}
+
+/** R: computes the state that it keeps. Returns undefined if a B_{i,x} is not usable. */
+export function transfer(input: Input & Exchanged & { readonly secret: { readonly a: Uint8Array } }) {
+  const { context, points, secret } = input;
+  const curve = curveByName(context.curve);
+  const B0 = evaluated(context, curve, points, 0);
+  const B1 = evaluated(context, curve, points, 1);
+  if (B0 === undefined || B1 === undefined) return undefined;
+
+  const [a] = scalarsIn(secret.a) as [bigint];
+  const timesA = (B: readonly Point[]): Point[] => curve.sums(B.map((B_i) => ({ multiples: [[B_i, a]] })));
+  const transcript = transcriptOf(context, input);
+  using keys0 = keysOf(context, transcript, () => 0, timesA(B0));
+  using keys1 = keysOf(context, transcript, () => 1, timesA(B1));
+  return { secret: { kept: concatBytes(transcript, keys0.bytes, keys1.bytes) } };
+}
+
+/**
+ * All B_{i,x} = p_{i,x} + Hc(i, x, p_{i,1−x}) for one x. Returns undefined if a p_{i,x} is not a point, or a
+ * sum is the identity: anybody would know the key that comes from that.
+ */
+function evaluated(ctx: OtContext, curve: Curve, points: Uint8Array, x: 0 | 1): Point[] | undefined {
+  const withBit = (bit: number): Uint8Array[] => itemsOf(points, POINT_BYTES).filter((_, k) => k % 2 === bit);
+  const p = withBit(x).map((bytes) => curve.point(bytes));
+  if (!p.every((point) => point !== undefined)) return undefined;
+  const masks = masksOf(ctx, () => x, withBit(1 - x));
+  const B = curve.sums(
+    p.map((p_i, i) => ({ points: [p_i, masks[i]!] })),
+    'public',
+  );
+  return B.some((point) => point.isIdentity) ? undefined : B;
+}
+
+/** S: computes the state that it keeps. Returns undefined if A is not a point. */
+export function receive(
+  input: Input & Exchanged & { readonly secret: { readonly delta: Uint8Array; readonly b: Uint8Array } },
+) {
+  const { context, secret } = input;
+  const curve = curveByName(context.curve);
+  const A = curve.point(input.A);
+  if (A === undefined) return undefined;
+
+  const transcript = transcriptOf(context, input);
+  const K = curve.multiplesOf(A, scalarsIn(secret.b));
+  using keys = keysOf(context, transcript, (i) => bitOf(secret.delta, i), K);
+  return { secret: { kept: concatBytes(transcript, secret.delta, keys.bytes) } };
 }

@@ -16,12 +16,13 @@
  * The rows are stored in the order of the multiplications, 456 for each. The least significant bit of a byte
  * comes first.
  */
-import { equalBytes, type Random, Secret } from '../../core/bytes.js';
-import { hash, hashStream } from '../../core/transcript.js';
+import { equalBytes, type Random, Secret, viewOf } from '../../core/bytes.js';
+import { hash, hashEach, hashStream } from '../../core/transcript.js';
 import {
   BASE_TRANSFERS,
   bitOf,
   item,
+  itemsOf,
   KEY_BYTES,
   type OtContext,
   otFields,
@@ -40,7 +41,7 @@ const SUMS = 128;
 /** The number of positions at which four consecutive bits overlap a weight. */
 const WINDOWS = SUMS + 3;
 
-const ROW_BYTES = BASE_TRANSFERS / 8;
+export const ROW_BYTES = BASE_TRANSFERS / 8;
 /** Length of the bits β_j of one multiplication. */
 export const CHOICE_BYTES = TRANSFERS / 8;
 /** Length of the rows of one multiplication. */
@@ -49,9 +50,9 @@ export const ROWS_BYTES = TRANSFERS * ROW_BYTES;
 export const SUM_BITS_BYTES = SUMS / 8;
 export const SUMS_BYTES = SUMS * ROW_BYTES;
 
-const columnBytes = (count: number): number => count * CHOICE_BYTES + SUMS / 8;
-/** Length of all u_i for `count` multiplications. */
-export const columnsBytes = (count: number): number => BASE_TRANSFERS * columnBytes(count);
+const columnBytes = (transfers: number): number => (transfers + SUMS) / 8;
+/** Length of all u_i for so many transfers. */
+export const columnsBytes = (transfers: number): number => BASE_TRANSFERS * columnBytes(transfers);
 
 /** Message 1: all u_i, x̂, and all t̂_i: bit 0 of each, then bit 1 of each, and so on. */
 export interface Extension {
@@ -67,12 +68,12 @@ const exchangedBefore = (ctx: OtContext, transcript: Uint8Array, { u, x, t }: Ex
   hash('ot messages', [...otFields(ctx), transcript, u, x, t]);
 
 /**
- * R: draws x. Returns message 1, m, and the choice bits x_j and rows t_j of `count` multiplications. `kept`
- * is from the base transfers.
+ * R: draws x. Returns message 1, m, and the choice bits x_j and rows t_j of so many transfers, a
+ * multiple of 8. `kept` is from the base transfers.
  */
-export function extend(ctx: OtContext, kept: Uint8Array, count: number, random: Random) {
+export function extend(ctx: OtContext, kept: Uint8Array, transfers: number, random: Random) {
   const { transcript, keys0, keys1 } = receiverParts(kept);
-  const length = columnBytes(count);
+  const length = columnBytes(transfers);
   const x = random(length);
   const columns = expandKeys(ctx, keys0, length);
   const u = expandKeys(ctx, keys1, length);
@@ -107,6 +108,17 @@ export function extendChosen(ctx: OtContext, kept: Uint8Array, extension: Extens
   return undefined;
 }
 
+/** All q_j ⊕ Δ: the rows that R has where its choice bit is 1. */
+export function flippedBy(delta: Uint8Array, rows: Uint8Array): Secret {
+  const flipped = Secret.own(new Uint8Array(rows.length));
+  const from = viewOf(rows);
+  const by = viewOf(delta);
+  const to = viewOf(flipped.bytes);
+  for (let at = 0; at < rows.length; at += 4)
+    to.setInt32(at, from.getInt32(at) ^ by.getInt32(at % ROW_BYTES));
+  return flipped;
+}
+
 /** Adds column t_i and x to every column u_i. */
 function addToColumns(u: Uint8Array, t: Uint8Array, x: Uint8Array): void {
   for (let at = 0; at < u.length; at += x.length)
@@ -130,16 +142,8 @@ function withoutEnd(secret: Uint8Array, length: number): Uint8Array {
 }
 
 /** A column PRG(k) = H("ot prg"; k) for each key. */
-function expandKeys(ctx: OtContext, keys: Uint8Array, length: number): Uint8Array {
-  const fields = otFields(ctx);
-  const columns = new Uint8Array(BASE_TRANSFERS * length);
-  for (let i = 0; i < BASE_TRANSFERS; i += 1) {
-    const column = hash('ot prg', [...fields, item(keys, i, KEY_BYTES)], length);
-    columns.set(column, i * length);
-    column.fill(0);
-  }
-  return columns;
-}
+const expandKeys = (ctx: OtContext, keys: Uint8Array, length: number): Uint8Array =>
+  hashEach('ot prg', otFields(ctx), itemsOf(keys, KEY_BYTES), length);
 
 /**
  * For each block b and each k < 131 the bits k, k − 1, k − 2 and k − 3 of its weight, the least significant

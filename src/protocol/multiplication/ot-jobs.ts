@@ -1,21 +1,34 @@
 /** The arithmetic of the multiplication by oblivious transfer, as jobs for worker threads. */
 import { concatBytes, Secret } from '../../core/bytes.js';
-import { curveByName } from '../../crypto/curve/curve.js';
+import { curveByName, SCALAR_BYTES } from '../../crypto/curve/curve.js';
 import { defineJob } from '../compute/job.js';
-import { scalarBytes, scalarsIn } from './multiplication.js';
 import * as base from './ot-base.js';
-import { CHOICE_BYTES, type Extension, extend, extendChosen, ROWS_BYTES } from './ot-extension.js';
-import { type Correction, chosenSums, receiveProducts, sendProducts } from './ot-products.js';
+import { CHOICE_BYTES, type Extension, extend, extendChosen, ROWS_BYTES, TRANSFERS } from './ot-extension.js';
+import { type Correction, chosenSum, receiveProducts, sendProducts } from './ot-products.js';
+import * as reversal from './ot-reversal.js';
 
 const MODULE = '#src/protocol/multiplication/ot-jobs.js';
 
 // Pairwise setup
 
+export const offer = defineJob(MODULE, 'ot offer', base.offer);
 export const choose = defineJob(MODULE, 'ot choose', base.choose);
 export const transfer = defineJob(MODULE, 'ot transfer', base.transfer);
 export const receive = defineJob(MODULE, 'ot receive', base.receive);
+export const reverse = defineJob(MODULE, 'ot reverse', reversal.reverse);
+export const acceptReversal = defineJob(MODULE, 'ot accept reversal', reversal.acceptReversal);
 
 // Use
+
+/** Length of the two inputs, or of the two shares, of one multiplication. */
+const PAIR_BYTES = 2 * SCALAR_BYTES;
+
+/** Returns the bytes of all parts, and wipes the parts. */
+function joined(parts: readonly Secret[]): Uint8Array {
+  const bytes = concatBytes(...parts.map((part) => part.bytes));
+  for (const part of parts) part.dispose();
+  return bytes;
+}
 
 interface UseInput {
   /** The context, with the sid of the session, to which the extension is bound. */
@@ -29,10 +42,16 @@ export const open = defineJob(
   MODULE,
   'ot open',
   ({ context, sids, secret }: UseInput & { readonly secret: { readonly kept: Uint8Array } }, { random }) => {
-    const { extension, exchanged, ...extended } = extend(context, secret.kept, sids.length, random);
+    const { extension, exchanged, ...extended } = extend(
+      context,
+      secret.kept,
+      sids.length * TRANSFERS,
+      random,
+    );
     using choice = Secret.own(extended.choice);
     using rows = Secret.own(extended.rows);
-    const chi = chosenSums(curveByName(context.curve), choice.bytes);
+    const curve = curveByName(context.curve);
+    const chi = joined(base.itemsOf(choice.bytes, CHOICE_BYTES).map((beta) => chosenSum(curve, beta)));
     return { extension, secret: { chi, state: concatBytes(exchanged, choice.bytes, rows.bytes) } };
   },
 );
@@ -60,15 +79,19 @@ export const respond = defineJob(
     if (extended === undefined) return undefined;
     using rows = Secret.own(extended.rows);
     const { delta } = base.senderParts(kept);
-    const inputs = scalarsIn(a);
     const sent = sids.map((sid, b) => {
       const secrets = { rows: base.item(rows.bytes, b, ROWS_BYTES), delta };
-      const pair = [inputs[2 * b]!, inputs[2 * b + 1]!] as const;
-      return sendProducts({ ...context, sid }, extended.exchanged, secrets, pair, random);
+      return sendProducts(
+        { ...context, sid },
+        extended.exchanged,
+        secrets,
+        base.item(a, b, PAIR_BYTES),
+        random,
+      );
     });
     return {
       corrections: sent.map(({ correction }) => correction),
-      secret: { c: scalarBytes(sent.flatMap(({ c }) => c)) },
+      secret: { c: joined(sent.map(({ c }) => c)) },
     };
   },
 );
@@ -91,13 +114,16 @@ export const finish = defineJob(
     const exchanged = state.subarray(0, 32);
     const choice = state.subarray(32, 32 + sids.length * CHOICE_BYTES);
     const rows = state.subarray(32 + choice.length);
-    const d: bigint[] = [];
+    const d: Secret[] = [];
     for (const [b, sid] of sids.entries()) {
       const secrets = { choice: base.item(choice, b, CHOICE_BYTES), rows: base.item(rows, b, ROWS_BYTES) };
       const products = receiveProducts({ ...context, sid }, exchanged, secrets, corrections[b]!);
-      if (products === undefined) return undefined;
-      d.push(...products);
+      if (products === undefined) {
+        for (const earlier of d) earlier.dispose();
+        return undefined;
+      }
+      d.push(products);
     }
-    return { secret: { d: scalarBytes(d) } };
+    return { secret: { d: joined(d) } };
   },
 );

@@ -1,9 +1,9 @@
 /**
  * Two-party multiplication from oblivious transfer (docs/security/protocol.md §7, `ot`). The arithmetic is in
- * ot-base.ts, ot-extension.ts and ot-products.ts, and runs on worker threads.
+ * ot-extension.ts and ot-products.ts, and runs on worker threads.
  *
- * Pairwise setup: 128 base transfers for each ordered pair, in which the multiplication's sender chooses by
- * its secret Δ.
+ * The pairwise setup (ot-setup.ts) gives each ordered pair 128 base transfers, in which the multiplication's
+ * sender has chosen by its secret Δ.
  *
  * Use, for a batch of presignatures: the receiver extends them to the correlated transfers that it needs
  * (message 1). Both parties derive pads from them. The sender sends the differences of its pads, corrected by
@@ -33,11 +33,11 @@ import { asMpcError, MpcError, type PartyName, throwIfAborted } from '../../core
 import { memoized } from '../../core/memoized.js';
 import { type Curve, SCALAR_BYTES } from '../../crypto/curve/curve.js';
 import { scalarField, scalarsField } from '../../crypto/curve/fields.js';
-import type { PeerMap, Run } from '../session/run.js';
-import { directRound, ofPeer, peerMap, peerMapAsync, progressOf } from '../session/run.js';
+import { ofPeer, type PeerMap } from '../session/run.js';
 import {
   type Multiplication,
   type MultiplicationSetup,
+  type OnFailedCheck,
   type Opened,
   type ScalarPair,
   scalarBytes,
@@ -46,33 +46,11 @@ import {
   takePairs,
   type Use,
 } from './multiplication.js';
-import {
-  CHOICE_POINTS_BYTES,
-  type OtContext,
-  RECEIVER_BYTES,
-  SENDER_BYTES,
-  TRANSFER_POINTS_BYTES,
-} from './ot-base.js';
-import { columnsBytes, type Extension, SUM_BITS_BYTES, SUMS_BYTES } from './ot-extension.js';
+import { type OtContext, RECEIVER_BYTES, SENDER_BYTES } from './ot-base.js';
+import { type Extension, TRANSFERS } from './ot-extension.js';
 import * as jobs from './ot-jobs.js';
 import { CORRECTIONS, type Correction } from './ot-products.js';
-
-const step = 'ot';
-
-const rounds = {
-  choose: directRound({
-    step,
-    name: 'choose',
-    direct: z.strictObject({ p: bytesField(CHOICE_POINTS_BYTES) }),
-    maxBytes: CHOICE_POINTS_BYTES + 32,
-  }),
-  transfer: directRound({
-    step,
-    name: 'transfer',
-    direct: z.strictObject({ A: bytesField(TRANSFER_POINTS_BYTES) }),
-    maxBytes: TRANSFER_POINTS_BYTES + 32,
-  }),
-};
+import { extensionField, otSetupRounds, runOtSetup } from './ot-setup.js';
 
 /**
  * Length of the state that this party keeps for one peer: its state as receiver, then its state as sender
@@ -88,7 +66,7 @@ interface OtOpened extends Opened {
 
 /** One party's keys for all its peers. */
 export class OtSetup implements MultiplicationSetup {
-  beforeVoid: ((peer: PartyName) => void) | undefined;
+  beforeVoid: OnFailedCheck | undefined;
   readonly #voiding = new AbortController();
   /** The states of uses that are not finished. */
   readonly #opened = new Set<Secret>();
@@ -251,13 +229,9 @@ export const otMultiplication = memoized(
     name: 'ot',
     curve,
     worksAhead: false,
-    setupRounds: Object.values(rounds),
+    setupRounds: otSetupRounds,
     messages: (count) => ({
-      message1: z.strictObject({
-        u: bytesField(columnsBytes(count)),
-        x: bytesField(SUM_BITS_BYTES),
-        t: bytesField(SUMS_BYTES),
-      }),
+      message1: extensionField(count * TRANSFERS),
       message2: listField(
         z.strictObject({
           a: scalarsField(curve, CORRECTIONS),
@@ -268,68 +242,7 @@ export const otMultiplication = memoized(
       ),
       maxBytes: 64 + count * (128 + CORRECTIONS * SCALAR_BYTES),
     }),
-    setup: (run) => setup(run, curve),
+    setup: async (run, onFailedCheck) => new OtSetup(curve, await runOtSetup(run, curve, onFailedCheck)),
     restore: (saved) => restore(curve, saved),
   }),
 );
-
-async function setup(run: Run, curve: Curve): Promise<MultiplicationSetup> {
-  const context = (receiver: PartyName, sender: PartyName): OtContext => ({
-    sid: run.sid,
-    step,
-    curve: curve.name,
-    receiver,
-    sender,
-  });
-  const held: Secret[] = [];
-  const hold = (bytes: Uint8Array): Secret => {
-    const secret = sessionSecret(run, bytes);
-    held.push(secret);
-    return secret;
-  };
-  const tick = progressOf(run, 'base oblivious transfers', 3 * run.peers.length);
-  try {
-    // Round 1, as sender: Δ, and p_{i,0}, p_{i,1} for each i
-    const chosen = await peerMapAsync(run.peers, async (peer) => {
-      const { points, secret } = await run.compute(jobs.choose, { context: context(peer, run.self) });
-      tick();
-      return { points, delta: hold(secret.delta), b: hold(secret.b) };
-    });
-    // As receiver: A_i, T, and k_{i,0}, k_{i,1}
-    const transferring = run.onArrival(rounds.choose, async (peer, { p }) => {
-      const made = await run.compute(jobs.transfer, { context: context(run.self, peer), points: p });
-      tick();
-      return made && { A: made.A, kept: hold(made.secret.kept) };
-    });
-    await run.exchange(
-      rounds.choose,
-      peerMap(run.peers, (peer) => ({ p: ofPeer(chosen, peer).points })),
-    );
-    const transferred = await peerMapAsync(run.peers, transferring);
-    await run.check('base transfer points', (peer) => transferred.get(peer) !== undefined);
-
-    // Round 2; as sender: T and k_{i,Δ_i}
-    const receiving = run.onArrival(rounds.transfer, async (peer, { A }) => {
-      const { points, delta, b } = ofPeer(chosen, peer);
-      const result = await run.compute(jobs.receive, {
-        context: context(peer, run.self),
-        points,
-        A,
-        secret: { delta: delta.bytes, b: b.bytes },
-      });
-      tick();
-      return result && hold(result.secret.kept);
-    });
-    await run.exchange(
-      rounds.transfer,
-      peerMap(run.peers, (peer) => ({ A: ofPeer(transferred, peer)!.A })),
-    );
-    const received = await peerMapAsync(run.peers, receiving);
-    await run.check('base transfer answers', (peer) => received.get(peer) !== undefined);
-    const keptFor = (peer: PartyName): Secret =>
-      Secret.own(concatBytes(ofPeer(transferred, peer)!.kept.bytes, ofPeer(received, peer)!.bytes));
-    return new OtSetup(curve, peerMap(run.peers, keptFor));
-  } finally {
-    for (const secret of held) secret.dispose();
-  }
-}

@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict';
-import { ECDH } from 'node:crypto';
 import { test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import * as fc from 'fast-check';
-import { bytesToBigint, fromHex, type Random, randomBytes, toHex } from '#src/core/bytes.js';
+import { bytesToBigint, fromHex, randomBytes, toHex } from '#src/core/bytes.js';
 import { decodeAs, encodeAs, UndecodableError } from '#src/core/codec.js';
 import { curveByName, Point } from '#src/crypto/curve/curve.js';
 import { pointField, scalarField } from '#src/crypto/curve/fields.js';
@@ -57,8 +56,9 @@ for (const name of ['P-256', 'secp256k1'] as const) {
         for (const point of [
           curve.multiplyBase(k),
           ofBase!,
-          curve.multiplyAll([G], [k])[0]!,
-          curve.multiplyAllPublic([G], [k])[0]!,
+          curve.sums([{ multiples: [[G, k]] }])[0]!,
+          curve.publicSum({ multiples: [[G, k]] }),
+          curve.multiplesOf(G, [k])[0]!,
           G.multiplyPublic(k),
         ]) {
           assert.equal(point.isIdentity ? undefined : toHex(point.toBytes()), expected);
@@ -93,26 +93,27 @@ for (const name of ['P-256', 'secp256k1'] as const) {
     const [P, Q] = [G.multiplyPublic(5n), G.multiplyPublic(7n).add(G)];
     const all = [P, identity, Q, P, Q, G, Q];
     const scalars = [3n, 5n, 0n, q - 1n, q + 2n, -1n, q - 2n];
-    const multiples = curve.multiplyAll(all, scalars);
+    const multiples = curve.sums(all.map((point, i) => ({ multiples: [[point, scalars[i]!]] })));
     assert.equal(multiples.length, all.length);
     for (const [i, point] of all.entries()) {
       assert.ok(multiples[i]!.equals(point.multiplyPublic(scalars[i]!)), `${i}`);
       assert.ok(curve.normalized(all)[i]!.equals(point), `${i}`);
     }
-    assert.deepEqual(curve.multiplyAll([], []), []);
+    assert.deepEqual(curve.sums([]), []);
     assert.deepEqual(curve.multiplyBasePublic([]), []);
     const ofBase = curve.multiplyBasePublic(scalars);
     for (const [i, k] of scalars.entries()) assert.ok(ofBase[i]!.equals(curve.multiplyBase(k)), `${i}`);
-    assert.throws(() => curve.multiplyAll([other.G], [1n]), { code: 'BUG' });
+    assert.throws(() => curve.sums([{ multiples: [[other.G, 1n]] }]), { code: 'BUG' });
     for (const [i, kG] of curve.multiplyBaseAll(scalars).entries())
       assert.ok(kG.equals(curve.multiplyBase(scalars[i]!)), `${i}`);
     assert.deepEqual(curve.multiplyBaseAll([]), []);
-    const [ofG, ofPs, ofQs] = curve.multiplyPairs(all, [...all].reverse(), scalars);
-    for (const [i, k] of scalars.entries()) {
-      assert.ok(ofG[i]!.equals(G.multiplyPublic(k)), `${i}`);
-      assert.ok(ofPs[i]!.equals(all[i]!.multiplyPublic(k)), `${i}`);
-      assert.ok(ofQs[i]!.equals(all.at(-1 - i)!.multiplyPublic(k)), `${i}`);
-    }
+    const whole = {
+      ofBase: 9n,
+      multiples: all.map((point, i) => [point, scalars[i]!] as const),
+      points: all,
+    };
+    assert.ok(curve.publicSum(whole).equals(curve.sum([G.multiplyPublic(9n), ...multiples, ...all])));
+    assert.ok(curve.publicSum({}).isIdentity);
   });
 
   test(`${name}: encodings`, () => {
@@ -247,83 +248,21 @@ for (const name of ['P-256', 'secp256k1'] as const) {
 }
 
 for (const curve of (['P-256', 'secp256k1'] as const).map(curveByName))
-  for (const way of ['areMultiples', 'areMultiplesPublic'] as const)
-    test(`${curve.name}: ${way} tells multiples from all other points, also from the opposite ones`, () => {
-      const secrets = () => Array.from({ length: 3 }, () => curve.randomScalar(randomBytes));
-      const [ks, ds] = [secrets(), secrets()];
-      const [P, another] = curve.multiplyBaseAll(secrets()) as [Point, Point];
-      const Ps = [P, another, P];
-      // k·P = Q + d·G
-      const Qs = curve
-        .multiplyAll(Ps, ks)
-        .map((multiple, i) => multiple.subtract(curve.multiplyBase(ds[i]!)));
-      const fit = (changed: readonly Point[], offsets = ds) =>
-        curve[way](Ps, ks, changed, offsets, randomBytes);
-      assert.ok(fit(Qs));
-      const [Q, ...others] = Qs as [Point, ...Point[]];
-      // The point Q' with Q' + d·G = −k·P
-      const opposite = Q.add(curve.multiplyBase(2n * ds[0]!)).negate();
-      for (const wrong of [Q.add(curve.G), Q.negate(), opposite, curve.identity])
-        assert.equal(fit([wrong, ...others]), false);
-      assert.equal(fit(Qs, [ds[0]!, ds[1]!, ds[2]! + 1n]), false);
-      // Both sides of the comparison become the identity only for somebody who knows S = s·G.
-      const known: Random = (length) => new Uint8Array(length).fill(1);
-      const s = curve.randomScalar(known);
-      const cancelling = curve.multiplyBase(-(ds[0]! + ks[0]! * s));
-      assert.equal(curve[way](Ps, ks, [cancelling, ...others], ds, known), false);
-    });
-
-test('areMultiples on secp256k1 finds a wrong equation anywhere, and errors that cancel in a plain sum', () => {
-  const curve = curveByName('secp256k1');
-  const secrets = () => Array.from({ length: 33 }, () => curve.randomScalar(randomBytes));
-  const [ks, ds] = [secrets(), secrets()];
-  const Ps = [curve.G, curve.G.negate(), curve.identity, ...curve.multiplyBaseAll(secrets().slice(3))];
-  const Qs = curve.multiplyAll(Ps, ks).map((multiple, i) => multiple.subtract(curve.multiplyBase(ds[i]!)));
-  const fit = (errors: Readonly<Record<number, Point>>) => {
-    const changed = Qs.map((Q, i) => Q.add(errors[i] ?? curve.identity));
-    return curve.areMultiples(Ps, ks, changed, ds, randomBytes);
-  };
-  assert.ok(fit({}));
-  for (const at of [0, 2, 15, 16, 31, 32]) assert.equal(fit({ [at]: curve.G }), false);
-  for (const other of [1, 16]) assert.equal(fit({ 0: curve.G, [other]: curve.G.negate() }), false);
-});
-
-// k·(P + S) and Q + (k·s + d)·G have the same x if they are opposite. Only a party that knows S = s·G can aim
-// at that.
-test('areMultiples on P-256 is deceived only by somebody who guesses S, which is drawn for each call', () => {
-  const curve = curveByName('P-256');
-  const [p, k, d] = [1, 2, 3].map(() => curve.randomScalar(randomBytes)) as [bigint, bigint, bigint];
-  const deceives = (guess: bigint, random: Random): boolean => {
-    const Q = curve.multiplyBase(-(k * (p + 2n * guess) + d));
-    return curve.areMultiples([curve.multiplyBase(p)], [k], [Q], [d], random);
-  };
-  const known: Random = (length) => new Uint8Array(length).fill(1);
-  for (const guess of [0n, 1n, curve.randomScalar(known)]) assert.equal(deceives(guess, randomBytes), false);
-  assert.equal(deceives(curve.randomScalar(known), known), true);
-});
-
-test('no object keeps a scalar after multiplying points of P-256, not even after a failure', (context) => {
-  const curve = curveByName('P-256');
-  const points = [5n, 7n, 11n].map((k) => curve.multiplyBase(k));
-  const scalars = points.map(() => curve.randomScalar(randomBytes));
-  const { mock: given } = context.mock.method(ECDH.prototype, 'setPrivateKey');
-  const lastKeys = () => {
-    const objects = new Set(given.calls.map((call) => call.this as ECDH));
-    return [...objects].map((ecdh) => bytesToBigint(ecdh.getPrivateKey()));
-  };
-  curve.multiplyAll(points, scalars);
-  assert.equal(given.callCount(), 2 * points.length + 1);
-  assert.deepEqual(lastKeys(), [1n]);
-
-  given.resetCalls();
-  const { mock: computed } = context.mock.method(ECDH.prototype, 'computeSecret');
-  computed.mockImplementationOnce(() => {
-    throw new Error('out of memory');
-  }, 3);
-  assert.throws(() => curve.multiplyAll(points, scalars), /out of memory/);
-  assert.equal(given.callCount(), 5);
-  assert.deepEqual(lastKeys(), [1n]);
-});
+  test(`${curve.name}: areMultiples tells multiples from all other points, also if the errors cancel`, () => {
+    const secrets = () => Array.from({ length: 3 }, () => curve.randomScalar(randomBytes));
+    const ks = secrets();
+    const ds = secrets();
+    const Ps = curve.multiplyBaseAll(secrets());
+    // k·P = Q + d·G
+    const Qs = Ps.map((P, i) => P.multiplyPublic(ks[i]!).subtract(curve.multiplyBase(ds[i]!)));
+    const fit = (errors: Readonly<Record<number, Point>>): boolean =>
+      curve.areMultiples({ Ps, ks, Qs: Qs.map((Q, i) => Q.add(errors[i] ?? curve.identity)), ds }, 'secret');
+    assert.ok(fit({}));
+    for (const [at, Q] of Qs.entries())
+      for (const error of [curve.G, Q.negate(), Q.multiplyPublic(-2n)])
+        assert.equal(fit({ [at]: error }), false);
+    assert.equal(fit({ 0: curve.G, 1: curve.G.negate() }), false);
+  });
 
 test('a point knows its curve', () => {
   assert.equal(curveByName('secp256k1').G.curve.name, 'secp256k1');

@@ -45,21 +45,15 @@ test('no encoding with y ≥ p decodes, and none of x = 0 with a sign', () => {
       assert.equal(decoded(bigintToBytes(y | sign, 32).reverse()), undefined);
 });
 
-test('public multiples are those of noble, also where the ladder has no scalar or gives the identity', () => {
+test('multiples are those of noble, also of the identity', () => {
   const { q } = curve;
-  const eighths = [0n, 1n, q - (1n << 252n), 1n << 251n, q - (1n << 251n), 1n << 252n, (q - 1n) / 2n];
-  const edges = eighths.flatMap((each) =>
-    [-9n, -8n, -2n, -1n, 0n, 1n, 7n, 8n].map((step) => 8n * each + step),
-  );
-  const scalars = [
-    ...edges,
-    (q - 1n) / 2n,
-    ...Array.from({ length: 200 }, () => curve.randomScalar(randomBytes)),
-  ];
-  for (const k of scalars) {
+  const random = Array.from({ length: 50 }, () => curve.randomScalar(randomBytes));
+  for (const k of [0n, 1n, 8n, 1n << 252n, (q - 1n) / 2n, q - 1n, ...random]) {
     const P = anyPoint();
     const own = decoded(P.toBytes())!;
-    const [multiple, ofIdentity] = curve.multiplyAllPublic([own.add(own), curve.identity], [k, k]);
+    const [multiple, ofIdentity] = curve.sums(
+      [own.add(own), curve.identity].map((Q) => ({ multiples: [[Q, k]] })),
+    );
     // The sum also tries the coordinate T, which an encoding does not read.
     const expected = P.double().multiplyUnsafe(curve.mod(k)).add(ed25519.Point.BASE);
     assert.deepEqual(multiple!.add(curve.G).toUncompressed(), expected.toBytes(), `${k}`);

@@ -2,13 +2,15 @@
 // noble.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { p256, p256_hasher } from '@noble/curves/nist.js';
-import { secp256k1, secp256k1_hasher } from '@noble/curves/secp256k1.js';
-import * as fc from 'fast-check';
-import { toHex } from '#src/core/bytes.js';
-import { type Curve, curveByName } from '#src/crypto/curve/curve.js';
-import { hashToCurve, mapToCurve, suiteOf } from '#src/crypto/curve/hash-to-curve.js';
+import { expand_message_xmd } from '@noble/curves/abstract/hash-to-curve.js';
+import { p256 } from '@noble/curves/nist.js';
+import { secp256k1 } from '@noble/curves/secp256k1.js';
+import { sha256 } from '@noble/hashes/sha2.js';
+import { bigintToBytes, concatBytes, randomBytes, toHex } from '#src/core/bytes.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
 import type { CurveOf } from '#src/crypto/curve/names.js';
+import { assertBothGive, inBothArithmetics } from '../../support/protocol/arithmetics.js';
+import { either } from '../../support/torture.js';
 
 type Vector = readonly [message: string, x: string, y: string];
 
@@ -51,103 +53,51 @@ const VECTORS: Readonly<Record<CurveOf<'ecdsa'>, readonly Vector[]>> = {
 
 const text = new TextEncoder();
 
-const REFERENCE = {
-  'P-256': { hasher: p256_hasher, Fp: p256.Point.Fp, Z: -10n },
-  secp256k1: { hasher: secp256k1_hasher, Fp: secp256k1.Point.Fp, Z: -11n },
+const SUITES = {
+  'P-256': { suite: 'P256_XMD:SHA-256_SSWU_RO_', Fp: p256.Point.Fp, Z: -10n },
+  secp256k1: { suite: 'secp256k1_XMD:SHA-256_SSWU_RO_', Fp: secp256k1.Point.Fp, Z: -11n },
 };
 
 for (const name of ['P-256', 'secp256k1'] as const) {
   const curve = curveByName(name);
-  const { hasher, Fp, Z } = REFERENCE[name];
+  const { suite, Fp, Z } = SUITES[name];
+  const hashed = (inputs: readonly Uint8Array[]): string[] =>
+    curve
+      .pointsOfHashes(inputs)
+      .map((point) => (point.isIdentity ? 'identity' : toHex(point.toUncompressed())));
 
   test(`${name}: the vectors of RFC 9380`, () => {
-    const dst = text.encode(`QUUX-V01-CS02-with-${suiteOf(curve)}`);
-    const inputs = VECTORS[name].map(([message]) => ({ message: text.encode(message), dst }));
-    for (const secret of [false, true]) {
-      const points = hashToCurve(curve, inputs, { secret });
-      assert.deepEqual(
-        points.map((point) => toHex(point.toUncompressed())),
-        VECTORS[name].map(([, x, y]) => `04${x}${y}`),
-      );
-      assert.ok(points.every((point) => point.curve === curve));
-    }
-    assert.deepEqual(hashToCurve(curve, [], { secret: false }), []);
-  });
-
-  test(`${name}: whatever is hashed, by whatever tag, noble hashes it to the same point`, () => {
-    const bytes = (minLength: number, maxLength: number) => fc.uint8Array({ minLength, maxLength });
-    const input = fc.record({ message: bytes(0, 200), dst: bytes(1, 255) });
-    fc.assert(
-      fc.property(fc.array(input, { minLength: 1, maxLength: 8 }), fc.boolean(), (inputs, secret) => {
-        const expected = inputs.map(({ message, dst }) =>
-          hasher.hashToCurve(message, { DST: dst }).toHex(true),
-        );
-        assert.deepEqual(
-          hashToCurve(curve, inputs, { secret }).map((point) => toHex(point.toBytes())),
-          expected,
-        );
-      }),
-      { numRuns: 40 },
+    const dst = text.encode(`QUUX-V01-CS02-with-${suite}`);
+    const inputs = VECTORS[name].map(([message]) =>
+      expand_message_xmd(text.encode(message), dst, 96, sha256),
     );
+    assertBothGive(
+      VECTORS[name].map(([, x, y]) => `04${x}${y}`),
+      () => hashed(inputs),
+    );
+    assertBothGive([], () => hashed([]));
   });
 
-  test(`${name}: noble maps every element of the field to the same point, the exceptions among them`, () => {
-    // Those whose denominator is 0: u = 0, and Z·u² = −1 where that has a solution.
-    const square = Fp.inv(Fp.create(-Z));
-    const exceptional = Fp.eql(Fp.pow(square, (Fp.ORDER - 1n) / 2n), Fp.ONE) ? [Fp.sqrt(square)] : [];
-    const edges = [
-      0n,
-      1n,
-      2n,
-      Fp.ORDER - 1n,
-      Fp.ORDER - 2n,
-      ...exceptional,
-      ...exceptional.map((u) => Fp.neg(u)),
-    ];
-    const us = [...edges, ...fc.sample(fc.bigInt({ min: 0n, max: Fp.ORDER - 1n }), 60)];
-    const expected = us.map((u) => {
-      const { x, y } = hasher.mapToCurve(u as unknown as bigint[]); // typed for extension fields
-      return [x, y];
-    });
-    for (const secret of [false, true]) {
-      const points = mapToCurve(curve, us, { secret });
-      assert.deepEqual(
-        points.map(({ x, y }) => [x, y]),
-        expected,
-      );
-    }
+  test(`${name}: the kernel maps every number to the point that noble does, the exceptions among them`, () => {
+    const p = Fp.ORDER;
+    // The denominator of the map is 0 for u = 0, and for Z·u² = −1.
+    const root = Fp.sqrt(Fp.inv(Fp.create(-Z)));
+    const edges = [0n, 1n, 2n, p - 2n, p - 1n, p, p + 1n, root, p - root, 2n ** 256n, 2n ** 384n - 1n];
+    // Among the pairs are equal points, and opposite ones.
+    const pairs = edges.flatMap((u_0) =>
+      edges.map((u_1) => concatBytes(bigintToBytes(u_0, 48), bigintToBytes(u_1, 48))),
+    );
+    const random = Array.from({ length: either(50, 2000) }, () => randomBytes(96));
+    const [ofNoble, ofKernel] = inBothArithmetics(() => hashed([...pairs, ...random]));
+    assert.deepEqual(ofKernel, ofNoble);
+    assert.ok(ofKernel!.includes('identity'));
   });
 
-  test(`${name}: of what is secret both x-coordinates are tried, whichever is a point’s`, () => {
-    let tried = 0;
-    const counting = Object.create(curve, {
-      parameters: { value: curve.parameters },
-      point: {
-        value: (bytes: Uint8Array) => {
-          tried += 1;
-          return curve.point(bytes);
-        },
-      },
-    }) as Curve;
-    const us = Array.from({ length: 64 }, (_, i) => BigInt(i) ** 40n);
-    const triedOfEach = (secret: boolean) =>
-      us.map((u) => {
-        tried = 0;
-        mapToCurve(counting, [u], { secret });
-        return tried;
-      });
-    assert.deepEqual([...new Set(triedOfEach(true))], [2]);
-    assert.deepEqual([...new Set(triedOfEach(false))].sort(), [1, 2]);
-  });
-
-  test(`${name}: another tag gives another point`, () => {
-    const inputs = ['a', 'b'].map((dst) => ({ message: text.encode('m'), dst: text.encode(dst) }));
-    const [first, second] = hashToCurve(curve, inputs, { secret: false });
-    assert.ok(!first!.equals(second!));
+  test(`${name}: a hash of another length is refused`, () => {
+    for (const length of [0, 95, 97]) assert.throws(() => hashed([new Uint8Array(length)]), { code: 'BUG' });
   });
 }
 
-test('the suites are those of random oracles, named by curve', () => {
-  assert.equal(suiteOf(curveByName('P-256')), 'P256_XMD:SHA-256_SSWU_RO_');
-  assert.equal(suiteOf(curveByName('secp256k1')), 'secp256k1_XMD:SHA-256_SSWU_RO_');
+test('nothing is hashed to Ed25519', () => {
+  assert.throws(() => curveByName('Ed25519').pointsOfHashes([new Uint8Array(96)]), { code: 'BUG' });
 });

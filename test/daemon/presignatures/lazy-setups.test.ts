@@ -126,7 +126,7 @@ test('a crash in any round of a setup leaves the key and the other setups usable
   await refresh(holders);
   await holders.assertSigns(['alice', 'charlie']);
   const made = countSetups(context, daemons, 'charlie');
-  for (const round of ['setup/seed commit', 'ot/transfer', 'setup/confirm']) {
+  for (const round of ['setup/seed commit', 'ot/base transfers', 'ot/reversal', 'setup/confirm']) {
     let isReached = false;
     holders.rule = (from, _to, frame) => {
       const isRound = from === 'bob' && frame.kind === 'round' && `${frame.step}/${frame.round}` === round;

@@ -20,6 +20,7 @@ import { changed } from '../../support/cheats/cheating.js';
 import { Recording } from '../../support/cheats/recording.js';
 import { type Intercept, runParties, valueAt } from '../../support/protocol/memory-network.js';
 import { pairKeys, receiverKept, senderKept } from '../../support/protocol/ot.js';
+import { UNRECORDED } from '../../support/protocol/protocols.js';
 import { type Answers, type ByParty, byParty, type CurveName, type Drawn, type Inputs } from './vectors.js';
 
 /** AES-256-CTR under the SHA-256 of `seed`. */
@@ -144,7 +145,8 @@ export async function runProgram(
     `${seed} setup`,
     quorum,
     () => ({ descriptor: { operation: 'setup' }, sharings, rounds: setupRounds(multiplication) }),
-    (run) => setup(run, { ...multiplication, setup: async () => otSetupOf(name, inputs, run.self) }),
+    (run) =>
+      setup(run, { ...multiplication, setup: async () => otSetupOf(name, inputs, run.self) }, UNRECORDED),
   );
 
   const presigning = await session(

@@ -23,7 +23,7 @@ import type { AnyRound, Run } from '#src/protocol/session/run.js';
 import { confirmedSetup, confirmedSetupRounds } from '#src/protocol/setup.js';
 import { allShares, backupOf } from '../../support/protocol/backups.js';
 import { type Intercept, runParties, valueAt } from '../../support/protocol/memory-network.js';
-import { testMultiplication } from '../../support/protocol/protocols.js';
+import { testMultiplication, UNRECORDED } from '../../support/protocol/protocols.js';
 import { seeded, session, shown } from './program.js';
 import { H, sha256 } from './text-notation.js';
 import { type ByParty, FILE } from './vectors.js';
@@ -106,7 +106,7 @@ test('a resharing sends the recorded bytes', async () => {
 test('a refresh with base transfers, and a presigning after it, send the recorded bytes', async () => {
   const multiplication = testMultiplication(curve, 0, 'ot');
   const states = await replay('refresh', refreshRounds(shareOf('alice').sharing, multiplication), (run) =>
-    refresh(run, shareOf(run.self), multiplication),
+    refresh(run, shareOf(run.self), multiplication, UNRECORDED),
   );
   await replay('presign by ot', Object.values(presignRounds(multiplication, 1)), (run) =>
     presign(run, { ...states[run.self]!, multiplication }, 1),
@@ -120,7 +120,7 @@ for (const arithmetic of ARITHMETICS)
     chooseArithmetic(arithmetic);
     const at = (self: string) => testMultiplication(curve, parties.indexOf(self));
     const setups = await replay('setup', confirmedSetupRounds(at('alice')), (run) =>
-      confirmedSetup(run, at(run.self), shareOf(run.self)),
+      confirmedSetup(run, at(run.self), shareOf(run.self), UNRECORDED),
     );
     await replay('presign by paillier', Object.values(presignRounds(at('alice'), 1)), (run) =>
       presign(run, { share: shareOf(run.self), setup: setups[run.self]!, multiplication: at(run.self) }, 1),

@@ -22,12 +22,10 @@ import type { OtContext } from '#src/protocol/multiplication/ot-base.js';
 import type { Extension } from '#src/protocol/multiplication/ot-extension.js';
 import { presign, presignRounds } from '#src/protocol/presign.js';
 import { sharingState } from '#src/protocol/refresh.js';
-import { decodeFrame, encodeFrame } from '#src/protocol/session/frames.js';
+import { decodeFrame } from '#src/protocol/session/frames.js';
 import type { Compute, Run } from '#src/protocol/session/run.js';
 import type { PairwiseSetup } from '#src/protocol/setup.js';
 import {
-  errorAt,
-  type Intercept,
   MemoryCluster,
   outcomeOf,
   runParties,
@@ -204,27 +202,6 @@ test('both messages can be encoded within their limit; wrong lengths and scalars
     decodeAs(message2, withScalar(at, curve.q - 1n), maxBytes);
     for (const value of [curve.q, curve.q + 1n, 2n ** 256n - 1n])
       assert.throws(() => decodeAs(message2, withScalar(at, value), maxBytes), UndecodableError);
-  }
-});
-
-test('the pairwise setup blames a peer that sends something that is not a point', async () => {
-  for (const round of ['choose', 'transfer']) {
-    const parties = ['alice', 'mallory'];
-    let hits = 0;
-    const intercept: Intercept = (from, _to, bytes) => {
-      const frame = decodeFrame(bytes);
-      if (from !== 'mallory' || frame.kind !== 'round' || frame.round !== round) return undefined;
-      hits += 1;
-      // The first byte of the fifth point from the end.
-      return [encodeFrame({ ...frame, direct: frame.direct!.with(-33 * 5, 4) })];
-    };
-    const outcomes = await runParties(parties, (party) => setUpAt(party, otMultiplication(curve)), {
-      intercept,
-    });
-    const { code, culprits, message } = errorAt(outcomes, 'alice');
-    assert.deepEqual([code, culprits], ['PROTOCOL', ['mallory']]);
-    assert.match(message, /base transfer/);
-    assert.equal(hits, 1);
   }
 });
 

@@ -38,6 +38,7 @@ import {
   quickSetups,
   signItemsAt,
   testMultiplication,
+  UNRECORDED,
 } from '../protocol/protocols.js';
 import { schnorrItem, signSchnorrAt } from '../protocol/schnorr.js';
 import { verify } from '../protocol/signatures.js';
@@ -344,7 +345,7 @@ async function setUp({ parties, multiplication }: Kind): Promise<Scenario<Pairwi
     rounds,
     act: (party) =>
       party.session({ operation: 'setup', rounds }, (run) =>
-        confirmedSetup(run, of(party), shares.get(party.self)!),
+        confirmedSetup(run, of(party), shares.get(party.self)!, UNRECORDED),
       ),
     settle: (ended) => {
       for (const [party, { seeds }] of ended)
@@ -439,8 +440,12 @@ async function refreshing({ multiplication }: Kind): Promise<Scenario<Sharing>> 
       party.session({ operation: 'refresh', rounds, sharings: [held(old)] }, async (run) => {
         const index = two.indexOf(party.self);
         keep(kept, party.self, old);
-        using state = await refresh(run, shares[index]!, multiplication(curve, index), async ({ share }) =>
-          keep(kept, party.self, share.sharing),
+        using state = await refresh(
+          run,
+          shares[index]!,
+          multiplication(curve, index),
+          UNRECORDED,
+          async ({ share }) => keep(kept, party.self, share.sharing),
         );
         return state.share.sharing;
       }),

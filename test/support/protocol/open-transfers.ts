@@ -5,6 +5,7 @@
  */
 import { concatBytes } from '#src/core/bytes.js';
 import { hashStream } from '#src/core/transcript.js';
+import { POINT_BYTES } from '#src/crypto/curve/curve.js';
 import { defineJob } from '#src/protocol/compute/job.js';
 import {
   BASE_TRANSFERS,
@@ -16,7 +17,6 @@ import {
   otFields,
   RECEIVER_BYTES,
   receiverParts,
-  TRANSFER_POINTS_BYTES,
 } from '#src/protocol/multiplication/ot-base.js';
 import * as jobs from '#src/protocol/multiplication/ot-jobs.js';
 
@@ -32,10 +32,14 @@ const choose: typeof jobs.choose.run = (_input, { random }) => ({
   secret: { delta: random(16), b: new Uint8Array(32) },
 });
 
-const transfer: typeof jobs.transfer.run = ({ context, points }, { random }) => {
-  const A = new Uint8Array(random(TRANSFER_POINTS_BYTES));
-  return { A, secret: { kept: keptOf(context, points, A) } };
-};
+const offer: typeof jobs.offer.run = (_input, { random }) => ({
+  A: random(POINT_BYTES),
+  secret: { a: new Uint8Array(32) },
+});
+
+const transfer: typeof jobs.transfer.run = ({ context, points, A }) => ({
+  secret: { kept: keptOf(context, points, A) },
+});
 
 const receive: typeof jobs.receive.run = ({ context, points, A, secret: { delta } }) => {
   const { transcript, keys0, keys1 } = receiverParts(keptOf(context, points, A));
@@ -47,6 +51,7 @@ const receive: typeof jobs.receive.run = ({ context, points, A, secret: { delta 
 
 // Worker threads import this module, and find the jobs by their names.
 const standIns = [
+  [jobs.offer, defineJob(import.meta.url, 'test open offer', offer)],
   [jobs.choose, defineJob(import.meta.url, 'test open choose', choose)],
   [jobs.transfer, defineJob(import.meta.url, 'test open transfer', transfer)],
   [jobs.receive, defineJob(import.meta.url, 'test open receive', receive)],

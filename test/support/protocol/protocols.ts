@@ -14,7 +14,11 @@ import { securityLevel } from '#src/crypto/math/params.js';
 import type { Delivery } from '#src/protocol/deliver-partials.js';
 import { dkg, dkgRounds } from '#src/protocol/dkg.js';
 import { type KeyShare, makeKeyShare } from '#src/protocol/key-share.js';
-import type { Multiplication, MultiplicationSetup } from '#src/protocol/multiplication/multiplication.js';
+import type {
+  Multiplication,
+  MultiplicationSetup,
+  OnFailedCheck,
+} from '#src/protocol/multiplication/multiplication.js';
 import { otMultiplication } from '#src/protocol/multiplication/ot.js';
 import {
   PaillierSetup,
@@ -39,6 +43,9 @@ import {
 import { runParties, type TestOptions, type TestParty, valuesOf } from './memory-network.js';
 import { otSetups } from './ot.js';
 import { testRingPedersen, testSafePrimes } from './primes.js';
+
+/** Takes the failed checks of a setup where no audit log does. */
+export const UNRECORDED: OnFailedCheck = () => {};
 
 const LEVEL = securityLevel(112);
 
@@ -122,7 +129,7 @@ export const copyOf = ({ sharing, self, x }: KeyShare): KeyShare => makeKeyShare
 
 export const setUpAt = (party: TestParty, multiplication: Multiplication): Promise<PairwiseSetup> =>
   party.session({ operation: 'setup', rounds: setupRounds(multiplication) }, (run) =>
-    setup(run, multiplication),
+    setup(run, multiplication, UNRECORDED),
   );
 
 export const presignAt = async (...args: Parameters<typeof presignBatchAt>): Promise<Presignature> =>

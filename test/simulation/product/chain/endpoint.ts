@@ -7,7 +7,8 @@ import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { asMpcError, type MpcError } from '#src/core/errors.js';
 import { preload } from '#src/core/on-demand.js';
 import type { SentTransaction } from '#src/core/sent-transaction.js';
-import { curveByName } from '#src/crypto/curve/curve.js';
+import { ENCODINGS } from '#src/crypto/curve/encodings.js';
+import type { Affine } from '#src/crypto/kernel/points.js';
 import { Nodes } from '#src/endpoints/http/ethereum/nodes.js';
 import { EthereumEndpoint, type EthereumHttpRequest } from '#src/endpoints/http/ethereum.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
@@ -25,9 +26,9 @@ import { Node } from './node.js';
 await preload('chains');
 // The endpoint gets an account's address together with its PEM, and the PEM needs both coordinates of a point
 // on the real curve. The simulation chooses the treasury's key so that its encoding is also such a point.
-Object.assign(curveByName('secp256k1').parameters, {
-  encodeForUsers: (point: { toBytes(): Uint8Array }): Uint8Array => {
-    const bytes = point.toBytes();
+Object.assign(ENCODINGS.secp256k1, {
+  forUsers: (point: Affine): Uint8Array => {
+    const bytes = ENCODINGS.secp256k1.compressed(point);
     return secp256k1.utils.isValidPublicKey(bytes) ? secp256k1.Point.fromBytes(bytes).toBytes(false) : bytes;
   },
 });
