@@ -11,7 +11,7 @@ import type { Scheme } from '#src/protocol/backup/recipient.js';
 import { cpuMillisOf, QUICK } from './measure.js';
 import { type Both, inTurns, Samples } from './samples.js';
 
-const [WARM_UP, TURNS] = QUICK ? [0, 1] : [1, 7];
+const [WARM_UP, TURNS] = QUICK ? [0, 1] : [3, 15];
 
 const USES: readonly (readonly [ArithmeticName, CurveName])[] = [
   ['openssl', 'secp256k1'],

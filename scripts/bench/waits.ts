@@ -4,7 +4,7 @@
  *
  * The rows for daemons use a 2-of-3 key on secp256k1, and include refilling the pool. The others include all
  * processes that the command starts, and the demo its search for primes. A figure is the median of three
- * samples, of 20 for a new key, or of seven for the demo. The refresh runs once. Memory is the resident
+ * samples, of 20 for a new key, or of five for the demo. The refresh runs once. Memory is the resident
  * memory of the largest daemon, after each sample of signatures.
  */
 import { delimiter, join } from 'node:path';
@@ -18,7 +18,7 @@ import { type AtOnce, type Both, Samples } from './samples.js';
 import { loadAt, TURNS, WALLET } from './service.js';
 
 const KEYS = QUICK ? 1 : 20;
-const DEMOS = QUICK ? 1 : 7;
+const DEMOS = QUICK ? 1 : 5;
 
 /**
  * The number of signatures in a warm-up. Node.js optimises a function after a number of calls, so equal

@@ -29,8 +29,12 @@ for (const [example, report] of Object.entries(REPORTS))
   test(`make ${example}`, async () => assert.match(await make(example), report));
 
 test('make bench-against, with the shortest comparison', async () => {
-  assert.match(
-    await make('bench-against REF=HEAD ARGS=single'),
-    /^\| a signature, one after the other \| \d/m,
-  );
+  const output = await make('bench-against REF=HEAD ARGS=single');
+  assert.match(output, /^\| a signature, one after the other \| [\d.]+ ms/m);
+  assert.match(output, /^\| a signature, one after the other \| \d+ MB/m);
+});
+
+test('make bench-against compares backups for both types of recovery key, in both arithmetics', async () => {
+  const output = await make('bench-against REF=. ARGS=backups QUICK=1');
+  assert.equal(output.match(/: both \| .* \| \d+\.\d\d \|/g)?.length, 4);
 });
