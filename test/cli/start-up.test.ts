@@ -37,6 +37,7 @@ test('help loads only the command-line code', async () => {
     'core/memoized',
     'core/payment',
     'core/platform/node',
+    'core/platform/node-hpke',
     'core/request-states',
     'core/saved-text',
     'core/similar',

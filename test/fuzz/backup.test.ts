@@ -202,14 +202,17 @@ test('a mutated recovery key is refused, or can be used', () => {
       const recipient = unlessRefused(() => recipientFromPem(pem), refusalWith('FILE'));
       if (recipient) {
         seen.public += 1;
-        recipient.encryptor(info)(plaintext, new Uint8Array(32).fill(9));
+        recipient.encryptAll(info, [{ plaintext, coins: new Uint8Array(32).fill(9) }]);
       }
       const bytes = Buffer.from(pem, 'latin1');
       const privateKey = unlessRefused(() => privateKeyFromPem(bytes), refusalWith('FILE'));
       if (privateKey) {
         seen.private += 1;
         privateKey
-          .decrypt(info, privateKey.recipient.encryptor(info)(plaintext, new Uint8Array(32)))
+          .decrypt(
+            info,
+            privateKey.recipient.encryptAll(info, [{ plaintext, coins: new Uint8Array(32) }])[0]!,
+          )
           ?.dispose();
       }
     }),

@@ -182,7 +182,8 @@ const encryptOneRow: typeof encryptJob.run = ({ statement, secret }, { random })
   const recipient = recipientOfPlain(statement.recipient);
   const salt = random(SALT_BYTES);
   const info = infoHash({ ...statement, curve, recipient, Q: curve.point(statement.Q)! }, salt);
-  const c = recipient.encryptor(info, curve)(new Uint8Array(32), random(recipient.coinsBytes));
+  const input = { plaintext: new Uint8Array(32), coins: random(recipient.coinsBytes) };
+  const c = recipient.encryptAll(info, [input], curve)[0]!;
   const closed = Array.from({ length: cutOf(recipient.scheme).closed }, (_, j) => j);
   const row = { c, z: bytesToBigint(secret) };
   return {

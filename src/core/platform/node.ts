@@ -1,7 +1,6 @@
 /** The platform in Node.js, where hashes and AES run in OpenSSL. */
 import {
   createCipheriv,
-  createDecipheriv,
   createECDH,
   createHash,
   createHmac,
@@ -9,7 +8,7 @@ import {
   timingSafeEqual,
 } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
-import type { HpkePrimitives, Platform } from './platform.js';
+import type { Platform } from './platform.js';
 
 const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
@@ -46,30 +45,4 @@ export const platform: Platform = {
   allowManyListeners: (signal) => setMaxListeners(0, signal),
 };
 
-const TAG_BYTES = 16;
-
-export const hpkePrimitives: HpkePrimitives = {
-  hmacSha256(key, parts) {
-    const mac = createHmac('sha256', key);
-    for (const part of parts) mac.update(part);
-    return mac.digest();
-  },
-  aesGcm: (key, nonce, aad) => ({
-    encrypt(plaintext) {
-      const cipher = createCipheriv('aes-256-gcm', key, nonce).setAAD(aad);
-      return Buffer.concat([cipher.update(plaintext), cipher.final(), cipher.getAuthTag()]);
-    },
-    decrypt(sealed) {
-      const decipher = createDecipheriv('aes-256-gcm', key, nonce, { authTagLength: TAG_BYTES });
-      decipher.setAAD(aad).setAuthTag(sealed.subarray(-TAG_BYTES));
-      const plaintext = decipher.update(sealed.subarray(0, -TAG_BYTES));
-      decipher.final(); // throws when the tag is wrong; adds nothing to the plaintext
-      return plaintext;
-    },
-  }),
-  ecdhKey(scalar) {
-    const key = createECDH('prime256v1');
-    key.setPrivateKey(scalar);
-    return key;
-  },
-};
+export { hpkePrimitives } from './node-hpke.js';

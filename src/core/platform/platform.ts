@@ -35,6 +35,9 @@ export interface Platform {
   readonly allowManyListeners: (signal: AbortSignal) => void;
 }
 
+/** The two encodings of SEC 1. */
+export type PointForm = 'compressed' | 'uncompressed';
+
 /** A key pair on P-256. Points have the 65 bytes of SEC 1's uncompressed encoding. */
 export interface EcdhKey {
   getPublicKey(): Uint8Array;
@@ -55,4 +58,6 @@ export interface HpkePrimitives {
   readonly aesGcm: (key: Uint8Array, nonce: Uint8Array, aad: Uint8Array) => Aead;
   /** The key pair of a scalar of 32 bytes, if the runtime can compute it synchronously. */
   readonly ecdhKey?: (scalar: Uint8Array) => EcdhKey;
+  /** The public keys of many such scalars, if the runtime can compute them synchronously. */
+  readonly publicKeysOf?: (scalars: readonly Uint8Array[], form: PointForm) => Uint8Array[];
 }

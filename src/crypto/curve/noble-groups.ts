@@ -7,7 +7,9 @@ import { ed25519 } from '@noble/curves/ed25519.js';
 import { p256, p256_hasher } from '@noble/curves/nist.js';
 import { secp256k1, secp256k1_hasher } from '@noble/curves/secp256k1.js';
 import { bytesToBigint } from '../../core/bytes.js';
+import { once } from '../../core/memoized.js';
 import { WIDE_BYTES } from '../kernel/formula.js';
+import { affineMultiples } from './affine-multiples.js';
 import { bigintVectors } from './bigint-vectors.js';
 import type { PointClass } from './encodings.js';
 import type { Group, GroupPoint, Secrecy } from './group.js';
@@ -22,6 +24,9 @@ interface NoblePoint extends GroupPoint {
 }
 
 const WINDOW_BITS = 6;
+
+/** From so many multiples of one point on, affine-multiples.ts is faster than noble. */
+const MANY = 16;
 
 /** The same points with Z = 1, except for the identity. They share one inversion. */
 function normalized({ Fp, ZERO, fromAffine }: PointClass, points: readonly GroupPoint[]): GroupPoint[] {
@@ -73,8 +78,19 @@ function weierstrass({ Point }: typeof p256, hasher: typeof p256_hasher): Group 
     const { x, y } = hasher.mapToCurve(Point.Fp.create(bytesToBigint(bytes)) as unknown as bigint[]);
     return Point.fromAffine({ x, y });
   }
+  const group = groupOf(Point, (bytes) => Point.fromBytes(bytes));
+  const baseMultiples = once(() => affineMultiples(Point, Point.BASE));
   return {
-    ...groupOf(Point, (bytes) => Point.fromBytes(bytes)),
+    ...group,
+    sums(sums, secrecy) {
+      const areOfBase = sums.length >= MANY && sums.every(({ multiples, points }) => !multiples && !points);
+      const results = areOfBase ? baseMultiples()(sums.map(({ ofBase = 0n }) => ofBase)) : undefined;
+      return results ?? group.sums(sums, secrecy);
+    },
+    multiplesOf(P, scalars) {
+      const results = scalars.length >= MANY && !P.is0() ? affineMultiples(Point, P)(scalars) : undefined;
+      return results ?? group.multiplesOf(P, scalars);
+    },
     hash: (inputs) =>
       normalized(
         Point,

@@ -1,12 +1,18 @@
 /** The scheme `hpke-p256` of recipient.ts. It is separate, because it also runs in browsers. */
-import { fromHex, type Secret } from '../../core/bytes.js';
-import { ephemeralKey, keyScheduleContext, NENC, NT, open, seal } from './hpke.js';
+import { concatBytes, fromHex, type Secret } from '../../core/bytes.js';
+import { ephemeralKeys, keyScheduleContext, NENC, NT, open, sealAll } from './hpke.js';
 
 /** Length of a plaintext, and of the coins. */
 export const PLAINTEXT_BYTES = 32;
 export const COINS_BYTES = 32;
 /** Length of a ciphertext. */
 export const HPKE_BYTES = NENC + PLAINTEXT_BYTES + NT;
+
+/** What one encryption takes, besides `info`. Both are secret, and belong to the caller. */
+export interface EncryptionInput {
+  readonly plaintext: Uint8Array;
+  readonly coins: Uint8Array;
+}
 
 /** SubjectPublicKeyInfo of a P-256 point of 65 bytes, without the point (RFC 5480). */
 export const P256_SPKI_PREFIX = fromHex('3059301306072a8648ce3d020106082a8648ce3d030107034200')!;
@@ -21,10 +27,11 @@ export const hpkeRecipient = (spki: Uint8Array) => ({
   encoded: spki,
   ciphertextBytes: HPKE_BYTES,
   coinsBytes: COINS_BYTES,
-  encryptor: (info: Uint8Array) => {
-    const context = keyScheduleContext(info);
-    return (plaintext: Uint8Array, coins: Uint8Array): Uint8Array =>
-      seal(pointOf(spki), context, NO_AAD, plaintext, ephemeralKey(coins));
+  encryptAll(info: Uint8Array, inputs: readonly EncryptionInput[]): Uint8Array[] {
+    const ephemerals = ephemeralKeys(inputs.map(({ coins }) => coins));
+    const plaintexts = inputs.map(({ plaintext }) => plaintext);
+    const sealed = sealAll(pointOf(spki), keyScheduleContext(info), NO_AAD, plaintexts, ephemerals);
+    return sealed.map((part, k) => concatBytes(ephemerals.publicKeys[k]!, part));
   },
 });
 

@@ -9,8 +9,7 @@
 import { hpkePrimitives } from '#platform';
 import { concatBytes, fromHex, Secret } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
-import type { EcdhKey } from '../../core/platform/platform.js';
-import { ecdhKey } from '../../crypto/curve/ecdh.js';
+import { EphemeralKeys } from '../../crypto/curve/ecdh.js';
 
 /** Nenc: length of an encapsulated key, an uncompressed point. */
 export const NENC = 65;
@@ -20,8 +19,17 @@ export const NT = 16;
 /** The group order of P-256, 32 bytes big-endian. */
 const ORDER = fromHex('ffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551')!;
 const EMPTY = new Uint8Array(0);
+/** The counter of HKDF-Expand. */
+const FIRST_BLOCK = Uint8Array.of(1);
 
-const ascii = (text: string): Uint8Array => new TextEncoder().encode(text);
+/** Encodes each label only once, because a backup needs thousands. */
+const labels = new Map<string, Uint8Array>();
+
+function ascii(label: string): Uint8Array {
+  if (!labels.has(label)) labels.set(label, new TextEncoder().encode(label));
+  return labels.get(label)!;
+}
+
 const VERSION_LABEL = ascii('HPKE-v1');
 /** suite_id of §4.1 (KEM 0x0010) and of §5.1 (KEM 0x0010, KDF 0x0001, AEAD 0x0002). */
 const KEM_SUITE = concatBytes(ascii('KEM'), Uint8Array.of(0x00, 0x10));
@@ -34,11 +42,12 @@ function labeledExpand(
   suite: Uint8Array,
   prk: Uint8Array,
   label: string,
-  info: Uint8Array,
+  info: readonly Uint8Array[],
   length: number,
 ): Uint8Array {
-  const labeledInfo = [Uint8Array.of(0, length), VERSION_LABEL, suite, ascii(label), info];
-  return hpkePrimitives.hmacSha256(prk, [...labeledInfo, Uint8Array.of(1)]).subarray(0, length);
+  const parts = [Uint8Array.of(0, length), VERSION_LABEL, suite, ascii(label), ...info, FIRST_BLOCK];
+  using block = Secret.own(hpkePrimitives.hmacSha256(prk, parts));
+  return block.bytes.slice(0, length);
 }
 
 /** Whether 32 bytes are a scalar 0 < sk < n. They are not turned into a BigInt, which could not be wiped. */
@@ -51,7 +60,7 @@ export function isPrivateKey(sk: Uint8Array): boolean {
 export function derivePrivateKey(ikm: Uint8Array): Secret {
   using prk = Secret.own(labeledExtract(KEM_SUITE, EMPTY, 'dkp_prk', ikm));
   for (let counter = 0; counter <= 255; counter++) {
-    const sk = labeledExpand(KEM_SUITE, prk.bytes, 'candidate', Uint8Array.of(counter), 32);
+    const sk = labeledExpand(KEM_SUITE, prk.bytes, 'candidate', [Uint8Array.of(counter)], 32);
     if (isPrivateKey(sk)) return Secret.own(sk);
   }
   throw new MpcError('BUG', 'DeriveKeyPairError: 256 candidates out of range'); // probability 2^-8192
@@ -60,7 +69,7 @@ export function derivePrivateKey(ikm: Uint8Array): Secret {
 /** ExtractAndExpand of §4.1: the KEM's shared secret from the Diffie–Hellman value. */
 export function extractAndExpand(dh: Secret, enc: Uint8Array, pkR: Uint8Array): Secret {
   using prk = Secret.own(labeledExtract(KEM_SUITE, EMPTY, 'eae_prk', dh.bytes));
-  return Secret.own(labeledExpand(KEM_SUITE, prk.bytes, 'shared_secret', concatBytes(enc, pkR), 32));
+  return Secret.own(labeledExpand(KEM_SUITE, prk.bytes, 'shared_secret', [enc, pkR], 32));
 }
 
 /** key_schedule_context of §5.1, base mode. Depends on `info` alone. */
@@ -74,35 +83,38 @@ export function keyScheduleContext(info: Uint8Array): Uint8Array {
 export function keySchedule(sharedSecret: Secret, context: Uint8Array) {
   using secret = Secret.own(labeledExtract(HPKE_SUITE, sharedSecret.bytes, 'secret', EMPTY));
   return {
-    key: Secret.own(labeledExpand(HPKE_SUITE, secret.bytes, 'key', context, 32)),
-    nonce: labeledExpand(HPKE_SUITE, secret.bytes, 'base_nonce', context, 12),
+    key: Secret.own(labeledExpand(HPKE_SUITE, secret.bytes, 'key', [context], 32)),
+    nonce: labeledExpand(HPKE_SUITE, secret.bytes, 'base_nonce', [context], 12),
   };
 }
 
-/** DeriveKeyPair(`ikmE`), of 32 secret bytes. */
-export function ephemeralKey(ikmE: Uint8Array): EcdhKey {
-  using skE = derivePrivateKey(ikmE);
-  return ecdhKey(skE);
+/** DeriveKeyPair of each of `ikms`, which have 32 secret bytes. */
+export function ephemeralKeys(ikms: readonly Uint8Array[]): EphemeralKeys {
+  const scalars = ikms.map((ikmE) => {
+    using skE = derivePrivateKey(ikmE);
+    return skE.toBigint();
+  });
+  return new EphemeralKeys(scalars);
 }
 
 /**
- * SealBase of §6.1 with the ephemeral key given: enc ‖ ciphertext ‖ tag. Deterministic. `pkR` is a valid
- * uncompressed point, `context` the {@link keyScheduleContext}. An ephemeral key may be used for several
- * recipients, but only once for each.
+ * SealBase of §6.1 for each plaintext, with the ephemeral key of the same index: ciphertext ‖ tag. `enc` is
+ * the public key. Deterministic. `pkR` is a valid uncompressed point, `context` the
+ * {@link keyScheduleContext}. An ephemeral key may be used for several recipients, but only once for each.
  */
-export function seal(
+export function sealAll(
   pkR: Uint8Array,
   context: Uint8Array,
   aad: Uint8Array,
-  plaintext: Uint8Array,
-  ephemeral: EcdhKey,
-): Uint8Array {
-  const enc = ephemeral.getPublicKey();
-  using dh = Secret.own(ephemeral.computeSecret(pkR));
-  using sharedSecret = extractAndExpand(dh, enc, pkR);
-  const { key, nonce } = keySchedule(sharedSecret, context);
-  using _key = key;
-  return concatBytes(enc, hpkePrimitives.aesGcm(key.bytes, nonce, aad).encrypt(plaintext));
+  plaintexts: readonly Uint8Array[],
+  ephemerals: EphemeralKeys,
+): Uint8Array[] {
+  return ephemerals.agreeWith(pkR, (dh, k) => {
+    using sharedSecret = extractAndExpand(dh, ephemerals.publicKeys[k]!, pkR);
+    const { key, nonce } = keySchedule(sharedSecret, context);
+    using _key = key;
+    return hpkePrimitives.aesGcm(key.bytes, nonce, aad).encrypt(plaintexts[k]!);
+  });
 }
 
 /**

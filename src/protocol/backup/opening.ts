@@ -87,7 +87,9 @@ export function answerRequest(
       hint: 'have the machine that recovers the share ask about the next row',
     });
   using coins = Secret.own(random(COINS_BYTES));
-  return `${trustee} ${toHex(to.encryptor(answerInfo(backup, row, trustee))(part.bytes, coins.bytes))}`;
+  const input = { plaintext: part.bytes, coins: coins.bytes };
+  const [answer] = to.encryptAll(answerInfo(backup, row, trustee), [input]);
+  return `${trustee} ${toHex(answer!)}`;
 }
 
 function partsOf(answer: string): { trustee: string; hex: string } {

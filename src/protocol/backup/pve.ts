@@ -12,6 +12,7 @@
 import { bytesToBigint, concatBytes, type Random, Secret, viewOf } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
 import { type HashField, hash } from '../../core/transcript.js';
+import { baseMultiples } from '../../crypto/curve/base-multiples.js';
 import { type Curve, POINT_BYTES, type Point, SCALAR_BYTES } from '../../crypto/curve/curve.js';
 import type { Recipient, RecipientPrivateKey } from './recipient.js';
 
@@ -143,22 +144,25 @@ function openInstances(
   { c }: FirstMessage,
 ): bigint[] {
   const { instances } = cutOf(recipient.scheme);
-  const encrypt = recipient.encryptor(info, curve);
-  return js.map((j) => {
-    const fields = [info, BigInt(j), seedAt(tree.bytes, instances + j)];
-    using expanded = Secret.own(hash('pve instance', fields, 48 + recipient.coinsBytes));
-    const r = curve.mod(bytesToBigint(expanded.bytes.subarray(0, 48)));
-    using plaintext = Secret.fromBigint(r, SCALAR_BYTES);
-    const coins = expanded.bytes.subarray(48);
-    c.set(encrypt(plaintext.bytes, coins), j * recipient.ciphertextBytes);
+  const expanded = js.map((j) =>
+    hash('pve instance', [info, BigInt(j), seedAt(tree.bytes, instances + j)], 48 + recipient.coinsBytes),
+  );
+  const r = expanded.map((bytes) => curve.mod(bytesToBigint(bytes.subarray(0, 48))));
+  const inputs = r.map((r_j, k) => ({ plaintext: curve.scalarBytes(r_j), coins: expanded[k]!.subarray(48) }));
+  try {
+    for (const [k, c_j] of recipient.encryptAll(info, inputs, curve).entries())
+      c.set(c_j, js[k]! * recipient.ciphertextBytes);
     return r;
-  });
+  } finally {
+    for (const bytes of expanded) bytes.fill(0);
+    for (const { plaintext } of inputs) plaintext.fill(0);
+  }
 }
 
 /** Writes R_j = r_j·G of the instances `js`. */
-function writeR({ R }: FirstMessage, js: readonly number[], points: readonly Point[]): void {
+function writeR({ R }: FirstMessage, js: readonly number[], points: readonly Uint8Array[]): void {
   // r_j = 0 has no encoding, and probability 2^-256.
-  for (const [index, j] of js.entries()) R.set(points[index]!.toBytes(), j * POINT_BYTES);
+  for (const [index, j] of js.entries()) R.set(points[index]!, j * POINT_BYTES);
 }
 
 const allOf = ({ instances }: Cut): number[] => Array.from({ length: instances }, (_, j) => j);
@@ -183,11 +187,7 @@ export function encrypt(statement: Statement, x: Secret, random: Random): Cipher
   using root = Secret.own(random(SEED_BYTES));
   using tree = growTree(info, new Map([[ROOT, root.bytes]]), cut);
   const r = openInstances(statement, info, tree, all, message);
-  writeR(
-    message,
-    all,
-    r.map((r_j) => curve.multiplyBase(r_j)),
-  );
+  writeR(message, all, baseMultiples(curve, r, 'compressed'));
   const closed = challenge(info, message, cut);
   const seeds = concatBytes(...cover(closed, cut).map((v) => seedAt(tree.bytes, v)));
   const rows = closed.map((j) => ({ c: cOf(message, recipient, j), z: curve.mod(x.toBigint() + r[j]!) }));
@@ -220,7 +220,7 @@ export function reopen(
   using tree = growTree(info, given, cut);
   const open = allOf(cut).filter((j) => !closed.includes(j));
   const r = openInstances(statement, info, tree, open, message);
-  writeR(message, open, statement.curve.multiplyBasePublic(r));
+  writeR(message, open, baseMultiples(statement.curve, r, 'compressed'));
   return message;
 }
 
@@ -234,7 +234,11 @@ export function complete(
   const multiples = curve.multiplyBasePublic(rows.map(({ z }) => z));
   const R = curve.normalized(multiples.map((multiple) => multiple.subtract(Q)));
   if (R.some((R_j) => R_j.isIdentity)) return undefined;
-  writeR(message, closed, R);
+  writeR(
+    message,
+    closed,
+    R.map((R_j) => R_j.toBytes()),
+  );
   for (const [index, j] of closed.entries()) message.c.set(rows[index]!.c, j * recipient.ciphertextBytes);
   return message;
 }

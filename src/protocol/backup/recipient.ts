@@ -16,6 +16,7 @@ import {
   diffieHellman,
   ECDH,
   generateKeyPair,
+  hash as hashOnce,
   type KeyObject,
   privateDecrypt,
   publicEncrypt,
@@ -32,6 +33,7 @@ import { NENC } from './hpke.js';
 import {
   COINS_BYTES,
   decryptHpke,
+  type EncryptionInput,
   HPKE_BYTES,
   hpkeRecipient,
   P256_SPKI_PREFIX,
@@ -68,14 +70,17 @@ export interface Recipient {
   readonly encoded: Uint8Array;
   readonly ciphertextBytes: number;
   readonly coinsBytes: number;
-  /** Encryption of a scalar of `curve`, 32 bytes, bound to `info`. The same inputs give the same output. */
-  encryptor(info: Uint8Array, curve: Curve): (plaintext: Uint8Array, coins: Uint8Array) => Uint8Array;
+  /**
+   * Encrypts scalars of `curve`, 32 bytes each, and binds them to `info`. A ciphertext depends only on its
+   * own input. But many inputs share tables and divisions, so one call is much faster than a call for each.
+   */
+  encryptAll(info: Uint8Array, inputs: readonly EncryptionInput[], curve: Curve): Uint8Array[];
 }
 
 /** A public recovery key. */
 export interface RecoveryKeyRecipient extends Recipient {
   readonly scheme: Scheme;
-  encryptor(info: Uint8Array): (plaintext: Uint8Array, coins: Uint8Array) => Uint8Array;
+  encryptAll(info: Uint8Array, inputs: readonly EncryptionInput[]): Uint8Array[];
 }
 
 export interface RecipientPrivateKey {
@@ -114,22 +119,21 @@ export const fingerprint = (recipient: Recipient): string =>
 
 // RSA-OAEP
 
-const sha256 = (...parts: readonly Uint8Array[]): Uint8Array => {
-  const digest = createHash('sha256');
-  for (const part of parts) digest.update(part);
-  return digest.digest();
-};
-
 const HASH_BYTES = 32;
-const EMPTY_LABEL_HASH = sha256();
+const EMPTY_LABEL_HASH = createHash('sha256').digest();
 
-/** XORs MGF1(seed) of RFC 8017 §B.2.1 into `target`. */
+/**
+ * XORs MGF1(seed) of RFC 8017 §B.2.1 into `target`. The hashes come as text, because allocating a buffer for
+ * each would take as long as the RSA operation. Text cannot be wiped, but a mask reveals neither seed nor
+ * message.
+ */
 function applyMask(target: Uint8Array, seed: Uint8Array): void {
-  for (let block = 0; block * HASH_BYTES < target.length; block++) {
-    const mask = sha256(seed, Uint8Array.of(0, 0, 0, block));
-    const part = target.subarray(block * HASH_BYTES, (block + 1) * HASH_BYTES);
-    for (let i = 0; i < part.length; i++) part[i]! ^= mask[i]!;
-    mask.fill(0);
+  using input = Secret.own(concatBytes(seed, new Uint8Array(4)));
+  for (let start = 0; start < target.length; start += HASH_BYTES) {
+    input.bytes[seed.length + 3] = start / HASH_BYTES;
+    const mask = hashOnce('sha256', input.bytes, 'binary');
+    const length = Math.min(HASH_BYTES, target.length - start);
+    for (let i = 0; i < length; i++) target[start + i]! ^= mask.charCodeAt(i);
   }
 }
 
@@ -157,14 +161,14 @@ const rsaRecipient = (spki: Uint8Array, key: KeyObject): RecoveryKeyRecipient =>
   encoded: spki,
   ciphertextBytes: CIPHERTEXT_BYTES['rsa-oaep'],
   coinsBytes: COINS_BYTES,
-  encryptor: (info) => {
+  encryptAll(info, inputs) {
     const bind = binding(info);
-    return (plaintext, coins) => {
+    return inputs.map(({ plaintext, coins }) => {
       using message = Secret.own(concatBytes(plaintext, bind));
       using EM = Secret.own(oaepEncode(message.bytes, coins));
       // RSAEP of §5.1.1. EM begins with a zero byte, so it is below the modulus.
       return publicEncrypt({ key, padding: constants.RSA_NO_PADDING }, EM.bytes);
-    };
+    });
   },
 });
 

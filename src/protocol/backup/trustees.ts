@@ -5,13 +5,13 @@
  * All P-256 keys share one ephemeral key (Bellare–Boldyreva–Staddon, PKC 2003). Each trustee's part, with
  * `enc`, is standard HPKE or RSA-OAEP.
  */
-import { bytesToBigint, concatBytes, Secret } from '../../core/bytes.js';
+import { bytesToBigint, concatBytes } from '../../core/bytes.js';
 import { invariant, type PartyName } from '../../core/errors.js';
 import type { Policy } from '../../crypto/access/policy.js';
 import { coefficientCount, shareWith } from '../../crypto/access/polynomials.js';
-import { type Curve, SCALAR_BYTES } from '../../crypto/curve/curve.js';
-import { ephemeralKey, keyScheduleContext, NENC, seal } from './hpke.js';
-import { COINS_BYTES, NO_AAD, pointOf } from './hpke-recipient.js';
+import type { Curve } from '../../crypto/curve/curve.js';
+import { ephemeralKeys, keyScheduleContext, NENC, sealAll } from './hpke.js';
+import { COINS_BYTES, type EncryptionInput, NO_AAD, pointOf } from './hpke-recipient.js';
 import {
   CIPHERTEXT_BYTES,
   type Recipient,
@@ -60,7 +60,7 @@ export function makeTrustees(
     keys,
     ciphertextBytes: shared * NENC + ofP256 * SEALED_BYTES + ofRsa * CIPHERTEXT_BYTES['rsa-oaep'],
     coinsBytes: (coefficientCount(policy) - 1) * COEFFICIENT_BYTES + (shared + ofRsa) * COINS_BYTES,
-    encryptor: (info, curve) => encryptorOf(policy, keys, info, curve),
+    encryptAll: (info, inputs, curve) => encryptAll(policy, keys, info, inputs, curve),
   };
 }
 
@@ -76,36 +76,56 @@ const ofScheme = (
   scheme: RecoveryKeyRecipient['scheme'],
 ): [PartyName, RecoveryKeyRecipient][] => [...keys].filter(([, key]) => key.scheme === scheme);
 
-function encryptorOf(policy: Policy, keys: Trustees['keys'], info: Uint8Array, curve: Curve) {
-  const context = keyScheduleContext(info);
-  const p256 = ofScheme(keys, 'hpke-p256').map(([name, key]) => ({ name, point: pointOf(key.encoded) }));
-  const rsa = ofScheme(keys, 'rsa-oaep').map(([name, key]) => ({ name, encrypt: key.encryptor(info) }));
-  return (plaintext: Uint8Array, coins: Uint8Array): Uint8Array => {
-    let used = 0;
-    const next = (length: number): Uint8Array => {
-      used += length;
-      return coins.subarray(used - length, used);
-    };
-    const { shares } = shareWith(curve, policy, bytesToBigint(plaintext), () =>
-      curve.mod(bytesToBigint(next(COEFFICIENT_BYTES))),
-    );
-    const encryptShare = (name: PartyName, encrypt: (share: Uint8Array) => Uint8Array): Uint8Array => {
-      using share = Secret.fromBigint(shares.get(name)!, SCALAR_BYTES);
-      return encrypt(share.bytes);
-    };
-    const parts: Uint8Array[] = [];
-    if (p256.length > 0) {
-      const ephemeral = ephemeralKey(next(COINS_BYTES));
-      parts.push(ephemeral.getPublicKey());
-      for (const { name, point } of p256)
-        parts.push(
-          encryptShare(name, (share) => seal(point, context, NO_AAD, share, ephemeral)).subarray(NENC),
-        );
-    }
-    for (const { name, encrypt } of rsa)
-      parts.push(encryptShare(name, (share) => encrypt(share, next(COINS_BYTES))));
-    return concatBytes(...parts);
+/** Returns a function that hands out `coins` piece by piece. */
+function readerOf(coins: Uint8Array): (length: number) => Uint8Array {
+  let used = 0;
+  return (length) => {
+    used += length;
+    return coins.subarray(used - length, used);
   };
+}
+
+/** The coins of an input give its coefficients, then its ephemeral key, and then a seed for each RSA key. */
+function encryptAll(
+  policy: Policy,
+  keys: Trustees['keys'],
+  info: Uint8Array,
+  inputs: readonly EncryptionInput[],
+  curve: Curve,
+): Uint8Array[] {
+  const readers = inputs.map(({ coins }) => readerOf(coins));
+  const nextCoins = (): Uint8Array[] => readers.map((read) => read(COINS_BYTES));
+  const sharings = inputs.map(({ plaintext }, k) => {
+    const coefficient = (): bigint => curve.mod(bytesToBigint(readers[k]!(COEFFICIENT_BYTES)));
+    return shareWith(curve, policy, bytesToBigint(plaintext), coefficient).shares;
+  });
+  const encryptShares = (name: PartyName, encrypt: (shares: Uint8Array[]) => Uint8Array[]): Uint8Array[] => {
+    const shares = sharings.map((sharing) => curve.scalarBytes(sharing.get(name)!));
+    try {
+      return encrypt(shares);
+    } finally {
+      for (const share of shares) share.fill(0);
+    }
+  };
+
+  /** Each column has one part of every ciphertext. */
+  const columns: (readonly Uint8Array[])[] = [];
+  const p256 = ofScheme(keys, 'hpke-p256');
+  if (p256.length > 0) {
+    const context = keyScheduleContext(info);
+    const ephemerals = ephemeralKeys(nextCoins());
+    columns.push(ephemerals.publicKeys);
+    for (const [name, { encoded }] of p256)
+      columns.push(
+        encryptShares(name, (shares) => sealAll(pointOf(encoded), context, NO_AAD, shares, ephemerals)),
+      );
+  }
+  for (const [name, key] of ofScheme(keys, 'rsa-oaep')) {
+    const withCoins = (shares: Uint8Array[]): EncryptionInput[] =>
+      nextCoins().map((coins, k) => ({ plaintext: shares[k]!, coins }));
+    columns.push(encryptShares(name, (shares) => key.encryptAll(info, withCoins(shares))));
+  }
+  return inputs.map((_, k) => concatBytes(...columns.map((column) => column[k]!)));
 }
 
 /**

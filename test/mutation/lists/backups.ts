@@ -116,7 +116,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'the tag of HPKE is not checked',
-    file: 'core/platform/node',
+    file: 'core/platform/node-hpke',
     edits: [['decipher.final();', '']],
     test: 'protocol/backup/hpke',
     named: 'a ciphertext with any change does not open',

@@ -1,17 +1,25 @@
 import assert from 'node:assert/strict';
-import { createECDH, createPrivateKey, createPublicKey, diffieHellman, type KeyObject } from 'node:crypto';
+import {
+  createECDH,
+  createHmac,
+  createPrivateKey,
+  createPublicKey,
+  diffieHellman,
+  type KeyObject,
+} from 'node:crypto';
 import { test } from 'node:test';
 import { Aes256Gcm, CipherSuite, DhkemP256HkdfSha256, HkdfSha256 } from '@hpke/core';
-import { Secret, toHex } from '#src/core/bytes.js';
+import { hpkePrimitives } from '#platform';
+import { randomBytes, Secret, toHex } from '#src/core/bytes.js';
 import {
   derivePrivateKey,
-  ephemeralKey,
+  ephemeralKeys,
   extractAndExpand,
   keySchedule,
   keyScheduleContext,
   NENC,
   open,
-  seal,
+  sealAll,
 } from '#src/protocol/backup/hpke.js';
 
 const hex = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'hex'));
@@ -89,10 +97,23 @@ test('the key schedule gives the published key and nonce', () => {
   assert.equal(toHex(nonce), SUITE.nonce);
 });
 
+/** enc ‖ ciphertext ‖ tag. */
+function seal(
+  pkR: Uint8Array,
+  context: Uint8Array,
+  aad: Uint8Array,
+  plaintext: Uint8Array,
+  ikmE: Uint8Array,
+): Uint8Array {
+  const ephemerals = ephemeralKeys([ikmE]);
+  const sealed = sealAll(pkR, context, aad, [plaintext], ephemerals);
+  return Uint8Array.from(Buffer.concat([...ephemerals.publicKeys, ...sealed]));
+}
+
 test('sealing gives the published ciphertext, and opening undoes it', () => {
   const context = keyScheduleContext(hex(SUITE.info));
   const { pkR, aad, plaintext, ikmE } = SUITE;
-  const sealed = seal(hex(pkR), context, hex(aad), hex(plaintext), ephemeralKey(hex(ikmE)));
+  const sealed = seal(hex(pkR), context, hex(aad), hex(plaintext), hex(ikmE));
   assert.equal(toHex(sealed), SUITE.enc + SUITE.ciphertext);
   assert.equal(opened(open(agreeWith(SUITE.skR), hex(pkR), context, hex(aad), sealed)), plaintext);
 });
@@ -165,7 +186,7 @@ test('@hpke/core opens what is sealed here, and the other way round', async () =
       context,
       NO_AAD,
       plaintext,
-      ephemeralKey(crypto.getRandomValues(new Uint8Array(32))),
+      crypto.getRandomValues(new Uint8Array(32)),
     );
     const theirs = await suite.open(
       { recipientKey: await webPrivateKey, enc: sealed.slice(0, NENC).buffer, info: info.slice().buffer },
@@ -181,4 +202,14 @@ test('@hpke/core opens what is sealed here, and the other way round', async () =
     const ours = open(agreeByKeyObject(privateKey), hex(SUITE.pkR), context, NO_AAD, both);
     assert.equal(opened(ours), toHex(plaintext));
   }
+});
+
+test("HMAC equals OpenSSL's for keys and messages around the length of a block", () => {
+  for (const keyLength of [0, 1, 32, 63, 64, 65, 200])
+    for (const length of [0, 1, 55, 56, 64, 192, 193, 1000, 31]) {
+      const key = randomBytes(keyLength);
+      const message = randomBytes(length);
+      const mac = hpkePrimitives.hmacSha256(key, [message.subarray(0, 7), message.subarray(7)]);
+      assert.equal(toHex(mac), createHmac('sha256', key).update(message).digest('hex'));
+    }
 });

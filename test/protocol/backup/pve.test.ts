@@ -194,11 +194,10 @@ test('the cover is at its largest, 92 nodes, when T is spread out', () => {
 function garbling(honest: Recipient, bad: ReadonlySet<number>): Recipient {
   return {
     ...honest,
-    encryptor: (info, curve) => {
-      const encryptHonestly = honest.encryptor(info, curve);
-      let j = 0;
-      return (plaintext, coins) =>
-        encryptHonestly(bad.has(j++) ? new Uint8Array(32).fill(0xee) : plaintext, coins);
+    encryptAll(info, inputs, curve) {
+      const plaintext = new Uint8Array(32).fill(0xee);
+      const garbled = inputs.map((input, j) => (bad.has(j) ? { ...input, plaintext } : input));
+      return honest.encryptAll(info, garbled, curve);
     },
   };
 }
@@ -298,7 +297,8 @@ test('a verifier written from the text of the specification agrees', () => {
       const expanded = hash('pve instance', [info, BigInt(j), leafSeed(256 + j)], 80);
       const r = bytesToBigint(expanded.subarray(0, 48)) % curve.q;
       R.push(curve.G.multiplyPublic(r).toBytes());
-      c.push(recipient.encryptor(info, curve)(curve.scalarBytes(r), expanded.subarray(48)));
+      const input = { plaintext: curve.scalarBytes(r), coins: expanded.subarray(48) };
+      c.push(...recipient.encryptAll(info, [input], curve));
     } else {
       R.push(curve.G.multiplyPublic(row.z).subtract(Q).toBytes());
       c.push(row.c);

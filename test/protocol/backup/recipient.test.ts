@@ -17,6 +17,7 @@ import {
   fingerprint,
   oaepEncode,
   privateKeyFromPem,
+  type RecoveryKeyRecipient,
   recipientFromPem,
   recipientFromSpki,
   SCHEMES,
@@ -33,16 +34,21 @@ const info = new Uint8Array(32).fill(1);
 const plaintext = Uint8Array.from({ length: 32 }, (_, i) => i);
 const coins = new Uint8Array(32).fill(3);
 
+const encryptorOf =
+  (recipient: RecoveryKeyRecipient, bound: Uint8Array) =>
+  (text: Uint8Array, seed: Uint8Array): Uint8Array =>
+    recipient.encryptAll(bound, [{ plaintext: text, coins: seed }])[0]!;
+
 for (const scheme of SCHEMES) {
   test(`${scheme}: deterministic, of fixed length, and only its own key opens it under the same info`, async () => {
     const { recipient, privateKey } = keys.get(scheme)!;
-    const encrypt = recipient.encryptor(info);
+    const encrypt = encryptorOf(recipient, info);
     const ciphertext = encrypt(plaintext, coins);
     assert.equal(recipient.scheme, scheme);
     assert.equal(ciphertext.length, CIPHERTEXT_BYTES[scheme]);
     assert.deepEqual(encrypt(plaintext, coins), ciphertext);
     assert.notDeepEqual(encrypt(plaintext, new Uint8Array(32)), ciphertext);
-    assert.notDeepEqual(recipient.encryptor(coins)(plaintext, coins), ciphertext);
+    assert.notDeepEqual(encryptorOf(recipient, coins)(plaintext, coins), ciphertext);
 
     using opened = privateKey.decrypt(info, ciphertext);
     assert.deepEqual(Uint8Array.from(opened!.bytes), plaintext);
@@ -65,7 +71,7 @@ for (const scheme of SCHEMES) {
     assert.deepEqual(privateKey.recipient.encoded, recipient.encoded);
     assert.match(privatePem, /^-----BEGIN PRIVATE KEY-----\n/);
     assert.equal(fingerprint(again), createHash('sha256').update(recipient.encoded).digest('hex'));
-    privateKey.decrypt(info, again.encryptor(info)(plaintext, coins))!.dispose();
+    privateKey.decrypt(info, encryptorOf(again, info)(plaintext, coins))!.dispose();
     assert.equal(Secret.live, live);
   });
 
@@ -117,7 +123,7 @@ test('the OAEP encoding is that of RFC 8017 §7.1.1, with the coins as its seed'
 
 test('any RSA-OAEP-SHA256 decrypts: the plaintext and 32 bytes that bind it', () => {
   const { recipient, privatePem } = keys.get('rsa-oaep')!;
-  const ciphertext = recipient.encryptor(info)(plaintext, coins);
+  const ciphertext = encryptorOf(recipient, info)(plaintext, coins);
   const opened = privateDecrypt(
     { key: privatePem, padding: constants.RSA_PKCS1_OAEP_PADDING, oaepHash: 'sha256' },
     ciphertext,
@@ -129,7 +135,7 @@ test('any RSA-OAEP-SHA256 decrypts: the plaintext and 32 bytes that bind it', ()
 test('a plaintext that is not 32 bytes long is refused', () => {
   for (const { recipient, privateKey } of keys.values()) {
     for (const length of [0, 31, 33, 190]) {
-      const ciphertext = recipient.encryptor(info)(new Uint8Array(length), coins);
+      const ciphertext = encryptorOf(recipient, info)(new Uint8Array(length), coins);
       assert.equal(privateKey.decrypt(info, ciphertext), undefined, `${recipient.scheme}, ${length}`);
     }
   }

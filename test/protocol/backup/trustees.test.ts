@@ -263,13 +263,8 @@ test('a maker who garbles the part of one trustee in every row is caught', () =>
   const honest = trusteesWith(p256);
   const cheat: Trustees = {
     ...honest,
-    encryptor: (info, curve) => {
-      const encrypt = honest.encryptor(info, curve);
-      return (plaintext, coins) => {
-        const c = encrypt(plaintext, coins);
-        return c.with(c.length - 1, c.at(-1)! ^ 1);
-      };
-    },
+    encryptAll: (info, inputs, curve) =>
+      honest.encryptAll(info, inputs, curve).map((c) => c.with(c.length - 1, c.at(-1)! ^ 1)),
   };
   assert.equal(isVerified(read(backupOf(shared, cheat))), false);
 });
