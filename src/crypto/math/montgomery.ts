@@ -176,7 +176,8 @@ function carry(to: Words, count: number, scale: number): void {
 
 /**
  * A row adds one product of x·Y and one of k·m to a column, so 60 rows fit. If x is doubled, it adds three,
- * and 40 fit. A square doubles, too, but over all its rows a column gets only one product of x·x for each word.
+ * and 40 fit. A square doubles, too, but over all its rows a column gets only one product of x·x for each
+ * word.
  */
 const rowsBetweenCarries = (count: number, factor: 1 | 2): number => (count <= 60 && factor === 1 ? 60 : 40);
 
