@@ -8,6 +8,7 @@ import * as cborg from 'cborg';
 import { z } from 'zod';
 import { bigintToBytes, bitLength, bytesToBigint, exactText, signedToBytes } from './bytes.js';
 import { CborReader, type PlainData, UndecodableError } from './cbor-reader.js';
+import { writeCbor } from './cbor-writer.js';
 import { MpcError } from './errors.js';
 import { memoized } from './memoized.js';
 import { misplacedBytes } from './misplaced-bytes.js';
@@ -22,11 +23,12 @@ export { type PlainData, UndecodableError };
 const MAX_VALUES = 16_384;
 
 /**
- * Encodes `value` in canonical CBOR. The library cborg sorts map keys by the rule of the older RFC 7049,
- * unless told otherwise. That default is kept: for string keys it gives the same order as RFC 8949, and it is
- * twice as fast.
+ * Encodes `value` in canonical CBOR. The library cborg encodes what {@link writeCbor} cannot. It sorts map
+ * keys by the rule of the older RFC 7049, which gives the same order as RFC 8949 for string keys.
  */
 export function encode(value: PlainData): Uint8Array {
+  const written = writeCbor(value);
+  if (written) return written;
   const bytes = cborg.encode(value);
   // The result may be a view into Node's shared buffer pool. Copy it in that case. Otherwise a caller that
   // keeps the result would keep the whole pool in memory, and a caller that transfers it to another thread

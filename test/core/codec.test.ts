@@ -4,6 +4,7 @@ import * as cborg from 'cborg';
 import * as fc from 'fast-check';
 import { z } from 'zod';
 import { fromHex, toHex } from '#src/core/bytes.js';
+import { writeCbor } from '#src/core/cbor-writer.js';
 import {
   bytesField,
   compiled,
@@ -462,4 +463,25 @@ test('rejects a byte string in place of a map before zod treats its bytes as key
     }
   const valid = { type: 'bytes', body: new Uint8Array(2) };
   assert.deepEqual(decodeAs(tagged, encode(valid), 100), valid);
+});
+
+test('the own writer agrees with cborg at the edges of every length, and leaves other values to it', () => {
+  const edges = [0, 23, 24, 255, 256, 65_535, 65_536];
+  const integers = [...edges, 2 ** 32 - 1, 2 ** 32, Number.MAX_SAFE_INTEGER - 1];
+  const written: readonly unknown[] = [
+    -0,
+    ...integers.flatMap((integer) => [integer, -1 - integer]),
+    ...edges.flatMap((length) => [
+      '\x7f'.repeat(length),
+      new Uint8Array(length).fill(9),
+      Array(length).fill(null),
+    ]),
+    { b: true, aa: false, a: [], '': {}, B: Buffer.from('bytes'), 10: 0, 9: 0 },
+  ];
+  for (const value of written) assert.deepEqual(writeCbor(value), Uint8Array.from(cborg.encode(value)));
+  for (const other of [0.5, 2 ** 53, 1n, undefined, '\x80', { é: 1 }, new Map([['a', 1]])]) {
+    const value = { list: [other] };
+    assert.equal(writeCbor(value), undefined);
+    assert.deepEqual(encode(value as PlainData), Uint8Array.from(cborg.encode(value)));
+  }
 });
