@@ -153,10 +153,13 @@ export async function deal(run: Run, params: DealingParams, secret = 0n): Promis
   const all = [run.self, ...run.peers].map((dealer, at) => withConstant(params, dealer, openings[at]!.F));
   // The sums of the commitments commit to the sum of the polynomials.
   const F = commitments.map((_, index) => curve.sum(all.map((each) => each[index]!)));
+  const X = publicShares(curve, policy, F);
+  // The record encodes all these points, so they share one division.
+  const [constant, ...normalized] = curve.normalized([F[0]!, ...X.values()]);
   return {
     share: curve.mod(dealtToSelf),
-    constant: F[0]!,
-    publicShares: publicShares(curve, policy, F),
+    constant: constant!,
+    publicShares: new Map(Array.from(X.keys(), (party, k) => [party, normalized[k]!])),
     rid: openings.reduce((sum, { rid }) => sum.map((byte, k) => byte ^ rid[k]!), new Uint8Array(32)),
   };
 }
