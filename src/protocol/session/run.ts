@@ -170,10 +170,10 @@ export interface Run {
 
   /**
    * Starts `work` on each peer's message of a later `round` as soon as the message has arrived and is
-   * decoded, while others are missing, unless its echo differs. Call the returned function when the round is complete, to get the
-   * result for a peer: then the order of arrival has no effect. Several callbacks for one round start in the
-   * order in which they were registered, and may use the results of earlier ones. A failed session waits for
-   * all work that has started.
+   * decoded, while others are missing. A message whose echo differs gets no work. Call the returned function
+   * when the round is complete, to get the result for a peer: then the order of arrival has no effect.
+   * Several callbacks for one round start in the order in which they were registered, and may use the results
+   * of earlier ones. A failed session waits for all work that has started.
    */
   onArrival<R extends AnyRound, T>(
     round: R,

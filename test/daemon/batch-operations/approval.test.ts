@@ -365,10 +365,12 @@ test('if a peer disconnects, its key fails without waiting, and the next run pro
   const { approval } = operator();
   const holders = await start({ approval });
   const alice = holders.at('alice');
+  const bob = holders.at('bob');
   let isCut = false;
   holders.rule = (from, _to, frame) => {
     const isSecond = Object.values(epochsAt(alice)).includes(1) && alice.context.running.list().length > 0;
-    if (isCut || !isSecond || from !== 'bob' || frame.kind !== 'round' || frame.step !== 'agree on sharing')
+    if (isCut) return from === 'bob' && holders.at('bob') === bob ? [] : undefined;
+    if (!isSecond || from !== 'bob' || frame.kind !== 'round' || frame.step !== 'agree on sharing')
       return undefined;
     isCut = true;
     setImmediate(() => void holders.daemons.restart('bob', { approval }));

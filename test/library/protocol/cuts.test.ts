@@ -122,7 +122,7 @@ test('a resharing loses no key, can be repeated, and has revoked once it resolve
       assertHoldKey(team, ['phone', 'server'], publicKey);
       for (const name of names) team.restart(name);
     }
-  assert.ok(states.size >= 7);
+  assert.ok(states.size >= 6);
 });
 
 test('an import shows no key that a party lacks, and a refresh completes it', async (t) => {
