@@ -5,6 +5,7 @@
  * This folder generates and runs the code for which JavaScript is too slow, because it has no integers of 64
  * bits: SHAKE256 (core/shake.ts), and the arithmetic of the curves (crypto/kernel).
  */
+import { concatBytes } from '../bytes.js';
 import { invariant } from '../errors.js';
 import { once } from '../memoized.js';
 import { Instance, KEPT_BYTES, MEMORY_PAGES } from './instance.js';
@@ -16,6 +17,8 @@ const REPEAT_UNLESS_ZERO = [0x0d, 0];
 const CALL = 0x10;
 const GET = 0x20;
 const SET = 0x21;
+const FUNCTION = 0x00;
+const MEMORY = 0x02;
 
 /** The code that reads a parameter or a local variable. */
 export type Variable = readonly [typeof GET, index: Code];
@@ -27,7 +30,7 @@ interface Type {
 /** A function that is being written. */
 export class Body {
   readonly parameters: readonly Variable[];
-  readonly code: Code[] = [];
+  readonly bytes: number[] = [];
   readonly localTypes: number[] = [];
   readonly resultTypes: number[] = [];
 
@@ -36,7 +39,7 @@ export class Body {
   }
 
   emit(code: Code): void {
-    this.code.push(code);
+    bytesOf(code, this.bytes);
   }
 
   /** Computes `value` here, once, into a new variable. */
@@ -119,39 +122,44 @@ export class Assembler {
 
   /** `Functions` has the names and types of the functions that the caller uses. */
   instantiate<Functions>(): Instance<Functions> {
-    return new Instance(Uint8Array.from(bytesOf(this.#module())), this.#reservedEnd);
+    return new Instance(this.#module(), this.#reservedEnd);
   }
 
   /** §5.5. Each function has a type of its own. */
-  #module(): Code {
+  #module(): Uint8Array {
     const bodies = this.#functions.map(({ body }) => body);
-    const exported = this.#functions.map(({ name }, index) => [text(name), 0x00, unsigned(index)]);
+    const indexes = bodies.map((_, index) => unsigned(index));
+    const exported = this.#functions.map(({ name }, index) => [text(name), FUNCTION, unsigned(index)]);
     const data = this.#constants.map(({ at, bytes }) => [0x00, i32.constant(at), END, list([...bytes])]);
-    return [
-      [0x00, 0x61, 0x73, 0x6d, 1, 0, 0, 0],
-      section(1, bodies.map(typeOf)),
-      section(
-        3,
-        bodies.map((_, index) => unsigned(index)),
-      ),
-      section(5, [[0x01, MEMORY_PAGES, MEMORY_PAGES]]),
-      section(7, [...exported, [text('memory'), 0x02, 0]]),
+    return concatBytes(
+      Uint8Array.of(0x00, 0x61, 0x73, 0x6d, 1, 0, 0, 0),
+      section(1, bodies.map(typeOf).map(encoded)),
+      section(3, indexes.map(encoded)),
+      section(5, [encoded([0x01, MEMORY_PAGES, MEMORY_PAGES])]),
+      section(7, [...exported, [text('memory'), MEMORY, 0]].map(encoded)),
       section(10, bodies.map(codeOf)),
-      section(11, data),
-    ];
+      section(11, data.map(encoded)),
+    );
   }
 }
 
 function bytesOf(code: Code, bytes: number[] = []): number[] {
   if (typeof code === 'number') bytes.push(code);
-  else for (const part of code) bytesOf(part, bytes);
+  else for (let k = 0; k < code.length; k += 1) bytesOf(code[k]!, bytes);
   return bytes;
 }
 
+const encoded = (code: Code): Uint8Array => Uint8Array.from(bytesOf(code));
 const list = (items: readonly Code[]): Code => [unsigned(items.length), items];
-const withLength = (code: Code): Code => list(bytesOf(code));
 const text = (ascii: string): Code => list(Array.from(ascii, (letter) => letter.charCodeAt(0)));
-const section = (id: number, items: readonly Code[]): Code => [id, withLength(list(items))];
+
+function withLength(...parts: readonly Uint8Array[]): Uint8Array {
+  const bytes = concatBytes(...parts);
+  return concatBytes(encoded(unsigned(bytes.length)), bytes);
+}
+
+const section = (id: number, items: readonly Uint8Array[]): Uint8Array =>
+  concatBytes(encoded(id), withLength(encoded(unsigned(items.length)), ...items));
 
 const typeOf = ({ parameters, resultTypes }: Body): Code => [
   0x60,
@@ -159,8 +167,8 @@ const typeOf = ({ parameters, resultTypes }: Body): Code => [
   list(resultTypes),
 ];
 
-const codeOf = ({ localTypes, code }: Body): Code =>
-  withLength([list(localTypes.map((type) => [1, type])), code, END]);
+const codeOf = ({ localTypes, bytes }: Body): Uint8Array =>
+  withLength(encoded(list(localTypes.map((type) => [1, type]))), new Uint8Array(bytes), encoded(END));
 
 /**
  * Whether generated modules can run here. A page's Content-Security-Policy can forbid them, and so does

@@ -6,7 +6,7 @@ import { bytesToBigint } from '../../core/bytes.js';
 import { once } from '../../core/memoized.js';
 import { edwards } from '../kernel/edwards.js';
 import type { MapSuite } from '../kernel/map-to-curve.js';
-import { type Affine, type KernelCurve, PointKernel } from '../kernel/points.js';
+import { type KernelCurve, PointKernel } from '../kernel/points.js';
 import { kernelVectors } from '../kernel/vectors.js';
 import { weierstrass } from '../kernel/weierstrass.js';
 import type { PointClass } from './encodings.js';
@@ -57,27 +57,19 @@ function weierstrassGroup(
   };
 }
 
-const ROOT_OF_MINUS_ONE = 0x2b8324804fc1df0b2b4d00993dfbd7a72f431806ad2fe478c4ee1b274a0ea0b0n;
-
 function ed25519Group(): Group {
   const { Point } = ed25519;
-  const { d, p, n: q } = Point.CURVE();
-  const kernel = kernelOf(Point, { shape: edwards(d, ROOT_OF_MINUS_ONE) });
-  const isInSubgroup = (point: GroupPoint): boolean => {
-    const [{ x, y }] = kernel().sums([{ multiples: [[point, q]] }]) as [Affine];
-    return x === 0n && y === 1n;
-  };
+  const { d, p } = Point.CURVE();
+  const kernel = kernelOf(Point, { shape: edwards(d) });
   return {
     ...arithmeticOf(Point, kernel),
-    // RFC 8032 §5.1.3. The points with x = 0 are the identity and that of order 2.
+    // RFC 8032 §5.1.3. No point that the kernel accepts has x = 0.
     decode(bytes): GroupPoint | undefined {
       const encoded = bytesToBigint(Uint8Array.from(bytes.subarray(1)).reverse());
       const y = BigInt.asUintN(255, encoded);
       if (bytes[0] !== ED25519_PREFIX || y >= p) return undefined;
       const x = kernel().lift(y);
-      if (x === undefined || x === 0n) return undefined;
-      const point = Point.fromAffine({ x: withParity(x, encoded >> 255n, p), y });
-      return isInSubgroup(point) ? point : undefined;
+      return x === undefined ? undefined : Point.fromAffine({ x: withParity(x, encoded >> 255n, p), y });
     },
   };
 }

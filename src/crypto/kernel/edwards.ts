@@ -1,5 +1,6 @@
-/** The curve −x² + y² = 1 + d·x²·y² for p ≡ 5 mod 8, with the formulas and letters of RFC 8032 §5.1. */
+/** The curve edwards25519, −x² + y² = 1 + d·x²·y², with the formulas and letters of RFC 8032 §5.1. */
 import { i64 } from '../../core/webassembly/instructions.js';
+import { isInSubgroup, rootOfRatio } from './edwards-subgroup.js';
 import type { Element } from './field.js';
 import { type Formula, minus, times } from './formula.js';
 import type { Point, Shape } from './shape.js';
@@ -14,7 +15,7 @@ function finish(f: Formula, to: Point, { E, F, G, H }: Factors, needsT: boolean)
   if (needsT) f.product(E, H, to.T);
 }
 
-export const edwards = (d: bigint, rootOfMinusOne: bigint): Shape => ({
+export const edwards = (d: bigint): Shape => ({
   coordinates: ['X', 'Y', 'Z', 'T'],
   negated: ['X', 'T'],
 
@@ -37,18 +38,15 @@ export const edwards = (d: bigint, rootOfMinusOne: bigint): Shape => ({
     finish(f, to, { E: f.sum(H, minus(f.product(both, both))), F: f.sum(C, G), G, H }, isLast);
   },
 
-  // §5.1.3: x² = u/v. The candidate u·(u·v)^((p − 5)/8) is the RFC's, up to a fourth root of 1.
+  // §5.1.3
   lift(f, y) {
     const one = f.field.constant(1n);
     const yy = f.product(y, y);
-    const u = f.sum(yy, minus(one));
-    const v = f.sum(f.product(f.field.constant(d), yy), one);
-    const x = f.product(u, f.power(f.product(u, v), (f.field.p - 5n) / 8n));
-    const vxx = f.product(v, f.product(x, x));
-    const isRoot = f.isZero(vxx, minus(u));
-    return {
-      other: f.either(isRoot, x, f.product(x, f.field.constant(rootOfMinusOne))),
-      exists: i64.or(isRoot, f.isZero(vxx, u)),
-    };
+    const { root: x, exists } = rootOfRatio(
+      f,
+      f.sum(yy, minus(one)),
+      f.sum(f.product(f.field.constant(d), yy), one),
+    );
+    return { other: x, exists: i64.and(exists, isInSubgroup(f, x, y)) };
   },
 });

@@ -177,9 +177,11 @@ export class Formula {
   }
 
   #columns(terms: readonly Term[]): words.Word[] {
-    const numbers = terms.map((term) =>
-      this.field.load(this.body, term).map((word) => words.multiple(BigInt(term.factor ?? 1), word)),
-    );
+    const numbers = terms
+      .filter(({ factor }) => factor !== 0)
+      .map((term) =>
+        this.field.load(this.body, term).map((word) => words.multiple(BigInt(term.factor ?? 1), word)),
+      );
     return range(WORDS).map((k) => words.sum(numbers.map((number) => number[k]!)));
   }
 

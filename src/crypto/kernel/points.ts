@@ -8,7 +8,8 @@
  *
  * This folder is the kernel: the arithmetic of all curves, generated as WebAssembly (core/webassembly). From
  * the bottom up it has words.ts, field.ts and formula.ts, which compute modulo a prime; weierstrass.ts,
- * map-to-curve.ts and edwards.ts, the formulas; and two interfaces, this file and vectors.ts.
+ * map-to-curve.ts, edwards.ts and edwards-subgroup.ts, the formulas; and two interfaces, this file and
+ * vectors.ts.
  */
 import { slicesOf } from '../../core/collections.js';
 import { Assembler } from '../../core/webassembly/assembler.js';
@@ -39,7 +40,7 @@ export interface Affine {
   readonly y: bigint;
 }
 
-/** ofBase·G, plus each point times its scalar, plus the points. Scalars are in [0, q]. */
+/** ofBase·G, plus each point times its scalar, plus the points. Scalars are in [0, q). */
 export interface Sum<P> {
   readonly ofBase?: bigint | undefined;
   readonly multiples?: readonly (readonly [point: P, scalar: bigint])[] | undefined;
@@ -155,7 +156,7 @@ export class PointKernel {
     );
   }
 
-  /** The other coordinate, with either sign, of a point whose encoding has this one. */
+  /** The other coordinate, with either sign, of a point of the group whose encoding has this one. */
   lift(encoded: bigint): bigint | undefined {
     const { view, functions } = this.#instance;
     const { bytes } = this.#at;

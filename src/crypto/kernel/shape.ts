@@ -26,7 +26,8 @@ export interface Shape {
   /** Unless `isLast`, the result is only good for another doubling. */
   double(f: Formula, to: Point, P: Point, isLast: boolean): void;
   /**
-   * The other coordinate of a point whose encoding has this one, with either sign, if such a point exists.
+   * The other coordinate, with either sign, if the group has a point whose encoding has this one. The
+   * identity does not count.
    */
   lift(f: Formula, encoded: Element): { readonly other: Element; readonly exists: Mask };
   /** map_to_curve of RFC 9380 §6. */

@@ -40,7 +40,10 @@ export function sum(terms: readonly Word[]): Word {
 export const product = (a: Word, b: Word): Word => word(i64.multiply(a.code, b.code), a.bound * b.bound);
 
 /** n·a. Most words of the primes are 0, and {@link sum} leaves such terms out. */
-export const multiple = (n: bigint, a: Word): Word => (n === 1n ? a : product(a, constant(n)));
+export function multiple(n: bigint, a: Word): Word {
+  if (n === 0n) return ZERO;
+  return n === 1n ? a : product(a, constant(n));
+}
 
 /** a if `mask` is −1, and 0 if it is 0. */
 export const masked = (mask: Code, a: Word): Word => word(i64.and(a.code, mask), a.bound);
