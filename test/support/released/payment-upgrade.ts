@@ -1,7 +1,7 @@
 /** Real daemons of a release that make payments, and are then upgraded one at a time. */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { parseUnits } from 'viem';
@@ -81,7 +81,7 @@ export class PaymentUpgrade<Id extends string> implements Disposable {
     writeFileSync(join(release, 'faulty.js'), LAUNCHER);
     this.#node = await StandInNode.start();
     const [policy, nodes] = [{ threshold: 2, of: PARTIES }, [this.#node.address]];
-    const { cwd } = await makeFolder('upgrade', PARTIES, { multiplication: 'ot', policy, tokens });
+    const { cwd } = await makeFolder(basename(release), PARTIES, { multiplication: 'ot', policy, tokens });
     this.daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ ...SETTINGS, nodes }));
     for (const self of PARTIES)
       this.daemons.install(self, join(release, self === 'alice' ? 'faulty.js' : 'scripts/ecdsa-mpc.js'));
