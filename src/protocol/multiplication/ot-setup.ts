@@ -10,7 +10,7 @@
 import { z } from 'zod';
 import { concatBytes, Secret } from '../../core/bytes.js';
 import { bytesField } from '../../core/codec.js';
-import type { PartyName } from '../../core/errors.js';
+import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { type Curve, POINT_BYTES } from '../../crypto/curve/curve.js';
 import type { AnyRound, PeerMap, Run } from '../session/run.js';
 import { directRound, ofPeer, peerMap, peerMapAsync, progressOf } from '../session/run.js';
@@ -97,6 +97,19 @@ async function asReceiver({ run, context, hold }: Pair): Promise<Side> {
   };
 }
 
+/**
+ * Reports a failed check. If that fails too, the session ends as it otherwise would, and only the hint for
+ * this party's user differs: a cheating peer must not learn that it could try again.
+ */
+function report(run: Run, onFailedCheck: OnFailedCheck, peer: PartyName): void {
+  try {
+    onFailedCheck(peer);
+  } catch (cause) {
+    const hint = `find out what happened at ${peer}, and repair the disk, since recording its failed check failed: ${asMpcError(cause).message}`;
+    run.onFailure(({ code, message, culprits }) => new MpcError(code, message, { culprits, hint, cause }));
+  }
+}
+
 async function asSender({ run, context, hold }: Pair, onFailedCheck: OnFailedCheck): Promise<Side> {
   const { points, secret } = await run.compute(jobs.choose, { context });
   const delta = hold(secret.delta);
@@ -109,7 +122,7 @@ async function asSender({ run, context, hold }: Pair, onFailedCheck: OnFailedChe
     const input = { context, extension, secret: { kept: chosenKeys.bytes } };
     const accepted = await run.compute(jobs.acceptReversal, input, { toTheEnd: true });
     if (accepted !== undefined) return [hold(accepted.secret.kept), chosenKeys];
-    onFailedCheck(context.receiver);
+    report(run, onFailedCheck, context.receiver);
     return undefined;
   }
 
