@@ -10,6 +10,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import type { AnyRound } from '#src/protocol/session/run.js';
 import {
   assertRefused,
   counts,
@@ -23,6 +24,7 @@ import { keyOf, type RoundAddress } from '../support/cheats/cheat.js';
 import { libraryScenarios } from '../support/cheats/library-scenarios.js';
 import { allScenarios, CHEAT, type Scenario } from '../support/cheats/scenarios.js';
 import {
+  type Field,
   fieldsOfRound,
   printField,
   type Row,
@@ -60,6 +62,17 @@ function preferDecodable(rows: readonly Row[]): readonly Row[] {
   return decodable.length > 0 ? decodable : rows;
 }
 
+/**
+ * The fields to falsify. Which fields the cheat sends can depend on its role. The step's own scenario must give
+ * it every role, but one that repeats the step need not.
+ */
+function fieldsIn(scenario: Scenario, table: Table, round: AnyRound): readonly Field[] {
+  const fields = fieldsOfRound(round);
+  if (!scenario.asElsewhere?.includes(round.step)) return fields;
+  const sent = table.sentFields({ step: round.step, round: round.name });
+  return fields.filter((field) => sent.some((name) => name.startsWith(printField(field))));
+}
+
 const scenarios = [...(await allScenarios()), ...(await libraryScenarios())];
 
 for (const scenario of scenarios) {
@@ -71,7 +84,7 @@ for (const scenario of scenarios) {
     );
 
     for (const round of rounds) {
-      for (const [index, field] of fieldsOfRound(round).entries()) {
+      for (const [index, field] of fieldsIn(scenario, table, round).entries()) {
         const name = printField(field);
         test(name, async () => {
           const rows = table.rows(field);
@@ -129,7 +142,7 @@ test('every file that declares rounds has its place in the table', () => {
     'protocol/dealing.ts',
     'protocol/deliver-partials.ts',
     'protocol/import.ts',
-    'protocol/multiplication/ot.ts',
+    'protocol/multiplication/ot-setup.ts',
     'protocol/multiplication/paillier.ts',
     'protocol/pending.ts',
     'protocol/presign.ts',

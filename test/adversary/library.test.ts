@@ -3,10 +3,11 @@
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { concatBytes, Secret } from '#src/core/bytes.js';
+import { Secret } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
-import { firstOf, flipBit, setField, tamper } from '../support/cheats/tamper.js';
+import { type Action, firstOf, flipBit, setField, tamper } from '../support/cheats/tamper.js';
 import {
   assertValid,
   digestOf,
@@ -340,11 +341,37 @@ test('a wrong oblivious transfer ends all running calls with its sender, and bar
   assert.equal(Secret.live, before);
 });
 
-const rotated = (points: unknown): Uint8Array =>
-  concatBytes((points as Uint8Array).subarray(33), (points as Uint8Array).subarray(0, 33));
+test('a wrong reversal bars its sender before it is told, also while a third signer is silent', async () => {
+  using team = new Team([...pair, 'zoe']);
+  await team.keygen();
+  const setups = tamper({ from: 'alice', to: CHEAT, round: 'base transfers' }, (bytes) => [bytes]);
+  const retries: Promise<MpcError>[] = [];
+  const retry: Action = (bytes, { count }) => {
+    retries.push(errorOf(team.signAt('alice', { session: `again ${count}`, timeout: 1000 })));
+    return [bytes];
+  };
+  team.intercept = firstOf(
+    tamper({ from: CHEAT, to: 'alice', round: 'reversal' }, flipBit('direct.t')),
+    tamper({ from: 'zoe', to: 'alice', round: 'reversal' }, () => []),
+    tamper({ from: 'alice', to: CHEAT, kind: 'abort', operation: '2 first' }, retry),
+    setups,
+  );
+  const [first] = await Promise.all(
+    team.names.map((name) => errorOf(team.signAt(name, { session: 'first' }))),
+  );
+  assert.notEqual(retries.length, 0);
+  for (const { code, culprits, message } of [first!, ...(await Promise.all(retries))]) {
+    assert.deepEqual([code, culprits], ['PROTOCOL', [CHEAT]], message);
+    assert.match(message, /the check of its oblivious transfers fails/);
+  }
+  assert.equal(setups.hits, 1);
+});
+
+const G = curveByName('P-256').G.toBytes();
 
 const CHEATS = [
-  ['base transfers with other points', 'transfer', setField('direct.A', rotated), 'PROTOCOL'],
+  ['base transfers with another point', 'base transfers', setField('direct.A', G), 'PROTOCOL'],
+  ['a wrong reversal', 'reversal', flipBit('direct.x'), 'PROTOCOL'],
   ['another seed than the committed one', 'seed open', flipBit('direct.seed'), 'PROTOCOL'],
   ['a wrong echo', 'open', flipBit('direct.echo'), 'PROTOCOL'],
   ['a wrong partial signature', 'partial signature', flipBit('direct.items.0.w'), 'UNDECIDED'],

@@ -53,8 +53,9 @@ const HEAVY = [
   { name: 'paillier', step: 'paillier', round: 'prove', job: paillierJobs.verifyModulus.name },
   { name: 'paillier', step: 'presign', round: 'commit', job: paillierJobs.respond.name },
   { name: 'paillier', step: 'presign', round: 'open', job: paillierJobs.finish.name },
-  { name: 'ot', step: 'ot', round: 'base transfers', job: otJobs.transfer.name },
-  { name: 'ot', step: 'ot', round: 'reversal', job: otJobs.acceptReversal.name },
+  // In the setup of `ot`, alice is S towards bob, and R towards charlie.
+  { name: 'ot', step: 'ot', round: 'base transfers', job: otJobs.receive.name, second: otJobs.transfer.name },
+  { name: 'ot', step: 'ot', round: 'reversal', job: otJobs.acceptReversal.name, second: null },
   { name: 'ot', step: 'presign', round: 'commit', job: otJobs.respond.name },
   { name: 'ot', step: 'presign', round: 'open', job: otJobs.finish.name },
 ] as const satisfies readonly {
@@ -62,6 +63,8 @@ const HEAVY = [
   readonly step: string;
   readonly round: string;
   readonly job: string;
+  /** The job for charlie's message, if it is not `job`, or null if that message needs none. */
+  readonly second?: string | null;
 }[];
 
 type HeavyStep = (typeof HEAVY)[number];
@@ -138,11 +141,13 @@ for (const place of HEAVY) {
     };
     const act = (party: TestParty) => protocolOf(place)(watched(party, (event) => log.push(event)));
     valuesOf(await meet({ act, late: { step, round }, meanwhile }));
-    const ended = (events: readonly string[]) => events.filter((event) => event.startsWith(job));
+    const second = 'second' in place ? place.second : job;
+    const ended = (events: readonly string[]) =>
+      events.filter((event) => event.startsWith(job) || event.startsWith(second ?? job));
     assert.deepEqual(ended(before), [`${job} bob`]);
-    assert.deepEqual(ended(log), [`${job} bob`, `${job} charlie`]);
+    assert.deepEqual(ended(log), [`${job} bob`, ...(second ? [`${second} charlie`] : [])]);
     const ticks = log.filter((event) => event.startsWith('done'));
-    const total = step === 'presign' ? 0 : { paillier: 8, ot: 6 }[name];
+    const total = step === 'presign' ? 0 : { paillier: 8, ot: 4 }[name];
     assert.deepEqual(
       ticks,
       Array.from({ length: total }, (_, k) => `done ${k + 1} of ${total}`),
@@ -166,7 +171,7 @@ test('ot: keys that a job returns after the pairwise setup has failed are wiped'
   const interrupted = (party: TestParty): TestParty => {
     const compute: Compute = async (job, input, options) => {
       const output = await party.compute(job, input, options);
-      if (job.name !== otJobs.transfer.name) return output;
+      if (job.name !== otJobs.receive.name) return output;
       ending.abort(new MpcError('INTERRUPTED', 'over'));
       for (let turn = 0; turn < 5; turn += 1) await new Promise(setImmediate);
       late += 1;

@@ -80,14 +80,12 @@ const CLAIMS =
   /^(agree on sharing\/state|pending\/pending|pending\/held|terms\/number|import\/known|reshare\/known)\.broadcast\b/;
 
 /**
- * The points of the base transfers. Replacing them with other valid points only results in different keys.
- * This is not detected until those keys are first used.
+ * Whether a message of the base transfers has valid points p. Other points than the honest ones only result in
+ * different keys. Their receiver cannot detect that: it is the cheater's own check of the reversal that fails.
  */
-const BASE_TRANSFERS = /^ot\/(choose|transfer)\.direct\b/;
-
-/** Whether a part of a message is a sequence of valid points. */
-function isPoints(part: PlainData | Absent): boolean {
-  const [points] = Object.values(part as object);
+function hasChoicePoints(field: Field, part: PlainData | Absent): boolean {
+  if (keyOf(field) !== 'ot/base transfers' || part === ABSENT) return false;
+  const points = at(part, ['p']);
   if (!(points instanceof Uint8Array) || points.length === 0) return false;
   const point = (k: number) => curve.point(points.subarray(POINT_BYTES * k, POINT_BYTES * (k + 1)));
   return Array.from({ length: points.length / POINT_BYTES }, (_, k) => point(k)).every(Boolean);
@@ -118,6 +116,8 @@ interface Falsified {
   readonly fits: boolean;
   readonly changed: boolean;
   readonly nobody: boolean;
+  /** Whether the receiver cannot detect the change. */
+  readonly unseen: boolean;
 }
 
 /** Whether the change is detected only by checks that cannot identify the cheater. */
@@ -201,11 +201,15 @@ export class Table {
    * are included.
    */
   sentFields(place: RoundAddress): readonly string[] {
-    const [to = ''] = this.receivers(place);
-    return PARTS.flatMap((part) => {
-      const value = this.#recording.part(place, part, CHEAT, to);
-      return value === undefined ? [] : leafPaths(value).map((path) => printField({ ...place, part, path }));
-    });
+    // The fields can depend on the receiver, if the cheater has another role towards each.
+    return this.receivers(place).flatMap((to) =>
+      PARTS.flatMap((part) => {
+        const value = this.#recording.part(place, part, CHEAT, to);
+        return value === undefined
+          ? []
+          : leafPaths(value).map((path) => printField({ ...place, part, path }));
+      }),
+    );
   }
 
   rows(field: Field): readonly Row[] {
@@ -242,7 +246,8 @@ export class Table {
       mutationsOf(leaf, this.#elsewhere(field, to), fits).map(({ name, value }) => {
         const part = put(value);
         const nobody = namesNobody(field, honest, part);
-        return [name, { value: part, fits: fits(value), changed: !samePlain(part, honest), nobody }];
+        const unseen = fits(value) && hasChoicePoints(field, honest) && hasChoicePoints(field, part);
+        return [name, { value: part, fits: fits(value), changed: !samePlain(part, honest), nobody, unseen }];
       }),
     );
   }
@@ -275,19 +280,17 @@ export class Table {
     const differing = [...cases].filter(
       (entry): entry is [PartyName, Falsified] => entry[1]?.changed === true,
     );
-    const isUnseen = ({ value, fits }: Falsified) =>
-      fits && BASE_TRANSFERS.test(printField(field)) && isPoints(value);
     // If only some receivers can detect their changed message, send the change to those receivers only.
-    const seen = differing.filter(([, falsified]) => !isUnseen(falsified));
+    const seen = differing.filter(([, { unseen }]) => !unseen);
     const changed = seen.length > 0 ? seen : differing;
     if (changed.length === 0) {
       counts.unchanged += 1;
       return [];
     }
     const codesOf = (falsified: Falsified): readonly ErrorCode[] => {
-      const { fits, nobody } = falsified;
+      const { fits, nobody, unseen } = falsified;
       if (!fits || OPENINGS.test(printField(field))) return ['PROTOCOL'];
-      if (isUnseen(falsified)) return [];
+      if (unseen) return [];
       if (covered && CLAIMS.test(printField(field))) return [];
       return nobody || (field.part === 'broadcast' && !covered) ? ['EQUIVOCATION'] : ['PROTOCOL'];
     };
@@ -407,6 +410,7 @@ export class Table {
 }
 
 function flippedLeaf(leaf: PlainData | Absent): PlainData {
+  if (leaf === null) return 0;
   if (typeof leaf === 'boolean') return !leaf;
   if (typeof leaf === 'number') return leaf ^ 1;
   return (leaf as Uint8Array).map((byte) => byte ^ 1);

@@ -22,6 +22,7 @@ interface Definition {
   readonly shape?: Readonly<Record<string, z.core.$ZodType>>;
   readonly element?: z.core.$ZodType;
   readonly innerType?: z.core.$ZodType;
+  readonly options?: readonly z.core.$ZodType[];
   readonly checks?: readonly {
     readonly _zod: { readonly def: { readonly check: string; readonly length?: number } };
   }[];
@@ -47,13 +48,16 @@ function lengthOf({ checks = [] }: Definition): number {
  */
 export function fieldsOf(schema: z.core.$ZodType, path: FieldPath = []): readonly SchemaField[] {
   const definition = definitionOf(schema);
-  const { type, shape, element, innerType } = definition;
+  const { type, shape, element, innerType, options } = definition;
   if (innerType && (type === 'readonly' || type === 'nullable')) return fieldsOf(innerType, path);
   if (type === 'record') return [{ path, kind: 'record' }];
   if (shape && type === 'object') {
     const inner = Object.entries(shape).flatMap(([key, item]) => fieldsOf(item, [...path, key]));
     return [{ path, kind: 'object' }, ...inner];
   }
+  // A union of objects has the fields of all its options.
+  if (type === 'union' && options?.every((option) => definitionOf(option).type === 'object'))
+    return [{ path, kind: 'object' }, ...options.flatMap((option) => fieldsOf(option, path).slice(1))];
   if (element && type === 'array') {
     const length = lengthOf(definition);
     const ends = length === 0 ? [] : [...new Set([0, length - 1])];
