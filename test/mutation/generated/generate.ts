@@ -47,8 +47,8 @@ export type Change = keyof typeof CHANGES;
 export const mutate = (text: string, { change, start, end }: Generated): string =>
   text.slice(0, start) + CHANGES[change](text.slice(start, end)) + text.slice(end);
 
-/** The functions of core/transcript.ts, which take a tag and a list of fields. */
-const TRANSCRIPT = /^(hash|hashToScalar|hashStream)$/;
+/** The functions that take a tag and a list of fields: those of core/transcript.ts, and `hashTransfers`. */
+const TRANSCRIPT = /^(hash|hashEach|hashTransfers|hashToScalar|hashStream)$/;
 /**
  * Functions that hash their arguments. Those of the file itself that call a hash and return its result are
  * found without this list.
