@@ -63,8 +63,8 @@ function preferDecodable(rows: readonly Row[]): readonly Row[] {
 }
 
 /**
- * The fields to falsify. Which fields the cheat sends can depend on its role. The step's own scenario must give
- * it every role, but one that repeats the step need not.
+ * The fields to falsify. Which fields the cheat sends can depend on its role. The step's own scenario must
+ * give it every role, but one that repeats the step need not.
  */
 function fieldsIn(scenario: Scenario, table: Table, round: AnyRound): readonly Field[] {
   const fields = fieldsOfRound(round);

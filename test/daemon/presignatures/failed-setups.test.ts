@@ -1,5 +1,5 @@
-// The check of a pairwise setup depends on its new secret Δ, so a peer must not fail it unnoticed. These tests
-// make bob fail it at alice, in each kind of operation that creates a setup.
+// The check of a pairwise setup depends on its new secret Δ, so a peer must not fail it unnoticed. These
+// tests make bob fail it at alice, in each kind of operation that creates a setup.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

@@ -80,8 +80,8 @@ const CLAIMS =
   /^(agree on sharing\/state|pending\/pending|pending\/held|terms\/number|import\/known|reshare\/known)\.broadcast\b/;
 
 /**
- * Whether a message of the base transfers has valid points p. Other points than the honest ones only result in
- * different keys. Their receiver cannot detect that: it is the cheater's own check of the reversal that fails.
+ * Whether a message of the base transfers has valid points p. Other valid points only result in different
+ * keys. Their receiver cannot detect that: it is the cheater's own check of the reversal that fails.
  */
 function hasChoicePoints(field: Field, part: PlainData | Absent): boolean {
   if (keyOf(field) !== 'ot/base transfers' || part === ABSENT) return false;
