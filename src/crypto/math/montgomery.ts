@@ -23,26 +23,21 @@ export const MAX_WORDS = 260;
 const ROUND = 3 * 2 ** 75;
 const DOWN = 2 ** -WORD_BITS;
 
-// The operands are copied into one fixed array, because V8 compiles faster code for arrays that it knows.
-const SPAN = MAX_WORDS + 8;
-const MEMORY = new Float64Array(4 * SPAN);
+// The operands are copied into fixed arrays, because V8 compiles faster code for arrays that it knows.
 
-/** Four views that begin one word apart, so that a loop computes only one index for four words. */
-function viewsAt(start: number): readonly [Words, Words, Words, Words] {
-  const view = (k: number): Words => MEMORY.subarray(start + k, start + k + MAX_WORDS + 1);
-  return [view(0), view(1), view(2), view(3)];
-}
-
+/** A product has four more columns than words. Arrays of equal length share the checks of an index. */
+const LENGTH = MAX_WORDS + 4;
 /** The second factor. */
-const [Y, Y1, Y2, Y3] = viewsAt(0);
+const Y = new Float64Array(LENGTH);
 /** The modulus. */
-const [M, M1, M2, M3] = viewsAt(SPAN);
-/** The columns that are not finished. */
-const [SUM, SUM1, SUM2, SUM3] = viewsAt(2 * SPAN + 4);
-/** The same columns, four words lower. */
-const [LOWER, LOWER1, LOWER2, LOWER3] = viewsAt(2 * SPAN);
+const M = new Float64Array(LENGTH);
 /** −k, where the last product has added k·m. */
-const [QUOTIENT] = viewsAt(3 * SPAN);
+const QUOTIENT = new Float64Array(LENGTH);
+const COLUMNS = new Float64Array(4 + LENGTH);
+/** The columns that are not finished. */
+const SUM = COLUMNS.subarray(4);
+/** LOWER[j] is SUM[j − 4]. */
+const LOWER = COLUMNS.subarray(0, LENGTH);
 
 let modulus: Words | undefined;
 
@@ -56,7 +51,7 @@ export function useModulus(next: Words): void {
 /** Overwrites what the products have left behind, and their modulus. */
 export function wipe(): void {
   modulus = undefined;
-  MEMORY.fill(0);
+  for (const words of [Y, M, QUOTIENT, COLUMNS]) words.fill(0);
 }
 
 /**
@@ -83,12 +78,12 @@ function addRows(x: Words, i: number, count: number, factor: number, isSquare: b
   if (isSquare) {
     j += i;
     SUM[i]! += a * a;
-    SUM1[i]! += x0 * b;
-    SUM2[i]! += x0 * c + b * b;
-    SUM3[i]! += x0 * d + x1 * c;
+    SUM[i + 1]! += x0 * b;
+    SUM[i + 2]! += x0 * c + b * b;
+    SUM[i + 3]! += x0 * d + x1 * c;
     SUM[j]! += x1 * d + c * c;
-    SUM1[j]! += x2 * d;
-    SUM2[j]! += d * d;
+    SUM[j + 1]! += x2 * d;
+    SUM[j + 2]! += d * d;
   } else {
     y0 = Y[0]!;
     y1 = Y[1]!;
@@ -126,33 +121,33 @@ function addRows(x: Words, i: number, count: number, factor: number, isSquare: b
   for (; j < count; j += 4) {
     y0 = Y[j]!;
     SUM[j]! += x0 * y0 + x1 * y3 + x2 * y2 + x3 * y1;
-    y1 = Y1[j]!;
-    SUM1[j]! += x0 * y1 + x1 * y0 + x2 * y3 + x3 * y2;
-    y2 = Y2[j]!;
-    SUM2[j]! += x0 * y2 + x1 * y1 + x2 * y0 + x3 * y3;
-    y3 = Y3[j]!;
-    SUM3[j]! += x0 * y3 + x1 * y2 + x2 * y1 + x3 * y0;
+    y1 = Y[j + 1]!;
+    SUM[j + 1]! += x0 * y1 + x1 * y0 + x2 * y3 + x3 * y2;
+    y2 = Y[j + 2]!;
+    SUM[j + 2]! += x0 * y2 + x1 * y1 + x2 * y0 + x3 * y3;
+    y3 = Y[j + 3]!;
+    SUM[j + 3]! += x0 * y3 + x1 * y2 + x2 * y1 + x3 * y0;
   }
   const top0 = SUM[count]! + x1 * y3 + x2 * y2 + x3 * y1;
-  const top1 = SUM1[count]! + x2 * y3 + x3 * y2;
-  const top2 = SUM2[count]! + x3 * y3;
+  const top1 = SUM[count + 1]! + x2 * y3 + x3 * y2;
+  const top2 = SUM[count + 2]! + x3 * y3;
 
   // The other columns of k·m. All move down by four words.
   SUM[4]! += carry3 * DOWN;
   for (j = 4; j < count; j += 4) {
     const m0 = M[j]!;
     LOWER[j] = SUM[j]! + k0 * m0 + (k1 * m3 + k2 * m2 + k3 * m1);
-    m1 = M1[j]!;
-    LOWER1[j] = SUM1[j]! + k0 * m1 + (k1 * m0 + k2 * m3 + k3 * m2);
-    m2 = M2[j]!;
-    LOWER2[j] = SUM2[j]! + k0 * m2 + (k1 * m1 + k2 * m0 + k3 * m3);
-    m3 = M3[j]!;
-    LOWER3[j] = SUM3[j]! + k0 * m3 + (k1 * m2 + k2 * m1 + k3 * m0);
+    m1 = M[j + 1]!;
+    LOWER[j + 1] = SUM[j + 1]! + k0 * m1 + (k1 * m0 + k2 * m3 + k3 * m2);
+    m2 = M[j + 2]!;
+    LOWER[j + 2] = SUM[j + 2]! + k0 * m2 + (k1 * m1 + k2 * m0 + k3 * m3);
+    m3 = M[j + 3]!;
+    LOWER[j + 3] = SUM[j + 3]! + k0 * m3 + (k1 * m2 + k2 * m1 + k3 * m0);
   }
   LOWER[count] = top0 + k1 * m3 + k2 * m2 + k3 * m1;
-  LOWER1[count] = top1 + k2 * m3 + k3 * m2;
-  LOWER2[count] = top2 + k3 * m3;
-  LOWER3[count] = 0;
+  LOWER[count + 1] = top1 + k2 * m3 + k3 * m2;
+  LOWER[count + 2] = top2 + k3 * m3;
+  LOWER[count + 3] = 0;
 }
 
 /**
@@ -188,8 +183,8 @@ function accumulate(x: Words, y: Words, factor: 1 | 2): void {
   const rows = rowsBetweenCarries(count, factor);
   Y.set(y);
   SUM[count] = 0;
-  SUM1[count] = 0;
-  SUM2[count] = 0;
+  SUM[count + 1] = 0;
+  SUM[count + 2] = 0;
   for (let i = 0, next = rows; i < count; i += 4) {
     if (i === next) {
       carry(SUM, count, 1);
