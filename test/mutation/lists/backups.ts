@@ -115,6 +115,27 @@ export const mutants: readonly Mutant[] = [
     named: 'refused as a recipient',
   },
   {
+    name: 'affine multiples add equal or opposite points',
+    file: 'crypto/curve/affine-multiples',
+    edits: [['runs.includes(0n)', 'false']],
+    test: 'crypto/curve/affine-multiples',
+    named: 'meets equal or opposite points',
+  },
+  {
+    name: 'many sums lose their further terms',
+    file: 'crypto/curve/noble-groups',
+    edits: [['!multiples && !points', 'true']],
+    test: 'crypto/curve/affine-multiples',
+    named: 'many sums with further terms',
+  },
+  {
+    name: 'ephemeral keys agree with what is no point',
+    file: 'crypto/curve/ecdh',
+    edits: [['p256.Point.fromBytes(bytes)', 'p256.Point.fromBytes(bytes.slice(0, 33).fill(2, 0, 1))']],
+    test: 'crypto/curve/affine-multiples',
+    named: 'ephemeral keys agree as single keys do',
+  },
+  {
     name: 'the tag of HPKE is not checked',
     file: 'core/platform/node-hpke',
     edits: [['decipher.final();', '']],
