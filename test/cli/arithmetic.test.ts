@@ -1,5 +1,5 @@
 // The choice between the two arithmetics, and parties that have chosen differently. cli/ceremony runs the
-// default ceremony without OpenSSL's arithmetic.
+// default ceremony without OpenSSL's arithmetic and without WebAssembly.
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, verify } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -73,7 +73,7 @@ describe('the ceremony', () => {
     }
   });
 
-  test('needs no OpenSSL in `demo`, on secp256k1, with `ot`, and with a recovery key on P-256', async () => {
+  test('needs no OpenSSL or WebAssembly in `demo`, on secp256k1, with `ot`, and with a recovery key on P-256', async () => {
     const { cwd } = await makeFolder('pure', PARTIES, { curve: 'secp256k1', multiplication: 'ot' });
     writeRecoveryKey(cwd);
     const { env, report } = withoutOpenSsl(cwd);
@@ -95,11 +95,22 @@ describe('the ceremony', () => {
     const { env, report } = withoutOpenSsl(cwd);
     const demo = await command(['demo', '--json', '--arithmetic=openssl'], {
       cwd,
-      env: { ...process.env, ...env },
+      env: { ...process.env, ...env, ALLOW_WEBASSEMBLY: '1' },
     });
     assert.notEqual(demo.status, 0);
     assert.deepEqual(chosenIn(demo.stdout), ['openssl', 'openssl']);
     assert.deepEqual(report().refused, ['createDiffieHellman', 'createECDH']);
+  });
+
+  test('does not start there with `openssl` if WebAssembly is missing, too', async () => {
+    const { cwd } = await makeFolder('no-webassembly', PARTIES);
+    const { env, report } = withoutOpenSsl(cwd);
+    const ended = await command(['--self=alice', '--arithmetic=openssl'], {
+      cwd,
+      env: { ...process.env, ...env },
+    });
+    assert.equal(ended.status, 2, ended.stderr);
+    assert.deepEqual(report().refused, ['WebAssembly']);
   });
 
   test('runs between parties with different arithmetics, and each verifies the backup of the other', async () => {

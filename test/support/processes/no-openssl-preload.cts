@@ -2,6 +2,9 @@
  * Makes OpenSSL's functions for curves, Diffie–Hellman, primes and raw RSA throw, in every process and thread
  * that loads this file with `--require`. Only the RSA recovery key may use them. The program might catch such
  * an error, so each refused call is also written to a file, as is each thread that starts.
+ *
+ * For all code but that of Node.js itself, WebAssembly does not exist, and looking for it counts as a
+ * refusal.
  */
 import crypto = require('node:crypto');
 import fs = require('node:fs');
@@ -40,4 +43,17 @@ forbid(crypto.ECDH, 'convertKey');
 forbid(crypto.ECDH.prototype, 'setPrivateKey');
 forbid(crypto.DiffieHellman.prototype, 'setPrivateKey', /\/crypto\/math\/rsa-key\.js/);
 modules.syncBuiltinESMExports();
+
+if (process.env.ALLOW_WEBASSEMBLY === undefined) {
+  const original: unknown = Reflect.get(globalThis, 'WebAssembly');
+  Object.defineProperty(globalThis, 'WebAssembly', {
+    get(): unknown {
+      // The first lines are the message, `stackOfCall` and this getter.
+      if (stackOfCall().split('\n')[3]?.includes('node:')) return original;
+      note('refused WebAssembly');
+      return undefined;
+    },
+  });
+}
+
 note(threads.isMainThread ? 'process' : 'worker');

@@ -1,4 +1,7 @@
-/** Runs processes in which OpenSSL's arithmetic throws. See no-openssl-preload.cts. */
+/**
+ * Runs processes in which OpenSSL's arithmetic throws, and WebAssembly is missing. See
+ * no-openssl-preload.cts.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
