@@ -104,8 +104,9 @@ const { httpServer } = await preview({
     host: '127.0.0.1',
     port,
     strictPort: true,
-    // Any script on this origin can read the browser's share.
-    headers: { 'content-security-policy': "script-src 'self'" },
+    // Any script on this origin can read the browser's share. Without WebAssembly, the library would be
+    // slower and not constant-time. This keyword allows only WebAssembly, and not `eval`.
+    headers: { 'content-security-policy': "script-src 'self' 'wasm-unsafe-eval'" },
     proxy: { '/rpc': { target: await startAnvil(), rewrite: () => '/' } },
   },
 }).catch((error) => {

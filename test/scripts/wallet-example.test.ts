@@ -242,6 +242,9 @@ test('a new browser recovers a wallet and pays, and the lost one no longer signs
   const lost = await openPage();
   assert.match(await press(lost, 'Create a key'), /^Write down/);
   assert.equal(lost.workers().length, 1);
+  // A worker has the policy of its own script.
+  const { headers } = await fetch(lost.workers()[0]!.url());
+  assert.equal(headers.get('content-security-policy'), "script-src 'self' 'wasm-unsafe-eval'");
   const code = await textOf(lost, '#code');
   assert.deepEqual(await violations(lost), []);
   assert.match(await press(lost, 'I have written it down'), /^The wallet is ready/);
