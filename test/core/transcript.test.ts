@@ -4,8 +4,10 @@ import { test } from 'node:test';
 import { shake256 } from '@noble/hashes/sha3.js';
 import { cshake256, tuplehash256 } from '@noble/hashes/sha3-addons.js';
 import * as fc from 'fast-check';
+import { platform } from '#platform';
 import { bytesToBigint, fromHex, toHex } from '#src/core/bytes.js';
-import { challenge, type HashField, hash, hashStream, hashToScalar } from '#src/core/transcript.js';
+import { challenge, type HashField, hash, hashEach, hashStream, hashToScalar } from '#src/core/transcript.js';
+import { assertBothGive, inBothArithmetics } from '../support/protocol/arithmetics.js';
 
 // An independent implementation of NIST SP 800-185 §2.3, on hex strings.
 
@@ -72,23 +74,58 @@ test('the hash is SHAKE256 of the reference encoding', () => {
       fc.array(fields, { maxLength: 5 }),
       fc.integer({ min: 1, max: 256 }),
       (tag, list, n) => {
-        assert.equal(toHex(hash(tag, list, n)), reference(tag, list, n));
+        assertBothGive(reference(tag, list, n), () => toHex(hash(tag, list, n)));
       },
     ),
     { numRuns: 300 },
   );
 });
 
-test('fields of every type hash correctly when they cross the end of the internal buffer', () => {
-  for (let length = 4030; length < 4110; length += 1) {
-    const first = new Uint8Array(length).fill(length);
-    for (const rest of [[], ['zwölf €\ud800', 2n ** 70n, [first, '']], ['é'.repeat(length)]])
-      assert.equal(toHex(hash('end', [first, ...rest])), reference('end', [first, ...rest], 32));
+/** Inputs up to this length share one buffer. */
+const REUSED_BYTES = 65_536;
+
+test('inputs hash correctly whether or not they fit the reused buffer', () => {
+  // The encoding adds between 20 and 50 bytes to this field.
+  for (let length = REUSED_BYTES - 50; length <= REUSED_BYTES - 20; length += 1) {
+    const list = [new Uint8Array(length).fill(length), 'zwölf €'];
+    assertBothGive(reference('end', list, 32), () => toHex(hash('end', list)));
   }
 });
 
-test('a failed hash leaves no buffered input behind for the next hash', () => {
-  assert.throws(() => hash('first', ['a field', -1n]), { code: 'BUG' });
+test('hashEach gives the hash of each item, also around the end of the reused buffer', () => {
+  // With an item of 105 bytes, one input has 128 bytes. So 512 of them fill the buffer.
+  const cases = [
+    [1, 0, 32],
+    [2, 1, 1],
+    [3, 31, 137],
+    [3, 32, 4096],
+    [2, 9000, 16],
+    [511, 105, 16],
+    [512, 105, 16],
+    [513, 105, 16],
+  ] as const;
+  for (const [count, itemLength, length] of cases) {
+    const items = Array.from({ length: count }, (_, i) => hashStream('item', [BigInt(i)], itemLength));
+    const expected = items.map((item) => toHex(hash('t', [0n, item], length))).join('');
+    assertBothGive(expected, () => toHex(hashEach('t', [0n], items, length)));
+  }
+});
+
+test('hashEach refuses items of different lengths', () => {
+  for (const other of [1, 3])
+    assert.throws(() => hashEach('t', [], [new Uint8Array(2), new Uint8Array(other)], 32), { code: 'BUG' });
+});
+
+test('the input of a hash is wiped afterwards, also if the hash fails', (t) => {
+  const shake = t.mock.method(platform, 'shake256');
+  const secret = new Uint8Array(40).fill(7);
+  const isWiped = ({ buffer }: Uint8Array): boolean => new Uint8Array(buffer).every((byte) => byte === 0);
+  // Only the arithmetic `typescript` shows its buffers to the platform, but both use the same ones.
+  inBothArithmetics(() => [hash('t', [secret]), hash('t', [secret, new Uint8Array(REUSED_BYTES)])]);
+  const inputs = shake.mock.calls.map((call) => call.arguments[0]);
+  assert.deepEqual(inputs.map(isWiped), [true, true]);
+  assert.throws(() => hashEach('t', [secret], [secret, secret.subarray(1)], 32), { code: 'BUG' });
+  assert.ok(isWiped(inputs[0]!));
   assert.equal(toHex(hash('next', ['a'])), reference('next', ['a'], 32));
 });
 
