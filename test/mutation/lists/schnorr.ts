@@ -4,7 +4,7 @@ import type { Mutant } from '../mutant.js';
 const session = { file: 'protocol/sign-schnorr', test: 'protocol/sign-schnorr' };
 const known = { ...session, test: 'protocol/known-answers/schnorr', named: 'the program gives' };
 const vectors = { file: 'crypto/schnorr/frost', test: 'crypto/schnorr/frost', named: 'RFC 9591' };
-const group = { file: 'crypto/curve/ed25519', test: 'crypto/curve/ed25519' };
+const group = { file: 'crypto/curve/kernel-groups', test: 'crypto/curve/ed25519' };
 const recovered = {
   test: 'daemon/keys/recovery',
   named: 'an Ed25519 key that all holders recovered from single backups signs bytes, but no payment',
@@ -15,13 +15,14 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a point outside the subgroup decodes',
     ...group,
-    edits: [['|| !isMember(point)', '']],
+    file: 'crypto/kernel/edwards',
+    edits: [['isInSubgroup(f, x, y)', 'exists']],
     named: 'no point outside the subgroup',
   },
   {
     name: 'a point outside the subgroup decodes in TypeScript',
-    file: 'crypto/curve/typescript-groups',
-    edits: [['P.isTorsionFree()', 'true']],
+    file: 'crypto/curve/noble-groups',
+    edits: [['point.isTorsionFree()', 'true']],
     test: 'crypto/curve/arithmetic',
     named: 'neither decodes a point outside',
   },
