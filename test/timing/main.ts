@@ -3,7 +3,8 @@
  *
  * For example, `ARGS="10 5 ot"` runs five measurements of ten seconds of CPU time each, for every operation
  * whose name contains "ot". Each name ends with its arithmetic, so `ARGS="3 3 typescript"` measures only that
- * one. The controls always run. A line with `NaN` needs more seconds.
+ * one, and `ARGS="3 3 'kernel, openssl'"` only what runs in WebAssembly. The controls always run. A line
+ * with `NaN` needs more seconds.
  */
 import { ARITHMETICS, chooseArithmetic } from '#src/core/arithmetic-choice.js';
 import { LEAK, leaks, measure, type Operation } from './compare.js';
@@ -21,7 +22,7 @@ function report(name: string, operation: Operation): boolean {
   const best = results.reduce((a, b) => (b.uncertainty < a.uncertainty ? b : a));
   console.log(
     [
-      name.padEnd(54),
+      name.padEnd(62),
       best.micros.toFixed(1).padStart(9),
       `${best.difference.toFixed(3)} ± ${best.uncertainty.toFixed(3)}`.padStart(20),
       results.map(({ t }) => t.toFixed(1).padStart(7)).join(''),

@@ -3,11 +3,15 @@
  * answer.
  */
 
+import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { modPow as bigintModPow } from 'bigint-crypto-utils';
 import { bigintToBytes, bytesToBigint, concatBytes, randomBytes, Secret } from '#src/core/bytes.js';
-import { curveByName } from '#src/crypto/curve/curve.js';
+import { hash } from '#src/core/transcript.js';
+import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
 import { MASK_BYTES, summandsOf } from '#src/crypto/curve/summands.js';
+import { WIDE_BYTES } from '#src/crypto/kernel/formula.js';
+import { UNIFORM_BYTES } from '#src/crypto/kernel/points.js';
 import { arithmetic } from '#src/crypto/math/arithmetic.js';
 import { securityLevel } from '#src/crypto/math/params.js';
 import { sampleUnit } from '#src/crypto/math/units.js';
@@ -15,6 +19,8 @@ import { decrypt, encrypt, scale } from '#src/crypto/paillier/cipher.js';
 import { PublicKey, verifiedPublicKey } from '#src/crypto/paillier/keys.js';
 import { frostPartial, nonceOf } from '#src/crypto/schnorr/frost.js';
 import { scalarBytes } from '#src/protocol/multiplication/multiplication.js';
+import * as transfers from '#src/protocol/multiplication/ot-base.js';
+import { CHOICE_BYTES, type Extension, TRANSFERS } from '#src/protocol/multiplication/ot-extension.js';
 import * as ot from '#src/protocol/multiplication/ot-jobs.js';
 import * as paillier from '#src/protocol/multiplication/paillier-jobs.js';
 import { additiveShare } from '#src/protocol/presign.js';
@@ -62,17 +68,18 @@ const run = <I, O>(job: Job<I, O>, input: I): O =>
   job.run(input, { random: randomBytes, aborted: () => false }) as O;
 
 const curve = curveByName('P-256');
-const edwards = curveByName('Ed25519');
 const scalar = (): Uint8Array => scalarBytes([curve.randomScalar(randomBytes)]);
 /** A scalar whose upper 128 bits are 0. Only one random scalar in 2^128 has this form. */
 const shortScalar = (): Uint8Array => scalar().fill(0, 0, 16);
 const sparseScalar = (): Uint8Array => scalar().map((byte, k) => (k % 2 === 0 ? byte | 1 : 0));
 
-function multiples(name: 'P-256' | 'secp256k1'): Readonly<Record<string, Operation>> {
+/** The multiples by secrets of one session, which the arithmetic `openssl` computes in the kernel. */
+function multiples(name: CurveName): Readonly<Record<string, Operation>> {
   const on = curveByName(name);
   const point = on.multiplyBase(bytesToBigint(scalar()));
   const ofG = (k: bigint) => on.multiplyBaseAll([k]);
   const ofPoint = (k: bigint) => on.sums([{ multiples: [[point, k]] }]);
+  const withTable = (k: bigint) => on.multiplesOf(point, new Array<bigint>(16).fill(k));
   const checked = (k: bigint) => on.areMultiples({ Ps: [point], ks: [k], Qs: [point], ds: [k] }, 'secret');
   return {
     [`multiple of the base point, ${name}`]: onNumber(ofG),
@@ -80,8 +87,100 @@ function multiples(name: 'P-256' | 'secp256k1'): Readonly<Record<string, Operati
     [`G times a sparse secret, ${name}`]: onNumber(ofG, sparseScalar()),
     [`multiple of another point, ${name}`]: onNumber(ofPoint),
     [`the same by a short secret, ${name}`]: onNumber(ofPoint, shortScalar()),
+    [`the same by a sparse secret, ${name}`]: onNumber(ofPoint, sparseScalar()),
+    [`multiples with one table, ${name}`]: onNumber(withTable),
+    [`the same by short secrets, ${name}`]: onNumber(withTable, shortScalar()),
     [`check in the exponent, ${name}`]: onNumber(checked),
   };
+}
+
+/** Like {@link on}, for secret bytes of this length. */
+const onBytes = (length: number, act: (secret: Uint8Array) => unknown, fixed?: Uint8Array): Operation =>
+  on(
+    () => randomBytes(length),
+    (secret) => {
+      const copy = Uint8Array.from(secret);
+      return () => act(copy);
+    },
+    fixed,
+  );
+
+/** What the transfers compute in the kernel besides multiples. Zeros are the map's exceptional input. */
+function hashesAndVectors(name: CurveName): Readonly<Record<string, Operation>> {
+  const group = curveByName(name);
+  const toCurve = (uniform: Uint8Array) => group.pointsOfHashes([uniform]);
+  const tableBytes = 2 * TRANSFERS * WIDE_BYTES;
+  const table = randomBytes(tableBytes);
+  const bits = randomBytes(CHOICE_BYTES);
+  const compute = (scalars: Uint8Array, choice: Uint8Array) =>
+    group.withVectors((v) => {
+      const [a, b] = v.read(scalars, 2, WIDE_BYTES);
+      const chosen = v.add(a!, v.masked(choice, b!));
+      const s = v.dot(chosen, b!);
+      return v.write([v.combination(s, chosen, s, v.subtract(a!, b!))]);
+    });
+  return {
+    [`hash to the curve, ${name}`]: onBytes(UNIFORM_BYTES, toCurve),
+    [`the same of zeros, ${name}`]: onBytes(UNIFORM_BYTES, toCurve, new Uint8Array(UNIFORM_BYTES)),
+    [`vectors of zeros, ${name}`]: onBytes(
+      tableBytes,
+      (scalars) => compute(scalars, bits),
+      new Uint8Array(tableBytes),
+    ),
+    [`vectors masked by zeros, ${name}`]: onBytes(
+      CHOICE_BYTES,
+      (choice) => compute(table, choice),
+      new Uint8Array(CHOICE_BYTES),
+    ),
+  };
+}
+
+/** Times the steps of a setup that depend on Δ. The fixed Δ is 0, so that a branch would show. */
+function otSetup(name: CurveName): Readonly<Record<string, Operation>> {
+  const context = { sid: randomBytes(32), step: 'timing', curve: name, receiver: 'alice', sender: 'bob' };
+  const zero = new Uint8Array(transfers.BASE_TRANSFERS / 8);
+  // Of all that `choose` draws, only Δ has this length.
+  const choose = (delta: Uint8Array) =>
+    transfers.choose(
+      { context },
+      { random: (length) => (length === delta.length ? delta : randomBytes(length)) },
+    );
+  const { A } = run(ot.offer, { context });
+  const { points, secret } = choose(zero);
+  assert.equal(secret.delta, zero);
+  const receive = (delta: Uint8Array) =>
+    transfers.receive({ context, A, points, secret: { delta, b: secret.b } });
+
+  const keys = pairKeys();
+  const keptWith = (delta?: Uint8Array): Uint8Array =>
+    senderKept(pairKeys(keys.both, keys.transcript, delta));
+  const { extension } = run(ot.reverse, { context, secret: { kept: receiverKept(keys) } });
+  const check = (sent: Extension, passes: boolean): Operation =>
+    on(
+      keptWith,
+      (kept) => {
+        const input = { context, extension: sent, secret: { kept: Uint8Array.from(kept) } };
+        return () => assert.equal(run(ot.acceptReversal, input) !== undefined, passes);
+      },
+      keptWith(zero),
+    );
+  return {
+    [`base transfers, choose by Δ, ${name}`]: onBytes(zero.length, choose, zero),
+    [`base transfers, receive by Δ, ${name}`]: onBytes(zero.length, receive, zero),
+    [`check of the reversal by Δ, ${name}`]: check(extension, true),
+    [`the same when it fails, ${name}`]: check({ ...extension, t: extension.t.map((byte) => ~byte) }, false),
+  };
+}
+
+/** The names of these operations end with "kernel", so that one word selects them. */
+function kernelOperations(): Readonly<Record<string, Operation>> {
+  const groups = [
+    ...(['P-256', 'secp256k1', 'Ed25519'] as const).map(multiples),
+    ...(['P-256', 'secp256k1'] as const).flatMap((name) => [hashesAndVectors(name), otSetup(name)]),
+    { 'hash of zeros': onBytes(64, (secret) => hash('timing', [secret]), new Uint8Array(64)) },
+  ];
+  const entries = groups.flatMap((group) => Object.entries(group));
+  return Object.fromEntries(entries.map(([name, operation]) => [`${name}, kernel`, operation]));
 }
 
 function powers(): Readonly<Record<string, Operation>> {
@@ -286,8 +385,7 @@ export function controls(): Readonly<Record<string, Operation>> {
 
 /** All timed operations in the chosen arithmetic, indexed by the name that the report shows. */
 export const operations = (): Readonly<Record<string, Operation>> => ({
-  ...multiples('P-256'),
-  ...multiples('secp256k1'),
+  ...kernelOperations(),
   ...powers(),
   'key share in presigning': presigningShare(scalarBytes([curve.q / 11n])),
   'short key share in presigning': presigningShare(shortScalar()),
@@ -295,8 +393,6 @@ export const operations = (): Readonly<Record<string, Operation>> => ({
   'the same with short secrets': partial(concatBytes(shortScalar(), shortScalar(), shortScalar())),
   'partial signature, Ed25519': schnorrPartial('Ed25519'),
   'partial signature, BIP-340': schnorrPartial('BIP-340'),
-  'multiple of the base point, Ed25519': onNumber((k) => edwards.multiplyBase(k)),
-  'G times a short secret, Ed25519': onNumber((k) => edwards.multiplyBase(k), shortScalar()),
   'answer of paillier by the inputs': paillierAnswer(),
   ...otAnswers(),
 });
