@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import fc from 'fast-check';
+import type { z } from 'zod';
 import { decode, decodeAs, encode, encodeAs, type PlainData, UndecodableError } from '#src/core/codec.js';
 import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
@@ -14,7 +15,7 @@ import { dkgRounds } from '#src/protocol/dkg.js';
 import { completePending, pendingRounds } from '#src/protocol/pending.js';
 import { presignRounds } from '#src/protocol/presign.js';
 import { refresh, refreshRounds } from '#src/protocol/refresh.js';
-import { decodeFrame } from '#src/protocol/session/frames.js';
+import { decodeFrame, type RoundFrame } from '#src/protocol/session/frames.js';
 import type { AnyRound } from '#src/protocol/session/run.js';
 import { setupRounds } from '#src/protocol/setup.js';
 import { signRounds } from '#src/protocol/sign.js';
@@ -31,6 +32,7 @@ import {
   copyOf,
   presignAt,
   quickKey,
+  setUpAt,
   signAt,
   testMultiplication,
   UNRECORDED,
@@ -108,27 +110,46 @@ const ROUNDS: readonly AnyRound[] = [
 
 const isRefusal = (error: unknown): boolean => error instanceof UndecodableError;
 
+function fuzz({ maxBytes }: AnyRound, schema: z.ZodType, honest: Uint8Array | undefined): void {
+  assert.ok(honest, 'it was sent');
+  assert.deepEqual(encodeAs(schema, decodeAs(schema, honest, maxBytes)), honest);
+  const shapes = spoiledData(fc.constant(decode(honest, maxBytes)), plainData);
+  const bytes = fc.oneof(anythingFor(fc.constant(honest)), shapes.map(encodeOrNothing));
+  fc.assert(
+    fc.property(bytes, (message) => {
+      const value = unlessRefused(() => decodeAs(schema, message, maxBytes), isRefusal);
+      if (value !== undefined) assert.deepEqual(encodeAs(schema, value), message);
+    }),
+    cases(100),
+  );
+}
+
 for (const round of ROUNDS) {
   for (const part of ['broadcast', 'direct'] as const) {
     const schema = round[part];
     if (schema === undefined) continue;
 
-    test(`${roundNameOf(round)}, ${part} part`, () => {
-      const honest = sent.get(roundNameOf(round))?.[part];
-      assert.ok(honest, 'it was sent');
-      assert.deepEqual(encodeAs(schema, decodeAs(schema, honest, round.maxBytes)), honest);
-      const shapes = spoiledData(fc.constant(decode(honest, round.maxBytes)), plainData);
-      const bytes = fc.oneof(anythingFor(fc.constant(honest)), shapes.map(encodeOrNothing));
-      fc.assert(
-        fc.property(bytes, (message) => {
-          const value = unlessRefused(() => decodeAs(schema, message, round.maxBytes), isRefusal);
-          if (value !== undefined) assert.deepEqual(encodeAs(schema, value), message);
-        }),
-        cases(100),
-      );
-    });
+    test(`${roundNameOf(round)}, ${part} part`, () =>
+      fuzz(round, schema, sent.get(roundNameOf(round))?.[part]));
   }
 }
+
+test('the setup of ot, in both roles', async () => {
+  const messages: RoundFrame[] = [];
+  const intercept: Intercept = (_from, _to, bytes) => {
+    const frame = decodeFrame(bytes);
+    if (frame.kind === 'round' && frame.step === 'ot') messages.push(frame);
+    return undefined;
+  };
+  const multiplication = testMultiplication(curve, 0, 'ot');
+  const outcomes = await runParties(PARTIES, (party) => setUpAt(party, multiplication), { intercept });
+  for (const setup of valuesOf(outcomes)) setup[Symbol.dispose]();
+  assert.equal(messages.length, 4);
+  for (const { round: name, direct } of messages) {
+    const round = multiplication.setupRounds.find((each) => each.name === name)!;
+    fuzz(round, round.direct!, direct!);
+  }
+});
 
 /**
  * Encodes the data, or returns no bytes if the mutated data contains a value that cannot be encoded, such as
