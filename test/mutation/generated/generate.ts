@@ -55,8 +55,8 @@ const TRANSCRIPT = /^(hash|hashEach|hashTransfers|hashToScalar|hashStream)$/;
  */
 const HASHING =
   /^(bindingFactors|nonceOf|challengeOf|chainCodeOf|keyIdOf|proofContext|sessionId|helloDigest|infoHash|challenge|hmac|sha256|labeledExpand|extractAndExpand|keyScheduleContext|update|setAAD)$/;
-/** Arguments of those functions that are blank already, or are not hashed. */
-const NO_INPUT = /^(EMPTY|curve|cut|\d+)$/;
+/** Arguments of those functions that are blank already, are not hashed, or are callbacks. */
+const NO_INPUT = /^(EMPTY|curve|cut|\d+|\(\w*\) => .*)$/;
 /** Declarations whose lists are hashed in another file. */
 const FIELD_LISTS = /^(otFields|statementOf)$/;
 const ASSERTION = /^(check[A-Z]\w*|verify\w*|compare\w*|confirm\w*|throwIf\w+)$/;
