@@ -112,8 +112,6 @@ class BareRun implements Run {
     return this.sid;
   }
 
-  checkEcho(): void {}
-
   compare(): void {}
 
   async confirm(round: Round<never, Uint8Array>, digest: Uint8Array): Promise<void> {

@@ -103,7 +103,6 @@ export const presignRounds = memoized((multiplication: Multiplication, count: nu
       step,
       name: 'open',
       direct: z.strictObject({
-        echo: bytesField(32),
         blind: bytesField(32),
         items: listField(
           z.strictObject({
@@ -199,7 +198,7 @@ export async function presign(run: Run, input: PresignInput, count = 1): Promise
     peerMap(run.peers, (peer) => ({ message1: ofPeer(opened, peer).message1 })),
   );
 
-  // Round 2
+  // Round 2, on which the echo of round 1 rides
   const answered = present(await peerMapAsync(run.peers, answering));
   await run.check('multiplication, first message', (peer) => answered.has(peer));
   const c = peerMap(run.peers, (peer) => ofPeer(answered, peer).c());
@@ -208,7 +207,7 @@ export async function presign(run: Run, input: PresignInput, count = 1): Promise
     return equalBytes(ofPeer(round1, peer).broadcast.V, commitment(run.sid, peer, R, blind));
   };
   const finishing = run.onArrival(rounds.open, async (peer, message) => {
-    if (!equalBytes(message.echo, run.echo(rounds.commit)) || !opensR(peer, message)) return undefined;
+    if (!opensR(peer, message)) return undefined;
     return setup.multiplication.finish(use(peer), ofPeer(opened, peer), message.message2);
   });
   const openingFor = async (peer: PartyName): Promise<Opening> => {
@@ -220,12 +219,11 @@ export async function presign(run: Run, input: PresignInput, count = 1): Promise
       GammaV: Gamma[2 * b + 1]!,
       psi: curve.mod(phi_i[b]! - chi),
     }));
-    return { echo: run.echo(rounds.commit), blind, items, message2: ofPeer(answered, peer).message2 };
+    return { blind, items, message2: ofPeer(answered, peer).message2 };
   };
   const round2 = await run.exchange(rounds.open, await peerMapAsync(run.peers, openingFor));
 
   // Round 3: checks
-  run.checkEcho(rounds.commit, (peer) => ofPeer(round2, peer).echo);
   await run.check('commitment to R', (peer) => opensR(peer, ofPeer(round2, peer)));
   const d = present(await peerMapAsync(run.peers, async (peer) => (await finishing(peer))?.()));
   await run.check('multiplication, second message', (peer) => d.has(peer));

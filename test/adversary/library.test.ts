@@ -373,7 +373,7 @@ const CHEATS = [
   ['base transfers with another point', 'base transfers', setField('direct.A', G), 'PROTOCOL'],
   ['a wrong reversal', 'reversal', flipBit('direct.x'), 'PROTOCOL'],
   ['another seed than the committed one', 'seed open', flipBit('direct.seed'), 'PROTOCOL'],
-  ['a wrong echo', 'open', flipBit('direct.echo'), 'PROTOCOL'],
+  ['a wrong echo', 'open', flipBit('echo'), 'PROTOCOL'],
   ['a wrong partial signature', 'partial signature', flipBit('direct.items.0.w'), 'UNDECIDED'],
 ] as const;
 

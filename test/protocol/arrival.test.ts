@@ -235,7 +235,7 @@ const BAD: readonly Bad[] = [
       return made && { ...made, D: plusOne(made.D, (D) => D + 1n) };
     }),
     reason: /the check of multiplication, second message fails/,
-    echo: { round: 'open', path: 'direct.echo' },
+    echo: { round: 'open', path: 'echo' },
   },
 ];
 
@@ -275,6 +275,7 @@ async function workOnBob(
   place: Pick<HeavyStep, 'name' | 'step' | 'round'>,
   change: (run: Run) => Partial<Run>,
   reason: RegExp,
+  intercept: Intercept = () => undefined,
 ) {
   const log: string[] = [];
   const act = bobWith(
@@ -282,7 +283,7 @@ async function workOnBob(
     (party) => withRun(party, change),
   );
   const { step, round } = place;
-  const error = errorAt(await meet({ act, late: { step, round } }), 'alice');
+  const error = errorAt(await meet({ act, late: { step, round }, intercept }), 'alice');
   assert.match(`${error.code} [${error.culprits}] ${error.message}`, reason);
   return log.filter((event) => event.endsWith('bob'));
 }
@@ -319,7 +320,8 @@ for (const place of [HEAVY[3], HEAVY[7]]) {
 
   test(`${name}: nothing of a message is used whose sender has another view of the first round`, async () => {
     const reason = /^EQUIVOCATION \[\] .* differs from bob's/;
-    assert.deepEqual(await workOnBob(place, opening({ echo: new Uint8Array(32) }), reason), before);
+    const { intercept } = tamper({ from: 'bob', to: 'alice', round: 'open' }, flipBit('echo'));
+    assert.deepEqual(await workOnBob(place, () => ({}), reason, intercept), before);
   });
 }
 
@@ -435,7 +437,7 @@ test('ot: a second message that fails its check is ignored if charlie’s view o
   using ot = freshOt();
   const act = bobWith(ot.act, (party) => withJobs(party, [badSecond]));
   const late = { step: 'presign', round: 'open' };
-  const { intercept } = tamper({ from: 'charlie', to: 'alice', ...late }, flipBit('direct.echo'));
+  const { intercept } = tamper({ from: 'charlie', to: 'alice', ...late }, flipBit('echo'));
   const outcomes = await meet({ act, late, intercept });
   assert.equal(errorAt(outcomes, 'alice').code, 'EQUIVOCATION');
   assert.ok(!ot.alice.voided.aborted);

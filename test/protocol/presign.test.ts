@@ -18,6 +18,7 @@ import {
   withRun,
 } from '../support/cheats/cheating.js';
 import { Presigners } from '../support/cheats/presigning.js';
+import { flipBit, tamper } from '../support/cheats/tamper.js';
 import {
   errorAt,
   runParties,
@@ -80,7 +81,6 @@ test('presigning never converts the key share to a BigInt', async (context) => {
 });
 
 interface Opening {
-  readonly echo: Uint8Array;
   readonly items: readonly Readonly<Record<'R' | 'pk', Point>>[];
 }
 
@@ -204,8 +204,9 @@ test('a party is named that opens another R than committed to, although its prod
 });
 
 test('nobody goes on, and nobody is named, if a party has another view of the commitments', async () => {
+  const { intercept } = tamper({ from: CHEAT, round: 'open' }, flipBit('echo'));
   assertNobodyNamed(
-    await batch(opening(() => ({ echo: randomBytes(32) }))),
+    await runParties(parties, presign, { intercept }),
     /view of presign round commit differs/,
   );
 });

@@ -263,7 +263,6 @@ export class Session implements Run {
    * identifies the nonces of Schnorr signatures.
    */
   echo = (): Uint8Array => this.sid;
-  checkEcho = (): void => {};
 
   compare(what: string, own: Uint8Array, theirs: (peer: PartyName) => Uint8Array): void {
     if (this.peers.some((peer) => !equalBytes(theirs(peer), own))) this.fail(`views of ${what} differ`);

@@ -9,7 +9,9 @@ import type { IField } from '@noble/curves/abstract/modular.js';
 import { ed25519 } from '@noble/curves/ed25519.js';
 import { p256 } from '@noble/curves/nist.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
-import { bigintToBytes, concatBytes } from '../../core/bytes.js';
+import { bigintToBytes, concatBytes, viewOf } from '../../core/bytes.js';
+import { NUMBER_BYTES } from '../kernel/formula.js';
+import { writeNumber } from '../kernel/numbers.js';
 import type { Affine } from '../kernel/points.js';
 import type { GroupPoint } from './group.js';
 import type { CurveName } from './names.js';
@@ -33,8 +35,14 @@ export interface Encoding {
   forUsers(point: Affine): Uint8Array;
 }
 
-const sec1 = (prefix: number, ...coordinates: readonly bigint[]): Uint8Array =>
-  concatBytes(Uint8Array.of(prefix), ...coordinates.map((each) => bigintToBytes(each, 32)));
+/** A shared point of Diffie–Hellman is secret, so no second copy is made. */
+function sec1(prefix: number, ...coordinates: readonly bigint[]): Uint8Array {
+  const bytes = new Uint8Array(1 + NUMBER_BYTES * coordinates.length);
+  bytes[0] = prefix;
+  for (const [k, coordinate] of coordinates.entries())
+    writeNumber(viewOf(bytes), 1 + NUMBER_BYTES * k, coordinate);
+  return bytes;
+}
 
 const weierstrass = (points: PointClass): Encoding => ({
   points,

@@ -4,7 +4,8 @@
  * (ePrint 2015/546, revision of 2022).
  *
  * R has both keys of each base transfer, S the ones that Δ chose. R draws choice bits x. Its matrix has the
- * columns t_i = PRG(k_{i,0}); that of S has the columns q_i = t_i ⊕ Δ_i·x. So the rows are q_j = t_j ⊕ x_j·Δ.
+ * columns t_i = PRG(i, k_{i,0}); that of S has the columns q_i = t_i ⊕ Δ_i·x. So the rows are q_j = t_j ⊕
+ * x_j·Δ.
  *
  * If R uses another x in column i, it learns Δ_i from whether S goes on. The check fails for such an R unless
  * it has guessed Δ_i, and a failure invalidates the pairwise setup (ot.ts). The check compares a sum ĉ = Σ
@@ -16,8 +17,8 @@
  * The rows are stored in the order of the multiplications, 456 for each. The least significant bit of a byte
  * comes first.
  */
-import { equalBytes, type Random, Secret, viewOf } from '../../core/bytes.js';
-import { hash, hashEach, hashStream } from '../../core/transcript.js';
+import { equalBytes, type Random, Secret } from '../../core/bytes.js';
+import { hash, hashEach } from '../../core/transcript.js';
 import {
   BASE_TRANSFERS,
   bitOf,
@@ -61,11 +62,32 @@ export interface Extension {
   readonly t: Uint8Array;
 }
 
+const DIGEST_BYTES = 32;
+
+/** The public values of the check. */
+interface Challenge {
+  /** h, which stands for T and all u_i. */
+  readonly digest: Uint8Array;
+  readonly selection: Uint8Array;
+}
+
 /**
- * m = H("ot messages"; T, all u_i, x̂, all t̂_i): everything that the pair has exchanged before message 2.
+ * h ‖ all w_b = H("ot check"; T, all u_i). R may influence its own keys, so T fixes them before it learns the
+ * weights.
  */
-const exchangedBefore = (ctx: OtContext, transcript: Uint8Array, { u, x, t }: Extension): Uint8Array =>
-  hash('ot messages', [...otFields(ctx), transcript, u, x, t]);
+function challengeOf(ctx: OtContext, transcript: Uint8Array, u: Uint8Array): Challenge {
+  const blocks = Math.ceil((8 * u.length) / BASE_TRANSFERS / SUMS) - 1;
+  const bytes = hash('ot check', [...otFields(ctx), transcript, u], DIGEST_BYTES + ROW_BYTES * blocks);
+  return { digest: bytes.subarray(0, DIGEST_BYTES), selection: selectionOf(bytes.subarray(DIGEST_BYTES)) };
+}
+
+/** m = H("ot messages"; h, x̂, all t̂_i): everything that the pair has exchanged before message 2. */
+const exchangedBefore = (ctx: OtContext, { digest }: Challenge, { x, t }: Extension): Uint8Array =>
+  hash('ot messages', [...otFields(ctx), digest, x, t]);
+
+/** The same memory in words of 32 bits, for operations that treat all bytes alike. */
+export const wordsOf = ({ buffer, byteOffset, length }: Uint8Array): Int32Array =>
+  new Int32Array(buffer, byteOffset, length / 4);
 
 /**
  * R: draws x. Returns message 1, m, and the choice bits x_j and rows t_j of so many transfers, a
@@ -80,9 +102,9 @@ export function extend(ctx: OtContext, kept: Uint8Array, transfers: number, rand
   addToColumns(u, columns, x);
   const rows = rowsOf(columns);
   columns.fill(0);
-  const selection = selectionOf(ctx, u);
-  const extension = { u, x: bitSums(selection, x), t: rowSums(selection, rows) };
-  const exchanged = exchangedBefore(ctx, transcript, extension);
+  const challenge = challengeOf(ctx, transcript, u);
+  const extension = { u, x: bitSums(challenge.selection, x), t: rowSums(challenge.selection, rows) };
+  const exchanged = exchangedBefore(ctx, challenge, extension);
   return { extension, exchanged, choice: withoutEnd(x, SUMS / 8), rows: withoutEnd(rows, SUMS_BYTES) };
 }
 
@@ -98,24 +120,25 @@ export function extendChosen(ctx: OtContext, kept: Uint8Array, extension: Extens
   addChosenColumns(columns, u, delta);
   const rows = rowsOf(columns);
   columns.fill(0);
-  using sums = Secret.own(rowSums(selectionOf(ctx, u), rows));
+  const challenge = challengeOf(ctx, transcript, u);
+  using sums = Secret.own(rowSums(challenge.selection, rows));
   // Check q̂_i = t̂_i ⊕ Δ_i·x̂ for all i in one comparison, so that the timing does not reveal which one
   // differs.
   using expected = Secret.own(t.map((byte, k) => byte ^ (-bitOf(x, k >> 4) & delta[k & 15]!)));
   if (equalBytes(sums.bytes, expected.bytes))
-    return { exchanged: exchangedBefore(ctx, transcript, extension), rows: withoutEnd(rows, SUMS_BYTES) };
+    return { exchanged: exchangedBefore(ctx, challenge, extension), rows: withoutEnd(rows, SUMS_BYTES) };
   rows.fill(0);
   return undefined;
 }
 
 /** All q_j ⊕ Δ: the rows that R has where its choice bit is 1. */
 export function flippedBy(delta: Uint8Array, rows: Uint8Array): Secret {
-  const flipped = Secret.own(new Uint8Array(rows.length));
-  const from = viewOf(rows);
-  const by = viewOf(delta);
-  const to = viewOf(flipped.bytes);
-  for (let at = 0; at < rows.length; at += 4)
-    to.setInt32(at, from.getInt32(at) ^ by.getInt32(at % ROW_BYTES));
+  const flipped = Secret.own(new Uint8Array(rows));
+  // Words need an address that is a multiple of 4, and Δ may lie anywhere.
+  using own = Secret.own(new Uint8Array(delta));
+  const words = wordsOf(flipped.bytes);
+  const by = wordsOf(own.bytes);
+  for (let at = 0; at < words.length; at += 1) words[at]! ^= by[at & 3]!;
   return flipped;
 }
 
@@ -141,18 +164,23 @@ function withoutEnd(secret: Uint8Array, length: number): Uint8Array {
   return secret.subarray(0, end);
 }
 
-/** A column PRG(k) = H("ot prg"; k) for each key. */
-const expandKeys = (ctx: OtContext, keys: Uint8Array, length: number): Uint8Array =>
-  hashEach('ot prg', otFields(ctx), itemsOf(keys, KEY_BYTES), length);
+/** A column PRG(i, k) = H("ot prg"; i ‖ k) for each key. Without i, one guess would test all keys at once. */
+function expandKeys(ctx: OtContext, keys: Uint8Array, length: number): Uint8Array {
+  using numbered = Secret.own(new Uint8Array(BASE_TRANSFERS * (1 + KEY_BYTES)));
+  const items = itemsOf(numbered.bytes, 1 + KEY_BYTES);
+  for (const [i, each] of items.entries()) {
+    each[0] = i;
+    for (let k = 0; k < KEY_BYTES; k += 1) each[1 + k] = keys[i * KEY_BYTES + k]!;
+  }
+  return hashEach('ot prg', otFields(ctx), items, length);
+}
 
 /**
- * For each block b and each k < 131 the bits k, k − 1, k − 2 and k − 3 of its weight, the least significant
- * first. They say which of the rows p … p + 3 of the block count for X^(p + k). All w_b = H("ot check"; all
- * u_i).
+ * For each block b and each k < 131 the bits k, k − 1, k − 2 and k − 3 of its weight w_b, the least
+ * significant first. They say which of the rows p … p + 3 of the block count for X^(p + k).
  */
-function selectionOf(ctx: OtContext, u: Uint8Array): Uint8Array {
-  const blocks = Math.ceil((8 * u.length) / BASE_TRANSFERS / SUMS) - 1;
-  const weights = hashStream('ot check', [...otFields(ctx), u], ROW_BYTES * blocks);
+function selectionOf(weights: Uint8Array): Uint8Array {
+  const blocks = weights.length / ROW_BYTES;
   const selection = new Uint8Array(WINDOWS * blocks);
   for (let b = 0; b < blocks; b += 1)
     for (let k = 0, bits = 0; k < WINDOWS; k += 1) {
@@ -188,7 +216,7 @@ function bitSums(selection: Uint8Array, x: Uint8Array): Uint8Array {
  * on a secret. A row is four words.
  */
 function rowSums(selection: Uint8Array, rows: Uint8Array): Uint8Array {
-  const words = new Int32Array(rows.buffer, rows.byteOffset, rows.length / 4);
+  const words = wordsOf(rows);
   const weighted = words.subarray(0, -4 * SUMS);
   const product = new Int32Array(4 * 2 * SUMS);
   product.set(words.subarray(weighted.length));

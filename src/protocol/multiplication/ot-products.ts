@@ -25,7 +25,7 @@ import { WIDE_BYTES } from '../../crypto/kernel/formula.js';
 import type { Vectors } from '../../crypto/kernel/vectors.js';
 import { scalarBytes } from './multiplication.js';
 import { type OtContext, otFields } from './ot-base.js';
-import { flippedBy, TRANSFERS } from './ot-extension.js';
+import { flippedBy, TRANSFERS, wordsOf } from './ot-extension.js';
 
 /** Inputs a_0, a_1 and â. */
 const INPUTS = 3;
@@ -127,8 +127,14 @@ type Permutation = (blocks: Uint8Array) => Uint8Array;
 const permutationOf = (ctx: OtContext): Permutation =>
   platform.aesBlocks(hash('ot key', otFields(ctx)).subarray(0, BLOCK_BYTES));
 
+const BLOCKS = TRANSFERS * BLOCKS_PER_ROW;
+
+/** The blocks 0, 1, 2, …, little-endian. */
+const blockNumbers = new Uint8Array(BLOCKS * BLOCK_BYTES);
+for (let n = 0, view = viewOf(blockNumbers); n < BLOCKS; n += 1) view.setUint32(n * BLOCK_BYTES, n, true);
+
 /** The blocks before π. They are wiped after each use. New memory each time would keep the collector busy. */
-const numbered = new Uint8Array(TRANSFERS * BLOCKS_PER_ROW * BLOCK_BYTES);
+const numbered = new Uint8Array(BLOCKS * BLOCK_BYTES);
 
 /**
  * E(j, row_j) of all rows, three scalars each: nine blocks π(π(row) ⊕ (9j + b)) ⊕ π(row), b = 0 … 8, the
@@ -138,24 +144,25 @@ const numbered = new Uint8Array(TRANSFERS * BLOCKS_PER_ROW * BLOCK_BYTES);
 function pads<V>(v: Vectors<V>, permutation: Permutation, rows: Uint8Array): V[] {
   using once = Secret.own(permutation(rows));
   using blocks = Secret.own(numbered);
-  addRows(viewOf(blocks.bytes), viewOf(once.bytes), 1);
+  blocks.bytes.set(blockNumbers);
+  addRows(wordsOf(blocks.bytes), wordsOf(once.bytes));
   using twice = Secret.own(permutation(blocks.bytes));
-  addRows(viewOf(twice.bytes), viewOf(once.bytes), 0);
+  addRows(wordsOf(twice.bytes), wordsOf(once.bytes));
   return v.read(twice.bytes, INPUTS, WIDE_BYTES);
 }
 
-/** Adds to each block its row, and `step` times its number. */
-function addRows(blocks: DataView, rows: DataView, step: 0 | 1): void {
-  for (let row = 0, at = 0, n = 0; row < TRANSFERS * BLOCK_BYTES; row += BLOCK_BYTES) {
-    const r0 = rows.getInt32(row, true);
-    const r1 = rows.getInt32(row + 4, true);
-    const r2 = rows.getInt32(row + 8, true);
-    const r3 = rows.getInt32(row + 12, true);
-    for (let b = 0; b < BLOCKS_PER_ROW; b += 1, at += BLOCK_BYTES, n += step) {
-      blocks.setInt32(at, blocks.getInt32(at, true) ^ r0 ^ n, true);
-      blocks.setInt32(at + 4, blocks.getInt32(at + 4, true) ^ r1, true);
-      blocks.setInt32(at + 8, blocks.getInt32(at + 8, true) ^ r2, true);
-      blocks.setInt32(at + 12, blocks.getInt32(at + 12, true) ^ r3, true);
+/** Adds each row to its nine blocks. A row is four words. */
+function addRows(blocks: Int32Array, rows: Int32Array): void {
+  for (let row = 0, at = 0; row < rows.length; row += 4) {
+    const r0 = rows[row]!;
+    const r1 = rows[row + 1]!;
+    const r2 = rows[row + 2]!;
+    const r3 = rows[row + 3]!;
+    for (let b = 0; b < BLOCKS_PER_ROW; b += 1, at += 4) {
+      blocks[at]! ^= r0;
+      blocks[at + 1]! ^= r1;
+      blocks[at + 2]! ^= r2;
+      blocks[at + 3]! ^= r3;
     }
   }
 }

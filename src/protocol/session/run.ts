@@ -183,9 +183,6 @@ export interface Run {
   /** H("echo"; sid, step, round, all broadcast parts) of a completed round. */
   echo(round: Round<unknown, unknown>): Uint8Array;
 
-  /** Like {@link compare}, for the echo of `round`. */
-  checkEcho(round: Round<unknown, unknown>, echoOf: (peer: PartyName) => Uint8Array): void;
-
   /** Throws `EQUIVOCATION`, naming nobody, if a peer's value for `what` is not `own`. */
   compare(what: string, own: Uint8Array, theirs: (peer: PartyName) => Uint8Array): void;
 

@@ -149,10 +149,6 @@ export class SessionRun implements Run {
     return echo;
   }
 
-  checkEcho(round: AnyRound, echoOf: (peer: PartyName) => Uint8Array): void {
-    this.compare(placeOf(round), this.echo(round), echoOf);
-  }
-
   compare(what: string, own: Uint8Array, theirs: (peer: PartyName) => Uint8Array): void {
     const others = this.peers.filter((peer) => !equalBytes(theirs(peer), own));
     if (others.length > 0) throw viewsDiffer(this.self, others, what);

@@ -126,6 +126,18 @@ test('a failed setup for a refill is recorded, and the peer gets no further setu
   assert.deepEqual(second.setups, []);
 });
 
+test('a setup for a refill is not stored if its peer fails another check while it runs', async () => {
+  const { holders } = await withoutSetup();
+  const { keys } = holders.at('alice').context;
+  holders.rule = (from, _to, frame) => {
+    if (from === 'bob' && frame.kind === 'round' && frame.round === 'reversal')
+      keys.onFailedSetup(holders.sharing.keyId, { sid: new Uint8Array(32) })('bob');
+    return undefined;
+  };
+  assert.match(await failedRefill(holders), /a pairwise setup/);
+  assert.deepEqual(holders.key('alice')!.sharings[0]!.setups, []);
+});
+
 test('a failed setup within a refresh is recorded, and the old shares still sign', async () => {
   const holders = await key.start();
   const sharing = (await holders.runOperation('alice', 'keygen', { policy: ALL })).sharing!;

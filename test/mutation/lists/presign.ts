@@ -69,13 +69,6 @@ export const mutants: readonly Mutant[] = [
     named: 'the program gives the known answers',
   },
   {
-    name: 'the echo of round 1 is not compared',
-    file: 'protocol/presign',
-    edits: [['ofPeer(round2, peer).echo)', 'run.echo(rounds.commit))']],
-    test: 'protocol/presign',
-    named: 'another view of the commitments',
-  },
-  {
     name: 'R is not checked against its commitment',
     file: 'protocol/presign',
     edits: [
@@ -88,11 +81,9 @@ export const mutants: readonly Mutant[] = [
     named: 'another R than committed to',
   },
   {
-    name: 'a message is used before its echo and commitment are checked',
+    name: 'a message is used before its commitment is checked',
     file: 'protocol/presign',
-    edits: [
-      ['if (!equalBytes(message.echo, run.echo(rounds.commit)) || !opensR(peer, message))', 'if (false)'],
-    ],
+    edits: [['if (!opensR(peer, message))', 'if (false)']],
     test: 'protocol/arrival',
     named: 'nothing of a message is used whose sender',
   },

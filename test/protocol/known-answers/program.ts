@@ -238,7 +238,8 @@ export async function runProgram(
       parties: byParty(quorum, (self) => {
         const { u, x, t } = presigning.sent<{ message1: Extension }>(self, 'commit', 'direct').message1;
         const { V } = presigning.sent(self, 'commit', 'broadcast');
-        const { echo } = presigning.sent(self, 'open', 'direct');
+        const peer = quorum.find((party) => party !== self)!;
+        const { echo } = presigning.recording.find({ step: 'presign', round: 'open' }, self, peer)!.frame;
         return { V, echo, uSha256: sha256(u), xHat: x, tHatSha256: sha256(t) };
       }),
       presignatures: presigning.results.alice!.map(({ binding, R }, b) => ({

@@ -45,7 +45,9 @@ export function multiply(group: Group, { sid, sids, receiver, sender, base, ...u
   const [x, Delta] = [bitsOf(use.x), bitsOf(bytesOf(base.Delta))];
   const [prg0, prg1] = [base.k0, base.k1].map((keys) =>
     range(128).map((i) =>
-      bitsOf(H('ot prg', [...begin(sid), bytesOf(keys.slice(32 * i, 32 * i + 32))], length)),
+      bitsOf(
+        H('ot prg', [...begin(sid), Uint8Array.of(i, ...bytesOf(keys.slice(32 * i, 32 * i + 32)))], length),
+      ),
     ),
   ) as [bigint[], bigint[]];
 
@@ -54,7 +56,8 @@ export function multiply(group: Group, { sid, sids, receiver, sender, base, ...u
   const u = t.map((t_i, i) => t_i ^ prg1[i]! ^ x);
   const allU = Buffer.concat(u.map((u_i) => packed(u_i, length)));
   const blocks = range(Math.ceil(n / 128));
-  const weights = bitsOf(stream('ot check', [...begin(sid), allU], 16 * blocks.length));
+  const challenge = H('ot check', [...begin(sid), bytesOf(base.T), allU], 32 + 16 * blocks.length);
+  const weights = bitsOf(challenge.subarray(32));
   const block = (bits: bigint, b: number): bigint => BigInt.asUintN(128, bits >> BigInt(128 * b));
   const hat = (c: bigint): bigint =>
     blocks.reduce(
@@ -69,7 +72,7 @@ export function multiply(group: Group, { sid, sids, receiver, sender, base, ...u
   };
   const q = u.map((u_i, i) => (bit(Delta, i) === 1n ? prg1[i]! ^ u_i : prg0[i]!));
   for (const [i, q_i] of q.entries()) assert.equal(hat(q_i), tHat[i]! ^ (bit(Delta, i) * xHat));
-  const m = H('ot messages', [...begin(sid), bytesOf(base.T), allU, message1.xHat, message1.tHat]);
+  const m = H('ot messages', [...begin(sid), challenge.subarray(0, 32), message1.xHat, message1.tHat]);
 
   // Message 2, and the receiver's check
   const g = group.scalars(stream('gadget', [group.name], 456 * 48));

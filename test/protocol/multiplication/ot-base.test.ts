@@ -20,6 +20,7 @@ import { inBothArithmetics } from '../../support/protocol/arithmetics.js';
 import { NaiveBaseTransfers, type PointPair } from '../../support/protocol/naive-base-transfers.js';
 import {
   bit,
+  naiveExchanged,
   naiveExtend,
   type PairKeys,
   pairKeys,
@@ -94,8 +95,8 @@ function rowAt(columns: readonly bigint[], j: number): Uint8Array {
 function assertNaiveReversal(context: OtContext, first: PairKeys): void {
   const naive = new NaiveBaseTransfers(context);
   const x = seededRandom('x')(32);
-  const { message1, t } = naiveExtend(context, first.both, x);
-  const m = naive.exchanged(first.transcript, message1);
+  const { message1, t } = naiveExtend(context, first, x);
+  const m = naiveExchanged(context, first.transcript, message1);
   // R's row t_j gives the key that x_j chooses, and t_j ⊕ Δ gives the other.
   const keyOf = (j: number, choice: number): Uint8Array => {
     const row = rowAt(t, j).map((byte, k) => (choice === bit(x, j) ? byte : byte ^ first.delta[k]!));
@@ -236,7 +237,9 @@ test('a reversal with wrong columns passes only if R has guessed their bits of �
   const columns = [0, 77, 127];
   const { both, transcript } = pairKeys();
   // Unchanged sums are the guess that these bits are 0.
-  const { message1 } = naiveExtend(context, both, randomBytes(32), (i) => BigInt(columns.indexOf(i) + 1));
+  const { message1 } = naiveExtend(context, { both, transcript }, randomBytes(32), (i) =>
+    BigInt(columns.indexOf(i) + 1),
+  );
   const passing = [0, 1, 2, 3, 4, 5, 6, 7].filter((bits) => {
     const delta = randomBytes(16);
     for (const [k, i] of columns.entries()) delta[i >> 3]! ^= (bit(delta, i) ^ ((bits >> k) & 1)) << (i & 7);

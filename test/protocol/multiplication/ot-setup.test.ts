@@ -206,8 +206,8 @@ function guessing(value: number): Record<PartyName, readonly Substitute[]> {
     return made;
   });
   const guess = instead(jobs.reverse, async ({ context, secret }, honest) => {
-    const both = secret.kept.subarray(32);
-    const { message1 } = naiveExtend(context, both, randomBytes(32), (i) => (i === column ? 1n : 0n));
+    const keys = { transcript: secret.kept.subarray(0, 32), both: secret.kept.subarray(32) };
+    const { message1 } = naiveExtend(context, keys, randomBytes(32), (i) => (i === column ? 1n : 0n));
     return { ...(await honest()), extension: message1 };
   });
   return { [S]: [watching], [CHEAT]: [guess] };

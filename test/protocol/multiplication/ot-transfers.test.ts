@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { bytesToBigint, randomBytes, type Secret } from '#src/core/bytes.js';
-import { hash, hashStream } from '#src/core/transcript.js';
+import { hashStream } from '#src/core/transcript.js';
 import { type Curve, type CurveName, curveByName } from '#src/crypto/curve/curve.js';
 import { type ScalarPair, scalarBytes, takePairs } from '#src/protocol/multiplication/multiplication.js';
 import type { OtContext } from '#src/protocol/multiplication/ot-base.js';
@@ -18,6 +18,7 @@ import {
 import { inBothArithmetics } from '../../support/protocol/arithmetics.js';
 import {
   bit,
+  naiveExchanged,
   naiveExtend,
   naiveFinish,
   naiveOpen,
@@ -47,8 +48,6 @@ function flipped(bytes: Uint8Array, k: number): Uint8Array {
   return changed;
 }
 
-const fieldsOf = ({ sid, step, curve, receiver, sender }: OtContext) => [sid, step, curve, receiver, sender];
-
 const pairOf = (shares: Secret | undefined): ScalarPair => takePairs(shares!)[0]!;
 
 function chiOf(curve: Curve, choice: Uint8Array): bigint {
@@ -65,7 +64,7 @@ for (const name of CURVES) {
       const pair = pairKeys();
       const inputs = [curve.randomScalar(randomBytes), curve.randomScalar(randomBytes)] as const;
 
-      const opened = naiveOpen(ctx, pair.both);
+      const opened = naiveOpen(ctx, pair);
       const chosen = extendChosen(ctx, senderKept(pair), opened.message1)!;
       const sent = sendProducts(
         ctx,
@@ -155,7 +154,7 @@ test('the first message of a batch is that of the naive implementation, whether 
   for (const count of [2, 9, 16]) {
     const x = randomBytes(57 * count + 16);
     const { extension } = extend(ctx, receiverKept(pair), 456 * count, () => x.slice());
-    assert.deepEqual(extension, naiveExtend(ctx, pair.both, x).message1);
+    assert.deepEqual(extension, naiveExtend(ctx, pair, x).message1);
   }
 });
 
@@ -163,7 +162,7 @@ test('a column made with another x is detected if and only if Δ_i is 1', () => 
   const errors = [1n, 1n << 7n, 1n << 455n, 1n << 456n, 1n << 583n];
   for (const i of indices(128).filter((i) => TORTURE || i % 9 === 1)) {
     const error = errors[i % errors.length]!;
-    const { message1 } = naiveOpen(ctx, pair.both, (column) => (column === i ? error : 0n));
+    const { message1 } = naiveOpen(ctx, pair, (column) => (column === i ? error : 0n));
     const chosen = extendChosen(ctx, senderKept(pair), message1);
     assert.equal(chosen === undefined, bit(pair.delta, i) === 1, `column ${i}`);
   }
@@ -197,6 +196,17 @@ test('the sender refuses a first message made in another session, step, curve or
     assert.equal(receiveProducts(elsewhere, exchanged, extended, sent.correction), undefined);
   }
   assert.equal(extendChosen(ctx, senderKept(pairKeys()), extended.extension), undefined);
+});
+
+test('the weights of the check depend on the base transfers', () => {
+  const other = { ...pair, transcript: flipped(pair.transcript, 0) };
+  assert.equal(extendChosen(ctx, senderKept(other), extended.extension), undefined);
+});
+
+test('equal keys give different columns', () => {
+  const keys = pairKeys(new Uint8Array(2 * 128 * 16).fill(1, 128 * 16));
+  const { u } = extend(ctx, receiverKept(keys), 456, randomBytes).extension;
+  assert.equal(new Set(indices(128).map((i) => u.subarray(73 * i, 73 * (i + 1)).join())).size, 128);
 });
 
 test('another input in row j is detected if and only if β_j is 1', () => {
@@ -240,7 +250,8 @@ test('the receiver refuses an answer to another first message', () => {
 
 test('the check of μ is bound to the base transfers and to the whole first message', () => {
   const { u, x, t } = extended.extension;
-  const m = (...messages: readonly Uint8Array[]) => hash('ot messages', [...fieldsOf(ctx), ...messages]);
+  const m = (T: Uint8Array, u: Uint8Array, x: Uint8Array, t: Uint8Array) =>
+    naiveExchanged(ctx, T, { u, x, t });
   assert.deepEqual(exchanged, m(pair.transcript, u, x, t));
   assert.deepEqual(extended.exchanged, exchanged);
   const others = [

@@ -96,7 +96,7 @@ async function multiply(of: Curve, receiver: MultiplicationSetup, sender: Multip
 
 /** A first message of alice to bob that is refused if and only if Δ has bit i. */
 const testing = (i: number, pair: ReturnType<typeof fresh>['pair'], sid?: Uint8Array): Extension =>
-  naiveOpen(contextOf('alice', 'bob', sid), pair.both, (column) => (column === i ? 1n : 0n)).message1;
+  naiveOpen(contextOf('alice', 'bob', sid), pair, (column) => (column === i ? 1n : 0n)).message1;
 
 const withBit = (delta: Uint8Array, value: number): number[] =>
   [...new Array(128).keys()].filter((i) => bit(delta, i) === value);
@@ -405,7 +405,8 @@ async function presigning() {
   const policy = parsePolicy({ and: parties }, parties);
   const multiplication = otMultiplication(curve);
   const { keys, setups } = otSetups(curve, parties);
-  const { both, delta } = keys.get('mallory alice')!;
+  const pair = keys.get('mallory alice')!;
+  const { delta } = pair;
   const alice = setups.get('alice')!;
   const seed = randomBytes(32);
   const shares = valuesOf(await runParties(parties, (party) => keygenAt(party, curve, policy)));
@@ -421,7 +422,7 @@ async function presigning() {
     const honest = setups.get('mallory')!;
     return Object.assign(Object.create(honest) as MultiplicationSetup, {
       open: async ({ run }: Use) => {
-        const { message1, chi } = naiveOpen(contextOf('mallory', 'alice', run.sid), both, (column) =>
+        const { message1, chi } = naiveOpen(contextOf('mallory', 'alice', run.sid), pair, (column) =>
           column === i ? 1n : 0n,
         );
         return { message1, chi: [chi] };

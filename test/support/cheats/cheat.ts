@@ -4,7 +4,7 @@
  * therefore passes, and only the check of the changed field can detect the attack.
  */
 import { equalBytes } from '#src/core/bytes.js';
-import { decode, encode, type PlainData } from '#src/core/codec.js';
+import { decode, encode } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';
 import { decodeFrame, encodeFrame, type RoundFrame } from '#src/protocol/session/frames.js';
@@ -75,10 +75,6 @@ export function withEchoes(frame: RoundFrame, change: (echo: Uint8Array) => Uint
   if (direct === null) return { ...frame, echo };
   if (round.endsWith(ECHO))
     return { ...frame, direct: encode(change(decode(direct, MESSAGE_LIMIT) as Uint8Array)) };
-  if (keyOf(frame) === 'presign/open') {
-    const body = decode(direct, MESSAGE_LIMIT) as { readonly [key: string]: PlainData };
-    return { ...frame, echo, direct: encode({ ...body, echo }) };
-  }
   // The name of the first nonces is a hash of their echo.
   if (echo && step === 'schnorr')
     return { ...frame, echo, direct: encode(hash('schnorr nonces', [echo, 0n])) };
@@ -113,8 +109,8 @@ export function forge(parties: readonly PartyName[], forgery: Forgery): Cheat {
   };
 
   /**
-   * Rewrites the echoes in a frame from or to the cheater, so that they match the broadcasts that the receiver
-   * `to` has seen.
+   * Rewrites the echoes in a frame from or to the cheater, so that they match the broadcasts that the
+   * receiver `to` has seen.
    */
   const coveredUp = (frame: RoundFrame, from: PartyName, to: PartyName): RoundFrame =>
     covered && (from === cheat || to === cheat)

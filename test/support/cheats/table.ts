@@ -65,7 +65,6 @@ const NOBODY_NAMED = [
   /^refresh\/settled\./,
   /^reshare\/(noted|confirmed)\./,
   /^terms\/stored\./,
-  /^presign\/open\.direct\.echo$/,
   // Nothing checks ψ_ij except the verification of the final signature.
   /^presign\/open\.direct\.items\.\d+\.psi$/,
   /^sign\/partial signature\./,
@@ -95,7 +94,7 @@ function hasChoicePoints(field: Field, part: PlainData | Absent): boolean {
 const OPENINGS = /^(keygen|import|refresh|reshare)\/open\.broadcast\b/;
 
 /** The fields that are checked before all other fields of their message. */
-const FIRST_CHECKED = /^presign\/open\.direct\.echo$|\/confirm\.direct\.digest$/;
+const FIRST_CHECKED = /\/confirm\.direct\.digest$/;
 
 export interface Row {
   readonly name: string;

@@ -8,7 +8,6 @@ import { bytesToNumberBE, numberToVarBytesBE } from '@noble/curves/utils.js';
 import { shake256 } from '@noble/hashes/sha3.js';
 import { concatBytes, utf8ToBytes } from '@noble/hashes/utils.js';
 import type { OtContext } from '#src/protocol/multiplication/ot-base.js';
-import type { Extension } from '#src/protocol/multiplication/ot-extension.js';
 
 type NoblePoint = typeof p256.Point.BASE;
 
@@ -54,11 +53,6 @@ export class NaiveBaseTransfers {
   key(T: Uint8Array, i: number, x: number, p: PointPair, a: bigint): Uint8Array {
     const B = this.#Point.fromBytes(p[x]!).add(this.#mask(i, x, p[1 - x]!));
     return this.#hash('base ot', [T, Uint8Array.of(i, x, ...B.multiplyUnsafe(a).toBytes())], 16);
-  }
-
-  /** m, which is the T of the second direction. */
-  exchanged(T: Uint8Array, { u, x, t }: Extension): Uint8Array {
-    return this.#hash('ot messages', [T, u, x, t], 32);
   }
 
   /** k'_{j,x} of the second direction. */

@@ -30,6 +30,8 @@ export interface PairKeys {
   readonly transcript: Uint8Array;
 }
 
+type ReceiverKeys = Pick<PairKeys, 'both' | 'transcript'>;
+
 export function pairKeys(
   both = randomBytes(2 * COLUMNS * 16),
   transcript = randomBytes(32),
@@ -81,8 +83,15 @@ const range = (count: number): number[] => [...new Array(count).keys()];
 
 const bitAt = (value: bigint, k: number): bigint => (value >> BigInt(k)) & 1n;
 
-const prg = (ctx: OtContext, k: Uint8Array, length = 73): bigint =>
-  littleEndian(hash('ot prg', [...fields(ctx), k], length));
+const prg = (ctx: OtContext, i: number, k: Uint8Array, length = 73): bigint =>
+  littleEndian(hash('ot prg', [...fields(ctx), Uint8Array.of(i, ...k)], length));
+
+/** Returns h and the weights of the check. */
+function challenge(ctx: OtContext, transcript: Uint8Array, u: Uint8Array) {
+  const blocks = Math.ceil(((8 * u.length) / COLUMNS - 128) / 128);
+  const bytes = hash('ot check', [...fields(ctx), transcript, u], 32 + 16 * blocks);
+  return { h: bytes.subarray(0, 32), weights: bytes.subarray(32) };
+}
 
 const keyAt = (keys: Uint8Array, i: number): Uint8Array => keys.subarray(16 * i, 16 * i + 16);
 
@@ -99,12 +108,9 @@ function product(a: bigint, b: bigint): bigint {
  * Returns ĉ for a column: the weighted sum of its 128-bit blocks (the last may be shorter), plus the final
  * 128 bits, which mask that sum.
  */
-function sumOf(ctx: OtContext, u: Uint8Array, column: bigint): bigint {
-  const transfers = (8 * u.length) / COLUMNS - 128;
-  const blocks = Math.ceil(transfers / 128);
-  const weights = hashStream('ot check', [...fields(ctx), u], blocks * 16);
+function sumOf(weights: Uint8Array, transfers: number, column: bigint): bigint {
   const block = (b: number) => BigInt.asUintN(128, BigInt.asUintN(transfers, column) >> BigInt(128 * b));
-  return range(blocks).reduce(
+  return range(weights.length / 16).reduce(
     (sum, b) => sum ^ product(littleEndian(keyAt(weights, b)), block(b)),
     column >> BigInt(transfers),
   );
@@ -116,19 +122,20 @@ function sumOf(ctx: OtContext, u: Uint8Array, column: bigint): bigint {
  */
 export function naiveExtend(
   ctx: OtContext,
-  both: Uint8Array,
+  { both, transcript }: ReceiverKeys,
   choice: Uint8Array,
   errors: (i: number) => bigint = () => 0n,
 ) {
   const { length } = choice;
   const x = littleEndian(choice);
-  const t = range(COLUMNS).map((i) => prg(ctx, keyAt(both, i), length));
-  const columns = t.map((t_i, i) => t_i ^ prg(ctx, keyAt(both, COLUMNS + i), length) ^ x ^ errors(i));
+  const t = range(COLUMNS).map((i) => prg(ctx, i, keyAt(both, i), length));
+  const columns = t.map((t_i, i) => t_i ^ prg(ctx, i, keyAt(both, COLUMNS + i), length) ^ x ^ errors(i));
   const u = concatBytes(...columns.map((column) => toLittleEndian(column, length)));
-  const sums = t.map((t_i) => sumOf(ctx, u, t_i));
+  const { weights } = challenge(ctx, transcript, u);
+  const sums = t.map((t_i) => sumOf(weights, 8 * length - 128, t_i));
   const message1: Extension = {
     u,
-    x: toLittleEndian(sumOf(ctx, u, x), 16),
+    x: toLittleEndian(sumOf(weights, 8 * length - 128, x), 16),
     t: concatBytes(...range(128).map((k) => toLittleEndian(rowOf(sums, k), 16))),
   };
   return { message1, x, t };
@@ -158,8 +165,8 @@ function gadget(ctx: OtContext): bigint[] {
 }
 
 /** Returns m, the hash of the transcript and message 1. */
-const exchanged = (ctx: OtContext, transcript: Uint8Array, { u, x, t }: Extension): Uint8Array =>
-  hash('ot messages', [...fields(ctx), transcript, u, x, t]);
+export const naiveExchanged = (ctx: OtContext, transcript: Uint8Array, { u, x, t }: Extension): Uint8Array =>
+  hash('ot messages', [...fields(ctx), challenge(ctx, transcript, u).h, x, t]);
 
 function theta(ctx: OtContext, m: Uint8Array, a: Uint8Array): [bigint, bigint] {
   const bytes = hash('theta', [...fields(ctx), m, a], 96);
@@ -180,10 +187,10 @@ export interface NaiveOpened {
 /** The receiver's first step. Column i is computed with x ⊕ `errors(i)` instead of x. */
 export function naiveOpen(
   ctx: OtContext,
-  both: Uint8Array,
+  keys: ReceiverKeys,
   errors: (i: number) => bigint = () => 0n,
 ): NaiveOpened {
-  const { message1, x, t } = naiveExtend(ctx, both, randomBytes(73), errors);
+  const { message1, x, t } = naiveExtend(ctx, keys, randomBytes(73), errors);
   const chi = gadget(ctx).reduce((total, g, j) => total + g * bitAt(x, j), 0n);
   return { message1, chi: curveByName(ctx.curve).mod(chi), x, t };
 }
@@ -202,7 +209,7 @@ export function naiveRespond(
   const curve = curveByName(ctx.curve);
   const q = range(COLUMNS).map((i) => {
     const u_i = littleEndian(message1.u.subarray(73 * i, 73 * i + 73));
-    return prg(ctx, keyAt(chosen, i)) ^ (bit(delta, i) === 1 ? u_i : 0n);
+    return prg(ctx, i, keyAt(chosen, i)) ^ (bit(delta, i) === 1 ? u_i : 0n);
   });
   const rows = range(TRANSFERS).map((j) => rowOf(q, j));
   const difference = littleEndian(delta);
@@ -218,7 +225,7 @@ export function naiveRespond(
       return range(3).map((i) => curve.scalarBytes(alpha0[j]![i]! - alpha1[j]![i]! + added[i]!));
     }),
   );
-  const m = exchanged(ctx, transcript, message1);
+  const m = naiveExchanged(ctx, transcript, message1);
   const [theta0, theta1] = theta(ctx, m, a);
   const eta = curve.mod(mask + theta0 * honest[0] + theta1 * honest[1]);
   const checked = alpha0.map(([p0, p1, p2]) => curve.mod(p2! + theta0 * p0! + theta1 * p1!));
