@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import type { Settings } from '../config/settings.js';
 import { type ArithmeticName, chooseArithmetic } from '../core/arithmetic-choice.js';
 import { MpcError } from '../core/errors.js';
-import { hasWebAssembly } from '../core/webassembly/assembler.js';
+import { hasWebAssembly } from '../core/webassembly/availability.js';
 import type { SharedOptions } from './options.js';
 
 /** A party of the ceremony seldom has settings, and should not wait for their schemas to load. */

@@ -7,11 +7,11 @@
  * AES-256-CTR stream.
  */
 import { platform } from '#platform';
-import { usesKernel } from './arithmetic-choice.js';
 import { bigintToBytes, bytesToBigint, signedToBytes } from './bytes.js';
 import { invariant } from './errors.js';
 import { once } from './memoized.js';
 import { generateShake, type Shake } from './shake.js';
+import { usesKernel } from './webassembly/availability.js';
 
 const DOMAIN = 'ecdsa-mpc/v1/';
 

@@ -7,9 +7,8 @@
  */
 import { concatBytes } from '../bytes.js';
 import { invariant } from '../errors.js';
-import { once } from '../memoized.js';
 import { Instance, KEPT_BYTES, MEMORY_PAGES } from './instance.js';
-import { type Code, i32, unsigned, v128 } from './instructions.js';
+import { type Code, i32, unsigned } from './instructions.js';
 
 const LOOP = [0x03, 0x40];
 const END = 0x0b;
@@ -169,19 +168,3 @@ const typeOf = ({ parameters, resultTypes }: Body): Code => [
 
 const codeOf = ({ localTypes, bytes }: Body): Uint8Array =>
   withLength(encoded(list(localTypes.map((type) => [1, type]))), new Uint8Array(bytes), encoded(END));
-
-/**
- * Whether generated modules can run here. A page's Content-Security-Policy can forbid them, and so does
- * `--jitless`. Old browsers lack the vectors, and a limit on the address space can leave no room for a
- * memory.
- */
-export const hasWebAssembly = once((): boolean => {
-  const assembler = new Assembler();
-  assembler.define('probe', (body) => body.let(v128, v128.repeated(i32.constant(0))));
-  try {
-    assembler.instantiate();
-    return true;
-  } catch {
-    return false;
-  }
-});

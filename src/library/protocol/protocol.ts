@@ -4,8 +4,9 @@
  *
  * This folder connects the protocols of src/protocol to that interface. It may use no module of Node.js.
  */
-import { usesKernel } from '../../core/arithmetic-choice.js';
+
 import { randomBytes } from '../../core/bytes.js';
+import { usesKernel } from '../../core/webassembly/availability.js';
 import type { Work } from './calls.js';
 import { partyWith } from './party.js';
 import type { Party, PartyOptions } from './types.js';
