@@ -1,0 +1,32 @@
+/** Decides whether this thread computes in WebAssembly. */
+import { arithmeticName } from '../arithmetic-choice.js';
+import { once } from '../memoized.js';
+import { Assembler } from './assembler.js';
+import { i32, v128 } from './instructions.js';
+
+/** SHAKE256, the points of three curves, and the vectors of two. Each module has a memory of its own. */
+const MODULES = 6;
+/** Older versions of Chromium refuse to compile a longer module in a page's main thread. */
+const SHORT_MODULE_BYTES = 4096;
+
+/**
+ * Whether the generated modules can run here. A page's Content-Security-Policy can forbid them, and so does
+ * `--jitless`. Old browsers lack the vectors. And V8 surrounds each memory with gigabytes of unused addresses,
+ * for which a limit on virtual memory can leave no room.
+ */
+export const hasWebAssembly = once((): boolean => {
+  const assembler = new Assembler();
+  assembler.constant(new Uint8Array(SHORT_MODULE_BYTES));
+  assembler.define('probe', (body) => body.let(v128, v128.repeated(i32.constant(0))));
+  try {
+    Array.from({ length: MODULES }, () => assembler.instantiate());
+    return true;
+  } catch {
+    return false;
+  }
+});
+
+/**
+ * Only the library goes on without WebAssembly by itself. A party must be told to (cli/party-arithmetic.ts).
+ */
+export const usesKernel = (): boolean => arithmeticName() === 'openssl' && hasWebAssembly();
