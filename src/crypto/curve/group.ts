@@ -23,6 +23,8 @@ export interface Group {
   sums(sums: readonly Sum<GroupPoint>[], secrecy: Secrecy): GroupPoint[];
   /** k_i·P for many secret k_i. */
   multiplesOf(P: GroupPoint, scalars: readonly bigint[]): GroupPoint[];
+  /** The x of each k_i·P. Scalars and results have 32 bytes, which their owner can wipe. */
+  agreements(P: GroupPoint, scalars: readonly Uint8Array[]): Uint8Array[];
   /**
    * `undefined` unless the 33 bytes are the one encoding of a point of the group, other than the identity.
    */

@@ -28,6 +28,7 @@ function arithmeticOf({ Fn, fromAffine }: PointClass, kernel: () => PointKernel)
   return {
     sums: (sums) => kernel().sums(sums).map(fromAffine),
     multiplesOf: (P, scalars) => kernel().multiplesOf(P, scalars).map(fromAffine),
+    agreements: (P, scalars) => kernel().agreements(P, scalars),
     withVectors: (work) => vectors()(work),
   };
 }

@@ -6,9 +6,9 @@ import { FpInvertBatch } from '@noble/curves/abstract/modular.js';
 import { ed25519 } from '@noble/curves/ed25519.js';
 import { p256, p256_hasher } from '@noble/curves/nist.js';
 import { secp256k1, secp256k1_hasher } from '@noble/curves/secp256k1.js';
-import { bytesToBigint } from '../../core/bytes.js';
+import { bigintToBytes, bytesToBigint } from '../../core/bytes.js';
 import { once } from '../../core/memoized.js';
-import { WIDE_BYTES } from '../kernel/formula.js';
+import { NUMBER_BYTES, WIDE_BYTES } from '../kernel/formula.js';
 import { affineMultiples } from './affine-multiples.js';
 import { bigintVectors } from './bigint-vectors.js';
 import type { PointClass } from './encodings.js';
@@ -60,6 +60,9 @@ function groupOf(points: PointClass, parse: (bytes: Uint8Array) => GroupPoint | 
         points,
         scalars.map((k) => multiple(copy, k, 'secret')),
       );
+    },
+    agreements(P, scalars) {
+      return this.multiplesOf(P, scalars.map(bytesToBigint)).map(({ x }) => bigintToBytes(x, NUMBER_BYTES));
     },
     decode(bytes) {
       try {

@@ -130,15 +130,32 @@ export class PointKernel {
   }
 
   sums(sums: readonly Sum<Projective>[]): Affine[] {
-    return this.#instance.use(() => this.#results(sums, (to, sum) => this.#addSum(to, sum)));
+    return this.#instance.use(() =>
+      this.#results(sums, this.#readAffine, (to, sum) => this.#addSum(to, sum)),
+    );
   }
 
   /** k_i·P. The tables for P take as long as six other multiples, and make each as fast as one of G. */
   multiplesOf(P: Projective, scalars: readonly bigint[]): Affine[] {
     return this.#instance.use(() => {
-      const tables = this.#instance.allocate(this.#windows.count * this.#tableBytes);
-      this.#fillWindowTables(tables, P);
-      return this.#results(scalars, (to, k) => this.#addFromWindowTables(to, tables, k));
+      const tables = this.#windowTablesOf(P);
+      return this.#results(scalars, this.#readAffine, (to, k) => {
+        this.#setScalar(this.#at.scalars, k + this.#windows.offset);
+        this.#addFromWindowTables(to, tables);
+      });
+    });
+  }
+
+  /** The x of k_i·P. Scalars and results have 32 big-endian bytes, and never become BigInts. */
+  agreements(P: Projective, scalars: readonly Uint8Array[]): Uint8Array[] {
+    const readX = (at: number): Uint8Array => this.#instance.bytes.slice(at, at + NUMBER_BYTES);
+    return this.#instance.use(() => {
+      const tables = this.#windowTablesOf(P);
+      return this.#results(scalars, readX, (to, k) => {
+        this.#setScalar(this.#at.scalars, this.#windows.offset);
+        this.#addToScalar(this.#at.scalars, k);
+        this.#addFromWindowTables(to, tables);
+      });
     });
   }
 
@@ -147,7 +164,7 @@ export class PointKernel {
     const { add, map } = this.#instance.functions;
     const { bytes, entry } = this.#at;
     return this.#instance.use(() =>
-      this.#results(inputs, (to, uniform) => {
+      this.#results(inputs, this.#readAffine, (to, uniform) => {
         this.#instance.bytes.set(uniform, bytes);
         map(to, bytes);
         map(entry, bytes + WIDE_BYTES);
@@ -166,10 +183,12 @@ export class PointKernel {
     });
   }
 
-  /** The point that `compute` leaves at `to` for each item. It finds the identity there. */
-  #results<T>(items: readonly T[], compute: (to: number, item: T) => void): Affine[] {
+  /**
+   * For each item, `compute` leaves a point at `to`, where it finds the identity. `read` gets the address of
+   * that point's x ‖ y.
+   */
+  #results<T, R>(items: readonly T[], read: (at: number) => R, compute: (to: number, item: T) => void): R[] {
     const { startDivisor, extendDivisor, invert, writeAffine } = this.#instance.functions;
-    const { view } = this.#instance;
     const { bytes, divisor, identity } = this.#at;
     const places = items.slice(0, MAX_RESULTS).map(() => ({
       point: this.#instance.allocate(this.#pointBytes),
@@ -186,16 +205,24 @@ export class PointKernel {
       invert(divisor);
       const lastFirst = used.toReversed().map(({ point, earlier }) => {
         writeAffine(bytes, divisor, earlier, point);
-        return { x: readNumber(view, bytes), y: readNumber(view, bytes + NUMBER_BYTES) };
+        return read(bytes);
       });
       return lastFirst.reverse();
     });
   }
 
+  readonly #readAffine = (at: number): Affine => {
+    const { view } = this.#instance;
+    return { x: readNumber(view, at), y: readNumber(view, at + NUMBER_BYTES) };
+  };
+
   #addSum(to: number, { ofBase, multiples = [], points = [] }: Sum<Projective>): void {
     const { add } = this.#instance.functions;
-    const { baseTables, entry } = this.#at;
-    if (ofBase !== undefined) this.#addFromWindowTables(to, baseTables, ofBase);
+    const { baseTables, entry, scalars } = this.#at;
+    if (ofBase !== undefined) {
+      this.#setScalar(scalars, ofBase + this.#windows.offset);
+      this.#addFromWindowTables(to, baseTables);
+    }
     for (const chunk of slicesOf(multiples, MAX_MULTIPLES)) this.#addMultiples(to, chunk);
     for (const P of points) {
       this.#setPoint(entry, P);
@@ -203,13 +230,11 @@ export class PointKernel {
     }
   }
 
-  /** Adds k·P, given a table of 32^w·P for each window w. */
-  #addFromWindowTables(to: number, tables: number, k: bigint): void {
+  /** Adds k·P, given a table of 32^w·P for each window w. The first scalar in memory is k plus its offset. */
+  #addFromWindowTables(to: number, tables: number): void {
     const { add, lookUp } = this.#instance.functions;
     const { entry, scalars } = this.#at;
-    const { count, offset } = this.#windows;
-    this.#setScalar(scalars, k + offset);
-    for (let window = 0; window < count; window += 1) {
+    for (let window = 0; window < this.#windows.count; window += 1) {
       lookUp(entry, tables + window * this.#tableBytes, scalars, window * WINDOW_BITS);
       add(to, to, entry);
     }
@@ -254,6 +279,12 @@ export class PointKernel {
       else add(entry(k), entry(k - 1), entry(1));
   }
 
+  #windowTablesOf(P: Projective): number {
+    const tables = this.#instance.allocate(this.#windows.count * this.#tableBytes);
+    this.#fillWindowTables(tables, P);
+    return tables;
+  }
+
   #fillWindowTables(tables: number, P: Projective): void {
     const { double } = this.#instance.functions;
     for (let window = 0; window < this.#windows.count; window += 1) {
@@ -275,6 +306,16 @@ export class PointKernel {
   #setScalar(to: number, n: bigint): void {
     for (let k = 0, rest = n; k < SCALAR_BYTES; k += 8, rest >>= 64n)
       this.#instance.view.setBigUint64(to + k, rest, true);
+  }
+
+  /** `k` is big-endian, and scalars in memory are little-endian. */
+  #addToScalar(to: number, k: Uint8Array): void {
+    const { bytes } = this.#instance;
+    for (let i = 0, carry = 0; i < SCALAR_BYTES; i += 1) {
+      const sum = bytes[to + i]! + (i < NUMBER_BYTES ? k[NUMBER_BYTES - 1 - i]! : 0) + carry;
+      bytes[to + i] = sum;
+      carry = sum >>> 8;
+    }
   }
 
   #copyPoint(to: number, from: number): void {

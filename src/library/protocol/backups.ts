@@ -5,7 +5,7 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { policyBytes } from '../../crypto/access/policy.js';
 import { SCALAR_BYTES } from '../../crypto/curve/curve.js';
 import { isEcdsa } from '../../crypto/curve/names.js';
-import { derivePrivateKey } from '../../protocol/backup/hpke.js';
+import { isPrivateKey } from '../../protocol/backup/hpke.js';
 import { pointOf } from '../../protocol/backup/hpke-recipient.js';
 import type { Recipient } from '../../protocol/backup/recipient.js';
 import { type KeyShare, makeKeyShare, type Sharing } from '../../protocol/key-share.js';
@@ -25,9 +25,9 @@ const TURN_MS = 20;
 
 /** Creates the private key that opens backups: a scalar of P-256, in 32 bytes. */
 export function createRecoveryKey(): Key['share'] {
-  using seed = Secret.random(SCALAR_BYTES);
-  using key = derivePrivateKey(seed.bytes);
-  return new Uint8Array(key.bytes);
+  // Not by HPKE's derivation from a seed, whose hashes pass through strings that cannot be wiped.
+  using key = Secret.random(SCALAR_BYTES);
+  return isPrivateKey(key.bytes) ? new Uint8Array(key.bytes) : createRecoveryKey();
 }
 
 /** The public key of `recoveryKey`, in the 65 bytes of SEC 1's uncompressed encoding. */

@@ -28,7 +28,7 @@ export const hpkeRecipient = (spki: Uint8Array) => ({
   ciphertextBytes: HPKE_BYTES,
   coinsBytes: COINS_BYTES,
   encryptAll(info: Uint8Array, inputs: readonly EncryptionInput[]): Uint8Array[] {
-    const ephemerals = ephemeralKeys(inputs.map(({ coins }) => coins));
+    using ephemerals = ephemeralKeys(inputs.map(({ coins }) => coins));
     const plaintexts = inputs.map(({ plaintext }) => plaintext);
     const sealed = sealAll(pointOf(spki), keyScheduleContext(info), NO_AAD, plaintexts, ephemerals);
     return sealed.map((part, k) => concatBytes(ephemerals.publicKeys[k]!, part));

@@ -89,13 +89,8 @@ export function keySchedule(sharedSecret: Secret, context: Uint8Array) {
 }
 
 /** DeriveKeyPair of each of `ikms`, which have 32 secret bytes. */
-export function ephemeralKeys(ikms: readonly Uint8Array[]): EphemeralKeys {
-  const scalars = ikms.map((ikmE) => {
-    using skE = derivePrivateKey(ikmE);
-    return skE.toBigint();
-  });
-  return new EphemeralKeys(scalars);
-}
+export const ephemeralKeys = (ikms: readonly Uint8Array[]): EphemeralKeys =>
+  new EphemeralKeys(ikms.map(derivePrivateKey));
 
 /**
  * SealBase of §6.1 for each plaintext, with the ephemeral key of the same index: ciphertext ‖ tag. `enc` is

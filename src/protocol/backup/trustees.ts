@@ -113,7 +113,7 @@ function encryptAll(
   const p256 = ofScheme(keys, 'hpke-p256');
   if (p256.length > 0) {
     const context = keyScheduleContext(info);
-    const ephemerals = ephemeralKeys(nextCoins());
+    using ephemerals = ephemeralKeys(nextCoins());
     columns.push(ephemerals.publicKeys);
     for (const [name, { encoded }] of p256)
       columns.push(

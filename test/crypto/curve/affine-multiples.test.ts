@@ -77,9 +77,13 @@ test('ephemeral keys agree as single keys do, wipe their values, and refuse what
     return toHex(ecdhKey(scalar).computeSecret(peer));
   });
   assertBothGive(expected, () => {
-    const keys = new EphemeralKeys(scalars);
+    const secrets = scalars.map((k) => Secret.fromBigint(k, 32));
+    const keys = new EphemeralKeys(secrets);
     assert.throws(() => keys.agreeWith(peer.with(64, peer[64]! ^ 1), () => {}));
     assert.ok(keys.agreeWith(peer, (dh) => dh).every(({ disposed }) => disposed));
-    return keys.agreeWith(peer, (dh) => toHex(dh.bytes));
+    const values = keys.agreeWith(peer, (dh) => toHex(dh.bytes));
+    keys[Symbol.dispose]();
+    assert.ok(secrets.every(({ disposed }) => disposed));
+    return values;
   });
 });

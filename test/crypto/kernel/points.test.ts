@@ -78,6 +78,14 @@ for (const name of KERNEL_CURVES) {
     const expected = scalars.map((k) => ofG(k * logarithm));
     assertPoints(sums(scalars.map((k) => ({ multiples: [[P, k]] }))), expected);
     assertPoints(kernel.multiplesOf(P, scalars), expected);
+    const xs = kernel.agreements(
+      P,
+      scalars.map((k) => bigintToBytes(k, 32)),
+    );
+    assert.deepEqual(
+      xs.map(bytesToBigint),
+      expected.map(({ x }) => x),
+    );
   });
 
   test(`${name}: the identity, and equal and opposite points, are no exceptions`, () => {

@@ -131,7 +131,12 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'ephemeral keys agree with what is no point',
     file: 'crypto/curve/ecdh',
-    edits: [['p256.Point.fromBytes(bytes)', 'p256.Point.fromBytes(bytes.slice(0, 33).fill(2, 0, 1))']],
+    edits: [
+      [
+        'p256.Point.fromBytes(point), scalars',
+        'p256.Point.fromBytes(point.slice(0, 33).fill(2, 0, 1)), scalars',
+      ],
+    ],
     test: 'crypto/curve/affine-multiples',
     named: 'ephemeral keys agree as single keys do',
   },

@@ -105,7 +105,7 @@ function seal(
   plaintext: Uint8Array,
   ikmE: Uint8Array,
 ): Uint8Array {
-  const ephemerals = ephemeralKeys([ikmE]);
+  using ephemerals = ephemeralKeys([ikmE]);
   const sealed = sealAll(pkR, context, aad, [plaintext], ephemerals);
   return Uint8Array.from(Buffer.concat([...ephemerals.publicKeys, ...sealed]));
 }

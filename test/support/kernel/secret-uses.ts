@@ -2,7 +2,8 @@
 import { createHash } from 'node:crypto';
 import { bytesToBigint, concatBytes } from '#src/core/bytes.js';
 import { hash, hashEach } from '#src/core/transcript.js';
-import { type CurveName, curveByName, type Point } from '#src/crypto/curve/curve.js';
+import { type CurveName, curveByName, groupOf, type Point } from '#src/crypto/curve/curve.js';
+import { ENCODINGS } from '#src/crypto/curve/encodings.js';
 import { ECDSA_CURVES, KERNEL_CURVES } from './modules.js';
 
 /** Computes with a secret of 96 bytes, in one module. */
@@ -30,6 +31,13 @@ function pointUses(name: CurveName): [string, Use][] {
     [
       `${name}, multiples with one table`,
       (secret) => curve.multiplesOf(pointOf(secret), [bytesToBigint(secret)]),
+    ],
+    [
+      `${name}, Diffie–Hellman values`,
+      (secret) =>
+        groupOf(name).agreements(ENCODINGS[name].points.BASE, [
+          secret.with(-32, secret.at(-32)! & 7).subarray(-32),
+        ]),
     ],
     [`${name}, sum of secret points`, (secret) => curve.sums([{ points: [P, pointOf(secret)] }, {}])],
     [`${name}, decoding`, (secret) => curve.point(P.add(pointOf(secret)).toBytes())],
