@@ -22,7 +22,11 @@ export interface SharedValue {
 /** Shares `secret`, an integer modulo q, among the parties of `policy`. */
 export function share(curve: Curve, policy: Policy, secret: bigint, random: Random): SharedValue {
   const { shares, coefficients } = shareWith(curve, policy, secret, () => curve.randomScalar(random));
-  return { shares, commitments: coefficients.map((a) => curve.multiplyBase(a)) };
+  // The constant may be a long-lived share or key. The other coefficients are used only here.
+  return {
+    shares,
+    commitments: [curve.multiplyBase(secret), ...curve.multiplyBaseAll(coefficients.slice(1))],
+  };
 }
 
 /**

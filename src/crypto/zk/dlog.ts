@@ -36,7 +36,7 @@ const challengeOf = (ctx: ProofContext, X: Point, A: Point, q: bigint): bigint =
 export function prove(ctx: ProofContext, statement: Statement, witness: Witness, random: Random): Proof {
   const curve = curveByName(ctx.curve);
   const a = curve.randomScalar(random);
-  const A = curve.multiplyBase(a);
+  const [A] = curve.multiplyBaseAll([a]) as [Point];
   const e = challengeOf(ctx, statement.X, A, curve.q);
   return { A, z: curve.mod(a + e * witness.x) };
 }
