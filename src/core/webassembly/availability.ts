@@ -11,8 +11,8 @@ const SHORT_MODULE_BYTES = 4096;
 
 /**
  * Whether the generated modules can run here. A page's Content-Security-Policy can forbid them, and so does
- * `--jitless`. Old browsers lack the vectors. And V8 surrounds each memory with gigabytes of unused addresses,
- * for which a limit on virtual memory can leave no room.
+ * `--jitless`. Old browsers lack the vectors. And V8 surrounds each memory with gigabytes of unused
+ * addresses, for which a limit on virtual memory can leave no room.
  */
 export const hasWebAssembly = once((): boolean => {
   const assembler = new Assembler();

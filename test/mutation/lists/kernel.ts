@@ -199,8 +199,8 @@ const SECRETS: readonly Row[] = [
   ],
   [
     'the arithmetic typescript uses the kernel',
-    'core/arithmetic-choice',
-    "chosen === 'openssl' &&",
+    'core/webassembly/availability',
+    "arithmeticName() === 'openssl' &&",
     '',
     killer('choice', 'never calls the kernel'),
   ],
