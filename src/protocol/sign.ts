@@ -75,7 +75,7 @@ export function reserveItems(items: readonly SigningItem[]): ReservedItems {
     );
   if (new Set(names).size < names.length)
     throw new MpcError('USAGE', 'two signatures with one presignature would reveal the private key');
-  const numbers = numbersOf(items);
+  const numbers = digestNumbers(items);
 
   const reserved: ReservedItem[] = [];
   const dispose = () => {
@@ -100,7 +100,7 @@ export function reserveItems(items: readonly SigningItem[]): ReservedItems {
 }
 
 /** Returns each digest mod q. Throws `USAGE` if one is 0. */
-function numbersOf(items: readonly DigestItem[]): readonly bigint[] {
+export function digestNumbers(items: readonly DigestItem[]): readonly bigint[] {
   const numbers = items.map(({ digest, publicKey }) => publicKey.curve.mod(bytesToBigint(digest)));
   if (numbers.includes(0n))
     throw new MpcError(
@@ -115,7 +115,7 @@ function numbersOf(items: readonly DigestItem[]): readonly bigint[] {
  * `USAGE` for a digest that is 0 mod q.
  */
 export function digestsDescriptor(items: readonly DigestItem[]): Descriptor {
-  numbersOf(items);
+  digestNumbers(items);
   return Object.fromEntries(items.flatMap(digestTerms));
 }
 

@@ -16,6 +16,7 @@ import { type AnyRound, confirmRound, type Run } from '../../protocol/session/ru
 import { setup, setupRounds } from '../../protocol/setup.js';
 import { isShareOf } from '../../protocol/share-check.js';
 import { confirmShare, shareProofRound } from '../../protocol/share-proof.js';
+import { digestNumbers } from '../../protocol/sign.js';
 import { checkArgument } from '../arguments.js';
 import type { Call } from './calls.js';
 import { importerRound, proveImporter } from './import-proof.js';
@@ -96,6 +97,9 @@ export class Operations {
     call.join(holdersAmong(held.sharing, options.signers));
     const { curve, keyId } = held.sharing;
     const { publicKey, offset } = keyAt(held.sharing, path);
+    const items = [{ digest, publicKey, offset }];
+    // Refuses a digest of 0 before any message is sent.
+    digestNumbers(items);
     const parties = signersOf(held.sharing, options.signers);
     using setups = this.#setups.use(held.sharing, parties);
 
@@ -118,7 +122,6 @@ export class Operations {
         call.bar(brokeProtocol([peer], 'the check of its oblivious transfers fails'));
       const pairwise = found ?? setups.keep(await setup(run, multiplication, bar), share.sharing);
       pairwise.multiplication.beforeVoid = bar;
-      const items = [{ digest, publicKey, offset }];
       return await presignAndSign(run, { share, setup: pairwise, multiplication }, items, () => {
         setups.endTurn();
         return { receivers: parties, gate: async () => {} };

@@ -109,14 +109,12 @@ test('a bad argument is named, and uses up nothing', async () => {
   assert.throws(() => createParty({ self: 'a', transport: {} as never }), /transport is not/);
 });
 
-test('a digest of 0 is refused, because anybody can sign it', async () => {
+test('a digest of 0 is refused without waiting for a peer, because anybody can sign it', async () => {
   using team = new Team();
   await team.keygen();
   const digest = new Uint8Array(32);
-  const [error] = await Promise.all(
-    team.each((name, call) => errorOf(team.signAt(name, { ...call, digest }))),
-  );
-  assert.match(error!.message, /digest is 0|USAGE/);
+  const error = await errorOf(team.signAt('alice', { session: team.newSession(), digest }));
+  assert.match(error.message, /digest is 0/);
 });
 
 test('parties that make different calls are told how they differ', async () => {
