@@ -447,7 +447,7 @@ export type DaemonEvent =
     }
   /**
    * A consistency check of the oblivious transfers with `peer` has failed, so `peer` has cheated or is
-   * faulty. The pairwise setup is never used again.
+   * faulty. The pairwise setup is never used again, or is not stored if it was being made.
    */
   | {
       readonly event: 'setup-void';

@@ -12,7 +12,7 @@ import {
   type Save,
   xpub,
 } from '#src/library/protocol/protocol.js';
-import { errorOf, fitTogether, idle, Team } from '../../support/protocol/library.js';
+import { errorOf, fitTogether, idle, sharingsIn, Team } from '../../support/protocol/library.js';
 import { count, either } from '../../support/torture.js';
 
 type Act = (name: string, options: CallOptions & { readonly save: Save }) => Promise<Key>;
@@ -114,7 +114,11 @@ test('a resharing loses no key, can be repeated, and has revoked once it resolve
       if (!isCut) count(t, 'resharings cut off', limit);
 
       // The repeat depends only on what is stored, so the short form makes it once for each kind of state.
-      const state = `${shares.map((share) => share && [share.length, isSettled(share)])}`;
+      const state = shares
+        .map(
+          (share) => share && [sharingsIn(share).map(({ epoch }) => epoch), share.length, isSettled(share)],
+        )
+        .join(';');
       if (either(states.has(state), false)) continue;
       states.add(state);
       await team.reshare(['phone'], publicKey);
@@ -122,7 +126,7 @@ test('a resharing loses no key, can be repeated, and has revoked once it resolve
       assertHoldKey(team, ['phone', 'server'], publicKey);
       for (const name of names) team.restart(name);
     }
-  assert.ok(states.size >= 6);
+  assert.ok(states.size >= 7);
 });
 
 test('an import shows no key that a party lacks, and a refresh completes it', async (t) => {
