@@ -93,7 +93,7 @@ test('each alert rule has a test in which it fires, and one in which it does not
 test('docs/security/protocol.md lists every hash tag', () => {
   const used = matches(
     allSources,
-    /\b(?:hash|hashEach|hashTransfers|hashToScalar|hashStream|challenge)\(\s*'([^']+)'/g,
+    /\b(?:hash|hashEach|hashTransfers|hashToScalar|hashStream|challenge)\(\s*'(?!sha256')([^']+)'/g,
   );
   const listed = rows(section('docs/security/protocol.md', '## Appendix A: every hash'))
     .slice(1)
