@@ -6,7 +6,7 @@ import { type Browser, chromium } from 'playwright-core';
 import { bundle } from '#test/support/programs/bundle.js';
 import { CHROMIUM } from '#test/support/programs/chromium.js';
 import { stepsOf } from './library-steps.js';
-import { duration, middle, printTable, QUICK, ROOT, rounded } from './measure.js';
+import { duration, middle, printTable, QUICK, ROOT } from './measure.js';
 import { type Both, inTurns, Samples } from './samples.js';
 
 const RUNS = QUICK ? 1 : 7;
@@ -17,6 +17,8 @@ const EXAMPLE = join(ROOT, 'examples/wallet');
 const entryOf = (root: string): string => join(root, 'dist/library/protocol/protocol.js');
 
 const WORK = ['a key and its first signature', 'a later signature'] as const;
+
+const PLACES = ['Node.js', 'Chromium', 'Chromium without WebAssembly'];
 
 /** The CPU times of a key with its first signature, and of a later signature. */
 type Times = readonly [first: number, later: number];
@@ -101,17 +103,19 @@ export async function benchLibrary(): Promise<void> {
   const rows: string[][] = [];
   try {
     for (const curve of CURVES) {
-      const runs: (readonly [Times, Times])[] = [];
+      const runs: Times[][] = [];
       for (let run = 0; run < RUNS; run += 1)
-        runs.push([inNode(curve), await inChromium(browser, script, curve)]);
-      for (const [k, what] of WORK.entries()) {
-        const [node, page] = [0, 1].map((where) => duration(middle(runs.map((run) => run[where]![k]!))));
-        rows.push([curve, what, node!, page!, rounded(middle(runs.map(([a, b]) => b[k]! / a[k]!)))]);
-      }
+        runs.push([
+          inNode(curve),
+          await inChromium(browser, script, curve),
+          await inChromium(browser, `delete globalThis.WebAssembly; ${script}`, curve),
+        ]);
+      for (const [k, what] of WORK.entries())
+        rows.push([curve, what, ...PLACES.map((_, at) => duration(middle(runs.map((run) => run[at]![k]!))))]);
     }
   } finally {
     await browser.close();
   }
-  printTable(titleOf(browser), ['curve', 'work', 'Node.js, `openssl`', 'Chromium', 'ratio'], rows);
+  printTable(titleOf(browser), ['curve', 'work', ...PLACES], rows);
   await printSizes();
 }
