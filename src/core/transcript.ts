@@ -132,6 +132,9 @@ export const hashEach = (
   length: number,
 ): Uint8Array => hashAll(tag, [...fields, items[0]!], length, items);
 
+/** L(bytes), which stands for a field of many kilobytes. Processors have instructions for SHA-256. */
+export const longField = (bytes: Uint8Array): Uint8Array => platform.sha256(bytes);
+
 /** H(tag; fields) as a scalar: 48 bytes, reduced modulo `q`. */
 export const hashToScalar = (tag: string, fields: readonly HashField[], q: bigint): bigint =>
   bytesToBigint(hash(tag, fields, 48)) % q;
