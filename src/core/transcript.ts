@@ -7,7 +7,7 @@
  * AES-256-CTR stream.
  */
 import { platform } from '#platform';
-import { bigintToBytes, bytesToBigint, signedToBytes } from './bytes.js';
+import { bigintToBytes, bytesToBigint, concatBytes, Secret, signedToBytes } from './bytes.js';
 import { invariant } from './errors.js';
 import { once } from './memoized.js';
 import { generateShake, type Shake } from './shake.js';
@@ -132,8 +132,14 @@ export const hashEach = (
   length: number,
 ): Uint8Array => hashAll(tag, [...fields, items[0]!], length, items);
 
-/** L(bytes), which stands for a field of many kilobytes. Processors have instructions for SHA-256. */
-export const longField = (bytes: Uint8Array): Uint8Array => platform.sha256(bytes);
+/**
+ * L(prefix, bytes), which stands for a field of many kilobytes: processors have instructions for SHA-256. The
+ * prefix is of this session, so that no collision can be found ahead. The session fixes both lengths.
+ */
+export function longField(prefix: Uint8Array, bytes: Uint8Array): Uint8Array {
+  using input = Secret.own(concatBytes(prefix, bytes));
+  return platform.sha256(input.bytes);
+}
 
 /** H(tag; fields) as a scalar: 48 bytes, reduced modulo `q`. */
 export const hashToScalar = (tag: string, fields: readonly HashField[], q: bigint): bigint =>

@@ -17,9 +17,9 @@ export const presignAndSignRounds = (multiplication: Multiplication, count: numb
 ];
 
 /**
- * Signs `items`, which the descriptor of `run` must name, for example by `digestsDescriptor`. `deliveryOf` is
- * called with the names of the presignatures as soon as these are made. From then on the session does not use
- * the pairwise setup. Returns and throws as {@link presign} and {@link sign}.
+ * Signs `items`, which the descriptor of `run` must determine, for example by `digestsDescriptor`.
+ * `deliveryOf` is called with the names of the presignatures as soon as these are made. From then on the
+ * session does not use the pairwise setup. Returns and throws as {@link presign} and {@link sign}.
  */
 export async function presignAndSign(
   run: Run,

@@ -17,7 +17,7 @@
  * The rows are stored in the order of the multiplications, 456 for each. The least significant bit of a byte
  * comes first.
  */
-import { equalBytes, type Random, Secret } from '../../core/bytes.js';
+import { concatBytes, equalBytes, type Random, Secret } from '../../core/bytes.js';
 import { hash, hashEach, longField } from '../../core/transcript.js';
 import {
   BASE_TRANSFERS,
@@ -72,12 +72,12 @@ interface Challenge {
 }
 
 /**
- * h ‖ all w_b = H("ot check"; T, L(all u_i)). R may influence its own keys, so T fixes them before it learns
- * the weights.
+ * h ‖ all w_b = H("ot check"; T, L(sid ‖ T, all u_i)). R may influence its own keys, so T fixes them before
+ * it learns the weights.
  */
 function challengeOf(ctx: OtContext, transcript: Uint8Array, u: Uint8Array): Challenge {
   const blocks = Math.ceil((8 * u.length) / BASE_TRANSFERS / SUMS) - 1;
-  const fields = [...otFields(ctx), transcript, longField(u)];
+  const fields = [...otFields(ctx), transcript, longField(concatBytes(ctx.sid, transcript), u)];
   const bytes = hash('ot check', fields, DIGEST_BYTES + ROW_BYTES * blocks);
   return { digest: bytes.subarray(0, DIGEST_BYTES), selection: selectionOf(bytes.subarray(DIGEST_BYTES)) };
 }

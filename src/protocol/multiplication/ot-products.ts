@@ -104,22 +104,22 @@ export function receiveProducts(
   });
 }
 
-/** The function θ_0·x_0 + θ_1·x_1 + x_2, with θ_0, θ_1 = H("theta"; m, L(all ã_j)). */
+/** The function θ_0·x_0 + θ_1·x_1 + x_2, with θ_0, θ_1 = H("theta"; m, L(m, all ã_j)). */
 function checkOf<V>(
   v: Vectors<V>,
   ctx: OtContext,
   exchanged: Uint8Array,
   a: Uint8Array,
 ): (x: readonly V[]) => V {
-  const bytes = hash('theta', [...otFields(ctx), exchanged, longField(a)], 2 * WIDE_BYTES);
+  const bytes = hash('theta', [...otFields(ctx), exchanged, longField(exchanged, a)], 2 * WIDE_BYTES);
   const theta = v.read(bytes, 2, WIDE_BYTES);
   return (x) => v.add(v.combination(theta[0]!, x[0]!, theta[1]!, x[1]!), x[2]!);
 }
 
-/** μ = H("mu"; m, L(the scalars of all rows)). */
+/** μ = H("mu"; m, L(m, the scalars of all rows)). */
 function muOf<V>(v: Vectors<V>, ctx: OtContext, exchanged: Uint8Array, checked: V): Uint8Array {
   using scalars = Secret.own(v.write([checked]));
-  return hash('mu', [...otFields(ctx), exchanged, longField(scalars.bytes)]);
+  return hash('mu', [...otFields(ctx), exchanged, longField(exchanged, scalars.bytes)]);
 }
 
 type Permutation = (blocks: Uint8Array) => Uint8Array;

@@ -78,7 +78,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the weights of the check are known beforehand',
     file: 'protocol/multiplication/ot-extension',
-    edits: [['transcript, longField(u)]', 'transcript]']],
+    edits: [[', longField(concatBytes(ctx.sid, transcript), u)]', ']']],
     test: 'protocol/known-answers/program',
     named: 'the program gives the known answers',
   },
@@ -99,7 +99,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the weights and m leave out the base transfers',
     file: 'protocol/multiplication/ot-extension',
-    edits: [['transcript, longField(u)]', 'longField(u)]']],
+    edits: [['transcript, longField(concatBytes(ctx.sid, transcript), u)]', 'longField(ctx.sid, u)]']],
     test: 'protocol/multiplication/ot-transfers',
     named: 'the weights of the check depend on the base transfers',
   },
@@ -134,7 +134,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'θ is known before the corrections',
     file: 'protocol/multiplication/ot-products',
-    edits: [['[...otFields(ctx), exchanged, longField(a)]', '[...otFields(ctx), exchanged]']],
+    edits: [['[...otFields(ctx), exchanged, longField(exchanged, a)]', '[...otFields(ctx), exchanged]']],
     test: 'protocol/known-answers/program',
     named: 'the program gives the known answers',
   },

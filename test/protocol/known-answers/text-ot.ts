@@ -11,6 +11,8 @@ const bitsOf = (bytes: Uint8Array): bigint => integerOf(Buffer.from(bytes).rever
 const packed = (bits: bigint, length: number): Buffer => fixed(bits, length).reverse();
 const bit = (bits: bigint, k: number): bigint => (bits >> BigInt(k)) & 1n;
 
+const L = (...parts: readonly Uint8Array[]): Buffer => sha256(Buffer.concat(parts));
+
 /** The first `count` rows of these columns. */
 function rowsOf(columns: readonly bigint[], count: number): bigint[] {
   const digits = columns.map((column) => column.toString(2)).reverse();
@@ -56,7 +58,11 @@ export function multiply(group: Group, { sid, sids, receiver, sender, base, ...u
   const u = t.map((t_i, i) => t_i ^ prg1[i]! ^ x);
   const allU = Buffer.concat(u.map((u_i) => packed(u_i, length)));
   const blocks = range(Math.ceil(n / 128));
-  const challenge = H('ot check', [...begin(sid), bytesOf(base.T), sha256(allU)], 32 + 16 * blocks.length);
+  const challenge = H(
+    'ot check',
+    [...begin(sid), bytesOf(base.T), L(sid, bytesOf(base.T), allU)],
+    32 + 16 * blocks.length,
+  );
   const weights = bitsOf(challenge.subarray(32));
   const block = (bits: bigint, b: number): bigint => BigInt.asUintN(128, bits >> BigInt(128 * b));
   const hat = (c: bigint): bigint =>
@@ -97,11 +103,10 @@ export function multiply(group: Group, { sid, sids, receiver, sender, base, ...u
     const joined = (scalars: readonly bigint[]): Buffer =>
       Buffer.concat(scalars.map((each) => fixed(group.mod(each))));
     const aTilde = joined(rows.flatMap((row) => row.aTilde));
-    const theta = group.scalars(H('theta', [...begin(sid_b), m, sha256(aTilde)], 96));
+    const theta = group.scalars(H('theta', [...begin(sid_b), m, L(m, aTilde)], 96));
     const combined = (of: readonly bigint[]): bigint => of[2]! + theta[0]! * of[0]! + theta[1]! * of[1]!;
     const eta = group.mod(combined(a));
-    const muOf = (scalars: readonly bigint[]): Buffer =>
-      H('mu', [...begin(sid_b), m, sha256(joined(scalars))]);
+    const muOf = (scalars: readonly bigint[]): Buffer => H('mu', [...begin(sid_b), m, L(m, joined(scalars))]);
     const mu = muOf(rows.map(({ alpha0 }) => combined(alpha0)));
     assert.deepEqual(muOf(rows.map(({ dDot, beta }) => combined(dDot) - beta * eta)), mu);
     const weighted = (of: (row: (typeof rows)[number]) => bigint): bigint =>

@@ -90,7 +90,11 @@ const prg = (ctx: OtContext, i: number, k: Uint8Array, length = 73): bigint =>
 /** Returns h and the weights of the check. */
 function challenge(ctx: OtContext, transcript: Uint8Array, u: Uint8Array) {
   const blocks = Math.ceil(((8 * u.length) / COLUMNS - 128) / 128);
-  const bytes = hash('ot check', [...fields(ctx), transcript, sha256(u)], 32 + 16 * blocks);
+  const bytes = hash(
+    'ot check',
+    [...fields(ctx), transcript, sha256(concatBytes(ctx.sid, transcript, u))],
+    32 + 16 * blocks,
+  );
   return { h: bytes.subarray(0, 32), weights: bytes.subarray(32) };
 }
 
@@ -170,13 +174,13 @@ export const naiveExchanged = (ctx: OtContext, transcript: Uint8Array, { u, x, t
   hash('ot messages', [...fields(ctx), challenge(ctx, transcript, u).h, x, t]);
 
 function theta(ctx: OtContext, m: Uint8Array, a: Uint8Array): [bigint, bigint] {
-  const bytes = hash('theta', [...fields(ctx), m, sha256(a)], 96);
+  const bytes = hash('theta', [...fields(ctx), m, sha256(concatBytes(m, a))], 96);
   const { q } = curveByName(ctx.curve);
   return [bytesToBigint(bytes.subarray(0, 48)) % q, bytesToBigint(bytes.subarray(48)) % q];
 }
 
 const mu = (ctx: OtContext, m: Uint8Array, values: readonly bigint[]): Uint8Array =>
-  hash('mu', [...fields(ctx), m, sha256(concatBytes(...values.map((value) => bigintToBytes(value, 32))))]);
+  hash('mu', [...fields(ctx), m, sha256(concatBytes(m, ...values.map((value) => bigintToBytes(value, 32))))]);
 
 export interface NaiveOpened {
   readonly message1: Extension;
