@@ -1,8 +1,7 @@
 /**
  * Many multiples of one point on a Weierstrass curve, for noble-groups.ts. Backups and base transfers need
- * hundreds, and a batch of signatures dozens. They get them several times as fast as one by one. **This is
- * not constant time:** it computes with BigInt, and the digits of a scalar choose the table entries that are
- * read.
+ * hundreds, and get them several times as fast as one by one. **This is not constant time:** it computes with
+ * BigInt, and the digits of a scalar choose the table entries that are read.
  *
  * All multiples are summed side by side in affine coordinates, where the sums of one step share a division.
  * A scalar is written with odd digits only, so each takes the same number of steps, and none adds the

@@ -13,7 +13,7 @@ export function baseMultiples(curve: Curve, scalars: readonly bigint[], form: Po
   const { publicKeysOf } = hpkePrimitives;
   if (curve.name !== 'P-256' || arithmeticName() !== 'openssl' || publicKeysOf === undefined)
     return curve
-      .multiplyBaseAll(scalars)
+      .multiplesOf(curve.G, scalars)
       .map((P) => (form === 'compressed' ? P.toBytes() : P.toUncompressed()));
   const secrets = scalars.map((k) => curve.scalarBytes(k));
   try {

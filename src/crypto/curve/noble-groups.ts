@@ -85,14 +85,10 @@ function weierstrass({ Point }: typeof p256, hasher: typeof p256_hasher): Group 
   const baseMultiples = once(() => affineMultiples(Point, Point.BASE));
   return {
     ...group,
-    sums(sums, secrecy) {
-      const areOfBase = sums.length >= MANY && sums.every(({ multiples, points }) => !multiples && !points);
-      const results = areOfBase ? baseMultiples()(sums.map(({ ofBase = 0n }) => ofBase)) : undefined;
-      return results ?? group.sums(sums, secrecy);
-    },
     multiplesOf(P, scalars) {
-      const results = scalars.length >= MANY && !P.is0() ? affineMultiples(Point, P)(scalars) : undefined;
-      return results ?? group.multiplesOf(P, scalars);
+      if (scalars.length < MANY || P.is0()) return group.multiplesOf(P, scalars);
+      const multiples = P === Point.BASE ? baseMultiples() : affineMultiples(Point, P);
+      return multiples(scalars) ?? group.multiplesOf(P, scalars);
     },
     hash: (inputs) =>
       normalized(

@@ -12,6 +12,7 @@
  * vectors.ts.
  */
 import { slicesOf } from '../../core/collections.js';
+import { invariant } from '../../core/errors.js';
 import { Assembler } from '../../core/webassembly/assembler.js';
 import type { Instance } from '../../core/webassembly/instance.js';
 import { ELEMENT_BYTES } from './field.js';
@@ -280,6 +281,7 @@ export class PointKernel {
   }
 
   #windowTablesOf(P: Projective): number {
+    if (P === this.#curve.G) return this.#at.baseTables;
     const tables = this.#instance.allocate(this.#windows.count * this.#tableBytes);
     this.#fillWindowTables(tables, P);
     return tables;
@@ -310,6 +312,7 @@ export class PointKernel {
 
   /** `k` is big-endian, and scalars in memory are little-endian. */
   #addToScalar(to: number, k: Uint8Array): void {
+    invariant(k.length === NUMBER_BYTES, 'a scalar has another length than 32 bytes');
     const { bytes } = this.#instance;
     for (let i = 0, carry = 0; i < SCALAR_BYTES; i += 1) {
       const sum = bytes[to + i]! + (i < NUMBER_BYTES ? k[NUMBER_BYTES - 1 - i]! : 0) + carry;

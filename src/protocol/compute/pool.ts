@@ -8,7 +8,6 @@ import { anyOf, whenAborted } from '../../core/abort-signal.js';
 import { arithmeticName } from '../../core/arithmetic-choice.js';
 import { asMpcError, MpcError, throwIfAborted } from '../../core/errors.js';
 import { onDemand } from '../../core/on-demand.js';
-import { usesKernel } from '../../core/webassembly/availability.js';
 import type { Compute } from '../session/run.js';
 import { takeSecrets, wipeSecrets, withSharedSecrets } from './secrets.js';
 import type { ErrorData, Outcome, Task } from './worker.js';
@@ -35,14 +34,7 @@ export class WorkerPool {
     using either = anyOf(this.#closing.signal, signal);
     throwIfAborted(either.signal);
     const flag = new Int32Array(new SharedArrayBuffer(4));
-    const task: Task = {
-      module,
-      name,
-      input: withSharedSecrets(input),
-      flag,
-      arithmetic: arithmeticName(),
-      hasKernel: usesKernel(),
-    };
+    const task: Task = { module, name, input: withSharedSecrets(input), flag, arithmetic: arithmeticName() };
     // Rejects as soon as the caller cancels the job. The thread continues until the job notices.
     const abandoned = new Promise<never>((_, reject) => {
       whenAborted(either.signal, (reason) => {

@@ -44,21 +44,12 @@ for (const [name, { Point }] of [
     const P = curve.G.multiplyPublic(7n);
     for (const batch of [[...scalars, 0n], doubled]) {
       const expected = batch.map((k) => curve.G.multiplyPublic(k));
-      assertBothGive(true, () => curve.multiplyBaseAll(batch).every((Q, i) => Q.equals(expected[i]!)));
+      assertBothGive(true, () => curve.multiplesOf(curve.G, batch).every((Q, i) => Q.equals(expected[i]!)));
       assertBothGive(true, () =>
         curve.multiplesOf(P, batch).every((Q, i) => Q.equals(expected[i]!.multiplyPublic(7n))),
       );
     }
     assertBothGive(true, () => curve.multiplesOf(curve.identity, scalars).every((Q) => Q.isIdentity));
-  });
-
-  test(`${name}: many sums with further terms keep those terms`, () => {
-    const { G } = curve;
-    const expected = scalars.map((k) => toHex(G.multiplyPublic(k + 3n).toBytes()));
-    for (const term of [{ points: [G, G, G] }, { multiples: [[G, 3n] as const] }])
-      assertBothGive(expected, () =>
-        curve.sums(scalars.map((k) => ({ ofBase: k, ...term }))).map((Q) => toHex(Q.toBytes())),
-      );
   });
 
   test(`${name}: encoded multiples of G equal noble's, in both forms`, () => {

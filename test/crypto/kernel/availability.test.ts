@@ -48,6 +48,19 @@ test('without WebAssembly the library signs, and says that it uses TypeScript', 
   assertReport(await reportWith(['--jitless']), 'typescript');
 });
 
+test('without WebAssembly a thread that has chosen openssl reads points, but multiplies by no secret', async () => {
+  const input = `const { chooseArithmetic } = await import('#src/core/arithmetic-choice.js');
+    const curve = (await import('#src/crypto/curve/curve.js')).curveByName('Ed25519');
+    chooseArithmetic('openssl');
+    console.log(curve.point(curve.publicSum({ ofBase: 1n }).toBytes()).equals(curve.G));
+    curve.multiplyBase(2n);`;
+  const options = { input, cwd: REPOSITORY, env: withoutMachineCas() };
+  const { stdout, stderr } = await start(process.execPath, ['--jitless', '--input-type=module'], options)
+    .ended;
+  assert.equal(stdout, 'true\n', stderr);
+  assert.match(stderr, /needs WebAssembly/);
+});
+
 test('the systemd unit allows the kernel', async () => {
   const unit = readFileSync(join(REPOSITORY, 'scripts/ecdsa-mpc@.service'), 'utf8');
   // The first forbids compiled code, and the second leaves no room for the guard pages of a memory.

@@ -78,6 +78,8 @@ for (const name of KERNEL_CURVES) {
     const expected = scalars.map((k) => ofG(k * logarithm));
     assertPoints(sums(scalars.map((k) => ({ multiples: [[P, k]] }))), expected);
     assertPoints(kernel.multiplesOf(P, scalars), expected);
+    assertPoints(kernel.multiplesOf(G, scalars), scalars.map(ofG));
+    assert.throws(() => kernel.agreements(P, [new Uint8Array(31)]), { code: 'BUG' });
     const xs = kernel.agreements(
       P,
       scalars.map((k) => bigintToBytes(k, 32)),

@@ -122,13 +122,6 @@ export const mutants: readonly Mutant[] = [
     named: 'meets equal or opposite points',
   },
   {
-    name: 'many sums lose their further terms',
-    file: 'crypto/curve/noble-groups',
-    edits: [['!multiples && !points', 'true']],
-    test: 'crypto/curve/affine-multiples',
-    named: 'many sums with further terms',
-  },
-  {
     name: 'ephemeral keys agree with what is no point',
     file: 'crypto/curve/ecdh',
     edits: [

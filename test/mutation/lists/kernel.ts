@@ -207,9 +207,23 @@ const SECRETS: readonly Row[] = [
   [
     'a daemon goes on without WebAssembly by itself',
     'cli/party-arithmetic',
-    '!hasWebAssembly()',
-    'false',
+    'checkArithmetic();',
+    '',
     killer('availability', 'a daemon refuses to start'),
+  ],
+  [
+    'a command multiplies by a secret without WebAssembly',
+    'crypto/curve/curve',
+    "if (secrecy === 'secret') checkArithmetic();",
+    '',
+    killer('availability', 'multiplies by no secret'),
+  ],
+  [
+    'a scalar in bytes loses its carries',
+    'crypto/kernel/points',
+    'carry = sum >>> 8;',
+    '',
+    killer('points', 'multiples by scalars at the edges'),
   ],
   [
     'the library hides that it has no WebAssembly',

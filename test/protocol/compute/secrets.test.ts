@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { chooseArithmetic } from '#src/core/arithmetic-choice.js';
 import { Secret } from '#src/core/bytes.js';
 import { defineJob } from '#src/protocol/compute/job.js';
 import { secretsIn, takeSecrets, wipeSecrets, withSharedSecrets } from '#src/protocol/compute/secrets.js';
@@ -15,7 +14,7 @@ const sample = () => ({
   byPeer: new Map([['bob', { secret: bytes(7), none: null }]]),
 });
 
-const choice = { arithmetic: 'openssl', hasKernel: true } as const;
+const arithmetic = 'openssl';
 
 test('secrets are the byte arrays under a key of that name, however deep', () => {
   assert.deepEqual(
@@ -49,7 +48,7 @@ test('a job gets secrets in memory of its own, when the shared memory is wiped a
     own: [...secret],
     shared: [...input.secret],
   }));
-  const outcome = await work({ module, name, input, flag: Int32Array.of(0), ...choice });
+  const outcome = await work({ module, name, input, flag: Int32Array.of(0), arithmetic });
   assert.deepEqual(outcome, { output: { isOwn: true, own: [1, 1, 1, 1], shared: [0, 0, 0, 0] } });
 });
 
@@ -71,7 +70,7 @@ test('a worker wipes the secrets also of a job that it never begins', async () =
       name: 'nobody defined this',
       input,
       flag,
-      ...choice,
+      arithmetic,
     });
     assert.equal('error' in outcome && outcome.error.code, code);
     assert.deepEqual(input.secret, bytes(0));
@@ -81,20 +80,11 @@ test('a worker wipes the secrets also of a job that it never begins', async () =
 test('the secrets of an output are in shared memory only until they are taken, and no buffer is moved', async () => {
   const made = sample();
   const { module, name } = defineJob(import.meta.url, 'secrets test output', () => made);
-  const sent = await work({ module, name, input: null, flag: Int32Array.of(0), ...choice });
+  const sent = await work({ module, name, input: null, flag: Int32Array.of(0), arithmetic });
   const taken = takeSecrets(structuredClone(sent));
   assert.deepEqual(taken, { output: sample() });
   assert.ok(secretsIn(taken).every(({ buffer }) => buffer instanceof ArrayBuffer));
   assert.deepEqual(secretsIn([made, sent]), new Array(8).fill(bytes(0)));
-});
-
-test('a worker without WebAssembly refuses the job of a thread that has it', async (t) => {
-  t.after(() => chooseArithmetic('openssl'));
-  const { module, name } = defineJob(import.meta.url, 'secrets test kernel', () => 1);
-  const task = { module, name, input: null, flag: Int32Array.of(0), arithmetic: 'typescript' } as const;
-  assert.deepEqual(await work({ ...task, hasKernel: false }), { output: 1 });
-  const outcome = await work({ ...task, hasKernel: true });
-  assert.match('error' in outcome ? outcome.error.message : '', /cannot run WebAssembly/);
 });
 
 test('a job is defined once', () => {
