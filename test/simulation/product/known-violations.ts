@@ -74,12 +74,4 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
     where: ({ seed }) => seed === 6_996_332,
     seed: 6_996_332,
   },
-  // Three parties get one id at once. It rightly waits for a budget at the one that leads it, but the others
-  // name the party with the highest ballot, which only follows.
-  'a waiting payment names the wrong party as its leader': {
-    symptoms: { 'G8 account moves on': /waits until dave has had it signed/ },
-    after: [['change-policy']],
-    where: ({ seed }) => seed === 1_980_532,
-    seed: 1_980_532,
-  },
 };
