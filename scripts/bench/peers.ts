@@ -40,7 +40,7 @@ interface Line {
 const TITLES = {
   secp256k1: 'ECDSA on secp256k1',
   Ed25519: 'Ed25519',
-  'P-256': 'ECDSA: ecdsa-mpc on P-256, the crates on secp256k1',
+  'P-256': 'ECDSA on P-256, beside the crates on secp256k1',
 } as const satisfies Partial<Record<CurveName, string>>;
 type Table = keyof typeof TITLES;
 
