@@ -374,8 +374,11 @@ function otAnswers(): Readonly<Record<string, Operation>> {
  */
 export function controls(): Readonly<Record<string, Operation>> {
   const { N } = testPrivateKey(0);
+  // V8 drops arithmetic whose result is unused, and computes a repeated value only once.
   const square = (rounds: number) => () => {
-    for (let round = 0; round < rounds; round += 1) (N * N) % curve.q;
+    let x = curve.q / 3n;
+    for (let round = 0; round < rounds; round += 1) x = (x * x) % curve.q;
+    return x;
   };
   return {
     'control: BigInt power, fewer bits set': onNumber((x) => bigintModPow(3n, x, N), sparseScalar()),
