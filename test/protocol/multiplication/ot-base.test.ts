@@ -2,6 +2,7 @@
 // implementation, and each side has to refuse what a cheater sends. ot-setup.test.ts tests the rounds.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import { bigintToBytes, concatBytes, type Random, randomBytes, toHex } from '#src/core/bytes.js';
 import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
 import {
@@ -108,7 +109,8 @@ function assertNaiveReversal(context: OtContext, first: PairKeys): void {
   const made = inBothArithmetics(() =>
     secondDirection(context, receiverKept(first), senderKept(first), seededRandom('x')),
   );
-  assert.deepEqual(made, [expected, expected]);
+  // A failed `deepEqual` would take a minute to list the differences of so many bytes.
+  assert.ok(isDeepStrictEqual(made, [expected, expected]));
 }
 
 for (const name of CURVES) {
