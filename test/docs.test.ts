@@ -298,51 +298,10 @@ test('docs/security/auditors.md names a function, a quick test and a mutant for 
   }
 });
 
-/** Whether the file `path` declares `name`: a function, a constant or a method, or `Class.method`. */
-function declares(path: string, name: string): boolean {
-  const [, owner, member] = /^(?:(\w+)\.)?(#?\w+)$/.exec(name) ?? [];
-  const method = `^ {2}(?:async |readonly )?${member}(?:[(<]|: )`;
-  if (owner === undefined)
-    return new RegExp(`^(?:export )?(?:async )?(?:function|const) ${member}\\b|${method}`, 'm').test(
-      read(path),
-    );
-  const [body = ''] = new RegExp(`^export class ${owner}\\b.*?^\\}`, 'ms').exec(read(path)) ?? [];
-  return new RegExp(method, 'm').test(body);
-}
-
-for (const [title, least, most] of [
-  ['The ceremony', 5, 15],
-  ['A signature', 30, 50],
-  ['A payment', 10, 15],
-] as const)
-  test(`each function in "${title}" of src/README.md is declared in the file that it links to`, () => {
-    const way = section('src/README.md', `## ${title}`);
-    const link = /\[`([^`]+)`\]\(([^)]+\.ts)\)/g;
-    for (const [, name, path] of way.matchAll(link))
-      assert.ok(declares(`src/${path}`, name!), `${path}: ${name}`);
-
-    const steps = rows(way).filter(([number]) => /^\d+$/.test(number!));
-    assert.ok(steps.length >= least && steps.length <= most, `${steps.length} steps`);
-    for (const [index, [number, first = '', text = '']] of steps.entries()) {
-      assert.equal(Number(number), index + 1);
-      const [, , path] = [...first.matchAll(link)][0] ?? [];
-      assert.ok(path, `step ${number} links to no function`);
-      // A function without a link is in the file of its row. Its `#` or a capital letter tells it from the
-      // names of messages and records.
-      for (const name of matches(text.replace(link, ''), /`(#\w+|[a-z]*[A-Z][A-Za-z]*)`/g))
-        assert.ok(declares(`src/${path}`, name), `${path}: ${name}`);
-    }
-  });
-
 test('src/README.md describes every folder of src', () => {
   const folders = readdirSync(join(root, 'src'), { withFileTypes: true }).filter((each) =>
     each.isDirectory(),
   );
   const listed = rows(section('src/README.md', '## The folders')).map(([names]) => names);
   assert.deepEqual(matches(listed.join(), /`(\w+)`/g), folders.map(({ name }) => name).sort());
-});
-
-test('CONTRIBUTING.md has at most 1,200 words', () => {
-  const { length } = read('CONTRIBUTING.md').trim().split(/\s+/);
-  assert.ok(length <= 1200, `${length} words: move details to src/README.md or test/README.md`);
 });

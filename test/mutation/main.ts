@@ -1,13 +1,19 @@
 /**
  * `make mutate`: takes out each security check in turn, and expects a test to fail. `ARGS="presign nonce"`:
- * only the mutants whose list or name contains one of these words.
+ * only the mutants whose list or name contains one of these words. `ARGS=--check`: only report the entries
+ * that no longer fit the sources and tests.
  */
 import { availableParallelism } from 'node:os';
+import { parseArgs } from 'node:util';
 import { REPOSITORY } from '../support/processes/command.js';
 import { allMutants } from './mutant.js';
 import { type Controls, Sandbox, type Verdict } from './sandbox.js';
+import { staleExplanations, staleMutants } from './stale.js';
 
-const parts = process.argv.slice(2);
+const { values, positionals: parts } = parseArgs({
+  allowPositionals: true,
+  options: { check: { type: 'boolean' } },
+});
 const all = await allMutants();
 const unknown = parts.find((part) => !all.some(({ name }) => name.includes(part)));
 if (unknown !== undefined) {
@@ -16,6 +22,16 @@ if (unknown !== undefined) {
 }
 const waiting = all.filter(({ name }) => parts.length === 0 || parts.some((part) => name.includes(part)));
 const total = waiting.length;
+
+const stale = [...staleMutants(REPOSITORY, waiting), ...(parts.length === 0 ? staleExplanations() : [])];
+if (stale.length > 0) {
+  console.error(`${stale.join('\n')}\n\nNo mutant was tried. Mend these entries in test/mutation first.`);
+  process.exit(1);
+}
+if (values.check) {
+  console.log(`${total} mutants fit the sources and tests`);
+  process.exit(0);
+}
 
 const sandboxes: Sandbox[] = [];
 process.on('exit', () => {

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { Mutant } from './mutant.js';
 import { Sandbox, type Verdict } from './sandbox.js';
+import { staleMutants } from './stale.js';
 
 const PROGRAM = `export const loaded = 1;
 export const accepts = (x) => x > 0 &&
@@ -70,4 +71,26 @@ for (const [what, change, verdict] of cases) {
 test("a write to a file of the sandbox leaves the repository's file alone", () => {
   writeFileSync(join(sandbox.pathOf('program'), '../../cluster.json'), 'changed');
   assert.equal(readFileSync(join(repository, 'cluster.json'), 'utf8'), '{}');
+});
+
+test('all stale entries are reported at once', () => {
+  for (const folder of ['src', 'test']) mkdirSync(join(repository, folder));
+  writeFileSync(join(repository, 'src/program.ts'), PROGRAM);
+  writeFileSync(join(repository, 'test/program.test.ts'), TESTS);
+  const changes: readonly Partial<Mutant>[] = [
+    { name: 'a' },
+    { name: 'a' },
+    { name: 'b', file: 'other' },
+    { name: 'c', edits: [['x > 1', 'true']] },
+    { name: 'd', test: 'other' },
+    { name: 'e', named: 're…absent' },
+  ];
+  const mutants = changes.map((change) => ({ ...killed, ...change }));
+  assert.deepEqual(staleMutants(repository, mutants), [
+    'a: another mutant has this name',
+    'b: there is no src/other.ts',
+    'c: in dist/program.js, `x > 1` occurs 0 times',
+    'd: there is no test/other.test.ts',
+    'e: test/program.test.ts has no "re…absent"',
+  ]);
 });

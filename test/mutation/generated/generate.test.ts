@@ -1,15 +1,12 @@
-// The generator, the survey and the judge of `make mutate-sample`, and whether its explanations fit today's
-// sources.
+// The generator, the survey and the judge of `make mutate-sample`.
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { Sandbox } from '../sandbox.js';
-import { EXPLAINED } from './explained.js';
 import { generate, mutate, sample } from './generate.js';
 import { judge } from './judge.js';
-import { allGenerated, allTests } from './scope.js';
 import { survey } from './survey.js';
 
 const namesOf = (text: string): string[] => generate('file', text).map(({ name }) => name);
@@ -51,9 +48,8 @@ test('a name does not depend on other functions, or on white space', () => {
   assert.deepEqual(namesOf(edited).slice(1), namesOf('function f() { if (a > 1) return; }'));
 });
 
-const all = allGenerated();
-
 test('a sample depends on its seed, and not on the mutants outside it', () => {
+  const all = generate('file', `function f() { ${'if (a) return;'.repeat(100)} }`);
   const chosen = sample(all, '1', 20);
   assert.notDeepEqual(sample(all, '2', 20), chosen);
   assert.deepEqual(
@@ -64,18 +60,6 @@ test('a sample depends on its seed, and not on the mutants outside it', () => {
     ),
     chosen,
   );
-});
-
-test('every explained mutant exists, as do those of the binding factor and the tests', () => {
-  const names = new Set(all.map(({ name }) => name));
-  const binding = ['K', 'M', 'commitments'].map(
-    (input) => `protocol/sign-schnorr makePartials: hash with constant ${input}`,
-  );
-  assert.deepEqual(
-    [...EXPLAINED.keys(), ...binding].filter((name) => !names.has(name)),
-    [],
-  );
-  assert.ok(allTests().includes('protocol/known-answers/schnorr'));
 });
 
 test('only a test that passes without the mutant kills it', async (t) => {
