@@ -1,6 +1,6 @@
 // Upgrades real daemons of earlier releases one at a time, as docs/operate/upgrading.md says. All the while,
-// applications sign through the SDKs of those releases and of 0.3.0, and the quorum of each version pays. The
-// tests of a release build on each other.
+// applications sign through the SDK, and the quorum of each version pays. The tests of a release build on each
+// other.
 import assert from 'node:assert/strict';
 import { verify } from 'node:crypto';
 import { once } from 'node:events';
@@ -8,11 +8,8 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { pathToFileURL } from 'node:url';
 import { parseEther, parseGwei, toHex } from 'viem';
-import { z } from 'zod';
-import { COMMANDS } from '#src/api/schemas.js';
-import { signResult } from '#src/party/operations/sign-schemas.js';
+import { connect, type Key, type Service } from '#src/library/connect.js';
 import { type Answer, linesOf } from '../interface/product.js';
 import { PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 import { StandInNode } from '../support/network/stand-in-node.js';
@@ -50,29 +47,13 @@ const POLICY = {
 const ORIGINS = [['0.7.0', '0.7'], ...either([], [['0.4.0', '0.3 or 0.4'] as const])] as const;
 type Origin = (typeof ORIGINS)[number][0];
 
-/** Each SDK has to be built, so the short form takes only the oldest and the latest. */
-const SDKS = ['0.3.0', ...either([], ['0.4.0', '0.5.0', '0.6.0'] as const), '0.7.0'] as const;
-type Sdk = (typeof SDKS)[number];
-
 /** The amounts of the payments with ids, which are named after the quorum that makes them. */
 const WAGES = { 'old quorum': '0.01', 'new quorum': '0.02' };
 type Wage = keyof typeof WAGES;
 
-const checkouts = new Map<Sdk, string>();
-
-/** Builds a release once for all tests of this file. */
-function checkoutOf(release: Sdk): string {
-  const part = ORIGINS.some(([origin]) => origin === release) ? 'program' : 'sdk';
-  if (!checkouts.has(release)) checkouts.set(release, buildRelease(release, part));
-  return checkouts.get(release)!;
-}
-
 /** The number of texts that each application has to sign whenever a daemon stops. */
 const BURST = either(3, 100);
 const RETRY_MILLIS = 250;
-
-const load = (release: Sdk, file: string): Promise<Answer> =>
-  import(pathToFileURL(join(checkoutOf(release), 'dist', file)).href);
 
 /** Signs one text after the other, and repeats a call with its idempotency key while the daemon is away. */
 class Application {
@@ -82,7 +63,7 @@ class Application {
 
   constructor(
     readonly name: string,
-    readonly key: Answer,
+    readonly key: Key,
   ) {}
 
   /** Queues `count` texts, and resolves when the first of them is signed. */
@@ -115,19 +96,6 @@ class Application {
       return;
     }
   }
-}
-
-/** Lists the fields and the enum values of a schema, each with its path. */
-function membersOf(schema: Answer): string[] {
-  const within = (node: Answer, path: string): string[] => [
-    ...(node.enum ?? []).map((value: string) => `${path}=${value}`),
-    ...Object.entries(node.properties ?? {}).flatMap(([name, field]) => [
-      `${path}.${name}`,
-      ...within(field, `${path}.${name}`),
-    ]),
-    ...[node.items ?? [], node.anyOf ?? [], node.oneOf ?? []].flat().flatMap((each) => within(each, path)),
-  ];
-  return within(z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' }), '');
 }
 
 /** Defines the tests of an upgrade from the release `origin`, whose daemons this version calls `old`. */
@@ -163,10 +131,8 @@ function testUpgrade(origin: Origin, old: string): void {
     await until(isPaid, `${self} shows "${id}" as paid`, 300);
   }
 
-  const sdkAt = async (release: Sdk, self: Party): Promise<Answer> =>
-    await (await load(release, 'library/connect.js')).connect({
-      socket: join(cluster.stateOf(self), 'control.sock'),
-    });
+  const sdkAt = (self: Party): Promise<Service> =>
+    connect({ socket: join(cluster.stateOf(self), 'control.sock') });
 
   /** Runs a command of this version, and returns all that it prints. */
   async function run(line: string, expected = 0): Promise<string> {
@@ -203,9 +169,9 @@ function testUpgrade(origin: Origin, old: string): void {
 
   before(async () => {
     // A build blocks this process, so none may run while daemons wait for its answers.
-    for (const release of SDKS) checkoutOf(release);
+    const release = buildRelease(origin, 'program');
     node = await StandInNode.start();
-    cluster = new OldCluster(checkoutOf(origin));
+    cluster = new OldCluster(release);
     // These keystores have a cheap key derivation, which each start would otherwise spend a second on.
     cluster.product.write('passphrase', PASSPHRASE);
     for (const party of either(PARTIES.slice(), []))
@@ -231,12 +197,12 @@ function testUpgrade(origin: Origin, old: string): void {
     assert.equal(decision, 'waiting');
     payment = { id, from };
 
-    const application = async (release: Sdk, self: Party): Promise<Application> =>
-      new Application(`the SDK of ${release} at ${self}`, await (await sdkAt(release, self)).key('notes'));
+    const application = async (self: Party): Promise<Application> =>
+      new Application(`the application at ${self}`, await (await sdkAt(self)).key('notes'));
     applications = {
-      alice: await application('0.3.0', 'alice'),
-      bob: await application(origin, 'bob'),
-      charlie: await application(either<Sdk>(origin, origin === '0.4.0' ? '0.5.0' : '0.4.0'), 'charlie'),
+      alice: await application('alice'),
+      bob: await application('bob'),
+      charlie: await application('charlie'),
     };
   });
 
@@ -282,7 +248,7 @@ function testUpgrade(origin: Origin, old: string): void {
       const { message } = await cluster.try('alice', 'sign', { ...signing('notes', limit), [limit]: 300 });
       assert.ok(message.includes(`bob (version ${old})`), message);
     }
-    const { parties } = await cluster.call('alice', 'waits-for', { id: payment.id, limits: true });
+    const { parties } = await cluster.call('alice', 'waits-for', { id: payment.id });
     assert.ok(parties.some(({ otherVersion }: Answer) => otherVersion === old));
   });
 
@@ -330,16 +296,13 @@ function testUpgrade(origin: Origin, old: string): void {
     );
   });
 
-  test('the old SDKs read the request of a transaction, and those from 0.4 on get its hash', async () => {
-    for (const release of SDKS) {
-      const hash = release === '0.3.0' ? undefined : sent()[0];
-      const service = await sdkAt(release, 'alice');
-      const { state, transaction } = await service.request(payment.id);
-      assert.deepEqual([state, transaction?.hash], ['done', hash]);
-      assert.equal((await service.wait(payment.id)).length, 1);
-      assert.equal((await service.requests({ key: 'treasury' })).length, 1);
-      await assert.rejects(service.cancel(payment.id), { code: 'USAGE' });
-    }
+  test('the request from before the upgrade has its signature and the hash of its transaction', async () => {
+    const service = await sdkAt('alice');
+    const { state, transaction } = await service.request(payment.id);
+    assert.deepEqual([state, transaction?.hash], ['done', sent()[0]]);
+    assert.equal((await service.wait(payment.id)).length, 1);
+    assert.equal((await service.requests({ key: 'treasury' })).length, 1);
+    await assert.rejects(service.cancel(payment.id), { code: 'USAGE' });
   });
 
   test('the audit logs verify across the upgrade, with one signature for each request', async () => {
@@ -357,25 +320,3 @@ for (const [origin, old] of ORIGINS)
     { skip: LACKS_RELEASES, timeout: 1_200_000 },
     () => testUpgrade(origin, old),
   );
-
-test('the answers that old SDKs parse have no field or value that they would refuse', {
-  skip: LACKS_RELEASES,
-}, async () => {
-  for (const release of SDKS) {
-    const old = await load(release, release < '0.6.0' ? 'service/schemas.js' : 'api/schemas.js');
-    for (const name of ['public-key', 'keys', 'request-state', 'lasting-requests', 'cancel'] as const) {
-      const known = membersOf(old.COMMANDS[name].result);
-      const added = membersOf(COMMANDS[name].result).filter((member) => !known.includes(member));
-      // The upgrades above show how 0.3 gets along with `transaction`.
-      assert.deepEqual(
-        added.filter((member) => release !== '0.3.0' || !member.includes('.transaction')),
-        [],
-        `${name} in ${release}`,
-      );
-    }
-  }
-  for (const release of SDKS.filter((each) => each !== '0.3.0')) {
-    const old = await load(release, 'party/operations/sign-schemas.js');
-    assert.deepEqual(membersOf(signResult), membersOf(old.signResult), release);
-  }
-});

@@ -1,13 +1,16 @@
-/** Records the interface of a built checkout as a fixture: `node dist/test/interface/record.js CHECKOUT`. */
+/**
+ * Records test/fixtures/interface.jsonl again, and prints what a program that relied on the previous
+ * recording would miss: `node dist/test/interface/record.js`.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { REPOSITORY } from '../support/processes/command.js';
 import { runScript } from './script.js';
-import { agreed, FIXTURES, textOf } from './transcript.js';
+import { agreed, differences, steady, TRANSCRIPT, textOf, tokensOf, transcriptOf } from './transcript.js';
 
-const [checkout] = process.argv.slice(2);
-if (checkout === undefined) throw new Error('name the folder of a built checkout');
-const { version } = JSON.parse(readFileSync(resolve(checkout, 'package.json'), 'utf8'));
-const transcript = agreed(await Promise.all([runScript(resolve(checkout)), runScript(resolve(checkout))]));
-const file = `interface-${version}.jsonl`;
-writeFileSync(new URL(file, FIXTURES), textOf(transcript));
-console.log(`${transcript.size} steps are recorded in test/fixtures/${file}`);
+const previous = transcriptOf(readFileSync(TRANSCRIPT, 'utf8'));
+const runs = await Promise.all([runScript(REPOSITORY), runScript(REPOSITORY)]);
+const transcript = agreed(runs);
+const breaks = differences(previous, steady(runs[0], tokensOf(previous)));
+writeFileSync(TRANSCRIPT, textOf(transcript));
+for (const each of breaks) console.log(each);
+console.log(`${transcript.size} steps are recorded, with ${breaks.length} differences that break a program`);

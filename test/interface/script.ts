@@ -1,6 +1,6 @@
 /**
  * The interface script, which exercises everything that applications and tools can ask of ecdsa-mpc. It uses
- * nothing from the source code, so it also runs against older releases.
+ * nothing from the source code, so it sees only what they see.
  */
 import { applications } from './applications.js';
 import { Daemons } from './daemons.js';

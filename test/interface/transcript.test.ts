@@ -8,14 +8,14 @@ import { test } from 'node:test';
 import {
   agreed,
   differences,
-  FIXTURES,
   type Json,
   type Step,
+  TRANSCRIPT,
   type Transcript,
   transcriptOf,
 } from './transcript.js';
 
-const text = readFileSync(new URL('interface.jsonl', FIXTURES), 'utf8');
+const text = readFileSync(TRANSCRIPT, 'utf8');
 const recorded = transcriptOf(text);
 const only = (step: Step): Transcript => new Map([['step', step]]);
 const of = (...lines: Json[]): Transcript => only({ status: 0, lines, endsWithResult: true });

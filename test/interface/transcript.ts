@@ -161,7 +161,7 @@ export function agreed(runs: readonly Transcript[]): Transcript {
   return first!;
 }
 
-export const FIXTURES = new URL('../../../test/fixtures/', import.meta.url);
+export const TRANSCRIPT = new URL('../../../test/fixtures/interface.jsonl', import.meta.url);
 
 /** Serialises a transcript with one line for each step, sorted by the steps' names. */
 export const textOf = (transcript: Transcript): string =>

@@ -5,6 +5,7 @@ import type { ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { after, before, test } from 'node:test';
+import { MAX_UNREACHABLE_MILLIS } from '#src/endpoints/poll.js';
 import { connect, type HttpsAddress, type Key } from '#src/library/connect.js';
 import { freePort } from '../network/node.js';
 import { TestAuthority } from '../support/network/certs.js';
@@ -24,7 +25,7 @@ const facts = { keyId: '0'.repeat(32), curve: 'P-256', publicKey: `04${'11'.repe
 const signed = json(200, {
   signatures: [{ r: '1'.padStart(64, '0'), s: '2'.padStart(64, '0'), recovery: 0 }],
 });
-const open = json(202, { request: 'abc' });
+const open = json(202, { request: 'abc', state: 'waiting' });
 
 let server: Server;
 let address: HttpsAddress;
@@ -104,27 +105,32 @@ test('throws an MpcError for a response that cannot come from a daemon', async (
 
 test("the daemon's own error keeps its code, hint and culprits, and ends the wait", async () => {
   const error = { code: 'UNREACHABLE', message: 'bob is away', hint: 'start it', culprits: ['bob'] };
-  await assert.rejects(signWith([open, json(503, error), signed]), { name: 'MpcError', ...error });
+  const failed = json(503, { ...error, state: 'failed' });
+  await assert.rejects(signWith([open, failed, signed]), { name: 'MpcError', ...error });
   await assert.rejects(signWith([json(200, { event: 'result' })]), { code: 'UNDECIDED' });
 });
 
-test('waiting for approvals survives proxy failures, but only for a limited time', async () => {
+test('waiting for approvals survives proxy failures, but only for a limited time', async (context) => {
   assert.equal(
     await signWith([open, page(504), cutOff, open, page(502), open, page(502), open, page(502), signed]),
     2n,
   );
   assert.equal(paths.at(-1), '/v1/requests/abc?wait=5');
-  await assert.rejects(signWith([open, ...Array(5).fill(page(502)), signed]), {
+  const tooLate: Reply = (response) => {
+    const later = performance.now() + MAX_UNREACHABLE_MILLIS;
+    context.mock.method(performance, 'now', () => later);
+    page(502)(response);
+  };
+  await assert.rejects(signWith([open, page(502), tooLate, signed]), {
     code: 'UNREACHABLE',
     message: /request abc may still be signed: .*status 502/,
   });
 });
 
 test('waiting for a durable request survives a busy daemon, and stops when the request ends', async () => {
-  const durable = json(202, { request: 'abc', state: 'waiting' });
   const error = { code: 'UNREACHABLE', message: 'too many' };
-  assert.equal(await signWith([durable, json(503, error), signed]), 2n);
-  await assert.rejects(signWith([durable, json(503, { ...error, state: 'failed' }), signed]), error);
+  assert.equal(await signWith([open, json(503, error), signed]), 2n);
+  await assert.rejects(signWith([open, json(503, { ...error, state: 'failed' }), signed]), error);
 });
 
 test('listing requests fetches all pages', async () => {

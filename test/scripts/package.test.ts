@@ -137,7 +137,7 @@ if (TORTURE)
     assert.equal(ran.stdout, 'function 200\n', ran.stderr);
 
     symlinkSync(join(REPOSITORY, 'node_modules/@types'), join(cwd, 'node_modules/@types'));
-    copyFileSync(join(REPOSITORY, 'test/fixtures/consumer-0.7.0.mts.txt'), join(cwd, 'consumer.mts'));
+    copyFileSync(join(REPOSITORY, 'test/fixtures/consumer.mts.txt'), join(cwd, 'consumer.mts'));
     await assertCompiles(cwd, 'current', '--noEmit --module nodenext consumer.mts');
   });
 

@@ -1,7 +1,4 @@
-/**
- * Definitions shared by the script that records test/fixtures/cluster-9091e883 and the test that uses this
- * fixture.
- */
+/** Describes the keys, payments and requests in test/fixtures/cluster-9091e883. */
 import { join } from 'node:path';
 import type { Answer } from '../../interface/product.js';
 import type { SavedPasskey } from '../approvals/approvals.js';

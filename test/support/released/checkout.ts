@@ -24,13 +24,11 @@ const isInHistory = (commit: string): boolean =>
 export const LACKS_RELEASES =
   !Object.values(COMMITS).every(isInHistory) && 'the history lacks the releases: run git fetch --unshallow';
 
-const ENTRIES = { sdk: 'src/library/connect.ts', library: 'src/library/protocol/protocol.ts' } as const;
-
 /**
- * Returns a temporary folder with the program of `version`, or with only a part. It has no console page. It
+ * Returns a temporary folder with the program of `version`, or only its library. It has no console page. It
  * uses this clone's packages, which include those of the releases in the same versions.
  */
-export function buildRelease(version: Release, part: 'program' | keyof typeof ENTRIES): string {
+export function buildRelease(version: Release, part: 'program' | 'library'): string {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'mpc-release-')));
   process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
   const paths = ['package.json', 'tsconfig.json', 'src', 'scripts/ecdsa-mpc.js'];
@@ -42,7 +40,7 @@ export function buildRelease(version: Release, part: 'program' | keyof typeof EN
   // Without declarations, and before the packages are linked, the compiler has little to read.
   const off = { composite: false, declaration: false, declarationMap: false, sourceMap: false };
   const compilerOptions = { ...off, tsBuildInfoFile: null, noCheck: true, types: [] };
-  const files = part === 'program' ? {} : { include: [ENTRIES[part]] };
+  const files = part === 'program' ? {} : { include: ['src/library/protocol/protocol.ts'] };
   writeFileSync(
     join(folder, 'build.json'),
     JSON.stringify({ extends: './tsconfig.json', compilerOptions, ...files }),

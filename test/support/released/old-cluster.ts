@@ -1,11 +1,10 @@
 /**
- * Drives a cluster through its public interfaces only. An earlier commit runs the cluster to record
- * test/fixtures/cluster-COMMIT. The current version then starts from that fixture, in
- * test/cli/upgraded-cluster.test.ts or upgraded-busy-cluster.test.ts. rolling-upgrade.test.ts runs both
- * versions.
+ * Drives a cluster through its public interfaces only. test/cli/upgraded-cluster.test.ts and
+ * upgraded-busy-cluster.test.ts start it from test/fixtures/cluster-COMMIT, which an earlier commit has left.
+ * rolling-upgrade.test.ts runs two versions.
  */
 import assert from 'node:assert/strict';
-import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeFunctionData, erc20Abi, type Hex, hexToBytes, parseEther, serializeTransaction } from 'viem';
 import { type Answer, Product, type Reply, type Started } from '../../interface/product.js';
@@ -13,7 +12,7 @@ import { type Authenticator, CONSOLES, PAYEE, type SavedPasskey } from '../appro
 import { freePort } from '../network/ports.js';
 import { until } from '../until.js';
 import { FIXTURES } from './released-formats.js';
-import { restoreState, saveState } from './state-folders.js';
+import { restoreState } from './state-folders.js';
 import { goBackTo } from './then.js';
 
 export const OLD_CLUSTER = join(FIXTURES, 'cluster-674ad75');
@@ -124,15 +123,6 @@ export class OldCluster implements Disposable {
   async addClient(name: string): Promise<string> {
     const added = await this.call('alice', 'add-client', { name, keys: ['treasury'], may: ['sign'] });
     return `${added.accessKeyId}.${added.secretAccessKey}`;
-  }
-
-  /** Writes the stopped cluster to a fixture. */
-  save(fixture: string, outside: object, readme: string): void {
-    rmSync(fixture, { recursive: true, force: true });
-    for (const self of PARTIES) saveState(this.stateOf(self), join(fixture, self));
-    cpSync(join(this.product.folder, 'cluster.json'), join(fixture, 'cluster.json'));
-    writeFileSync(join(fixture, 'outside.json'), `${JSON.stringify(outside, null, 2)}\n`);
-    writeFileSync(join(fixture, 'README.md'), readme);
   }
 
   /**
