@@ -37,8 +37,8 @@ help:
 	@echo 'make simulate      try 100,000 histories of daemons with faults of every kind; SEEDS=1000 for fewer'
 	@echo 'make simulate-product  try 5,000 histories of all features together; SEEDS=200 for fewer, SEED=2 to shrink one'
 	@echo 'make forge         try 10,000 histories in which one party forges messages; SEEDS=1000 for fewer'
-	@echo 'make mutate        take out each security check in turn: a test must fail; ARGS=presign for some'
-	@echo 'make mutate-sample try 200 generated mutants of protocol and recovery; SEED=2 SIZE=50 for others'
+	@echo 'make mutate        take out each check on keys in turn: a test must fail; ARGS=presign for some'
+	@echo 'make mutate-sample try 200 generated mutants of one AREA, by default keys; SEED=2 SIZE=50 for others'
 	@echo 'make torture       run the long form of all tests: every fault, cheat and installation; two hours or more'
 	@echo 'make timing        measure whether the time of an answer depends on a secret, for some minutes'
 	@echo 'make check         check types, style and format'
@@ -108,11 +108,12 @@ mutate: build
 	@node_modules/.bin/tsc -b test
 	@exec node dist/test/mutation/main.js $(ARGS)
 
+mutate-sample: AREA := keys
 mutate-sample: SEED := 1
 mutate-sample: SIZE := 200
 mutate-sample: build
 	@node_modules/.bin/tsc -b test
-	@exec node dist/test/mutation/generated/main.js --seed='$(SEED)' --size='$(SIZE)' $(ARGS)
+	@exec node dist/test/mutation/generated/main.js --area='$(AREA)' --seed='$(SEED)' --size='$(SIZE)' $(ARGS)
 
 torture: build
 	@node_modules/.bin/tsc -b test

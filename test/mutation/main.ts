@@ -1,7 +1,7 @@
 /**
- * `make mutate`: takes out each security check in turn, and expects a test to fail. `ARGS="presign nonce"`:
- * only the mutants whose list or name contains one of these words. `ARGS=--check`: only report the entries
- * that no longer fit the sources and tests.
+ * `make mutate`: takes out each check of test/mutation/lists in turn, and expects a test to fail.
+ * `ARGS="presign nonce"`: only the mutants whose list or name contains one of these words. `ARGS=--check`:
+ * only report the entries that no longer fit the sources and tests.
  */
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { EXPLAINED } from './generated/explained.js';
-import { allGenerated } from './generated/scope.js';
+import { AREAS, generatedFrom, sourcesOf, testsOf } from './generated/scope.js';
 import { applyEdits, type Mutant } from './mutant.js';
 
 function problemOf(repository: string, { file, edits, test, named }: Mutant): string | undefined {
@@ -26,9 +26,16 @@ export function staleMutants(repository: string, mutants: readonly Mutant[]): st
   });
 }
 
-/** One line for each explanation whose mutant the generator no longer makes. */
+/**
+ * One line for each explanation whose mutant the generator no longer makes. Throws if a path of an area has no
+ * files.
+ */
 export function staleExplanations(): string[] {
-  const names = new Set(allGenerated().map(({ name }) => name));
+  const areas = Object.values(AREAS);
+  for (const area of areas) testsOf(area);
+  const explainedFiles = new Set([...EXPLAINED.keys()].map((name) => name.split(' ')[0]));
+  const files = areas.flatMap(sourcesOf).filter((file) => explainedFiles.has(file));
+  const names = new Set(files.flatMap(generatedFrom).map(({ name }) => name));
   return [...EXPLAINED.keys()]
     .filter((name) => !names.has(name))
     .map((name) => `${name}: explained, but no longer generated`);

@@ -1,6 +1,6 @@
 /**
- * `make mutate-sample`: tries a seeded sample of the generated mutants, and fails unless each one is killed
- * or explained.
+ * `make mutate-sample`: tries a seeded sample of the generated mutants of one area, and fails unless each
+ * one is killed or explained.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -11,19 +11,26 @@ import { Sandbox } from '../sandbox.js';
 import { EXPLAINED } from './explained.js';
 import { sample } from './generate.js';
 import { judge } from './judge.js';
-import { allGenerated, allTests } from './scope.js';
+import { AREAS, generatedFrom, sourcesOf, testsOf } from './scope.js';
 import { type Surveyed, survey } from './survey.js';
 
 const { values, positionals: parts } = parseArgs({
   allowPositionals: true,
   options: {
+    area: { type: 'string', default: 'keys' },
     seed: { type: 'string', default: '1' },
     size: { type: 'string', default: '200' },
     files: { type: 'string', default: '8' },
     list: { type: 'boolean' },
   },
 });
-const all = allGenerated();
+const area = AREAS[values.area];
+if (area === undefined) {
+  console.error(`there is no area "${values.area}": AREA must be one of ${Object.keys(AREAS).join(', ')}`);
+  process.exit(2);
+}
+const tests = testsOf(area);
+const all = sourcesOf(area).flatMap(generatedFrom);
 const matching = all.filter(({ name }) => parts.length === 0 || parts.some((part) => name.includes(part)));
 const chosen = sample(matching, values.seed, Number(values.size));
 
@@ -35,7 +42,7 @@ async function surveyAll(sandbox: Sandbox): Promise<Map<string, Surveyed[]>> {
   mkdirSync(folder, { recursive: true });
   const names = all.map(({ name }) => name).join('\n');
   const surveys = new Map<string, Surveyed[]>();
-  for (const test of allTests()) {
+  for (const test of tests) {
     const key = createHash('sha256')
       .update(names)
       .update(sandbox.read(`test/${test}.test`));

@@ -368,4 +368,32 @@ export const mutants: readonly Mutant[] = [
     test: 'party/operations',
     named: 'fields: two requests',
   },
+  {
+    name: 'a stored partial signature is sent to another quorum',
+    file: 'party/signing/stored',
+    edits: [['listOf(stored.quorum) !== listOf(quorum) ||', '']],
+    test: 'daemon/requests/stored-partials',
+    named: 'a stored partial signature is sent only for the quorum, receivers and digests of its',
+  },
+  {
+    name: 'a stored partial signature is sent to other receivers',
+    file: 'party/signing/stored',
+    edits: [['|| listOf(stored.receivers) !== listOf(receivers)', '']],
+    test: 'daemon/requests/stored-partials',
+    named: 'a stored partial signature is sent only for the quorum, receivers and digests of its',
+  },
+  {
+    name: 'a stored partial signature is sent for other digests',
+    file: 'party/signing/stored',
+    edits: [['!== stored.digests.map(toHex).join()', '=== undefined']],
+    test: 'daemon/requests/stored-partials',
+    named: 'a stored partial signature is sent only for the quorum, receivers and digests of its',
+  },
+  {
+    name: 'a negated private key is imported on the other curve',
+    file: 'party/operations/import',
+    edits: [['[X, X.negate()]', '[X]']],
+    test: 'cli/taproot',
+    named: 'refuses to import the same private key on both curves, even if it is negated',
+  },
 ];

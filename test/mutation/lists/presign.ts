@@ -334,4 +334,25 @@ export const mutants: readonly Mutant[] = [
     test: 'crypto/curve/curve',
     named: 'message fields refuse everything else',
   },
+  {
+    name: 'signers need not agree on the nonce points of stored partial signatures',
+    file: 'protocol/sign',
+    edits: [['[`nonce point ${b + 1}`, toHex(item.partial.R.toBytes())],', '']],
+    test: 'daemon/requests/stored-partials',
+    named: 'signers send nothing if their stored partial signatures have different nonce points',
+  },
+  {
+    name: 'two batches with the same id are created concurrently',
+    edits: [['other.id === batch.id', 'false']],
+    named: 'limits the number of concurrent batches per peer, however many the peer asks for',
+    test: 'simulation/rushes',
+    file: 'daemon/presignatures/refiller',
+  },
+  {
+    name: 'signers keep the presignatures that their owner has discarded',
+    edits: [['this.#context.pool.dropHeld(owner, names);', '']],
+    named: 'shrinks at all signers',
+    test: 'simulation/rushes',
+    file: 'daemon/presignatures/refiller',
+  },
 ];

@@ -1,0 +1,159 @@
+/** The mutants that docs/security/auditors.md names for the guarantees, and that no other list has. */
+import type { Mutant } from '../mutant.js';
+
+export const mutants: readonly Mutant[] = [
+  // G3
+  {
+    name: 'an operation may skip its gate',
+    file: 'party/gate',
+    edits: [['invariant(hasPassed,', 'invariant(true,']],
+    test: 'daemon/requests/gate',
+    named: 'skips its gate',
+  },
+  {
+    name: 'an approval is not checked',
+    file: 'daemon/statements/decisions',
+    edits: [['this.verify(id, approval)', "'alice'"]],
+    test: 'daemon/approvals/policy-approvals',
+    named: 'refuses invalid approvals, each with a specific reason',
+  },
+  {
+    name: 'a row is signed for a second nonce',
+    edits: [['stored !== undefined && stored.consumes !== consumes[0]', 'false']],
+    file: 'daemon/approvals/payment-rows',
+    test: 'payments/dishonest',
+    named: 'one approval pays once',
+  },
+
+  // G4
+  {
+    name: 'a committed operation is reported as failed',
+    file: 'daemon/requests/initiator',
+    edits: [["const isOutcomeUnknown = own.commitState !== 'uncommitted'", 'const isOutcomeUnknown = false']],
+    test: 'daemon/requests/gate',
+    named: 'unknown outcome',
+  },
+  {
+    name: 'a minority can commit a change',
+    file: 'approvals/gate-records',
+    edits: [['2 * committed.length > all.length', 'true']],
+    test: 'daemon/approvals/missed-changes',
+    named: 'a majority must send',
+  },
+
+  // G5
+  {
+    name: 'the log accepts a signing record after a rejection',
+    file: 'storage/audit/log',
+    edits: [['problemOfWriting', 'faultOf']],
+    test: 'daemon/requests/gate',
+    named: 'the audit log itself',
+  },
+  {
+    name: 'a lifting invalidates no approval',
+    file: 'daemon/statements/prohibitions',
+    edits: [['!liftingsIn(approval).includes(idOf(lifting))', 'false']],
+    test: 'daemon/approvals/suspensions',
+    named: 'a lifting invalidates approvals from before and during the suspension, including withheld',
+  },
+  {
+    name: 'a lifted freeze is replayed',
+    file: 'daemon/statements/approver-freezes',
+    edits: [['|| freezes.isLifted(freeze)', '']],
+    test: 'daemon/freezes/approvers',
+    named: 'cannot be replayed',
+  },
+  {
+    name: 'a retry needs nobody',
+    file: 'payments/asked',
+    edits: [['!wasAsked(parts, before)', 'true']],
+    test: 'payments/decisions',
+    named: 'a retry needs people',
+  },
+  {
+    name: 'an unverifiable suspension is dropped',
+    file: 'daemon/statements/prohibitions',
+    edits: [["status === 'invalid' && type === 'suspension'", 'false']],
+    test: 'daemon/approvals/uncheckable-statements',
+    named: 'a suspension survives the removal of its author, and the loss of all machines that had',
+  },
+
+  // G6
+  {
+    name: 'a holder accepts what it has promised to refuse',
+    edits: [['compareBallots(accepted.ballot, stored.promised) < 0', 'false']],
+    file: 'daemon/claims/votes',
+    test: 'daemon/claims/votes',
+    named: 'at most one value',
+  },
+  {
+    name: 'concurrent identical calls each create a request',
+    file: 'daemon/requests/durable/durable-requests',
+    edits: [['getOrInsert(this.#callLocks,', 'getOrInsert(new Map(),']],
+    test: 'service/idempotency',
+    named: 'calls with the same idempotency key and content are one request, whatever their spelling',
+  },
+  {
+    name: 'a retry with other gas values is a second payment',
+    file: 'service/ethereum/retries',
+    edits: [['arrived - last.arrived > PROMPT_MILLIS', 'false']],
+    test: 'endpoints/ethereum/repeats',
+    named: 'a retry with new gas and fee estimates is not a new payment',
+  },
+
+  // G7
+  {
+    name: 'no amount is reserved',
+    file: 'daemon/limits/cluster-limits',
+    edits: [['quorum, entries, judge', 'quorum, entries: [], judge']],
+    test: 'daemon/approvals/spend-totals',
+    named: "checks the total of a session's requests against the limit before the session begins",
+  },
+  {
+    name: "a cosigner's refusal is ignored",
+    file: 'daemon/limits/limit-exchange',
+    edits: [["listed?.state === 'refused'", 'false']],
+    test: 'daemon/limits/reports',
+    named: 'the refusal of one signer',
+  },
+  {
+    name: 'a rule for a token allows attached coin',
+    file: 'approvals/rules/limit-conditions',
+    edits: [['facts.asset === rule.asset && hasCoin(facts)', 'false']],
+    test: 'approvals/calls',
+    named: 'only up to its value',
+  },
+
+  // G8
+  {
+    name: 'a reserved amount denies a request',
+    file: 'daemon/approvals/verdict',
+    edits: [['spentOrReserved === undefined ?', 'true ?']],
+    test: 'daemon/approvals/verdict',
+    named: 'a reservation',
+  },
+  {
+    name: 'a party that is not ready keeps its place in the quorum',
+    hangs: true,
+    file: 'daemon/requests/chooser',
+    edits: [['(hasTrouble || keepsFailing) &&', 'false &&']],
+    test: 'daemon/requests/unwell',
+    named: 'another quorum signs at once in place of a recovering party',
+  },
+  {
+    name: 'logs with different approval policies count as consistent',
+    file: 'storage/audit/policy-history',
+    edits: [['log.policy !== policy', 'false']],
+    test: 'daemon/approvals/gate-records',
+    named: 'parties with unrelated policies do not count as behind, and `audit verify` reports the',
+  },
+
+  // G9
+  {
+    name: 'an approver who is added again is no longer suspended',
+    file: 'daemon/statements/prohibitions',
+    edits: [['keys()) this.#update(person);', 'keys());']],
+    test: 'daemon/approvals/suspensions',
+    named: 'a suspension survives policy changes, new passkeys, restarts and the removal of its',
+  },
+];
