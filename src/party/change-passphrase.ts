@@ -10,6 +10,7 @@ import { equalBytes, fromHex, type Secret } from '../core/bytes.js';
 import { asMpcError, MpcError, throwIfAborted } from '../core/errors.js';
 import { displayPath, makeFolder, moveInPlace } from '../storage/files/files.js';
 import { folderOnDisk } from '../storage/files/folder.js';
+import { readFolderVersion } from '../storage/files/folder-version.js';
 import { growingFolderOnDisk } from '../storage/files/growing-folder.js';
 import { checkPrivateFolder } from '../storage/files/private.js';
 import { JournalCipher } from '../storage/journal/format.js';
@@ -35,6 +36,7 @@ export async function changePassphrase(
   const { folder, party, scrypt = DEFAULT_COST } = options;
   checkPrivateFolder(folder);
   using lock = await takeLock(folder);
+  readFolderVersion(folderOnDisk(folder));
   await settleStaging(folder);
   using oldKey = await unlockFolder(options);
   const header = await newHeader(party, next, scrypt);

@@ -52,6 +52,7 @@ import type { ChatWebhook } from '../endpoints/notifications/receiver.js';
 import { reserveEndpoints } from '../endpoints/reserve.js';
 import { postPaymentEnd, startWebhooks } from '../endpoints/webhooks/start-webhooks.js';
 import type { Webhooks } from '../endpoints/webhooks/webhooks.js';
+import { prepareMigration } from '../migrations/migrate.js';
 import type { HttpProxy } from '../network/http-proxy.js';
 import { ownAddressWarning } from '../network/own-address.js';
 import { AutoBackup } from '../party/backups/auto-backup.js';
@@ -139,9 +140,10 @@ export async function serve(options: ServeOptions): Promise<void> {
   });
   using audit = AuditLog.open(store.folder, self);
   // A previous version must still start after a failed start of this one. So everything that the operator
-  // configures is checked, and every port is opened, before `recordStart` writes this version's format.
+  // configures is checked, and every port is opened, before anything is written in this version's format.
   acceptedPolicyIn(folderOnDisk(store.folder));
   const locks = locksIn(folderOnDisk(store.folder));
+  const migrate = await prepareMigration(store, journal);
   if (options.settings.backup) new AutoBackup(options.settings.backup, cluster, self);
   using ports = await reserveEndpoints(options.settings, store);
   // Aborts all remaining work if a graceful stop takes too long, or if a record, such as an audit record,
@@ -158,6 +160,7 @@ export async function serve(options: ServeOptions): Promise<void> {
     },
     async (party) => {
       ports[Symbol.dispose]();
+      migrate(party.identity.sign);
       recordStart(options, audit);
       const server = new DaemonServer(options, { audit, journal, party, end, clock }, metrics?.Metrics);
       try {

@@ -25,6 +25,7 @@ import { configurationSchema } from '#src/party/recovery/configuration-file.js';
 import { FORMAT_VERSION as BACKUP_VERSION, backupSchema } from '#src/protocol/backup/backup-file.js';
 import { clientsSchema } from '#src/service/clients/clients.js';
 import { FORMAT_VERSION as AUDIT_VERSION, recordSchema } from '#src/storage/audit/record.js';
+import { FOLDER_VERSION, folderVersionSchema } from '#src/storage/files/folder-version.js';
 import { anyLineSchema, HISTORY_VERSION } from '#src/storage/history/entry.js';
 import { JOURNAL_VERSION } from '#src/storage/journal/format.js';
 import { HEADER_VERSION, headerSchema } from '#src/storage/keystore/header.js';
@@ -48,6 +49,7 @@ for (const [name, version, schema] of [
   // Approval policy files still say version 1, because the format has only gained optional fields.
   ['approval-policy', 7, approvalPolicySchema],
   ['approval-policy-change', storedChange.shape.version.value, storedChange],
+  ['folder-version', FOLDER_VERSION, folderVersionSchema],
   ['freezes', freezesSchema.shape.version.value, freezesSchema],
   ['history', HISTORY_VERSION, anyLineSchema],
   ['library-backup', LIBRARY_BACKUP_VERSION, contentSchema()],
@@ -74,7 +76,7 @@ test('the values of the journal have changed since the last release only if its 
 test('the comparison covers every table of the journal', () => {
   const sources = join(REPOSITORY, 'src');
   const used = readdirSync(sources, { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.ts'))
+    .filter((name) => name.endsWith('.ts') && !name.includes('migrations/'))
     .flatMap((name) => [...readFileSync(join(sources, name), 'utf8').matchAll(/\.table\(\s*'?([^',]+)/g)])
     .map(([, table]) => table);
   assert.deepEqual(used.sort(), Object.keys(JOURNAL_TABLES).sort());

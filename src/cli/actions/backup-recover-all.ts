@@ -5,6 +5,7 @@ import { type ClusterConfig, clusterParty, loadCluster } from '../../config/clus
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { withHint } from '../../core/with-hint.js';
+import { migrateJournal } from '../../migrations/migrate.js';
 import { CommandLog } from '../../party/key-log.js';
 import {
   type ConfigurationFacts,
@@ -12,6 +13,7 @@ import {
   type UnusableConfiguration,
   whyUnusable,
 } from '../../party/recovery/configuration.js';
+import { openJournal } from '../../party/recovery/configuration-prohibitions.js';
 import { withEpochs } from '../../party/recovery/epochs.js';
 import {
   type BackupFolder,
@@ -115,7 +117,11 @@ export async function recoverFolder(
   await withStore(options, { self: party, create: true, cluster, beforeOpen, ...context }, async (store) => {
     checkEpochsUsable(store, found, options.epoch);
     using log = new CommandLog(store, programVersion(), () => {});
-    files?.restoreState(store, log);
+    if (files !== undefined) {
+      using journal = openJournal(store);
+      await migrateJournal(store, journal);
+      files.restoreState(store, journal, log);
+    }
     const outcome = await recoverInto(store, cluster, job, options.trust, log);
     finish(party, outcome, found, options, {
       state: displayPath(store.folder),

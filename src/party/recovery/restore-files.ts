@@ -28,6 +28,7 @@ import {
   SECRET,
   writeNewFile,
 } from '../../storage/files/files.js';
+import type { Journal } from '../../storage/journal/journal.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import { readConfigurationText } from '../backups/configuration-copies.js';
 import { recoveryStateOf } from '../backups/losses.js';
@@ -35,7 +36,7 @@ import { copyRecoveryKey } from '../backups/recipient-copy.js';
 import type { KeyLog } from '../key-log.js';
 import { type ConfigurationFacts, policyHashOf, type ValidConfiguration } from './configuration.js';
 import type { Configuration } from './configuration-file.js';
-import { openJournal, restoreProhibitions } from './configuration-prohibitions.js';
+import { restoreProhibitions } from './configuration-prohibitions.js';
 
 interface RestoreOptions extends ClusterOverrides {
   /** The paths of the cluster file and the settings. By default, the settings are in the state folder. */
@@ -93,13 +94,10 @@ export class FileRestorer {
   }
 
   /** Restores everything else. Call it before the shares are stored, so that no share is there without it. */
-  restoreState(store: Keystore, log: KeyLog): void {
+  restoreState(store: Keystore, journal: Journal, log: KeyLog): void {
     const { approvalPolicy, prohibitions } = this.#configuration;
     const { settings, policy } = this.#paths;
-    {
-      using journal = openJournal(store);
-      restoreProhibitions(store, journal, prohibitions, log);
-    }
+    restoreProhibitions(store, journal, prohibitions, log);
     if (approvalPolicy !== null && !exists(policy)) this.#write(policy, approvalPolicy, SECRET);
     const isNew = !exists(settings);
     if (isNew) this.#restoreSettings();

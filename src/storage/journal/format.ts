@@ -4,7 +4,7 @@
  * Sizes in parentheses are in bytes, and numbers are big-endian. "Sealed" data consists of a random nonce,
  * the AES-256-GCM ciphertext, and the tag.
  *
- *     file   = "ecdsa-mpc journal 5\n", frame…
+ *     file   = "ecdsa-mpc journal 6\n", frame…
  *     frame  = mark (4), length of the frame (4), its complement (4), length of the list (4),
  *              sealed list, sealed value…
  *     list   = length of the previous file (6), next serial number (6), change…
@@ -23,10 +23,10 @@ import { createCipheriv, createDecipheriv } from 'node:crypto';
 import { randomBytes, type Secret } from '../../core/bytes.js';
 
 /**
- * Versions 2 to 5 only extended what the stored values may contain. The frames and the encryption keys are
- * the same as in version 1.
+ * The versions differ only in what the stored values may contain. The frames and the encryption keys are the
+ * same as in version 1.
  */
-export const JOURNAL_VERSION = 5;
+export const JOURNAL_VERSION = 6;
 export const FILE_HEAD: Uint8Array = Buffer.from(`ecdsa-mpc journal ${JOURNAL_VERSION}\n`);
 
 export const FRAME_MARK: Uint8Array = Uint8Array.of(0xf5, 0x4a, 0x52, 0xc1);

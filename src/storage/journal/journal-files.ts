@@ -8,6 +8,7 @@
  */
 import { equalBytes } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
+import { OlderFormatError } from '../files/folder-version.js';
 import type { GrowingFile, GrowingFolder, StagedFile } from '../files/growing-folder.js';
 import { type JournalEntry, JournalIndex } from './entries.js';
 import { FILE_HEAD, type JournalChange, type JournalCipher } from './format.js';
@@ -28,12 +29,7 @@ export class JournalFiles implements Disposable {
   #segments: Segment[] = [];
   /** The last file, open for appending. Undefined until the journal's first change. */
   #file: GrowingFile | undefined;
-  /**
-   * Whether an older version of ecdsa-mpc created the last file. Nothing is appended to such a file.
-   * Otherwise, after a downgrade, the older version would recognise its own file header and misread the newer
-   * values.
-   */
-  #isOutdated = false;
+  #format: 'current' | 'outdated' | 'upgrading' = 'current';
   #waiting: QueuedChange[] = [];
   #nextSerial = 0;
   #failure: unknown;
@@ -53,7 +49,7 @@ export class JournalFiles implements Disposable {
     this.entries.sort();
     const last = used.at(-1);
     if (last === undefined) return;
-    this.#isOutdated = !equalBytes(folder.read(last.name, 0, FILE_HEAD.length), FILE_HEAD);
+    if (!equalBytes(folder.read(last.name, 0, FILE_HEAD.length), FILE_HEAD)) this.#format = 'outdated';
     const file = folder.open(last.name);
     try {
       // Remove a torn frame, if there is one. `cut` also syncs the file, which matters if a killed process
@@ -88,6 +84,11 @@ export class JournalFiles implements Disposable {
     return this.#segments;
   }
 
+  /** The version in the header of the last file applies to the values in all files. */
+  get format(): 'current' | 'outdated' | 'upgrading' {
+    return this.#format;
+  }
+
   get isClosed(): boolean {
     return this.#isClosed;
   }
@@ -108,7 +109,8 @@ export class JournalFiles implements Disposable {
    */
   change(table: string, key: string, value: Uint8Array | undefined, until: number, order?: number): void {
     this.#guarded(() => {
-      if (this.#file === undefined || this.#isOutdated || this.#file.length >= this.fullBytes)
+      if (this.#format === 'upgrading') return;
+      if (this.#format === 'outdated' || this.#file === undefined || this.#file.length >= this.fullBytes)
         this.beginNext();
     });
     const serial = this.#nextSerial++;
@@ -126,6 +128,7 @@ export class JournalFiles implements Disposable {
 
   /** Makes all changes durable. Throws `FILE` on failure, and all later calls then throw too. */
   sync(): void {
+    invariant(this.#format !== 'upgrading', 'a journal was synced during its upgrade');
     this.#guarded(() => {
       // A background sync may still be running. Make its frame durable before appending another one, so that
       // a crash can tear only the last frame.
@@ -150,22 +153,42 @@ export class JournalFiles implements Disposable {
     });
   }
 
-  /** Makes all changes durable, and begins a new file for the next ones. Throws like {@link sync}. */
+  /**
+   * Makes all changes durable, and begins a new file for the next ones. Throws like {@link sync}, and if the
+   * journal is outdated: the new file's header would declare the old values to be converted.
+   */
   beginNext(): void {
+    if (this.#format === 'outdated')
+      throw new OlderFormatError(this.folder.path, this.#segments.at(-1)!.name);
     this.sync();
+    this.#createNext(() => {});
+  }
+
+  /** Stores the changes that `convert` makes in a new file of the current version. Throws like {@link sync}. */
+  upgrade(convert: () => void): void {
+    invariant(this.#format === 'outdated', 'a current journal was upgraded');
+    this.#format = 'upgrading';
+    try {
+      this.#createNext(convert);
+    } finally {
+      this.#format = this.#failure === undefined ? 'current' : 'outdated';
+    }
+  }
+
+  /** Creates the next file atomically. Its first frame holds the changes that `fill` makes. */
+  #createNext(fill: () => void): void {
     this.#guarded(() => {
       const before = this.#segments.at(-1);
       const number = (before?.last ?? 0) + 1;
       const segment = new Segment(number, number, false);
-      const list = { follows: before?.length ?? 0, nextSerial: this.#nextSerial, changes: [] };
-      const frame = this.seals.sealFrame({ file: segment.name, offset: FILE_HEAD.length }, list, []);
+      this.#segments.push(segment);
+      fill();
+      const frame = this.#queuedFrame(FILE_HEAD.length, before?.length ?? 0);
       this.folder.create(segment.name, Buffer.concat([FILE_HEAD, frame]));
       const file = this.folder.open(segment.name);
       this.#file?.[Symbol.dispose]();
       this.#file = file;
-      this.#isOutdated = false;
-      segment.length = file.length;
-      this.#segments.push(segment);
+      this.#markWritten(file);
     });
   }
 
@@ -188,18 +211,29 @@ export class JournalFiles implements Disposable {
 
   /** Appends the queued changes as one frame. Returns the file, which the caller must sync at once. */
   #append(): GrowingFile {
-    const [file, segment, waiting] = [this.#file!, this.#segments.at(-1)!, this.#waiting];
-    const list = { follows: 0, nextSerial: this.#nextSerial, changes: waiting.map(({ change }) => change) };
-    const values = waiting.map(({ sealed }) => sealed);
-    file.append(this.seals.sealFrame({ file: segment.name, offset: file.length }, list, values));
-    segment.length = file.length;
+    const file = this.#file!;
+    file.append(this.#queuedFrame(file.length, 0));
+    this.#markWritten(file);
+    return file;
+  }
+
+  /** Seals the queued changes as the frame at `offset` of the last file. */
+  #queuedFrame(offset: number, follows: number): Uint8Array {
+    const changes = this.#waiting.map(({ change }) => change);
+    const values = this.#waiting.map(({ sealed }) => sealed);
+    const list = { follows, nextSerial: this.#nextSerial, changes };
+    return this.seals.sealFrame({ file: this.#segments.at(-1)!.name, offset }, list, values);
+  }
+
+  /** Points the entries of the queued changes at the end of `file`, and empties the queue. */
+  #markWritten(file: GrowingFile): void {
+    this.#segments.at(-1)!.length = file.length;
     let at = file.length;
-    for (const { sealed, entry } of waiting.toReversed()) {
+    for (const { sealed, entry } of this.#waiting.toReversed()) {
       at -= sealed.length;
       if (entry !== undefined) entry.at = at;
     }
     this.#waiting = [];
-    return file;
   }
 
   /** Marks the journal as failed, so that all further changes throw `error`. */

@@ -119,9 +119,23 @@ export class Journal implements Disposable {
     }
   }
 
+  /** Whether an older version wrote the journal. It then refuses all changes, until {@link upgrade}. */
+  get isOutdated(): boolean {
+    return this.#files.format === 'outdated';
+  }
+
   /**
-   * Returns the table with this name. `schema` must support encoding, and must accept every value that was
-   * ever stored in the table.
+   * Brings an outdated journal to the current version. The changes that `convert` makes are stored together
+   * with that version, so a crash leaves all of them or none. Meanwhile the tables also show expired values,
+   * which would otherwise come back unconverted if the clock is ahead.
+   */
+  upgrade(convert: () => void): void {
+    this.#files.upgrade(convert);
+  }
+
+  /**
+   * Returns the table with this name. `schema` must support encoding, and must accept every value that this
+   * version of the journal may hold.
    */
   table<S extends z.ZodType>(name: string, schema: S): JournalTable<z.output<S>> {
     invariant(/^[\x20-\x7e]{1,64}$/.test(name), 'not a name for a table');
@@ -132,7 +146,7 @@ export class Journal implements Disposable {
       isPlain(schema)
         ? encodePlain(schema as z.ZodType<PlainData>, value as PlainData)
         : encodeAs(schema, value);
-    const now = (): number => boundsOf(this.#options.clock).earliest;
+    const now = (): number => (files.format === 'upgrading' ? 0 : boundsOf(this.#options.clock).earliest);
     const find = (key: string): JournalEntry | undefined => {
       const entry = entries.get(key);
       return entry !== undefined && entry.until > now() ? entry : undefined;
@@ -215,7 +229,7 @@ export class Journal implements Disposable {
     try {
       await pause();
       this.#lastFileAtCompaction = this.#lastFile;
-      if (!files.isClosed) await compact(files, boundsOf(clock).settled, pause);
+      if (!files.isClosed && !this.isOutdated) await compact(files, boundsOf(clock).settled, pause);
     } catch (error) {
       if (files.isClosed) return;
       warn(asMpcError(error));

@@ -36,6 +36,7 @@ import { isShareOf } from '../../protocol/share-check.js';
 import { recordOf, sharingOfRecord } from '../../protocol/stored-sharing.js';
 import { displayPath } from '../files/files.js';
 import { folderInMemory, folderOnDisk } from '../files/folder.js';
+import { readFolderVersion } from '../files/folder-version.js';
 import { checkPrivateFolder } from '../files/private.js';
 import { DEFAULT_ATTRIBUTES, type KeyAttributes } from './attributes.js';
 import { KeyFiles } from './key-files.js';
@@ -167,6 +168,7 @@ export class Keystore implements Disposable {
     const lock = await takeLock(folder);
     let fileKey: Secret;
     try {
+      readFolderVersion(folderOnDisk(folder));
       await settleStaging(folder);
       fileKey = await unlockFolder(options);
     } catch (error) {

@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { Secret } from '#src/core/bytes.js';
 import { bytesField, naturalField } from '#src/core/codec.js';
 import type { MpcError } from '#src/core/errors.js';
+import { OlderFormatError } from '#src/storage/files/folder-version.js';
 import { growingFolderOnDisk } from '#src/storage/files/growing-folder.js';
 import { FILE_HEAD, FRAME_MARK } from '#src/storage/journal/format.js';
 import { COMPACTION_MILLIS, type JournalOptions } from '#src/storage/journal/journal.js';
@@ -235,16 +236,72 @@ test('detects frames that were dropped, swapped, repeated or zeroed, and swapped
   assert.equal(notesOf(journal).get('b'), 'the note b');
 });
 
-test('new values are not appended to a file of an earlier version, which that version would misread', () => {
-  const { fill, read, write, names, keys } = newFolder();
-  fill(['a']);
-  const earlier = Buffer.from(read(FIRST));
-  earlier.write('ecdsa-mpc journal 2\n');
-  write(FIRST, earlier);
-  assert.deepEqual([keys(), names()], [['a'], [FIRST]]);
-  fill(['b']);
-  fill(['c']);
-  assert.deepEqual([keys(), names().length, Buffer.from(read(FIRST))], [['a', 'b', 'c'], 2, earlier]);
+/** Returns a folder whose journal has the notes `a` and `b`, and the header of version 2. */
+function outdatedFolder() {
+  const folder = newFolder();
+  folder.fill(['a', 'b', 'b']);
+  folder.write(
+    FIRST,
+    Buffer.concat([Buffer.from('ecdsa-mpc journal 2\n'), folder.read(FIRST).subarray(FILE_HEAD.length)]),
+  );
+  return folder;
+}
+
+test('an outdated journal can be read, but is neither changed nor compacted', async () => {
+  const { open, read, names } = outdatedFolder();
+  const before = read(FIRST);
+  using journal = open();
+  await journal.compact();
+  assert.equal(notesOf(journal).get('a'), 'the note a');
+  assert.throws(() => notesOf(journal).put('c', 'new'), OlderFormatError);
+  assert.deepEqual([journal.isOutdated, names(), read(FIRST)], [true, [FIRST], before]);
+});
+
+test('an upgrade stores its changes together with the version, and the journal goes on', async () => {
+  const { open } = outdatedFolder();
+  const expected = [
+    ['a', 'converted'],
+    ['c', 'new'],
+  ];
+  {
+    using journal = open();
+    journal.upgrade(() => {
+      notesOf(journal).put('a', 'converted');
+      notesOf(journal).delete('b');
+    });
+    notesOf(journal).put('c', 'new');
+    journal.sync();
+    assert.deepEqual(contentsOf(journal), expected);
+  }
+  using journal = open();
+  assert.deepEqual([journal.isOutdated, contentsOf(journal)], [false, expected]);
+  await journal.compact();
+  assert.deepEqual(contentsOf(journal), expected);
+});
+
+test('an upgrade that fails halfway, or syncs, stores nothing', () => {
+  const { open, names } = outdatedFolder();
+  using journal = open();
+  const convert = (): void => {
+    notesOf(journal).put('a', 'converted');
+    journal.sync();
+  };
+  assert.throws(() => journal.upgrade(convert), { code: 'BUG' });
+  assert.throws(() => journal.sync(), { code: 'BUG' });
+  assert.deepEqual(names(), [FIRST]);
+});
+
+test('an upgrade also sees the values that have expired by the clock', () => {
+  const { open, read, write, clock } = newFolder();
+  {
+    using journal = open();
+    notesOf(journal).put('expired', 'note', clock.now().getTime() - 1);
+    journal.sync();
+  }
+  write(FIRST, Buffer.concat([Buffer.from('ecdsa-mpc journal 5\n'), read(FIRST).subarray(FILE_HEAD.length)]));
+  using journal = open();
+  journal.upgrade(() => assert.deepEqual(notesOf(journal).keys(), ['expired']));
+  assert.deepEqual(notesOf(journal).keys(), []);
 });
 
 test('refuses a file that is missing, truncated, from another folder or from a newer version', async () => {
@@ -263,7 +320,7 @@ test('refuses a file that is missing, truncated, from another folder or from a n
     [whole.subarray(0, framesOf(whole)[1]), /00001 has lost its end/],
     [whole.subarray(0, -1), /00001 is damaged/],
     [read('journal-00000002'), /00001 is damaged/],
-    [Buffer.from('ecdsa-mpc journal 6\n'), /newer version/],
+    [Buffer.from('ecdsa-mpc journal 7\n'), /newer version/],
   ] as const)
     without(FIRST, () => {
       write(FIRST, bytes);

@@ -23,6 +23,7 @@ import type { DaemonContext } from '#src/daemon/context.js';
 import type { Daemon } from '#src/daemon/daemon.js';
 import { Recorder } from '#src/daemon/recorder.js';
 import type { RequestCaller } from '#src/daemon/requests/own-request.js';
+import { prepareMigration } from '#src/migrations/migrate.js';
 import type { TransportLogger } from '#src/network/log.js';
 import type { PartyEvent } from '#src/party/events.js';
 import type { OperationOutcome, PresignatureTarget } from '#src/party/operation.js';
@@ -147,6 +148,8 @@ export class Daemons {
       pause: () => turn(),
       warn: ({ message }) => settings.warned?.(message),
     });
+    const migrate = await prepareMigration(keystore, journal);
+    migrate(testIdentity(self, this.certificates).sign);
     const audit = AuditLog.open(homes.folderOf(self), self);
     const { facts = false } = settings;
     audit.append({ event: 'opened', party: self, version: '0.0.0', format: FORMAT_VERSION, facts });

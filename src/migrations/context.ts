@@ -1,0 +1,21 @@
+/** The interface of the steps that convert the journal. */
+import type { ApprovalPolicy } from '../approvals/policy.js';
+import type { SecretFolder } from '../storage/files/folder.js';
+import type { Journal } from '../storage/journal/journal.js';
+import type { Keystore } from '../storage/keystore/keystore.js';
+
+export interface JournalContext {
+  /** The open key store, which holds the lock of the state folder. */
+  readonly store: Keystore;
+  /** The plain files of the state folder. */
+  readonly folder: SecretFolder;
+  readonly journal: Journal;
+  /** Reads and parses the approval policy in force, at each call. */
+  readonly policy: () => ApprovalPolicy | undefined;
+}
+
+/**
+ * Converts values in the journal's tables. The changes of all steps are written together, so a step must
+ * neither sync the journal nor write a file. See `Journal.upgrade`.
+ */
+export type JournalStep = (context: JournalContext) => void;

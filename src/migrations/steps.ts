@@ -1,0 +1,29 @@
+/** Runs the steps in their order. This module is loaded only if something may need to be converted. */
+import { parseAcceptedPolicy } from '../approvals/parse.js';
+import { APPROVALS_FILE, type ApprovalPolicy } from '../approvals/policy.js';
+import { MAX_SAVED_POLICY_BYTES } from '../core/policy-size.js';
+import { savedText } from '../core/saved-text.js';
+import type { PartyIdentity } from '../network/party-signature.js';
+import { folderOnDisk, type SecretFolder } from '../storage/files/folder.js';
+import { writeFolderVersion } from '../storage/files/folder-version.js';
+import type { Journal } from '../storage/journal/journal.js';
+import type { Keystore } from '../storage/keystore/keystore.js';
+import { JOURNAL_STEPS } from './journal/steps.js';
+
+function policyIn(folder: SecretFolder): ApprovalPolicy | undefined {
+  const bytes = folder.read(APPROVALS_FILE, MAX_SAVED_POLICY_BYTES, 'see docs/approvals/approvers.md');
+  return bytes && parseAcceptedPolicy(savedText(bytes), APPROVALS_FILE);
+}
+
+export function convertJournal(store: Keystore, journal: Journal): void {
+  if (!journal.isOutdated) return;
+  const folder = folderOnDisk(store.folder);
+  journal.upgrade(() => {
+    for (const step of JOURNAL_STEPS) step({ store, folder, journal, policy: () => policyIn(folder) });
+  });
+}
+
+export function convertFolder(store: Keystore, journal: Journal, _sign: PartyIdentity['sign']): void {
+  convertJournal(store, journal);
+  writeFolderVersion(folderOnDisk(store.folder));
+}
