@@ -146,12 +146,8 @@ export class PeerRequests {
     else if (hasTakenEffect(this.#context, request.id, request.content))
       this.close(open, 'done', effectRecord(request.id, open.commitState));
     else if (open.partialSignature === 'released') this.#closeReleased(open, ending.error);
-    else if (
-      report !== undefined &&
-      open.commitState !== 'partial-released' &&
-      this.#wasNotNeeded(open, report)
-    )
-      this.close(open, report.state, unneededRecord(request.id, report));
+    else if (report !== undefined && this.#wasNotNeeded(open, report))
+      this.#closeUnneeded(open, report, ending.error);
     else this.fail(open, ending.error);
   }
 
@@ -236,6 +232,18 @@ export class PeerRequests {
     const event = this.#context.partials.endRecord(open.request.id, open.reportedEnd, error);
     if (event.event === 'done') this.close(open, 'done', event);
     else this.close(open, 'undecided', event, unfinished(error));
+  }
+
+  /**
+   * Ends a request that other parties have executed, or may have. An earlier attempt can have failed after
+   * this party's `signing` record, before its partial signature left. The log cannot then call this party
+   * unneeded, and must not say that the request has failed.
+   */
+  #closeUnneeded(open: PeerRequest, report: ControlBody<'end'>, error: MpcError): void {
+    const { id } = open.request;
+    if (open.commitState === 'partial-released')
+      this.close(open, 'undecided', failureRecord(id, error, 'undecided'), error);
+    else this.close(open, report.state, unneededRecord(id, report));
   }
 
   /**
