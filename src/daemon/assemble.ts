@@ -130,7 +130,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     ...{ self, store, clock, random, journal: parts.journal },
     approved: (id) => daemon.approved(id),
     wasJudged: (id) => audit.unfinished().get(id)?.by !== 'rule',
-    claims: () => daemon.claims.store,
+    claims: () => daemon.extension.claims.store,
     rules: () => policyApprovals.file.policy?.rules ?? [],
     modeOf: (party) =>
       party === self ? policyApprovals.mode : daemon.exchange.greetingOf(party)?.signer?.mode,
@@ -209,7 +209,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     },
     journal: parts.journal,
     keys: new KeyRing(store, log, (keyId) => daemon.keyChanged(keyId)),
-    handOver: (old, next) => daemon.claims.copies.handOver(old, next),
+    handOver: (old, next) => daemon.extension.claims.handOver(old, next),
     locks: new KeyLocks({ self, clock, maxMillis: 2 * parts.operationMillis }),
     pool: new PresignaturePool(clock),
     disks: new DiskWatch(self, clock, (...change) => signal.aborted || daemon.diskChanged(...change)),
@@ -225,7 +225,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     earlierRejections: new EarlierRejections(parts.journal),
     earlierRequests: new EarlierRequests(store.folder, audit.unfinished(), signal),
     rowStates: new RowStates({ self, audit, rows, clock, journal: parts.journal }, (payment) =>
-      daemon.claims.store.get(nameOf(payment)),
+      daemon.extension.claims.store.get(nameOf(payment)),
     ),
     compute: peers.compute,
     isUp,
@@ -241,7 +241,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     during: (kind, ending, act) =>
       peers.during(kind, ending, (session) => act({ ...session, cluster: context.cluster })),
   };
-  const { version, console, logger, fatal, reachFolder } = parts;
+  const { extension, version, console, logger, fatal, reachFolder } = parts;
   const statements = new Statements(base, {
     requests: decidedRequests(base, (): Daemon => daemon),
     logger,
@@ -256,7 +256,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     const decision = decisionWithoutRules(rows.basisOf(request), isManual, isByOperator);
     return decision === undefined ? byMode(request, ending) : Promise.resolve(decision);
   };
-  const daemon = new Daemon({ context, approval, version, console, logger, fatal, reachFolder });
+  const daemon = new Daemon({ context, approval, extension, version, console, logger, fatal, reachFolder });
   assembled = { daemon, context };
   recorder.watch = () => context.disks.watch();
   statements.prohibitions.start();

@@ -21,7 +21,6 @@ import type { Approval, ApprovalRequest } from './approvals/approval-request.js'
 import { ApprovalExchange, type ExchangeOptions } from './approvals/exchange.js';
 import { Holdings } from './batch-operations/holdings.js';
 import { RefreshPreviews } from './batch-operations/refresh-previews.js';
-import { Claims } from './claims/claims.js';
 import { ClockReports } from './clock-reports.js';
 import type { DaemonContext, FailureListener } from './context.js';
 import {
@@ -31,6 +30,7 @@ import {
   decodeControl,
 } from './control-messages.js';
 import { type DiskCondition, diskProblem } from './disk-watch.js';
+import type { Extension } from './extension.js';
 import { AttributeDifferences } from './keys/attribute-differences.js';
 import { BackupCoverage } from './keys/backup-coverage.js';
 import { BackupKeeper, type BackupKeeperOptions } from './keys/backup-keeper.js';
@@ -54,6 +54,8 @@ import { approvalRequest, isOutdated, type ValidRequest } from './validate-reque
 export interface DaemonOptions {
   readonly context: DaemonContext;
   readonly approval: Approval;
+  /** Called once, while the daemon is being built. It must not use the daemon yet. */
+  readonly extension: (context: DaemonContext, daemon: Daemon) => Extension;
   readonly version: string;
   readonly console?: ExchangeOptions['console'];
   readonly logger: TransportLogger;
@@ -83,7 +85,7 @@ export class Daemon implements Disposable {
   readonly deletions: Deletions;
   readonly recovery: Recovery;
   readonly clocks: ClockReports;
-  readonly claims: Claims;
+  readonly extension: Extension;
   readonly twoMachines: TwoMachines;
   readonly #options: DaemonOptions;
   readonly #losses = new Map<PartyName, number>();
@@ -122,7 +124,7 @@ export class Daemon implements Disposable {
       warn: (reason) => logger.warn({ reason }, 'backups'),
     });
     this.recovery = new Recovery(context);
-    this.claims = new Claims(context);
+    this.extension = options.extension(context, this);
     recoveryStateOf(context.store).lacksShare = (peer, key) => this.epochs.differs(peer, key);
     const failed: FailureListener = (from, error) => this.#reportFailure(from, error);
     this.participant = new Participant(context, {
@@ -243,8 +245,7 @@ export class Daemon implements Disposable {
     this.deletions.changed(keyId);
     statements.keyChanged(toHex(keyId));
     this.recovery.changed(keyId);
-    this.claims.copies.keyChanged(toHex(keyId));
-    this.claims.otherNonces.keyChanged(toHex(keyId));
+    this.extension.claims.keyChanged(toHex(keyId));
     this.reviews.keyChanged(toHex(keyId));
   }
 
@@ -293,8 +294,7 @@ export class Daemon implements Disposable {
       this.attributes.linkUp(peer);
       this.confirmations.linkUp(peer);
       this.deletions.linkUp(peer);
-      this.claims.copies.linkUp(peer);
-      this.claims.otherNonces.linkUp(peer);
+      this.extension.claims.linkUp(peer);
       this.initiator.answers.linkUp(peer);
       this.durable.linkUp();
       this.participant.linkUp(peer, this.ends.awaitedFrom(peer));
@@ -313,8 +313,7 @@ export class Daemon implements Disposable {
       this.clocks.lost(peer);
       this.#options.context.statements.reports.lost(peer);
       this.epochs.lost(peer);
-      this.claims.calls.lost(peer);
-      this.claims.otherNonces.lost(peer);
+      this.extension.claims.lost(peer);
       this.#options.context.pool.dropPeer(peer);
       // This comes while the peer's greeting is still known.
       this.initiator.answers.lost(peer, error);
@@ -379,7 +378,7 @@ export class Daemon implements Disposable {
     this.reviews[Symbol.dispose]();
     this.backups[Symbol.dispose]();
     this.deletions[Symbol.dispose]();
-    this.claims[Symbol.dispose]();
+    this.extension.claims[Symbol.dispose]();
     this.#options.context.pool[Symbol.dispose]();
     this.#options.context.limits[Symbol.dispose]();
   }
@@ -441,12 +440,12 @@ export class Daemon implements Disposable {
     limits: (from, body) => this.#options.context.limits.exchange.received(from, body),
     'reports-held': (from, body) => this.#options.context.limits.keeper.serve(from, body),
     report: (from, body) => this.#options.context.limits.relayed(from, body),
-    'claim-call': (from, body) => this.claims.called(from, body),
-    'claim-votes': (from, body) => this.claims.calls.answered(from, body),
-    'claims-held': (from, body) => this.claims.copies.held(from, body),
-    'claims-wanted': (from, body) => this.claims.copies.serve(from, body),
-    claims: (from, body) => this.claims.copies.received(from, body),
-    nonces: (from, body) => this.claims.otherNonces.received(from, body),
+    'claim-call': (from, body) => this.extension.claims.handlers['claim-call'](from, body),
+    'claim-votes': (from, body) => this.extension.claims.handlers['claim-votes'](from, body),
+    'claims-held': (from, body) => this.extension.claims.handlers['claims-held'](from, body),
+    'claims-wanted': (from, body) => this.extension.claims.handlers['claims-wanted'](from, body),
+    claims: (from, body) => this.extension.claims.handlers.claims(from, body),
+    nonces: (from, body) => this.extension.claims.handlers.nonces(from, body),
     begin: async (from, body) => {
       // The message names presignatures. This party may still be computing its parts of them, so wait until
       // it has finished.

@@ -44,7 +44,7 @@ const RECONNECT_MILLIS = 4_000;
 export interface HostOptions
   extends Pick<
     DaemonParts,
-    'self' | 'version' | 'logger' | 'emit' | 'operationMillis' | 'took' | 'clock' | 'recording'
+    'self' | 'extension' | 'version' | 'logger' | 'emit' | 'operationMillis' | 'took' | 'clock' | 'recording'
   > {
   readonly waits: WaitListener;
   readonly settings: Settings;

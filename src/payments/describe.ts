@@ -11,6 +11,7 @@ import { type Explanation, hasEnded, type Payment } from '../core/payment.js';
 import type { FormerPayees } from '../daemon/approvals/former-payees.js';
 import {
   type Binding,
+  bindsOrder,
   type Claim,
   chosenOf,
   type NonceBinding,
@@ -19,7 +20,6 @@ import {
 } from '../daemon/claims/claim.js';
 import { isCertain, type Mined, type Progress as StoredProgress } from '../daemon/claims/progress.js';
 import { causeOf } from '../daemon/claims/stored-causes.js';
-import { bindsOrder } from '../daemon/claims/votes.js';
 import { paymentRequestOf } from '../daemon/validate-request.js';
 import { storedName } from '../party/choose-key.js';
 import {

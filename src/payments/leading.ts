@@ -7,13 +7,13 @@ import { bytesToBigint } from '../core/bytes.js';
 import type { PartyName } from '../core/errors.js';
 import {
   type Binding,
+  bindsOrder,
   type Claim,
   compareBallots,
   isSameOrder,
   type Order,
   withDecisionsOf,
 } from '../daemon/claims/claim.js';
-import { bindsOrder } from '../daemon/claims/votes.js';
 import { type Job, type Jobs, pause } from './jobs.js';
 import { otherOrderError } from './orders.js';
 import { type PaymentParts, TAKEOVER_MILLIS, TICK_MILLIS, waitForHolders } from './parts.js';

@@ -4,8 +4,7 @@
  */
 
 import { groupsOf } from '../core/collections.js';
-import { type Claim, nameOf, type Order } from '../daemon/claims/claim.js';
-import { bindsOrder } from '../daemon/claims/votes.js';
+import { bindsOrder, type Claim, nameOf, type Order } from '../daemon/claims/claim.js';
 import { transactionsOf } from '../service/ethereum/transaction-store.js';
 import { ORPHAN_TEXT } from './describe.js';
 import type { Jobs } from './jobs.js';

@@ -21,6 +21,7 @@ import { toHex } from '../core/bytes.js';
 import { asMpcError, MpcError } from '../core/errors.js';
 import { hasEnded, isSettled, type Payment } from '../core/payment.js';
 import { nameOf, noncesOf, type Order } from '../daemon/claims/claim.js';
+import { claimsOf } from '../daemon/claims/claims.js';
 import { storedName } from '../party/choose-key.js';
 import type { ClientsContext } from '../service/clients/session.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
@@ -89,7 +90,7 @@ export class Payments {
 
   constructor({ context, nodes, most = 1_000, warn: log }: PaymentsOptions) {
     const { service } = context;
-    const { claims } = service.daemon;
+    const claims = claimsOf(service.daemon);
     const warn = (cause: unknown): void => void (service.context.signal.aborted || log(asMpcError(cause)));
     this.transactions = new Transactions({
       ...{ context, most, warn: log },

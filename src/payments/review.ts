@@ -11,6 +11,7 @@ import { groupsOf } from '../core/collections.js';
 import type { Duplicate } from '../core/payment.js';
 import { legibleLines } from '../core/untrusted.js';
 import { nameOf } from '../daemon/claims/claim.js';
+import { claimsOf } from '../daemon/claims/claims.js';
 import type { ValidRequest } from '../daemon/validate-request.js';
 import type { DecodedItem } from '../party/operation.js';
 import { termsOf } from '../party/payment-fields.js';
@@ -138,7 +139,7 @@ export function headingOf(service: Service, valid: ValidRequest | undefined): Pa
   if (transfers === undefined) return undefined;
   const [{ amount, asset, to, id, path }] = transfers as [Transfer];
   const name = nameOf({ key: valid!.facts.key!, path, id });
-  const { file } = unlessFileFails(() => service.daemon.claims.store.get(name))?.order ?? {};
+  const { file } = unlessFileFails(() => claimsOf(service.daemon).store.get(name))?.order ?? {};
   const senders = new Set(valid!.messages.map(({ payment }) => payment!.by));
   return {
     count: transfers.length,

@@ -15,6 +15,7 @@ import { asMpcError, MpcError } from '../core/errors.js';
 import type { Explanation, Payment } from '../core/payment.js';
 import { type Refusal, reasonOf, rejectionReason } from '../daemon/approvals/refusal.js';
 import {
+  bindsOrder,
   boundOf,
   chosenOf,
   isSameOrder,
@@ -24,7 +25,6 @@ import {
   type PaymentRef,
 } from '../daemon/claims/claim.js';
 import { closingOf } from '../daemon/claims/stored-causes.js';
-import { bindsOrder } from '../daemon/claims/votes.js';
 import { checkEnabled } from '../party/choose-key.js';
 import { checkUnfrozen } from '../party/freezes/check.js';
 import type { DryRunAnswer } from '../service/dry-run/dry-run-answer.js';

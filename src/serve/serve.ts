@@ -60,6 +60,7 @@ import { freezesOf } from '../party/freezes/freezes.js';
 import { type Party, type PartyOptions, withParty } from '../party/party.js';
 import { locksIn } from '../party/peer-keys.js';
 import { sharesSince } from '../party/share-age.js';
+import { treasuryExtension } from '../payments/extension.js';
 import type { AccountWatch } from '../payments/watch.js';
 import { capacityOf } from '../service/capacity.js';
 import { Clients } from '../service/clients/clients.js';
@@ -219,6 +220,7 @@ class DaemonServer implements ServiceControl {
     this.#options = options;
     this.#party = parts.party;
     this.#host = new Host({
+      extension: treasuryExtension,
       ...options,
       ...parts,
       operationMillis: options.timeoutMillis,

@@ -4,6 +4,7 @@
  * of its peers.
  */
 
+import type { EarlierRejection } from '../api/history-schemas.js';
 import type { RequestDescription } from '../api/schemas.js';
 import { joined } from '../approvals/wording.js';
 import { fromHex } from '../core/bytes.js';
@@ -19,6 +20,7 @@ import type { PeerExclusion } from '../daemon/requests/quorum-tracker.js';
 import {
   approvalRequest,
   paymentRequestOf,
+  paymentTagsOf,
   type ReceivedRequest,
   type ValidRequest,
 } from '../daemon/validate-request.js';
@@ -197,3 +199,8 @@ function ofPeer(open: PeerRequest, self: PartyName): ListedRequest {
     trouble: open.delay && troubleText(self, open.delay),
   };
 }
+
+export const earlierRejectionsOf = (
+  { earlierRejections }: PublicContext,
+  { request: { id, facts, content } }: Pick<ListedRequest, 'request'>,
+): EarlierRejection[] | undefined => earlierRejections.of(id, { ...facts, payments: paymentTagsOf(content) });

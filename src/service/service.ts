@@ -23,7 +23,6 @@ import { type DroppedProposal, OvertakenEdits, type ProposerCheck } from './appr
 import { runCommand } from './commands.js';
 import { dryRunOf } from './dry-run/dry-run.js';
 import { noDurableRequestError, rethrowAsUndecided } from './durable.js';
-import { transactionsOf } from './ethereum/transaction-store.js';
 import { askDurable, wantsDurableRequest } from './operations/ask-durable.js';
 import { handleBatchOperation } from './operations/handle-batch-operation.js';
 import { handleRequest, requesterContextOf } from './operations/handle-request.js';
@@ -128,7 +127,7 @@ export class Service implements PublicParts {
 
   /** Returns the state of the Ethereum transaction that the daemon sends for the request, if there is one. */
   transactionOf(id: string): SentTransaction | undefined {
-    return transactionsOf(this.context).describe(id);
+    return this.daemon.extension.transactions.ofRequest(id);
   }
 
   /** Builds and decodes the signing request that `params` would create, but does not submit it. */

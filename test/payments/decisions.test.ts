@@ -7,6 +7,7 @@ import { fromHex } from '#src/core/bytes.js';
 import type { Payment, PaymentCause } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { type Claim, MAX_CONTINUED, nameOf } from '#src/daemon/claims/claim.js';
+import { claimsOf } from '#src/daemon/claims/claims.js';
 import { causeOfOld } from '#src/daemon/claims/stored-causes.js';
 import { jobSchema } from '#src/payments/jobs.js';
 import { assertAgreement, DaemonsWithKey } from '../support/daemons/daemons.js';
@@ -48,7 +49,7 @@ const submit = async (
 ): Promise<Payment[]> => (await cluster.run(self, 'pay', { payments, file })).payments;
 
 const claimOf = (cluster: PayingDaemons, self: string, id: string): Claim =>
-  cluster.daemons.at(self).daemon.claims.store.get(nameOf({ key: cluster.key, path: '', id }))!;
+  claimsOf(cluster.daemons.at(self).daemon).store.get(nameOf({ key: cluster.key, path: '', id }))!;
 
 const causesOf = (payments: readonly Payment[]): string => payments.map(({ cause }) => cause).join();
 
@@ -240,9 +241,9 @@ test('a rejected correction ends a first version that 0.6 has stored, although i
     const jobs = context.journal.table('payment jobs', jobSchema);
     for (const { id } of [kept, wrong]) {
       const name = nameOf({ key: cluster.key, path: '', id });
-      const [claim, job] = [daemon.claims.store.get(name)!, jobs.get(name)];
+      const [claim, job] = [claimsOf(daemon).store.get(name)!, jobs.get(name)];
       const order = { ...claim.order, call: undefined };
-      daemon.claims.store.put({ ...claim, order }, 'alice');
+      claimsOf(daemon).store.put({ ...claim, order }, 'alice');
       if (job !== undefined) jobs.put(name, { ...job, order });
     }
     await context.synced();
@@ -266,7 +267,7 @@ test('a repeat that completes a partly known call does not name that call as an 
   await cluster.pass(5_000);
   await cluster.kill('alice');
   for (const self of ['bob', 'charlie'])
-    cluster.daemons.at(self).daemon.claims.store.delete(claimOf(cluster, self, 'missing'));
+    claimsOf(cluster.daemons.at(self).daemon).store.delete(claimOf(cluster, self, 'missing'));
   await submit(cluster, 'bob', payments);
   const { order } = claimOf(cluster, 'bob', 'missing');
   assert.equal(order.call, claimOf(cluster, 'bob', 'known').order.call);
@@ -325,7 +326,7 @@ test('the rejection of a request ends a row that was added later, also while its
   const cluster = await start();
   const [large] = await submit(cluster, 'alice', [FILE[0]!]);
   await submit(cluster, 'alice', [FILE[0]!, FILE[2]!]);
-  const { store } = cluster.daemons.at('alice').daemon.claims;
+  const { store } = claimsOf(cluster.daemons.at('alice').daemon);
   const name = nameOf({ key: cluster.key, path: '', id: 'large' });
   rejectLate(cluster, large!.request!, 'alice', () => store.get(name)?.accepted !== undefined);
   await cluster.reaches('alice', 'large', 'paid');
@@ -495,8 +496,8 @@ test('a promise tells its leader of a sum and of people that the leader does not
   await submit(cluster, 'alice', rowsOf(2, '0.9'));
   await upWithoutCopies(cluster);
   const name = nameOf({ key: cluster.key, path: '', id: 'row-0' });
-  const known = cluster.daemons.at('bob').daemon.claims.store.get(name)!;
-  const { claims } = cluster.daemons.at('charlie').daemon;
+  const known = claimsOf(cluster.daemons.at('bob').daemon).store.get(name)!;
+  const claims = claimsOf(cluster.daemons.at('charlie').daemon);
   const order = { ...known.order, sum: undefined, asked: undefined };
   claims.store.put({ ...known, order }, 'alice');
   await claims.lead([{ order }]);
@@ -759,12 +760,15 @@ test("the sentences of earlier versions get their cause, whatever people's own w
 async function abandoned(id: string, ether: bigint): Promise<PayingDaemons> {
   const cluster = await start();
   await cluster.pay('alice', 'large', '5');
-  const { store } = cluster.daemons.at('alice').daemon.claims;
+  const { store } = claimsOf(cluster.daemons.at('alice').daemon);
   const { order, promised } = store.get([...store.names()][0]!)!;
   assert.equal(order.asked, true);
   const lost = { ...order, id, units: String(ether * ETHER), sum: undefined };
   for (const party of PARTIES)
-    cluster.daemons.at(party).daemon.claims.store.put({ order: lost, promised, isAbandoned: true }, 'alice');
+    claimsOf(cluster.daemons.at(party).daemon).store.put(
+      { order: lost, promised, isAbandoned: true },
+      'alice',
+    );
   return cluster;
 }
 

@@ -1,4 +1,5 @@
-// Tests what the signers refuse of a requester that tries to get more from an approval than people have given.
+// Tests what the signers refuse of a requester that tries to get more from an approval than people have
+// given.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -9,6 +10,7 @@ import { asMpcError } from '#src/core/errors.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { PaymentRows } from '#src/daemon/approvals/payment-rows.js';
 import { boundOf, type Claim, nameOf, type Order } from '#src/daemon/claims/claim.js';
+import { claimsOf } from '#src/daemon/claims/claims.js';
 import type { ValidRequest } from '#src/daemon/validate-request.js';
 import type { PaymentParts } from '#src/payments/parts.js';
 import { type Draft, type RequestFields, requestFor, signedOf, signingsOf } from '#src/payments/requests.js';
@@ -24,7 +26,9 @@ after(() => shared[Symbol.dispose]());
 const FEES = { maxFeePerGas: 20n * GWEI, maxPriorityFeePerGas: GWEI };
 const SIGNERS = ['alice', 'bob'];
 
-/** A cluster in which alice applies no rules, makes her own requests, and passes her own gate with anything. */
+/**
+ * A cluster in which alice applies no rules, makes her own requests, and passes her own gate with anything.
+ */
 class Requester {
   constructor(
     readonly cluster: PayingDaemons,
@@ -235,7 +239,7 @@ test('a row is refused once its payment has failed, or has another nonce', async
     const request = await alice.ask();
     const ballot = { number: 1, party: 'charlie' };
     const claim = { order: alice.order, promised: ballot, accepted: { ballot, binding }, isChosen: true };
-    alice.cluster.daemons.at('bob').daemon.claims.store.put(claim as never, 'charlie');
+    claimsOf(alice.cluster.daemons.at('bob').daemon).store.put(claim as never, 'charlie');
     assert.match(await alice.sign(request), refusal);
   }
 });
@@ -248,7 +252,7 @@ test('a stored row waives approvals only for its own content or a cancellation, 
   const { request } = await cluster.pay('alice', 'invoice', '5', { maxFee: '0.0021' });
   cluster.approve(request!);
   await cluster.reaches('alice', 'invoice', 'sent');
-  const claims = cluster.daemons.at('alice').daemon.claims;
+  const claims = claimsOf(cluster.daemons.at('alice').daemon);
   const claim = claims.store.get(nameOf({ key: cluster.key, path: '', id: 'invoice' }))!;
   const alice = new Requester(cluster, claim.order);
   const tag = { request, replaces: fromHex(boundOf(claim)!.transaction.slice(2))! };
@@ -280,7 +284,7 @@ async function sentUnderAutomaticRule() {
       .context.policyApprovals.install(paymentsPolicy([{ ...RULES[0], amount: '10' }, RULES[2]!]));
   await cluster.pass(5_000);
   const claimOf = (id: string): Claim =>
-    cluster.daemons.at('bob').daemon.claims.store.get(nameOf({ key: cluster.key, path: '', id }))!;
+    claimsOf(cluster.daemons.at('bob').daemon).store.get(nameOf({ key: cluster.key, path: '', id }))!;
   const draftOf = (id: string) => {
     const { nonce, transaction } = boundOf(claimOf(id))!;
     return { order: claimOf(id).order, nonce, tag: { request, replaces: fromHex(transaction.slice(2))! } };
@@ -316,16 +320,17 @@ test('a signer knows that people were asked from the claim, from its approvers, 
   cluster.drops = ({ frame }) => 'subject' in frame && frame.subject.startsWith('claim');
   const outcomeAt = (self: string, asked?: true, approvers?: string[]): Promise<string> => {
     const accepted = { ...claim.accepted!, binding: { ...boundOf(claim)!, approvers } };
-    cluster.daemons
-      .at(self)
-      .daemon.claims.store.put({ ...claim, order: { ...claim.order, asked }, accepted }, 'alice');
+    claimsOf(cluster.daemons.at(self).daemon).store.put(
+      { ...claim, order: { ...claim.order, asked }, accepted },
+      'alice',
+    );
     return alice.sign(undefined, { tag: { replaces: invoice.tag.replaces } }, { signers: ['alice', self] });
   };
   assert.equal(await outcomeAt('charlie'), 'signed');
   assert.equal(await outcomeAt('charlie', true), 'waits');
   assert.equal(await outcomeAt('charlie', undefined, ['ann']), 'waits');
   assert.equal(await outcomeAt('bob'), 'waits');
-  cluster.daemons.at('bob').daemon.claims.store.delete(claim);
+  claimsOf(cluster.daemons.at('bob').daemon).store.delete(claim);
   assert.equal(await alice.sign(undefined, { ...invoice, gas: 105_001n }), 'waits');
 });
 
@@ -341,7 +346,7 @@ test('a payment that people were asked about is not signed without a payment req
   const alice = await Requester.start();
   const order = { ...alice.order, units: '1', asked: true } as const;
   assert.equal(await alice.sign(undefined, { order }), 'signed');
-  const { store } = alice.cluster.daemons.at('bob').daemon.claims;
+  const { store } = claimsOf(alice.cluster.daemons.at('bob').daemon);
   for (const more of [{}, { isAbandoned: true }] as const) {
     store.put({ order, promised: { number: 1, party: 'alice' }, ...more }, 'alice');
     assert.match(await alice.sign(undefined, { order }), /people were asked about the payment "invoice"/);

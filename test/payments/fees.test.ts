@@ -5,6 +5,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
+import { claimsOf } from '#src/daemon/claims/claims.js';
 import { currentFees } from '#src/payments/fees.js';
 import { dataFeeOf } from '#src/payments/funds.js';
 import { hexOf, NodeRefusal } from '#src/service/ethereum/chain-node.js';
@@ -286,7 +287,7 @@ test('a holder that has not signed speeds up and cancels without approvers, and 
   const { ledger, daemons } = cluster;
   const ref = { key: cluster.key, path: '', id: 'row-3' };
   // The signing policy has no quorum with dave.
-  assert.equal(await daemons.at('alice').daemon.claims.asked('dave', [ref], { is: 'cancel' }), false);
+  assert.equal(await claimsOf(daemons.at('alice').daemon).asked('dave', [ref], { is: 'cancel' }), false);
   const answers = [
     await cluster.run('charlie', 'speed-up-payment', { id: 'row-1', tip: '3' }),
     await cluster.run('charlie', 'cancel-payment', { id: 'row-2' }, { by: 'ann' }),
@@ -322,7 +323,7 @@ test('after a signer has lost its state folder, a replacement waits for approver
   const cluster = await sentPayroll();
   await replaceMachine(cluster.daemons, 'bob');
   await cluster.up('bob');
-  cluster.daemons.at('charlie').daemon.claims.asked = () => Promise.resolve(true);
+  claimsOf(cluster.daemons.at('charlie').daemon).asked = () => Promise.resolve(true);
   cluster.ledger.baseFee = 30n * GWEI;
   await cluster.pass(20_000);
   assert.match((await cluster.get('alice', 'row-1')).reason!, /higher ones need an approval/);

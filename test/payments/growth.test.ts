@@ -6,6 +6,7 @@ import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { nameOf } from '#src/daemon/claims/claim.js';
 import type { ClaimStore } from '#src/daemon/claims/claim-store.js';
+import { claimsOf } from '#src/daemon/claims/claims.js';
 import { Follower } from '#src/payments/follower.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import { Archive } from '#src/service/ledger/archive.js';
@@ -23,7 +24,7 @@ after(() => shared[Symbol.dispose]());
 const FORMER_KEY = 'ab'.repeat(16);
 
 const storeAt = ({ daemons }: PayingDaemons, self: string): ClaimStore =>
-  daemons.at(self).daemon.claims.store;
+  claimsOf(daemons.at(self).daemon).store;
 
 async function restart(cluster: PayingDaemons, self: string): Promise<void> {
   await cluster.daemons.at(self).context.synced();

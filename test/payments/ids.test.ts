@@ -1,4 +1,5 @@
-// Tests the warnings of duplicates and of repeated ids, and the wait for a final block, with daemons in memory.
+// Tests the warnings of duplicates and of repeated ids, and the wait for a final block, with daemons in
+// memory.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { mkdirSync } from 'node:fs';
@@ -7,6 +8,7 @@ import { after, test } from 'node:test';
 import { HashIndex } from '#src/core/hash-index.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { nameOf } from '#src/daemon/claims/claim.js';
+import { claimsOf } from '#src/daemon/claims/claims.js';
 import { EarlierRequests } from '#src/daemon/history/earlier-requests.js';
 import { type AccountCommands, checkFile } from '#src/service/payment-file/checks.js';
 import { readPaymentFile } from '#src/service/payment-file/reader.js';
@@ -188,7 +190,7 @@ test('approvers are warned of a payment id that was in an earlier request, also 
   await cluster.reaches('alice', 'a', 'paid');
   await cluster.pass(20_000);
   for (const self of ['alice', 'bob', 'charlie']) {
-    const { store } = cluster.daemons.at(self).daemon.claims;
+    const { store } = claimsOf(cluster.daemons.at(self).daemon);
     store.delete(store.get(nameOf({ key: cluster.key, path: '', id: 'a' }))!);
   }
   const second = await waiting(cluster, 'a', '3');

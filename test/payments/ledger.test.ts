@@ -7,6 +7,7 @@ import { MpcError } from '#src/core/errors.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { nameOf } from '#src/daemon/claims/claim.js';
 import { ClaimStore } from '#src/daemon/claims/claim-store.js';
+import { claimsOf } from '#src/daemon/claims/claims.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { ledgerCsv } from '#src/service/ledger/csv.js';
 import { PaymentConsoles } from '../support/approvals/payment-consoles.js';
@@ -46,7 +47,7 @@ test('a final payment of version 0.5 gets its date, and no period is exported wi
   const csv = await csvAt(cluster, 'bob', period);
   assert.match(rowsOf(csv)[0]!.minedAt!, /^20/);
   const { daemon, context } = cluster.daemons.at('alice');
-  const [{ store }, name] = [daemon.claims, nameOf({ key: cluster.key, path: '', id: 'old' })];
+  const [{ store }, name] = [claimsOf(daemon), nameOf({ key: cluster.key, path: '', id: 'old' })];
   store.setProgress(name, {
     mined: { ...store.progressOf(name)!.mined!, time: undefined, blockHash: undefined },
   });
@@ -218,7 +219,7 @@ test('a copy of a final payment is not used once its claim has changed, also aft
   const cluster = await withFinalRows(1);
   const replacement = { kind: 'cancel', state: 'failed', reason: 'too late' } as const;
   const name = nameOf({ key: cluster.key, path: '', id: 'row-1' });
-  cluster.at('bob').context.service.daemon.claims.store.setProgress(name, { replacement });
+  claimsOf(cluster.at('bob').context.service.daemon).store.setProgress(name, { replacement });
   const listed = async (): Promise<unknown> =>
     (await cluster.run('bob', 'payments', {})).payments[0]!.replacement;
   assert.deepEqual(await listed(), replacement);

@@ -5,6 +5,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { boundOf, type Claim, nameOf, type Order } from '#src/daemon/claims/claim.js';
+import { claimsOf } from '#src/daemon/claims/claims.js';
 import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { Jobs } from '#src/payments/jobs.js';
 import { TAKEOVER_MILLIS } from '#src/payments/parts.js';
@@ -24,7 +25,7 @@ after(() => {
 });
 
 const claimAt = ({ daemons, key }: PayingDaemons, self: string, id: string): Claim | undefined =>
-  daemons.at(self).daemon.claims.store.get(nameOf({ key, path: '', id }));
+  claimsOf(daemons.at(self).daemon).store.get(nameOf({ key, path: '', id }));
 
 async function recover(cluster: PayingDaemons, self: string): Promise<void> {
   await replaceMachine(cluster.daemons, self);
@@ -139,7 +140,9 @@ for (const unreadable of ['rejected messages', 'rejections'])
     assert.deepEqual([await reject('large'), await reject('large#2')], ['rejected', 'rejected']);
   });
 
-/** Has bob reject a payment of alice, after he has stored an open claim of the same call for each of `rows`. */
+/**
+ * Has bob reject a payment of alice, after he has stored an open claim of the same call for each of `rows`.
+ */
 async function rejectBeside(
   cluster: PayingDaemons,
   rows: readonly Partial<Order>[],
@@ -147,7 +150,7 @@ async function rejectBeside(
 ): Promise<boolean[]> {
   const { request } = await cluster.pay('alice', 'large', '5');
   await cluster.pass(1_000);
-  const { store, led } = cluster.daemons.at('bob').daemon.claims;
+  const { store, led } = claimsOf(cluster.daemons.at('bob').daemon);
   const claim = claimAt(cluster, 'bob', 'large')!;
   const orders = rows.map((row) => ({ ...claim.order, ...row }));
   for (const order of orders) store.put({ ...claim, order }, 'alice');
@@ -165,7 +168,7 @@ async function assertFailsWithCall(cluster: PayingDaemons, id: string): Promise<
 
 test('a rejection closes no row of another key, although its claim names the same call', async (t) => {
   const cluster = await PayingDaemons.start(three);
-  const { copies } = cluster.daemons.at('bob').daemon.claims;
+  const { copies } = claimsOf(cluster.daemons.at('bob').daemon);
   const rows = [{ id: 'same key' }, { id: 'other key', key: '00'.repeat(16) }];
   const holdBothKeys = (): void => void t.mock.method(copies, 'holdersOf', () => PARTIES);
   assert.deepEqual(await rejectBeside(cluster, rows, holdBothKeys), [true, false]);
@@ -174,7 +177,7 @@ test('a rejection closes no row of another key, although its claim names the sam
 
 test('a rejection closes the other rows of its call although one claim cannot be read', async (t) => {
   const cluster = await PayingDaemons.start(three);
-  const { store } = cluster.daemons.at('bob').daemon.claims;
+  const { store } = claimsOf(cluster.daemons.at('bob').daemon);
   const get = store.get.bind(store);
   const damage = (): void =>
     void t.mock.method(store, 'get', (name: string) => {
@@ -208,7 +211,7 @@ test('a rejection closes a row that a holder was asked to pay, before its claim 
   ];
   for (const self of ['alice', 'bob']) await cluster.run(self, 'pay', { payments });
   const { request } = await cluster.get('alice', 'large');
-  const { store, led } = cluster.daemons.at('bob').daemon.claims;
+  const { store, led } = claimsOf(cluster.daemons.at('bob').daemon);
   const small = nameOf({ key: cluster.key, path: '', id: 'small' });
   const get = store.get.bind(store);
   const { mock } = t.mock.method(store, 'get', (name: string) => (name === small ? undefined : get(name)));
@@ -436,7 +439,7 @@ test('a holder accepts a contested binding only if it names its equal', async ()
       holders: ['alice', 'bob', 'charlie'],
       claims,
     };
-    await cluster.daemons.at('bob').daemon.claims.called('charlie', call);
+    await claimsOf(cluster.daemons.at('bob').daemon).called('charlie', call);
     return claimAt(cluster, 'bob', 'other') !== undefined;
   };
   assert.deepEqual([await isAccepted({}), await isAccepted({ twin: 'one' })], [false, true]);
@@ -486,7 +489,7 @@ test('an order that loses its id to another one is not reported as failed', asyn
 test('a party that no longer holds the key withdraws its request, and leaves the payment to the holders', async (t) => {
   const cluster = await PayingDaemons.start(three);
   const { request } = await cluster.pay('alice', 'large', '5');
-  t.mock.method(cluster.daemons.at('alice').daemon.claims.copies, 'holdersOf', () => []);
+  t.mock.method(claimsOf(cluster.daemons.at('alice').daemon).copies, 'holdersOf', () => []);
   await cluster.pass(10_000);
   assert.equal((await cluster.run('alice', 'request-state', { id: request })).state, 'cancelled');
   assert.deepEqual([(await cluster.get('bob', 'large')).state, cluster.ends], ['waiting', []]);
@@ -498,7 +501,7 @@ test('a party that no longer holds the key withdraws its request, and leaves the
 
 test('a forged claim blocks no nonce, and cannot displace a true one', async () => {
   const cluster = await PayingDaemons.start(three);
-  const { claims } = cluster.daemons.at('charlie').daemon;
+  const claims = claimsOf(cluster.daemons.at('charlie').daemon);
   await cluster.pay('alice', 'true');
   await cluster.reaches('alice', 'true', 'paid');
   const claim = claimAt(cluster, 'charlie', 'true')!;
@@ -551,7 +554,7 @@ test('among four holders, a leader that comes second passes on the claim that wa
     isChosen: true,
   };
   await cluster.reaches('alice', 'model', 'paid');
-  const { claims } = cluster.daemons.at('alice').daemon;
+  const claims = claimsOf(cluster.daemons.at('alice').daemon);
   t.mock.method(claims.calls, 'make', async ({ step }: { step: string }, own: object[]) => {
     const votes = [{ agrees: true, isLeading: false, claim: step === 'accept' ? claim : undefined }];
     return new Map(Object.entries({ alice: own, charlie: votes, dave: votes }));

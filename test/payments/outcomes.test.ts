@@ -7,6 +7,7 @@ import type { Payment } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { boundOf, nameOf } from '#src/daemon/claims/claim.js';
 import type { ClaimStore } from '#src/daemon/claims/claim-store.js';
+import { claimsOf } from '#src/daemon/claims/claims.js';
 import type { Mined } from '#src/daemon/claims/progress.js';
 import { endIdOf } from '#src/endpoints/webhooks/start-webhooks.js';
 import { Follower } from '#src/payments/follower.js';
@@ -25,7 +26,7 @@ const policy = paymentsPolicy(RULES.map((rule) => ({ ...rule, fee: '0.1' })));
 const start = (): Promise<PayingDaemons> => PayingDaemons.start(shared, { policy });
 
 const storeAt = ({ daemons }: PayingDaemons, self: string): ClaimStore =>
-  daemons.at(self).daemon.claims.store;
+  claimsOf(daemons.at(self).daemon).store;
 const nameIn = ({ key }: PayingDaemons, id: string): string => nameOf({ key, path: '', id });
 const countOf = ({ calls }: Ledger, method: string): number => calls.filter((each) => each === method).length;
 const rows = (count: number) =>
@@ -109,7 +110,7 @@ test('a holder reads one receipt for each payment, and finality costs calls for 
   await cluster.passUntil(() => ledger.pool.length === 20, 'the transactions');
   // The sender's follower has a round every 15 seconds. One that comes between the block and the poll of the
   // outbox reads the receipts too, so the block follows straight after a round.
-  const rounds = t.mock.method(cluster.daemons.at('alice').daemon.claims.otherNonces, 'highestFinal');
+  const rounds = t.mock.method(claimsOf(cluster.daemons.at('alice').daemon).otherNonces, 'highestFinal');
   await cluster.passUntil(() => rounds.mock.callCount() > 0, 'a round of the follower');
   ledger.calls.length = 0;
   ledger.mine();
@@ -294,7 +295,7 @@ test("a peer's false final nonce neither pays a payment nor prevents its cancell
   lie(cluster, 'invoice', 'paid', hash);
   cluster.withoutNode.add('charlie');
   assert.equal((await cluster.get('charlie', 'invoice')).state, 'paid');
-  cluster.daemons.at('bob').daemon.claims.otherNonces.setFinal(order, 9, 0);
+  claimsOf(cluster.daemons.at('bob').daemon).otherNonces.setFinal(order, 9, 0);
   await cluster.pass(1_000);
   // So far, the node could be one block behind.
   assert.equal((await cluster.get('alice', 'invoice')).nodeIsDown, undefined);
@@ -316,7 +317,7 @@ test("a claim with another payment's transaction is not paid by its receipt, or 
   const { hash } = await cluster.reaches('alice', 'true', 'paid');
   await cluster.pay('alice', 'next');
   await cluster.reaches('alice', 'next', 'paid');
-  const { claims } = cluster.daemons.at('bob').daemon;
+  const claims = claimsOf(cluster.daemons.at('bob').daemon);
   const claim = claims.store.get(nameIn(cluster, 'true'))!;
   const accepted = { ...claim.accepted!, binding: { ...boundOf(claim)!, nonce: 1 } };
   const outcome = { state: 'paid', hash: hash!, block: 101 } as const;
@@ -400,7 +401,7 @@ test('of three speed-ups at once, every holder keeps the dearest, and the hashes
   const dearest = boundOf(claimAt('charlie'))!.transaction;
   cluster.drops = () => false;
   for (const self of PARTIES) {
-    await cluster.daemons.at(self).daemon.claims.read([claimAt(self).order], true);
+    await claimsOf(cluster.daemons.at(self).daemon).read([claimAt(self).order], true);
     const { transaction, earlier } = boundOf(claimAt(self))!;
     assert.deepEqual([transaction, earlier.length], [dearest, 3]);
   }

@@ -9,6 +9,7 @@ import type { Payment } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { nameOf } from '#src/daemon/claims/claim.js';
+import { claimsOf } from '#src/daemon/claims/claims.js';
 import { reshare } from '#src/party/operations/reshare.js';
 import { requestsFor } from '#src/payments/call-plan.js';
 import { jobSchema } from '#src/payments/jobs.js';
@@ -757,7 +758,7 @@ test('the rest of a file keeps its sum under a rule with `value`, and if its cla
   const payments = rows('0.5', '2').map((row) => ({ ...row, asset: 'ETH' }));
   await submit(cluster, payments);
   for (const self of PARTIES) {
-    const { store } = cluster.daemons.at(self).daemon.claims;
+    const { store } = claimsOf(cluster.daemons.at(self).daemon);
     for (const claim of store.names().map((name) => store.get(name)!))
       store.put({ ...claim, order: { ...claim.order, sum: undefined } }, 'alice');
   }
@@ -793,7 +794,7 @@ test("a stored job without a sum gets its claim's, and one that has waited in 0.
     const cluster = await start(PETTY);
     await submit(cluster, rows('1', '1'));
     const { context, daemon } = cluster.daemons.at('bob');
-    const claim = daemon.claims.store.get(nameOf({ key: cluster.key, path: '', id: 'row-0' }))!;
+    const claim = claimsOf(daemon).store.get(nameOf({ key: cluster.key, path: '', id: 'row-0' }))!;
     const order = { ...claim.order, id: isOld ? 'old' : 'row-0', sum: undefined, asked: undefined };
     const job = { order, owner: '', since: order.since, call: 'call', needsApprovers: isOld || undefined };
     context.journal.table('payment jobs', jobSchema).put(nameOf(order), job);
@@ -810,7 +811,7 @@ test('a row that 0.6 has held for approvers after the failure of another is not 
   await cluster.run('alice', 'pay', { payments: rows('1') });
   await cluster.reaches('bob', 'row-0', 'paid');
   const { context, daemon } = cluster.daemons.at('bob');
-  const claim = daemon.claims.store.get(nameOf({ key: cluster.key, path: '', id: 'row-0' }))!;
+  const claim = claimsOf(daemon).store.get(nameOf({ key: cluster.key, path: '', id: 'row-0' }))!;
   const order = { ...claim.order, id: 'held', call: undefined };
   const job = { order, owner: '', since: order.since, call: 'call', state: { is: 'new' } } as const;
   const marks = { needsApprovers: true, isWithdrawn: true } as const;

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { boundOf, nameOf } from '#src/daemon/claims/claim.js';
+import { claimsOf } from '#src/daemon/claims/claims.js';
 import type { User } from '#src/service/parts.js';
 import { freezeAt } from '../support/approvals/freezes.js';
 import { giveFreeze } from '../support/approvals/statements.js';
@@ -159,8 +160,8 @@ test('a speed-up that has passed without the operator is refused at the gate aft
   await cluster.reaches('bob', 'fraud', 'sent');
   const check = context.rows.check.bind(context.rows);
   t.mock.method(context.rows, 'check', (requests: Parameters<typeof check>[0]) => {
-    const claim = daemon.claims.store.get(nameOf({ key: cluster.key, path: '', id: 'fraud' }))!;
-    daemon.claims.replace(claim, { ...boundOf(claim)!, stops: 1 });
+    const claim = claimsOf(daemon).store.get(nameOf({ key: cluster.key, path: '', id: 'fraud' }))!;
+    claimsOf(daemon).replace(claim, { ...boundOf(claim)!, stops: 1 });
     return check(requests);
   });
   await cluster.run('alice', 'speed-up-payment', { id: 'fraud' });

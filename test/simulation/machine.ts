@@ -26,6 +26,7 @@ import { Recorder } from '#src/daemon/recorder.js';
 import { SteadyClock } from '#src/daemon/steady-clock.js';
 import type { PartyEvent } from '#src/party/events.js';
 import type { SessionContext } from '#src/party/session.js';
+import { treasuryExtension } from '#src/payments/extension.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
 import type { Multiplication } from '#src/protocol/multiplication/multiplication.js';
 import { noMultiplication } from '#src/protocol/multiplication/none.js';
@@ -370,6 +371,7 @@ export class Machine {
       configured = approvalOf(approval, { manualApprovals: waiting, policyApprovals, also: approveAlso });
     };
     const { daemon, context } = assemble({
+      extension: treasuryExtension,
       ...{ self, store, audit, journal, recorder, clock },
       folder: this.#folder(isAlive),
       console: () => deployment?.console,

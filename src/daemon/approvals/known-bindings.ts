@@ -2,11 +2,8 @@
 
 import { toHex } from '../../core/bytes.js';
 import type { DecodedItem } from '../../party/operation.js';
-import { boundOf, type Claim, nameOf, type Order } from '../claims/claim.js';
-import type { ClaimStore } from '../claims/claim-store.js';
-import { bindsOrder } from '../claims/votes.js';
-
-export type KnownClaims = Pick<ClaimStore, 'get' | 'withNonce'>;
+import type { KnownClaims } from '../claims/claim.js';
+import { bindsOrder, boundOf, type Claim, nameOf, type Order } from '../claims/claim.js';
 
 export interface KnownBinding {
   readonly isClosed: boolean;

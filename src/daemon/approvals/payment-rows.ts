@@ -24,15 +24,9 @@ import { refused } from '../../party/request-fields.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
-import { boundOf, type Claim, originOf } from '../claims/claim.js';
+import { boundOf, type Claim, type KnownClaims, originOf } from '../claims/claim.js';
 import { type ApprovalRequest, type Decision, rejectionDecision } from './approval-request.js';
-import {
-  bindingOf,
-  type KnownBinding,
-  type KnownClaims,
-  replacedClaims,
-  wasAsked,
-} from './known-bindings.js';
+import { bindingOf, type KnownBinding, replacedClaims, wasAsked } from './known-bindings.js';
 import { type Refusal, reasonOf } from './refusal.js';
 
 /** A row is kept for longer than any request stays open, and than a stuck transaction stays in a node. */

@@ -1,10 +1,9 @@
 /** The messages with which the holders of a key agree on payment ids (docs/security/protocol.md §12). */
 import { z } from 'zod';
 import { timeField } from '../../core/time-fields.js';
-import { paymentTagSchema } from '../../party/payment-fields.js';
+import { causeField, paymentTagSchema } from '../../party/payment-fields.js';
 import { anyPartiesField, clientNameField } from '../../party/request-fields.js';
 import { claimSchema, keyHexField as key, paymentRefSchema } from './claim.js';
-import { outcomeSchema } from './progress.js';
 
 /** The maximum number of payments in one message. */
 export const MAX_BATCH = 64;
@@ -17,6 +16,23 @@ export const MAX_NONCES = 1_000;
 const MAX_HANDOVERS = 256;
 
 const claims = z.array(claimSchema).max(MAX_BATCH);
+
+/** How a payment has ended in a final block, as one holder tells another. */
+export const outcomeSchema = z.strictObject({
+  state: z.enum(['paid', 'failed', 'undecided']),
+  reason: z
+    .string()
+    .regex(/^[ -~]{1,500}$/)
+    .optional(),
+  cause: causeField.optional(),
+  hash: z.string().regex(/^0x[0-9a-f]{64}$/),
+  block: z.int().min(0),
+  time: timeField.optional(),
+  fee: z
+    .string()
+    .regex(/^\d{1,78}$/)
+    .optional(),
+});
 
 /** A claim, with the final outcome of its payment if the sender knows it. */
 const copySchema = claimSchema.extend({ outcome: outcomeSchema.optional() });

@@ -12,7 +12,8 @@ import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 import { ChangeOrder } from './change-order.js';
 import { type Claim, claimSchema, nameOf, noncesOf, type Order } from './claim.js';
 import type { Copy } from './claim-messages.js';
-import { outcomeSchema, type Progress, progressSchema } from './progress.js';
+import { outcomeSchema } from './claim-messages.js';
+import { type Progress, progressSchema } from './progress.js';
 
 export const KEPT_DAYS = 400;
 

@@ -170,6 +170,9 @@ export const idSuffixOf = (id: string): string => hashOf(id, 6);
 export const isSameOrder = (a: Order, b: Order): boolean =>
   a.from === b.from && a.chain === b.chain && a.token === b.token && a.to === b.to && a.units === b.units;
 
+/** Whether the claim keeps its id from being used for another order. */
+export const bindsOrder = (claim: Claim): boolean => claim.accepted !== undefined || !claim.isAbandoned;
+
 export const judgedSumOf = (order: Order | undefined): bigint => BigInt(order?.sum ?? 0);
 
 export const isPartOfSum = (order: Order): boolean => judgedSumOf(order) > BigInt(order.units);
@@ -218,3 +221,9 @@ export type KeyAccount = Pick<Order, 'key' | 'chain' | 'from'>;
 
 export const nonceNameOf = ({ key, chain, from }: KeyAccount, nonce: number | string): string =>
   `${key} ${chain} ${from} ${nonce}`;
+
+/** The claims that a holder has stored. */
+export interface KnownClaims {
+  get(name: string): Claim | undefined;
+  withNonce(account: Pick<Order, 'chain' | 'from'>, nonce: number): Claim[];
+}

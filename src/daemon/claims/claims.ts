@@ -16,13 +16,17 @@
 import { isDeepStrictEqual } from 'node:util';
 import { fromHex } from '../../core/bytes.js';
 import { slicesOf } from '../../core/collections.js';
-import { MpcError, type PartyName } from '../../core/errors.js';
+import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
+import type { Sharing } from '../../protocol/key-share.js';
+import type { Daemon } from '../daemon.js';
+import type { ClaimKeeper } from '../extension.js';
 import { type Call, Calls, type Votes } from './calls.js';
 import {
   type Ballot,
   type Binding,
+  bindsOrder,
   boundOf,
   type Claim,
   compareBallots,
@@ -41,16 +45,7 @@ import { type ClaimsContext, Copies } from './copies.js';
 import { OtherNonces } from './other-nonces.js';
 import { isCertain, type Report } from './progress.js';
 import { addressOf, type ProvenTransaction, proofOf } from './proof.js';
-import {
-  accept,
-  bindingToAdopt,
-  bindsOrder,
-  isSameValue,
-  majorityOf,
-  merge,
-  outranks,
-  promise,
-} from './votes.js';
+import { accept, bindingToAdopt, isSameValue, majorityOf, merge, outranks, promise } from './votes.js';
 
 /** `missing` names the holders that are waited for. It is empty if a majority has answered. */
 export interface Outcomes<T> {
@@ -90,15 +85,27 @@ interface Reservation {
   readonly renewedAt: number;
 }
 
-export class Claims implements Disposable {
+export function claimsOf({ extension: { claims } }: Pick<Daemon, 'extension'>): Claims {
+  invariant(claims instanceof Claims, 'the daemon was built without the treasury');
+  return claims;
+}
+
+export class Claims implements ClaimKeeper {
   readonly store: ClaimStore;
   readonly copies: Copies;
   readonly calls: Calls;
   readonly otherNonces: OtherNonces;
   /** The payments that this party works on, each with the monotonic time from which peers may take over. */
   readonly led = new Map<string, number>();
-  /** Called when an approver has rejected a request of the party `from` for these payments. */
-  rejected: (payments: readonly PaymentRef[], from: PartyName, reason: string) => void = () => {};
+  readonly handlers: ClaimKeeper['handlers'] = {
+    'claim-call': (from, body) => this.called(from, body),
+    'claim-votes': (from, body) => this.calls.answered(from, body),
+    'claims-held': (from, body) => this.copies.held(from, body),
+    'claims-wanted': (from, body) => this.copies.serve(from, body),
+    claims: (from, body) => this.copies.received(from, body),
+    nonces: (from, body) => this.otherNonces.received(from, body),
+  };
+  rejected: ClaimKeeper['rejected'] = () => {};
   /** Answers the question of another holder. It never rejects. */
   asked: (from: PartyName, payments: readonly PaymentRef[], question: Question) => Promise<boolean> = () =>
     Promise.resolve(false);
@@ -130,6 +137,25 @@ export class Claims implements Disposable {
       const ballot = this.#unused.get(name)?.ballot;
       if (ballot && (isChosen || compareBallots(ballot, promised) !== 0)) this.#unused.delete(name);
     });
+  }
+
+  keyChanged(key: string): void {
+    this.copies.keyChanged(key);
+    this.otherNonces.keyChanged(key);
+  }
+
+  linkUp(peer: PartyName): void {
+    this.copies.linkUp(peer);
+    this.otherNonces.linkUp(peer);
+  }
+
+  lost(peer: PartyName): void {
+    this.calls.lost(peer);
+    this.otherNonces.lost(peer);
+  }
+
+  handOver(old: Sharing, next: Sharing): Promise<void> {
+    return this.copies.handOver(old, next);
   }
 
   /** A higher ballot renews a reservation. A mere copy of the claim does not. */

@@ -7,26 +7,11 @@ import { PAYMENT_STATES } from '../../core/payment.js';
 import { timeField } from '../../core/time-fields.js';
 import { causeField } from '../../party/payment-fields.js';
 import { partyField } from '../../party/request-fields.js';
+import { outcomeSchema } from './claim-messages.js';
 
 const state = z.enum(PAYMENT_STATES);
 const text = z.string().optional();
 
-/** How a payment has ended in a final block, as one holder tells another. */
-export const outcomeSchema = z.strictObject({
-  state: z.enum(['paid', 'failed', 'undecided']),
-  reason: z
-    .string()
-    .regex(/^[ -~]{1,500}$/)
-    .optional(),
-  cause: causeField.optional(),
-  hash: z.string().regex(/^0x[0-9a-f]{64}$/),
-  block: z.int().min(0),
-  time: timeField.optional(),
-  fee: z
-    .string()
-    .regex(/^\d{1,78}$/)
-    .optional(),
-});
 const reportSchema = z.strictObject({ party: partyField, outcome: outcomeSchema });
 export type Report = z.output<typeof reportSchema>;
 

@@ -5,10 +5,12 @@
  *
  * Each function that a holder applies returns its new claim, or undefined if it refuses.
  */
+
 import { capOf, tipOf } from '../../content/ethereum/transfer.js';
 import {
   type Ballot,
   type Binding,
+  bindsOrder,
   boundOf,
   type Claim,
   compareBallots,
@@ -24,9 +26,6 @@ export function isSameValue(a: Claim, b: Claim): boolean {
   if (a.accepted === undefined || b.accepted === undefined) return false;
   return isSameOrder(a.order, b.order) && boundOf(a)?.nonce === boundOf(b)?.nonce;
 }
-
-/** Whether the claim keeps its id from being used for another order. */
-export const bindsOrder = (claim: Claim): boolean => claim.accepted !== undefined || !claim.isAbandoned;
 
 const higher = (a: Ballot, b: Ballot): Ballot => (compareBallots(a, b) >= 0 ? a : b);
 

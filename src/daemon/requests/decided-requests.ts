@@ -34,7 +34,7 @@ export const decidedRequests = (
   isCancelled: (from, id) => daemon().participant.cancellations.has(from, id),
   review: (id) => daemon().reviews.review(id),
   refuse(id, rejection) {
-    const { initiator, participant, claims } = daemon();
+    const { initiator, participant, extension } = daemon();
     const { from, content, facts } = (initiator.find(id) ?? participant.find(id))?.request ?? {};
     initiator.refuse(id, rejection);
     participant.refuse(id, rejection);
@@ -43,7 +43,7 @@ export const decidedRequests = (
         ? []
         : { key: facts!.key!, path: path.join('/'), id: payment.id },
     );
-    if (payments.length > 0) claims.rejected(payments, from!, rejectionReason(rejection));
+    if (payments.length > 0) extension.claims.rejected(payments, from!, rejectionReason(rejection));
     participant.dormant.fail(id, new MpcError('REJECTED', rejectionReason(rejection)), 'rejected');
   },
 });

@@ -2,11 +2,11 @@
 
 import type { CommandParams, CommandResult, Status } from '../../api/schemas.js';
 import { MpcError } from '../../core/errors.js';
+import type { Claims } from '../../daemon/claims/claims.js';
 import type { Copies } from '../../daemon/claims/copies.js';
 import type { PublicContext } from '../../daemon/context.js';
 import { chooseKey, storedName } from '../../party/choose-key.js';
 import { printId } from '../../protocol/key-share.js';
-import type { PublicParts } from '../parts.js';
 
 const IGNORE = 'ecdsa-mpc approvals ignore-totals';
 
@@ -21,10 +21,11 @@ export function lostIdsText(
 
 /** Lets payments go on at this party after a loss of ids. Without `key`, it does so for all keys. */
 export async function confirmPaymentIds(
-  { context: { self, store, record, sync }, daemon }: Pick<PublicParts, 'context' | 'daemon'>,
+  { self, store, record, sync }: PublicContext,
+  claims: Claims,
   params: CommandParams<'confirm-payment-ids'>,
 ): Promise<CommandResult<'confirm-payment-ids'>> {
-  const { copies } = daemon.claims;
+  const { copies } = claims;
   const wanted = params.key === undefined ? undefined : printId(chooseKey(store, params.key).keyId);
   const losses = copies.troubled().flatMap(({ listed, awaited, lostBefore }) => {
     const key = printId(listed.keyId);
@@ -39,7 +40,7 @@ export async function confirmPaymentIds(
     );
   });
   const keys = losses.map(({ key }) => key);
-  const chains = [...(await daemon.claims.confirming(keys))];
+  const chains = [...(await claims.confirming(keys))];
   for (const { key, lostBefore } of losses) {
     // The record comes first, so that no payment goes on without it.
     record({ event: 'payment-ids-confirmed', key, lostBefore: new Date(lostBefore).toISOString() });

@@ -20,7 +20,6 @@ import { storedName } from '../../party/choose-key.js';
 import { sign } from '../../party/operations/sign.js';
 import { inForce } from '../../party/sharings.js';
 import { decodeItems } from '../../party/signing/messages.js';
-import { plannedBudgetWarnings } from '../ledger/budget-warnings.js';
 import { requesterContextOf } from '../operations/handle-request.js';
 import type { ServiceParts, User } from '../parts.js';
 import { unlessEmpty } from '../unless-empty.js';
@@ -76,7 +75,12 @@ export async function dryRunOf(
   const uses = policyApprovals.budgetUsesOf(request, policy);
   const outcome = outcomeOf(currentVerdict(context, request, ahead), policy, request, uses);
   return answer(
-    { ...outcome, warnings: unlessEmpty(plannedBudgetWarnings(parts, policy, outcome.budgets ?? [], ahead)) },
+    {
+      ...outcome,
+      warnings: unlessEmpty(
+        parts.daemon.extension.reports.budgetWarnings(policy, outcome.budgets ?? [], ahead),
+      ),
+    },
     others.length === 0
       ? []
       : [`the other signers agree, although another approval policy, or none, is at ${others.join(', ')}`],

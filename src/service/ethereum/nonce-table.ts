@@ -4,6 +4,7 @@
  */
 import { Semaphore } from '../../core/condition.js';
 import { boundOf, type Claim, type KeyAccount } from '../../daemon/claims/claim.js';
+import { claimsOf } from '../../daemon/claims/claims.js';
 import type { ClientsContext } from '../clients/session.js';
 import { type ChainNode, isKnownTo } from './chain-node.js';
 import { isDevelopmentNode } from './chain-queries.js';
@@ -52,7 +53,7 @@ export class NonceTable {
       const { key, sends, stopped, paymentId } = each.head;
       return key === head.key && sends && !stopped && paymentId === undefined && holdsNonce(each);
     });
-    const { otherNonces, store } = this.#service.daemon.claims;
+    const { otherNonces, store } = claimsOf(this.#service.daemon);
     // A payment's head is also final on the word of peers, so the follower reports those nonces.
     if (hasFinalNonce(head) && head.paymentId === undefined)
       otherNonces.setFinal(head, Number(head.nonce), store.keepUntil);
@@ -60,7 +61,7 @@ export class NonceTable {
   }
 
   paymentWith(account: KeyAccount, nonce: number | bigint, except?: string): Claim | undefined {
-    return this.#service.daemon.claims.holderOf(account, Number(nonce), except);
+    return claimsOf(this.#service.daemon).holderOf(account, Number(nonce), except);
   }
 
   /** Returns the lowest nonce from `lowest` on that neither a payment nor a transaction of this party has. */
@@ -144,7 +145,7 @@ export class NonceTable {
       const claim = this.paymentWith(account, nonce);
       if (claim === undefined) return;
       const isTracked = this.#tracked(account, nonce).some(({ head }) => head.paymentId === claim.order.id);
-      if (boundOf(claim) !== undefined && !isTracked) await this.#service.daemon.claims.prove(claim);
+      if (boundOf(claim) !== undefined && !isTracked) await claimsOf(this.#service.daemon).prove(claim);
     }
   }
 
@@ -180,7 +181,7 @@ export class NonceTable {
   }
 
   #isOfPeer(account: KeyAccount, nonce: number): boolean {
-    return this.#service.daemon.claims.otherNonces.userOf(account, nonce) !== undefined;
+    return claimsOf(this.#service.daemon).otherNonces.userOf(account, nonce) !== undefined;
   }
 
   /** Returns the nonces of connected peers' open requests, except those for payments, which have claims. */

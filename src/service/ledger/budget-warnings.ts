@@ -9,6 +9,7 @@ import { titled, withThousandsSeparators } from '../../approvals/wording.js';
 import { decimal, larger, MAX_DECIMALS, unitsOf } from '../../content/amount.js';
 import { memoized } from '../../core/memoized.js';
 import { boundOf, nameOf } from '../../daemon/claims/claim.js';
+import { claimsOf } from '../../daemon/claims/claims.js';
 import type { Daemon } from '../../daemon/daemon.js';
 import { approvalRequest, paymentRequestOf } from '../../daemon/validate-request.js';
 import type { DecodedItem } from '../../party/operation.js';
@@ -36,7 +37,7 @@ function demandOf({ context, daemon }: DaemonView, policy: ApprovalPolicy): Dema
   for (const { valid } of listRequests(daemon, context.self)) {
     if (valid === undefined || !paymentRequestOf(valid.content)) continue;
     const messages = valid.messages.filter((row) => {
-      const claim = unlessFileFails(() => daemon.claims.store.get(nameOfRow(row, valid.facts.key!)));
+      const claim = unlessFileFails(() => claimsOf(daemon).store.get(nameOfRow(row, valid.facts.key!)));
       return !claim?.isChosen && !boundOf(claim);
     });
     const uses = context.policyApprovals.budgetUsesOf({ ...approvalRequest(valid), messages }, policy);

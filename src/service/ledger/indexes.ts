@@ -2,6 +2,8 @@
  * This folder orders, selects, adds up and exports the payments that the holders have recorded, and warns of
  * duplicates among them. It decides nothing. This file builds a daemon's indexes.
  */
+
+import { claimsOf } from '../../daemon/claims/claims.js';
 import type { PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
 import { Archive } from './archive.js';
@@ -25,7 +27,7 @@ export function indexesOf(
 ): PaymentIndexes {
   const known = ALL.get(daemon);
   if (known !== undefined) return known;
-  const { store } = daemon.claims;
+  const { store } = claimsOf(daemon);
   const [ledger, duplicates] = [
     new LedgerIndex(),
     new Duplicates(store, context.clock, context.formerPayees),

@@ -1,5 +1,6 @@
 /** Looks up the past of a payee: its former names and addresses, and its last payment. */
 import { decimal } from '../../content/amount.js';
+import { claimsOf } from '../../daemon/claims/claims.js';
 import type { PublicContext } from '../../daemon/context.js';
 import { unlessFileFails } from '../../storage/files/files.js';
 import { formerPrefixesOf } from '../invoice-ids.js';
@@ -31,7 +32,7 @@ export const formerInvoicePrefixesOf = (context: PublicContext, address: string)
 
 /** A reorganisation can undo a payment after the index has seen it paid, so its state is read again. */
 export function lastPaymentTo({ daemon, context }: DaemonView, address: string): LastPayment | undefined {
-  const { store } = daemon.claims;
+  const { store } = claimsOf(daemon);
   for (const name of indexesOf(daemon, context).ledger.recentToAddress(address)) {
     const order = unlessFileFails(() =>
       store.progressOf(name)?.mined?.state === 'paid' ? store.get(name)?.order : undefined,

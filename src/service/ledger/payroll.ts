@@ -7,6 +7,7 @@ import { COIN_DECIMALS, tokenAt } from '../../content/ethereum/assets.js';
 import { groupBy } from '../../core/collections.js';
 import type { Duplicate, Payment } from '../../core/payment.js';
 import { quotedId } from '../../core/payment-error.js';
+import { claimsOf } from '../../daemon/claims/claims.js';
 import { unlessFileFails } from '../../storage/files/files.js';
 import type { DaemonView } from '../parts.js';
 import { indexesOf } from './indexes.js';
@@ -43,7 +44,7 @@ export function paidPaymentOf(
   { daemon, context }: DaemonView,
   { name }: LedgerEntry,
 ): (EarlierPayment & Pick<Payment, 'from'>) | [] {
-  const { store } = daemon.claims;
+  const { store } = claimsOf(daemon);
   const order = unlessFileFails(() =>
     store.progressOf(name)?.mined?.state === 'paid' ? store.get(name)?.order : undefined,
   );

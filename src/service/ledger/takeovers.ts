@@ -7,6 +7,7 @@
  */
 import { memoized } from '../../core/memoized.js';
 import { nameOf } from '../../daemon/claims/claim.js';
+import { claimsOf } from '../../daemon/claims/claims.js';
 import { paymentRequestOf, type ValidRequest } from '../../daemon/validate-request.js';
 import { unlessFileFails } from '../../storage/files/files.js';
 import type { ListedRequest } from '../open-requests.js';
@@ -37,7 +38,7 @@ export function takenOverAmong(
   if (left.length === 0) return new Set();
   const asked = new Set(requests.flatMap((each) => rowsIn(each).map((row) => askedBy(each.from, row))));
   const hasMoved = (row: Row, from: string): boolean => {
-    const claim = unlessFileFails(() => daemon.claims.store.get(row.name));
+    const claim = unlessFileFails(() => claimsOf(daemon).store.get(row.name));
     const leader = claim?.promised.party ?? from;
     return claim?.isChosen === true || (leader !== from && asked.has(askedBy(leader, row)));
   };

@@ -1,18 +1,19 @@
 /** Warns approvers of payments that may be paid twice, of repeated ids, new addresses and rejections. */
 import { isDeepStrictEqual } from 'node:util';
-import type { EarlierRejection } from '../../api/history-schemas.js';
 import { joined } from '../../approvals/wording.js';
 import { groupsOf } from '../../core/collections.js';
 import { duplicateText, quotedId } from '../../core/payment-error.js';
 import { legible } from '../../core/untrusted.js';
 import { chosenOf, nameOf, type PaymentRef } from '../../daemon/claims/claim.js';
+import { claimsOf } from '../../daemon/claims/claims.js';
 import { closingOf } from '../../daemon/claims/stored-causes.js';
 import type { PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
+import type { ShownRequest } from '../../daemon/extension.js';
 import { asksToPay, paymentsOf } from '../../daemon/history/earlier-requests.js';
 import { paymentTagsOf } from '../../daemon/validate-request.js';
 import { unlessFileFails } from '../../storage/files/files.js';
-import type { ListedRequest } from '../open-requests.js';
+import { earlierRejectionsOf } from '../open-requests.js';
 import { attemptBefore } from '../payment-attempts.js';
 import { unlessEmpty } from '../unless-empty.js';
 import { addressWarningsOf } from './address-changes.js';
@@ -30,11 +31,6 @@ const shown = (lines: readonly string[], what: string): string[] => [
   ...lines.slice(0, MAX_SHOWN),
   ...(lines.length > MAX_SHOWN ? [`there are ${lines.length - MAX_SHOWN} more ${what}`] : []),
 ];
-
-export const earlierRejectionsOf = (
-  { earlierRejections }: PublicContext,
-  { request: { id, facts, content } }: ListedRequest,
-): EarlierRejection[] | undefined => earlierRejections.of(id, { ...facts, payments: paymentTagsOf(content) });
 
 /** Warns of the payments of the request `id` that `other` has too, unless that certainly cannot pay them. */
 function repeatedIdWarning(
@@ -71,11 +67,11 @@ interface RejectedAttempt {
 }
 
 /** Looks past other failures, because a cancelled retry must not hide the rejection before it. */
-function rejectedAttemptOf({ claims }: Daemon, { key, path, id: retry }: PaymentRef): RejectedAttempt | [] {
+function rejectedAttemptOf(daemon: Daemon, { key, path, id: retry }: PaymentRef): RejectedAttempt | [] {
   let id = attemptBefore(retry);
   for (let read = 0; id !== undefined && read < MAX_ATTEMPTS_READ; read += 1) {
     const name = nameOf({ key, path, id });
-    const binding = chosenOf(unlessFileFails(() => claims.store.get(name)));
+    const binding = chosenOf(unlessFileFails(() => claimsOf(daemon).store.get(name)));
     if (binding === undefined || !('closed' in binding)) break;
     const { cause, reason } = closingOf(binding)!;
     if (cause === 'rejected' || cause === 'file-rejected') return { id, request: binding.request, reason };
@@ -85,7 +81,7 @@ function rejectedAttemptOf({ claims }: Daemon, { key, path, id: retry }: Payment
 }
 
 /** Warns of the rejections that {@link earlierRejectionsOf} misses, as it does for a corrected retry. */
-function retryWarningsOf(daemon: Daemon, context: PublicContext, listed: ListedRequest): string[] {
+function retryWarningsOf(daemon: Daemon, context: PublicContext, listed: ShownRequest): string[] {
   const { facts, content } = listed.request;
   const payments = paymentsOf({ ...facts, payments: paymentTagsOf(content) });
   const rejected = payments.flatMap((payment) => rejectedAttemptOf(daemon, payment));
@@ -102,7 +98,7 @@ function retryWarningsOf(daemon: Daemon, context: PublicContext, listed: ListedR
 export function paymentWarningsOf(
   daemon: Daemon,
   context: PublicContext,
-  listed: ListedRequest,
+  listed: ShownRequest,
 ): string[] | undefined {
   const { request, valid, since } = listed;
   const { id, content, facts } = request;

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { nameOf } from '#src/daemon/claims/claim.js';
+import { claimsOf } from '#src/daemon/claims/claims.js';
 import { Copies } from '#src/daemon/claims/copies.js';
 import { paymentIdProblems } from '#src/service/describe/payment-id-problems.js';
 import { DaemonsWithKey } from '../../support/daemons/daemons.js';
@@ -44,7 +45,7 @@ async function loseAllIds(cluster: PayingDaemons): Promise<void> {
 
 function problemsAt({ daemons }: PayingDaemons, self: string): string {
   const { context, daemon } = daemons.at(self);
-  return paymentIdProblems(context, daemon.claims.copies)
+  return paymentIdProblems(context, claimsOf(daemon).copies)
     .map(({ kind, message }) => `${kind}: ${message}`)
     .join('\n');
 }
@@ -212,11 +213,11 @@ test('a cancellation that the confirmation overtakes ends as undecided, and a la
 test('an id that is being closed while the loss is confirmed may have been paid', async (t) => {
   const cluster = await heldBy(THREE);
   await pay(cluster, 'alice');
-  const { order } = cluster.daemons
-    .at('alice')
-    .daemon.claims.store.get(nameOf({ key: cluster.key, path: '', id: 'invoice' }))!;
+  const { order } = claimsOf(cluster.daemons.at('alice').daemon).store.get(
+    nameOf({ key: cluster.key, path: '', id: 'invoice' }),
+  )!;
   await loseAllIds(cluster);
-  const { claims } = cluster.daemons.at('alice').daemon;
+  const claims = claimsOf(cluster.daemons.at('alice').daemon);
   const lead = claims.lead.bind(claims);
   t.mock.method(claims, 'lead', async (...asked: Parameters<typeof lead>) => {
     await cluster.run('alice', 'confirm-payment-ids', {});
@@ -230,7 +231,7 @@ test('a loss that a fast clock has dated is confirmed once, and marks the ledger
   const cluster = await heldBy(THREE);
   await pay(cluster, 'alice');
   const lostBefore = cluster.clock.now().getTime() + 60_000;
-  const { copies } = cluster.daemons.at('alice').daemon.claims;
+  const { copies } = claimsOf(cluster.daemons.at('alice').daemon);
   const received = copies.received.bind(copies);
   t.mock.method(copies, 'received', (...[peer, message]: Parameters<Copies['received']>) => {
     for (const { standing } of message.keys ?? []) if (standing) standing.lostBefore = lostBefore;

@@ -30,6 +30,7 @@ import type { OperationOutcome, PresignatureTarget } from '#src/party/operation.
 import type { SignRequest } from '#src/party/operations/sign.js';
 import type { OperationRequest } from '#src/party/operations/table.js';
 import { newNonce } from '#src/party/request-fields.js';
+import { treasuryExtension } from '#src/payments/extension.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { noMultiplication } from '#src/protocol/multiplication/none.js';
 import { Clients } from '#src/service/clients/clients.js';
@@ -171,6 +172,7 @@ export class Daemons {
     };
     const waiting = new ManualApprovals(settings.waits);
     const assembled = assemble({
+      extension: treasuryExtension,
       ...{ self, audit, journal, waiting, fatal, clock },
       store: keystore,
       folder: folderOnDisk(homes.folderOf(self)),

@@ -4,6 +4,7 @@ import { Transaction } from 'micro-eth-signer';
 import type { PaymentResult } from '#src/api/payment-schemas.js';
 import { asMpcError, type MpcError } from '#src/core/errors.js';
 import { hasEnded, type Payment } from '#src/core/payment.js';
+import { claimsOf } from '#src/daemon/claims/claims.js';
 import { Nodes } from '#src/endpoints/http/ethereum/nodes.js';
 import { STOPPED_TEXT } from '#src/payments/describe.js';
 import type { Payments } from '#src/payments/payments.js';
@@ -210,7 +211,7 @@ export class Invoices {
         payOnOldBlock(step, site, ({ wei }) => network.mineEqual(ledger.offered[0]!.from, PAYEES[0], wei)),
       'upgrade-outcomes': async (_, site) => {
         if (site.running === undefined) return;
-        const { store } = site.running.daemon.claims;
+        const { store } = claimsOf(site.running.daemon);
         for (const name of store.names()) {
           const { mined } = store.progressOf(name) ?? {};
           if (mined?.final) store.setProgress(name, { mined: { ...mined, time: undefined } });

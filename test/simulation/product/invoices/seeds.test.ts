@@ -5,6 +5,7 @@ import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js'
 import { PaymentRows } from '#src/daemon/approvals/payment-rows.js';
 import { Calls } from '#src/daemon/claims/calls.js';
 import { ClaimStore } from '#src/daemon/claims/claim-store.js';
+import { claimsOf } from '#src/daemon/claims/claims.js';
 import { OtherNonces } from '#src/daemon/claims/other-nonces.js';
 import { Signer } from '#src/payments/signing.js';
 import { Tracker } from '#src/payments/tracker.js';
@@ -62,7 +63,8 @@ test('an approved payment says that its key is frozen at a named signer', () => 
 test('a signer does not call a payment request done if a rejection has stopped its signing', async () => {
   const plan = planOf(3_006_180);
   const [paying] = plan.steps as [Step];
-  // A first run finds the moment at which a signer passes its gate. The other cosigner then gets the rejection.
+  // A first run finds the moment at which a signer passes its gate. The other cosigner then gets the
+  // rejection.
   const { trace: calm } = await simulate({ ...plan, steps: [paying] });
   const [gate, began] = [calm.all('signing')[0]!, calm.all('invoiced')[0]!];
   const rejecting: Step = {
@@ -109,7 +111,10 @@ const invoice = (amount: number, approveAfter?: number) => ({
 
 const RAISE = { action: 'raise-fees', millis: 40_000, gwei: 600 } as const;
 
-/** The fees rise above its ceiling just after alice has had a payment signed, so that it stays in the node's pool. */
+/**
+ * The fees rise above its ceiling just after alice has had a payment signed, so that it stays in the node's
+ * pool.
+ */
 const STUCK = [at(0, 'alice', invoice(1)), at(1, 'alice', RAISE)];
 
 async function checksFailedBy(steps: Plan['steps']): Promise<string[]> {
@@ -149,7 +154,7 @@ test('finds that an id pays twice if its loss is confirmed while its transaction
     Service.prototype,
     'usePayments',
     function (this: Service, ...given: Parameters<typeof usePayments>) {
-      this.daemon.claims.confirming = async () => [];
+      claimsOf(this.daemon).confirming = async () => [];
       usePayments.apply(this, given);
     },
   );
