@@ -18,11 +18,9 @@ import { toHex } from '../core/bytes.js';
 import { encode, type PlainData } from '../core/codec.js';
 import { parsePeriod } from '../core/duration.js';
 import { MpcError } from '../core/errors.js';
-import { MAX_POLICY_BYTES, MAX_SAVED_POLICY_BYTES } from '../core/policy-size.js';
-import { savedText } from '../core/saved-text.js';
+import { MAX_POLICY_BYTES } from '../core/policy-size.js';
 import { hash } from '../core/transcript.js';
 import { printable } from '../core/untrusted.js';
-import { readBytes } from '../storage/files/files.js';
 import { withoutNames } from './authoring/json-edits.js';
 import { checksumProblems, problemsOf } from './checks.js';
 import { hoursSchema } from './fields.js';
@@ -68,16 +66,6 @@ const words: FileErrorTexts = {
       : { what: `${field} is too long`, hint: `use at most ${issue.maximum}` },
   documentation: 'docs/reference/rules.md',
 };
-
-/** Reads the text of a policy file, which may be larger than other files. Throws `FILE` if that fails. */
-export const readPolicyText = (path: string): string =>
-  savedText(
-    readBytes(
-      path,
-      { hint: 'check the name and the permissions; a policy has at most 2 MiB' },
-      MAX_SAVED_POLICY_BYTES,
-    ),
-  );
 
 /**
  * Parses an approval policy, and also verifies its address checksums. `shown` is the name of the file in

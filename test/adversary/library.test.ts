@@ -1,6 +1,6 @@
 // Attacks and accidents that `ecdsa-mpc/protocol` adds to those on single messages, which fields.test.ts runs
 // against it: reused session ids, concurrent calls, and calls that are cut off at each message.
-import '../support/shortcuts.js';
+import '../support/protocol/shortcuts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Secret } from '#src/core/bytes.js';

@@ -8,7 +8,7 @@ import {
   passkeysOf,
 } from '#src/approvals/authoring/adoption.js';
 import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
-import { enrolmentId } from '#src/approvals/people/enrolments.js';
+import { enrolmentId } from '#src/approvals/people/passkey-id.js';
 import { Authenticator, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 
 const enrolled = (person: string, { passkey }: Authenticator, confirmedAt = ['bob']): EnrolledPasskey => ({

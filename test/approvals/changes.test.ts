@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { changesOf, describeChange, newWarnings } from '#src/approvals/authoring/changes.js';
 import { listProblems, textsIn } from '#src/approvals/lists.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { enrolmentId } from '#src/approvals/people/enrolments.js';
+import { enrolmentId } from '#src/approvals/people/passkey-id.js';
 import { type ApprovalPolicy, approvalPolicySchema } from '#src/approvals/policy.js';
 import { parsePeriod } from '#src/core/duration.js';
 import { Authenticator, PAYEE, PEOPLE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';

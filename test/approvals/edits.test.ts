@@ -6,7 +6,7 @@ import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
 import { appendAt, removeAt, setAt } from '#src/approvals/authoring/json-edits.js';
 import * as limits from '#src/approvals/authoring/limit-edits.js';
 import type { NewPayee } from '#src/approvals/authoring/payee-edits.js';
-import { enrolmentId } from '#src/approvals/people/enrolments.js';
+import { enrolmentId } from '#src/approvals/people/passkey-id.js';
 import { Authenticator, CONSOLES, PAYEE } from '../support/approvals/approvals.js';
 import { addPayee, removePayee } from '../support/approvals/payee-edits.js';
 

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { Enrolments, enrolmentId, type FirstUse, PEOPLE_FILE } from '#src/approvals/people/enrolments.js';
+import { Enrolments, type FirstUse, PEOPLE_FILE } from '#src/approvals/people/enrolments.js';
+import { enrolmentId } from '#src/approvals/people/passkey-id.js';
 import { folderInMemory } from '#src/storage/files/folder.js';
 import { Authenticator, CONSOLES, policyFile } from '../support/approvals/approvals.js';
 

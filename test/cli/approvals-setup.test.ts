@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
-import { enrolmentId } from '#src/approvals/people/enrolments.js';
+import { enrolmentId } from '#src/approvals/people/passkey-id.js';
 import { freePort } from '../network/node.js';
 import { Authenticator, PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';

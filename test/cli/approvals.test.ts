@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { serializeTransaction } from 'viem';
-import { enrolmentId } from '#src/approvals/people/enrolments.js';
+import { enrolmentId } from '#src/approvals/people/passkey-id.js';
 import { freePort } from '../network/node.js';
 import { PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';

@@ -12,7 +12,7 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } f
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { CommandName, CommandParams } from '#src/api/schemas.js';
-import { enrolmentId } from '#src/approvals/people/enrolments.js';
+import { enrolmentId } from '#src/approvals/people/passkey-id.js';
 import { CONTROL_SOCKET } from '#src/config/settings.js';
 import { runCommand } from '#src/endpoints/control/client.js';
 import { freePort, HOST } from '../network/node.js';

@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { concatBytes } from '#src/core/bytes.js';
 import { encodeFrame, type Frame, FrameDecoder, FrameError } from '#src/network/frame.js';
 import { MAX_FRAME_BYTES, MAX_HELLO_BYTES, MAX_MESSAGE_BYTES } from '#src/network/limits.js';
+import { encodeFrame as encodeSessionFrame } from '#src/protocol/session/frames.js';
 
 const HELLO: Frame = { kind: 'hello', body: Uint8Array.of(1, 2, 3) };
 
@@ -154,4 +155,11 @@ test('refuses to encode a frame whose body has an invalid size', () => {
     bug,
   );
   assert.throws(() => encodeFrame({ kind: 'hello', body: new Uint8Array(MAX_HELLO_BYTES + 1) }), bug);
+});
+
+test('the network takes the longest control message', () => {
+  const control = (bytes: number): Uint8Array =>
+    encodeSessionFrame({ kind: 'control', subject: 'propose', body: new Uint8Array(bytes) });
+  assert.throws(() => control(2 ** 21 + 1), { code: 'BUG' });
+  assert.ok(control(2 ** 21).length <= MAX_MESSAGE_BYTES);
 });

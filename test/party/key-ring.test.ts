@@ -12,12 +12,12 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { makeKeyShare, makeSharing, type Sharing } from '#src/protocol/key-share.js';
 import { decodeFrame, encodeFrame } from '#src/protocol/session/frames.js';
 import type { SharingInfo, StoredKey } from '#src/storage/keystore/keystore.js';
+import { testHistory } from '../support/protocol/history.js';
 import { errorAt, garbled, type Intercept, outcomeOf, valuesOf } from '../support/protocol/memory-network.js';
 import type { MultiplicationName } from '../support/protocol/protocols.js';
 import { assertSignature } from '../support/protocol/signatures.js';
 import { copyFolder } from '../support/storage/copy-folder.js';
 import { failing } from '../support/storage/failing-store.js';
-import { testHistory } from '../support/storage/stored-keys.js';
 import { type CommandOptions, type Home, Homes } from '../support/storage/stores.js';
 import { until } from '../support/until.js';
 

@@ -5,9 +5,8 @@
  */
 import crypto, { createHash, type ScryptOptions } from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
-import os from 'node:os';
 import { DEFAULT_COST } from '#src/storage/keystore/header.js';
-import { useOpenTransfers } from './protocol/open-transfers.js';
+import './protocol/shortcuts.js';
 import { TORTURE } from './torture.js';
 
 /**
@@ -43,10 +42,7 @@ if (!TORTURE) {
   rememberScrypt();
   // This is the lowest scrypt cost that a state folder accepts.
   Object.assign(DEFAULT_COST, { N: 2 ** 14 });
-  // Use one worker thread, because each thread loads and compiles the code again.
-  Object.assign(os, { availableParallelism: () => 1 });
   syncBuiltinESMExports();
-  useOpenTransfers();
   // Child processes that use stored primes take the same shortcuts.
   process.env.ECDSA_MPC_TEST_OPEN_TRANSFERS = '1';
 }

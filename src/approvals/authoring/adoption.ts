@@ -8,7 +8,7 @@
  * *invited* if it came with an invitation at each of these parties.
  */
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { enrolmentId } from '../people/enrolments.js';
+import { enrolmentId } from '../people/passkey-id.js';
 import { usersOf } from '../people/users.js';
 import type { ApprovalPolicy, Passkey } from '../policy.js';
 import { readApprovalPolicy } from './flaws.js';

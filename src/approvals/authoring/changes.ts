@@ -12,7 +12,7 @@ import { countOf } from '../../content/message-type.js';
 import { getOrInsert, groupBy } from '../../core/collections.js';
 import { consolesOf, listedOf } from '../checks.js';
 import type { ListItem } from '../lists.js';
-import { enrolmentId } from '../people/enrolments.js';
+import { enrolmentId } from '../people/passkey-id.js';
 import { ABILITIES, userOf, usersOf } from '../people/users.js';
 import type { ApprovalPolicy, approvalPolicySchema, Budget, Rule } from '../policy.js';
 import { capital, inQuotes, joined, joinedAbridged, titled, word } from '../wording.js';

@@ -16,7 +16,7 @@ import type { ChainId, Token } from '../../content/catalog.js';
 import type { PartyName } from '../../core/errors.js';
 import { approversOf, consolesOf } from '../checks.js';
 import { parseAcceptedPolicy } from '../parse.js';
-import { enrolmentId, SHORT_FINGERPRINT, shortFingerprint } from '../people/enrolments.js';
+import { enrolmentId, SHORT_FINGERPRINT, shortFingerprint } from '../people/passkey-id.js';
 import { type ConsoleUser, fieldOfRole, type Role, userOf } from '../people/users.js';
 import type { ApprovalPolicy, Passkey, Rule } from '../policy.js';
 import { itemsOf } from '../rules/comparisons.js';

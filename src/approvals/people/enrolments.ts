@@ -14,11 +14,9 @@
  * that one person who invites at two consoles counts once.
  */
 import { z } from 'zod';
-import { toHex } from '../../core/bytes.js';
 import { groupBy } from '../../core/collections.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';
-import { hash } from '../../core/transcript.js';
 import { checkedJson } from '../../storage/files/checked-json.js';
 import { jsonIn, newerVersion } from '../../storage/files/files.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
@@ -26,6 +24,7 @@ import { keyOf } from '../checks.js';
 import type { ApprovalPolicy, Passkey } from '../policy.js';
 import { approverField, firstUse, passkeyField } from './approver-fields.js';
 import { checkPasskeyApproval, isForDomain } from './assertion.js';
+import { enrolmentId } from './passkey-id.js';
 import { userOf } from './users.js';
 
 export { approverField, firstUse, passkeyField };
@@ -55,20 +54,6 @@ const MAX_USES = 100;
  * `MAX_BYTES`.
  */
 const MAX_USES_BYTES = 128 * 1024;
-
-/**
- * Returns the fingerprint of a new passkey, as 64 hex digits. To prove possession of the passkey, the
- * approver signs an approval that has the fingerprint in place of a request id. Approvers and operators also
- * compare the fingerprint by eye.
- */
-export const enrolmentId = (person: string, { id, algorithm, key }: Passkey): string =>
-  toHex(hash('enrolment', [person, id, BigInt(-algorithm), key]));
-
-/** The number of digits of a fingerprint that commands need. */
-export const SHORT_FINGERPRINT = 16;
-
-export const shortFingerprint = (person: string, passkey: Passkey): string =>
-  enrolmentId(person, passkey).slice(0, SHORT_FINGERPRINT);
 
 /**
  * A first use as it is stored. `invited` is missing in files from versions up to 0.4. Those versions let

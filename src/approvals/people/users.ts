@@ -4,7 +4,6 @@
  */
 import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
-import type { Payment } from '../../core/payment.js';
 import { didYouMean } from '../../core/similar.js';
 import { quoted } from '../../core/untrusted.js';
 import type { ApprovalPolicy, Passkey, Viewer } from '../policy.js';
@@ -53,5 +52,5 @@ export function checkSender(policy: ApprovalPolicy | undefined, name: string): v
 export const mayChangePayment = (
   policy: ApprovalPolicy,
   person: string,
-  { by }: Pick<Payment, 'by'>,
+  { by }: { readonly by?: string | undefined },
 ): boolean => policy.people.has(person) || by === person;

@@ -6,8 +6,9 @@ import { dirname, join } from 'node:path';
 import { addAbortSignal } from 'node:stream';
 import type { NodeHealth } from '../../api/setup-schemas.js';
 import { appendAt, removeAt } from '../../approvals/authoring/json-edits.js';
-import { parseAcceptedPolicy, readPolicyText } from '../../approvals/parse.js';
+import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
+import { readPolicyText } from '../../approvals/policy-text.js';
 import { loadCluster } from '../../config/cluster.js';
 import { type NodeAddress, nodesOf } from '../../config/node-list.js';
 import {

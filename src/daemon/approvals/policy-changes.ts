@@ -9,7 +9,7 @@
 
 import { gateDigest, genuineRecords, isCommittedByMajority } from '../../approvals/gate-records.js';
 import { checkPasskeyApproval } from '../../approvals/people/assertion.js';
-import { enrolmentId } from '../../approvals/people/enrolments.js';
+import { enrolmentId } from '../../approvals/people/passkey-id.js';
 import { usersOf } from '../../approvals/people/users.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { evaluatePolicy } from '../../approvals/rules/rules.js';

@@ -27,7 +27,8 @@
  *   before it lost its state folder. See `#takeFormerFreeze`.
  */
 import { liftingsIn, MAX_LIFTINGS, type PasskeyApproval } from '../../approvals/people/assertion.js';
-import { approverField, shortFingerprint } from '../../approvals/people/enrolments.js';
+import { approverField } from '../../approvals/people/enrolments.js';
+import { shortFingerprint } from '../../approvals/people/passkey-id.js';
 import { userOf, usersOf } from '../../approvals/people/users.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';

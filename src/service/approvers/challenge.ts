@@ -5,8 +5,9 @@
 
 import { z } from 'zod';
 import { approvalChallenge, type PasskeyApproval } from '../../approvals/people/assertion.js';
-import { approverField, enrolmentId, passkeyField } from '../../approvals/people/enrolments.js';
+import { approverField, passkeyField } from '../../approvals/people/enrolments.js';
 import { type ApproverFreeze, freezeChallenge, freezeNameSchema } from '../../approvals/people/freeze.js';
+import { enrolmentId } from '../../approvals/people/passkey-id.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { toHex } from '../../core/bytes.js';
 import { escapeHidden } from '../../core/display-name.js';

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { setAt } from '#src/approvals/authoring/json-edits.js';
 import { finishMove, startMove } from '#src/approvals/authoring/move.js';
-import { enrolmentId } from '#src/approvals/people/enrolments.js';
+import { enrolmentId } from '#src/approvals/people/passkey-id.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { describeApprovalPolicy } from '#src/service/approvals/approvals.js';

@@ -6,7 +6,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import type { Page } from 'playwright-core';
-import { enrolmentId } from '#src/approvals/people/enrolments.js';
+import { enrolmentId } from '#src/approvals/people/passkey-id.js';
 import { freePort, HOST } from '../../network/node.js';
 import { Authenticator } from '../../support/approvals/approvals.js';
 import { Approver } from '../../support/approvals/approvers.js';

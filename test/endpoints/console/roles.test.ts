@@ -1,11 +1,11 @@
-// Tests viewers and clerks with in-memory daemons: which routes each role may call, what their passkeys cannot
-// sign, and their life cycle in the approval policy.
+// Tests viewers and clerks with in-memory daemons: which routes each role may call, what their passkeys
+// cannot sign, and their life cycle in the approval policy.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
 import { addApprover } from '#src/approvals/authoring/edits.js';
-import { enrolmentId } from '#src/approvals/people/enrolments.js';
+import { enrolmentId } from '#src/approvals/people/passkey-id.js';
 import { systemClock } from '#src/core/clock.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { appOf } from '#src/endpoints/console/server.js';

@@ -25,7 +25,7 @@ import { recordOf } from '#src/protocol/stored-sharing.js';
 import { SHORT_PROOFS } from '../../support/backups/short-proofs.js';
 import { assertValid, errorOf, idle, Team } from '../../support/protocol/library.js';
 import { bodyOf, HEAD_BYTES, withChecksum } from '../../support/protocol/library-backups.js';
-import '../../support/shortcuts.js';
+import '../../support/protocol/shortcuts.js';
 
 const recoveryKey = createRecoveryKey();
 const publicKey = recoveryPublicKey(recoveryKey);

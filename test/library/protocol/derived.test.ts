@@ -1,5 +1,5 @@
 // Derived keys, import and export of `ecdsa-mpc/protocol`, against @scure/bip32 and the vectors of SLIP-0010.
-import '../../support/shortcuts.js';
+import '../../support/protocol/shortcuts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { recoverShare, recoveryPublicKey, verifyBackup } from '#src/library/protocol/protocol.js';
 import { assertValid, Team } from '../../support/protocol/library.js';
 import { RELEASED_BACKUPS } from '../../support/protocol/library-backups.js';
-import '../../support/shortcuts.js';
+import '../../support/protocol/shortcuts.js';
 
 for (const { what, curve, publicKey, backup, recoveryKey, alice, bob, ...keys } of RELEASED_BACKUPS) {
   test(`a backup of 0.7.0 verifies and opens: ${what}`, async () => {

@@ -1,5 +1,5 @@
 // `reshare` gives a new device the place of a lost one.
-import '../../support/shortcuts.js';
+import '../../support/protocol/shortcuts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { randomBytes, Secret, toHex } from '#src/core/bytes.js';
@@ -131,8 +131,8 @@ test('a new device refreshes nothing while its first save runs', async () => {
 });
 
 /**
- * Returns the error of a new phone that expects `publicKey`. Both survivors claim that key, and list `listed`.
- * The server shows that sharing, and the backup shows `shown`.
+ * Returns the error of a new phone that expects `publicKey`. Both survivors claim that key, and list
+ * `listed`. The server shows that sharing, and the backup shows `shown`.
  */
 async function errorAtNewPhone(publicKey: Point, listed: Sharing, shown: Sharing | null): Promise<MpcError> {
   const transports = memoryTransports(NAMES);

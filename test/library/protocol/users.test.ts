@@ -1,6 +1,6 @@
 // One party object serves many users, who choose the same session ids. None learns of another's call, or
 // blocks it.
-import '../../support/shortcuts.js';
+import '../../support/protocol/shortcuts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PeerTable } from '#src/library/protocol/peer-table.js';

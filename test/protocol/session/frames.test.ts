@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { encode, type PlainData, UndecodableError } from '#src/core/codec.js';
-import { MAX_MESSAGE_BYTES } from '#src/network/limits.js';
 import {
   type ControlFrame,
   decodeFrame,
@@ -160,11 +159,10 @@ test('a hello of another version is understood as far as it must be', () => {
   assert.throws(() => decodeFrame(framed({ ...later, version: PROTOCOL_VERSION })), UndecodableError);
 });
 
-test('a control message has a body of the length that its header says, at most 2 MiB, which the network takes', () => {
+test('a control message has a body of the length that its header says, at most 2 MiB', () => {
   const control = (body: Uint8Array): ControlFrame => ({ kind: 'control', subject: 'propose', body });
   const longest = encodeFrame(control(new Uint8Array(MAX_CONTROL).fill(7)));
   assert.deepEqual(decodeFrame(longest), control(new Uint8Array(MAX_CONTROL).fill(7)));
-  assert(longest.length <= MAX_MESSAGE_BYTES);
   assert.throws(() => encodeFrame(control(new Uint8Array(MAX_CONTROL + 1))), {
     code: 'BUG',
     message: 'a control message of 2097153 bytes',

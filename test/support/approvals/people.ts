@@ -3,7 +3,8 @@
  * processes.
  */
 import type { PasskeyApproval } from '#src/approvals/people/assertion.js';
-import { enrolmentId, type FirstUse } from '#src/approvals/people/enrolments.js';
+import type { FirstUse } from '#src/approvals/people/enrolments.js';
+import { enrolmentId } from '#src/approvals/people/passkey-id.js';
 import type { DaemonProcesses } from '../daemons/daemon-processes.js';
 import type { TestDaemon } from '../daemons/daemons.js';
 import { until } from '../until.js';

@@ -31,7 +31,8 @@ import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '#src/storage/keystore/at
 import type { Keystore } from '#src/storage/keystore/keystore.js';
 import { withoutBackupProofs } from '../../simulation/stand-ins.js';
 import type { RecoveryKey } from '../protocol/backups.js';
-import { temporaryFolder, testHistory } from '../storage/stored-keys.js';
+import { testHistory } from '../protocol/history.js';
+import { temporaryFolder } from '../storage/stored-keys.js';
 
 export const PARTIES = ['alice', 'bob', 'charlie'];
 export const REAL: KeyAttributes = {

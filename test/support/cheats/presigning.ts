@@ -1,14 +1,11 @@
 /** Runs presigning with alice, optionally bob, and mallory, who deviates from the protocol. */
 
-import type { ClusterConfig } from '#src/config/cluster.js';
 import type { PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { type Curve, curveByName } from '#src/crypto/curve/curve.js';
-import type { SessionContext } from '#src/party/session.js';
 import type { Multiplication, MultiplicationSetup } from '#src/protocol/multiplication/multiplication.js';
 import type { Presignature } from '#src/protocol/presign.js';
 import type { SharingState } from '#src/protocol/refresh.js';
-import { withSession } from '#src/protocol/session/session.js';
 import { type Outcome, runParties, type TestParty } from '../protocol/memory-network.js';
 import {
   type MultiplicationName,
@@ -82,17 +79,3 @@ export class Presigners {
     return signAt(party, presignature, this.states.get(party.self)!.share, message, receivers);
   }
 }
-
-/** Returns the session context that a party needs for operations on the presigners' key. */
-export const sessionOf = ({ curve, states, by }: Presigners, party: TestParty): SessionContext => ({
-  cluster: { security: 112 } as ClusterConfig,
-  authority: '',
-  curve,
-  policy: states.get(party.self)!.share.sharing.policy,
-  multiplication: testMultiplication(curve, 0, by),
-  withSession: (options, body) => withSession(party.router, options, body),
-  compute: party.compute,
-  random: party.random,
-  signal: new AbortController().signal,
-  progress: () => {},
-});

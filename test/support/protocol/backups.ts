@@ -19,7 +19,7 @@ import {
   type Scheme,
 } from '#src/protocol/backup/recipient.js';
 import { makeSharing } from '#src/protocol/key-share.js';
-import { testHistory } from '../storage/stored-keys.js';
+import { testHistory } from './history.js';
 
 export const PARTIES = ['alice', 'bob', 'charlie', 'dave'];
 export const ALL: Policy = parsePolicy({ and: PARTIES }, PARTIES);

@@ -8,7 +8,6 @@ import { p256 } from '@noble/curves/nist.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { toHex } from '#src/core/bytes.js';
 import type { Curve, Point } from '#src/crypto/curve/curve.js';
-import { describeSharing } from '#src/party/sharing-facts.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 
 export const NOBLE = { 'P-256': p256, secp256k1 } as const;
@@ -35,7 +34,8 @@ export function isSigned(
 
 /** Fails unless OpenSSL accepts the signature (DER) of `message` under the key of `sharing`. */
 export function assertSignature(sharing: Sharing, message: Uint8Array, der: Uint8Array | undefined): void {
-  assert.ok(der && isSigned(describeSharing(sharing), message, toHex(der)), 'not signed under the key');
+  const key = { curve: sharing.curve.name, publicKey: toHex(sharing.publicKey.toUncompressed()) };
+  assert.ok(der && isSigned(key, message, toHex(der)), 'not signed under the key');
 }
 
 /** Recovers the public key from a signature r ‖ s (hex) of `message` and its recovery id. */

@@ -10,7 +10,6 @@ import type { PartyName } from '#src/core/errors.js';
 import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
 import { publicShares, share } from '#src/crypto/access/sharing.js';
 import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
-import type { SharingHistory } from '#src/protocol/key-share.js';
 import { type KeyShare, makeKeyShare, makeSharing } from '#src/protocol/key-share.js';
 import {
   type BackupRecord,
@@ -19,6 +18,7 @@ import {
   type NewSetup,
   type StoredKey,
 } from '#src/storage/keystore/keystore.js';
+import { testHistory } from '../protocol/history.js';
 
 /** The parties, deliberately in a different order than in the signing policy. */
 export const PARTIES: readonly PartyName[] = ['charlie', 'alice', 'bob'];
@@ -31,13 +31,6 @@ export const PASSPHRASE = 'correct horse battery staple';
 export const COST = { N: 2 ** 14, r: 8, p: 1 };
 
 export const secretOf = (text: string): Secret => Secret.own(new Uint8Array(Buffer.from(text)));
-
-/** Returns a plausible history for a sharing, with random values. */
-export const testHistory = (random = randomBytes): SharingHistory => ({
-  sid: random(32),
-  chainCode: random(32),
-  onceWhole: false,
-});
 
 export interface TestKey {
   /**
