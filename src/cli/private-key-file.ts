@@ -19,7 +19,14 @@ import { MpcError } from '../core/errors.js';
 import { describeJsonMistake } from '../core/json-mistakes.js';
 import { passphraseForms } from '../core/saved-passphrase.js';
 import { savedPem } from '../core/saved-pem.js';
-import { forgetLastMatch, savedHex, savedText, unwrapped } from '../core/saved-text.js';
+import {
+  BYTE_ORDER_MARK_HINT,
+  forgetLastMatch,
+  lacksByteOrderMark,
+  savedHex,
+  savedText,
+  unwrapped,
+} from '../core/saved-text.js';
 import { printable } from '../core/untrusted.js';
 import { validatedKey } from '../core/validated-key.js';
 import { type CurveName, curveByName } from '../crypto/curve/curve.js';
@@ -90,7 +97,13 @@ export async function readPrivateKey(path: string, prompt: Prompt | undefined): 
       );
       return found(key, { curve, warning: curve === 'Ed25519' ? SEED_WARNING : undefined });
     }
-    if (!text.includes('-----BEGIN ')) return await opensslKey(bytes, false, ask, hintFor(word));
+    if (!text.includes('-----BEGIN '))
+      return await opensslKey(
+        bytes,
+        false,
+        ask,
+        lacksByteOrderMark(bytes) ? BYTE_ORDER_MARK_HINT : hintFor(word),
+      );
     using pem = Secret.own(new TextEncoder().encode(text));
     return await opensslKey(pem.bytes, true, ask, hintFor(word));
   } finally {

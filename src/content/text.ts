@@ -62,11 +62,7 @@ export function decodeText(
   forBinary = 'give a text: this message type does not allow binary data',
 ): string {
   const content = utf8(message);
-  if (
-    (content === undefined || content.includes('\0')) &&
-    encodingOf(message) !== 'UTF-8' &&
-    isSavedText(message)
-  )
+  if (encodingOf(message) !== 'UTF-8' && isSavedText(message))
     throw refusal(
       'the text is in UTF-16, which is not valid UTF-8',
       'save the text as UTF-8: a text is signed byte for byte',

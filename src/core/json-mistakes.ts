@@ -14,7 +14,7 @@ const MISTAKES: readonly (readonly [RegExp, string])[] = [
   [/^"/, 'a string that does not end: its line was wrapped, or a quote is missing'],
   [/^[/#]/, 'a comment, and JSON allows none'],
   [/^,/, 'a comma before a closing bracket'],
-  [/^[\0\ufffd]/, 'bytes that are neither UTF-8 nor UTF-16'],
+  [/^[\0\ufffd]/, 'bytes that are neither UTF-8 nor UTF-16 with a byte order mark'],
   [/^\u00a0/, 'a no-break space in place of a space'],
   [/^/, 'other quotes than "'],
 ];

@@ -5,9 +5,9 @@
  * State folders are encrypted with the result of {@link cleanPassphrase}. That function must therefore never
  * change its result for a given file. Otherwise existing state folders would not open.
  */
-import { isUtf8 } from 'node:buffer';
+import { isUtf8, transcode } from 'node:buffer';
 import { concatBytes, equalBytes, Secret } from './bytes.js';
-import { encodingOf, isSavedText, savedBytes, trimmedLine } from './saved-text.js';
+import { encodingOf, isSavedText, savedBytes, type TextEncoding, trimmedLine } from './saved-text.js';
 
 const LF = 0x0a;
 
@@ -41,9 +41,36 @@ function decoded({ bytes }: Secret): Secret | undefined {
   // The caller may have removed a final byte 0A as a line end. In UTF-16BE a newline is 00 0A, so that leaves
   // half a character. In that case, add the byte back.
   using withNewline = Secret.own(concatBytes(bytes, Uint8Array.of(LF)));
-  const saved =
-    bytes.length % 2 === 1 && encodingOf(withNewline.bytes) === 'UTF-16BE' ? withNewline.bytes : bytes;
-  return isSavedText(saved) ? Secret.own(savedBytes(saved)) : undefined;
+  const isCut = bytes.length % 2 === 1 && guessEncoding(withNewline.bytes) === 'UTF-16BE';
+  using text = inUtf8(isCut ? withNewline.bytes : bytes);
+  return text !== undefined && isSavedText(text.bytes) ? Secret.own(savedBytes(text.bytes)) : undefined;
+}
+
+/**
+ * Unlike other files, a passphrase may be UTF-16 without a byte order mark, because state folders were created
+ * from such files. Each of its ASCII characters has a zero byte, all at even or all at odd positions.
+ */
+function guessEncoding(saved: Uint8Array): TextEncoding {
+  const marked = encodingOf(saved);
+  if (marked !== 'UTF-8' || saved.length % 2 !== 0 || saved.length === 0) return marked;
+  let surplusAtOdd = 0;
+  for (const [at, byte] of saved.entries()) if (byte === 0) surplusAtOdd += at % 2 === 1 ? 1 : -1;
+  if (Math.abs(surplusAtOdd) * 8 < saved.length) return 'UTF-8';
+  return surplusAtOdd > 0 ? 'UTF-16LE' : 'UTF-16BE';
+}
+
+/** Returns undefined for invalid UTF-16. Unlike `TextDecoder`, `transcode` leaves no string behind. */
+function inUtf8(saved: Uint8Array): Secret | undefined {
+  const encoding = guessEncoding(saved);
+  using copy = Secret.own(new Uint8Array(saved));
+  if (encoding === 'UTF-8') return copy.clone();
+  if (saved.length % 2 !== 0) return undefined;
+  if (encoding === 'UTF-16BE') Buffer.from(copy.bytes.buffer).swap16();
+  try {
+    return Secret.own(transcode(copy.bytes, 'utf16le', 'utf8'));
+  } catch {
+    return undefined;
+  }
 }
 
 /**
@@ -62,11 +89,9 @@ function withSpaces(given: Secret): Secret[] {
  */
 function fromLatin1(given: Secret): Secret[] {
   const { bytes } = given;
-  if (isUtf8(bytes) || encodingOf(bytes) !== 'UTF-8') return [];
-  using wide = Secret.own(new Uint8Array(2 + 2 * bytes.length));
-  wide.bytes.set([0xff, 0xfe]);
-  for (const [at, byte] of bytes.entries()) wide.bytes[2 + 2 * at] = byte;
-  return isSavedText(wide.bytes) ? [cleanPassphrase(wide)] : [];
+  if (isUtf8(bytes) || guessEncoding(bytes) !== 'UTF-8') return [];
+  using text = Secret.own(transcode(bytes, 'latin1', 'utf8'));
+  return isSavedText(text.bytes) ? [cleanPassphrase(text)] : [];
 }
 
 /** Splits `text` into lines, which are views and not copies. */

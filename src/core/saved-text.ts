@@ -6,40 +6,37 @@
  * They also wipe their temporary byte arrays, except for {@link createChunkDecoder}. Strings cannot be wiped.
  */
 import { isUtf8 } from 'node:buffer';
-import { fromHex, viewOf } from './bytes.js';
+import { fromHex } from './bytes.js';
 
-const [TAB, LF, CR, SPACE] = [0x09, 0x0a, 0x0d, 0x20];
-const REPLACEMENT = 0xfffd;
+const TAB = 0x09;
+const LF = 0x0a;
+const CR = 0x0d;
+const SPACE = 0x20;
 
 export type TextEncoding = 'UTF-8' | 'UTF-16LE' | 'UTF-16BE';
 
-/**
- * Detects the encoding of a text. UTF-16 without a byte order mark is recognised by its zero bytes, which do
- * not occur in UTF-8 text.
- */
+/** Returns the encoding that the byte order mark names. A text without one is UTF-8. */
 export function encodingOf(saved: Uint8Array): TextEncoding {
   if (saved[0] === 0xff && saved[1] === 0xfe) return 'UTF-16LE';
   if (saved[0] === 0xfe && saved[1] === 0xff) return 'UTF-16BE';
-  if (saved.length % 2 !== 0 || !saved.includes(0)) return 'UTF-8';
-  let [little, big] = [0, 0];
-  for (let at = 0; at < saved.length; at += 2) {
-    if (saved[at + 1] === 0) little += 1;
-    if (saved[at] === 0) big += 1;
-  }
-  // In UTF-16, every ASCII character has a zero byte. These zero bytes are all at even positions, or all at
-  // odd positions. If both kinds of position have about the same number of zeros, treat the text as damaged
-  // UTF-8.
-  if (Math.abs(little - big) * 8 < saved.length) return 'UTF-8';
-  return little > big ? 'UTF-16LE' : 'UTF-16BE';
+  return 'UTF-8';
 }
+
+/** Whether a file begins as UTF-16 without a byte order mark does: one of its first two bytes is zero. */
+export const lacksByteOrderMark = (saved: Uint8Array): boolean => (saved[0] === 0) !== (saved[1] === 0);
+
+export const BYTE_ORDER_MARK_HINT = 'save the file as UTF-8: UTF-16 is read only with a byte order mark';
 
 /**
  * Converts a text to UTF-8 with LF line ends and without byte order marks. The result is always a new array,
- * which the caller can wipe. Line numbers and spaces are preserved.
+ * which the caller can wipe. Line numbers and spaces are preserved. Only UTF-16 passes through a string.
  */
 export function savedBytes(saved: Uint8Array): Uint8Array {
   const encoding = encodingOf(saved);
-  const text = encoding === 'UTF-8' ? new Uint8Array(saved) : fromUtf16(saved, encoding === 'UTF-16LE');
+  const text =
+    encoding === 'UTF-8'
+      ? new Uint8Array(saved)
+      : new TextEncoder().encode(new TextDecoder(encoding).decode(saved));
   let length = 0;
   for (let at = 0; at < text.length; at += 1) {
     const byte = text[at]!;
@@ -89,16 +86,15 @@ export function trimmedLine(line: Uint8Array): Uint8Array {
 }
 
 /**
- * Returns a function that converts the chunks of a stream to UTF-8 with LF line ends. The encoding is
- * detected from the first chunk. Do not use it for secrets, because UTF-16 is converted through strings. A
- * byte order mark is not removed here; {@link trimmedLine} does that.
+ * Returns a function that converts the chunks of a stream to UTF-8 with LF line ends. The first chunk decides
+ * the encoding. The byte order mark of UTF-8 is not removed here; {@link trimmedLine} does that.
  */
 export function createChunkDecoder(): (piece: Uint8Array) => Uint8Array {
   let encoding: TextEncoding | undefined;
   let decoder: InstanceType<typeof TextDecoder> | undefined;
   let isAfterCr = false;
   return (piece) => {
-    encoding ??= encodingOf(piece.subarray(0, piece.length - (piece.length % 2)));
+    encoding ??= encodingOf(piece);
     if (encoding !== 'UTF-8') decoder ??= new TextDecoder(encoding);
     const text = decoder ? Buffer.from(decoder.decode(piece, { stream: true })) : piece;
     if (text.length === 0) return text;
@@ -145,32 +141,6 @@ export function savedBase64(text: string): Uint8Array | undefined {
   Buffer.from(bytes.buffer).write(digits, 'base64');
   return bytes;
 }
-
-function fromUtf16(saved: Uint8Array, isLittle: boolean): Uint8Array {
-  const view = viewOf(saved);
-  const unitAt = (at: number): number => (at + 1 < saved.length ? view.getUint16(at, isLittle) : REPLACEMENT);
-  const text = new Uint8Array(Math.ceil(saved.length / 2) * 3);
-  let length = 0;
-  for (let at = 0; at < saved.length; at += 2) {
-    let point = unitAt(at);
-    // Combine a surrogate pair (D800 to DBFF, then DC00 to DFFF) into one code point. Replace a lone
-    // surrogate.
-    if (point >> 10 === 0x36 && unitAt(at + 2) >> 10 === 0x37) {
-      at += 2;
-      point = 0x10000 + ((point & 0x3ff) << 10) + (unitAt(at) & 0x3ff);
-    } else if (point >> 11 === 0x1b) point = REPLACEMENT;
-    const more = point < 0x80 ? 0 : point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
-    text[length++] = FIRST_BYTE[more]! | (point >> (6 * more));
-    for (let left = more - 1; left >= 0; left -= 1) text[length++] = 0x80 | ((point >> (6 * left)) & 0x3f);
-  }
-  return copyPrefixAndWipe(text, length);
-}
-
-/**
- * The high bits of a character's first byte in UTF-8. The index is the number of bytes that follow the first
- * byte.
- */
-const FIRST_BYTE = [0x00, 0xc0, 0xe0, 0xf0];
 
 function copyPrefixAndWipe(bytes: Uint8Array, length: number): Uint8Array {
   const first = bytes.slice(0, length);

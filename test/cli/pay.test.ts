@@ -151,6 +151,12 @@ test('nothing of a file is sent if a row is wrong, and every wrong row is named'
   assert.deepEqual(new Set(calls.map((call) => call.do)), new Set(['pay-dry-run']));
 });
 
+test('a file in a code page says how it was read, also with --json', async () => {
+  writeFileSync(join(cwd, 'payroll.csv'), 'id;to;amount;asset\na;\xa3ukasz;1;USDC\nb;Acme;1;USDC', 'latin1');
+  const { stderr } = await run('pay --file payroll.csv --dry-run --json', dryRun);
+  assert.match(stderr, /^warning: .*read as Windows-1252: if "£ukasz" is misspelt/);
+});
+
 test('a file says what is new, shows the totals, and succeeds only if every row is paid', async () => {
   saveFile('a;Acme;250,5;USDC', 'b;Acme;250,5;USDC', 'c;Acme;250,5;USDC');
   const ends = ['paid', 'failed', 'paid'].map(found);

@@ -50,7 +50,24 @@ test('names and lists are optional, and other columns are reported', () => {
     ],
     problems: [],
     ignored: ['Cap'],
+    encodingWarning: undefined,
   });
+});
+
+test('a file in a code page says that it was read as Windows-1252, with a sample', () => {
+  const inCodePage = (header: string, hex: string): Buffer =>
+    Buffer.concat([Buffer.from(`${header}\r\n${A};`), Buffer.from(hex, 'hex')]);
+  for (const [codePage, hex, name] of [
+    ['Windows-1252', '8a6b6f64612080', 'Škoda €'],
+    ['Windows-1250', 'a3756b61737a', '£ukasz'],
+    ['Windows-1251', 'c8e2e0ed', 'Èâàí'],
+  ] as const) {
+    const { rows, encodingWarning } = read(inCodePage('address;name', hex));
+    assert.equal(rows[0]?.name, name, codePage);
+    assert.match(encodingWarning!, new RegExp(`read as Windows-1252: if "${name}" is misspelt`), codePage);
+  }
+  assert.throws(() => read(inCodePage('address;Firma', 'c8e2e0ed')), { code: 'USAGE', hint: /Windows-1252/ });
+  for (const [form, saved] of savedForms(PLAIN)) assert.equal(read(saved).encodingWarning, undefined, form);
 });
 
 test('all wrong rows of a payee file are reported with their lines', () => {
@@ -88,6 +105,7 @@ test('a payee file that cannot be used as a whole is refused with the cause', ()
     [`Jo,staff,${A}`, /the name: column 1 and column 2/],
     [`address,name\n${A},"\n${B},"`, /may hide a payee/],
     ['PK\x03\x04', /is a workbook/],
+    [Buffer.from(PLAIN, 'utf16le'), /has zero bytes/],
   ] as const)
     assert.throws(() => read(text), { code: 'USAGE', message, hint: /./ });
 });

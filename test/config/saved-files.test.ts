@@ -19,7 +19,7 @@ import { PolicyFile } from '#src/daemon/approvals/policy-file.js';
 import { readToken } from '#src/endpoints/http/token.js';
 import { folderInMemory } from '#src/storage/files/folder.js';
 import { policyFile } from '../support/approvals/approvals.js';
-import { encodedForms, pemForms, savedForms, wrapped } from '../support/input/saved-forms.js';
+import { encodedForms, pemForms, savedForms, unmarkedForms, wrapped } from '../support/input/saved-forms.js';
 import { command } from '../support/processes/command.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
 
@@ -62,6 +62,14 @@ test('reads a bearer token however it was saved, and reports a token that spans 
   isSame('token', savedForms, () => readToken(path));
   writeFileSync(path, wrapped('0a'.repeat(32), 40));
   assert.throws(() => readToken(path), /has several lines/);
+});
+
+test('refuses UTF-16 without a byte order mark, and names the cause', () => {
+  const path = join(folder, 'unmarked');
+  for (const [name, saved] of unmarkedForms('0a'.repeat(32))) {
+    writeFileSync(path, saved, { mode: 0o600 });
+    assert.throws(() => readToken(path), { code: 'FILE', hint: /byte order mark/ }, name);
+  }
 });
 
 test('approvals.json in a state folder has the hash of the clean file in every encoding', () => {

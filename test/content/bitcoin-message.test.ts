@@ -80,10 +80,5 @@ test('a Bitcoin message cannot be confused with a transaction or another message
   await refused('bytes', firstHash, { key }, /32 bytes/);
   // The signed data of every transaction ends with a four-byte sighash type.
   for (const type of ['\x01', '\x0a', '\x41'])
-    await refused(
-      'bitcoin-message',
-      utf8(`an odd transaction${type}\0\0\0`),
-      { key },
-      /control character|UTF-16/,
-    );
+    await refused('bitcoin-message', utf8(`an odd transaction${type}\0\0\0`), { key }, /control character/);
 });

@@ -140,7 +140,7 @@ test('the hint for binary data does not suggest converting it to UTF-8', async (
     [Buffer.from('PK\x03\x04\x14\0\xff', 'latin1'), /list of checksums.*message type bytes/],
     [Buffer.concat([utf8('a.txt'), Buffer.alloc(507)]), /list of checksums.*message type bytes/],
     [Buffer.from('Z\xfcrich\r\n', 'latin1'), /convert the text/],
-    [Buffer.from('Z\xfcrich', 'utf16le'), /save the text as UTF-8/],
+    [Buffer.from('\ufeffZ\xfcrich', 'utf16le'), /save the text as UTF-8/],
   ] as const)
     await assert.rejects(decodeMessage('text', message, p256), { hint });
 });

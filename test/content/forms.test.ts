@@ -138,7 +138,7 @@ test('the error for a signed or damaged message names the cause', async () => {
   await assertRefused('ethereum', '\n', /is empty$/);
   await assertRefused('bitcoin', 'Error: no wallet!', /a text, but not in hex or base64$/);
   await assertRefused('text', Buffer.from('\ufeffhello', 'utf16le'), /UTF-16/);
-  await assertRefused('ethereum-message', Buffer.from('hello', 'utf16le'), /UTF-16/);
+  await assertRefused('ethereum-message', Buffer.from('hello', 'utf16le'), /control character U\+0000/);
 });
 
 test('rejects a complete certificate or CSR because it is already signed', { skip }, async () => {

@@ -136,6 +136,7 @@ export async function importPayees(
 ): Promise<void> {
   const { MAX_PAYEE_FILE_BYTES, readPayeeFile } = await import('../../service/payment-file/payee-file.js');
   const file = readPayeeFile(readBytes(path, {}, MAX_PAYEE_FILE_BYTES), displayPath(path));
+  if (file.encodingWarning !== undefined) warn(file.encodingWarning);
   if (file.ignored.length > 0)
     process.stderr.write(
       `ignored columns: ${file.ignored.map((title) => quotedText(title, 40)).join(', ')}\n`,

@@ -130,6 +130,7 @@ export const payFile = (path: string, options: PayOptions, context: CommandConte
     let file = readPaymentFile(bytes, name, defaults);
     if (file.namesChains) file = readPaymentFile(bytes, name, defaults, await run.chains());
     const orders = file.rows.map(({ order }) => Object.assign(order, fees));
+    if (file.encodingWarning !== undefined) warn(file.encodingWarning);
     if (file.ignored.length > 0)
       run.say([`Ignored columns: ${file.ignored.map((title) => quotedText(title, 40)).join(', ')}`]);
     const checked = await checkFile(commandsOf(run, options), file, options.retry);

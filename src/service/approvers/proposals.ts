@@ -170,15 +170,19 @@ const payeeFileSchema = z.strictObject({
   replace: z.boolean().optional(),
 });
 
+export interface PayeeUpload extends PayeeImport {
+  readonly encodingWarning: string | undefined;
+}
+
 /** Returns the edits that importing a file of payees needs. Proposes nothing. */
-export async function readPayees(call: ConsoleCall): Promise<PayeeImport> {
+export async function readPayees(call: ConsoleCall): Promise<PayeeUpload> {
   proposerOf(call, 'payees');
   const { name, content, ...options } = parse(payeeFileSchema, call.input);
   // Most daemons never get a file, and need not load the reader's package.
   const { readPayeeFile } = await import('../payment-file/payee-file.js');
-  const { rows, problems } = readPayeeFile(Buffer.from(content, 'base64'), name);
+  const { rows, problems, encodingWarning } = readPayeeFile(Buffer.from(content, 'base64'), name);
   const found = importOf(proposerOf(call, 'payees').policy, rows, options);
-  return { ...found, problems: [...problems, ...found.problems] };
+  return { ...found, problems: [...problems, ...found.problems], encodingWarning };
 }
 
 export function proposeLifting(call: ConsoleCall): Promise<{ readonly id: string }> {

@@ -37,6 +37,8 @@ export interface PayeeFile {
   readonly problems: string[];
   /** The headers of the columns that have no effect. */
   readonly ignored: string[];
+  /** Says how the file was read, if nothing in it names its encoding. */
+  readonly encodingWarning: string | undefined;
 }
 
 const OWNER =
@@ -70,7 +72,10 @@ const PAYEES: RowKind = {
 
 /** Parses a file. Throws `USAGE` if the file as a whole cannot be used. */
 export function readPayeeFile(bytes: Uint8Array, name: string): PayeeFile {
-  const { refuse, beginnings, rowsOf } = openSheet(bytes.subarray(0, MAX_PAYEE_FILE_BYTES), name);
+  const { refuse, encodingWarning, beginnings, rowsOf } = openSheet(
+    bytes.subarray(0, MAX_PAYEE_FILE_BYTES),
+    name,
+  );
   if (bytes.length > MAX_PAYEE_FILE_BYTES)
     refuse(`has more than ${MAX_PAYEE_FILE_BYTES / 2 ** 20} MiB`, 'split the file, or delete other columns');
   const fit = (first: readonly Cells[]): number =>
@@ -90,7 +95,8 @@ export function readPayeeFile(bytes: Uint8Array, name: string): PayeeFile {
   const contradictionOf = contradictionTest();
   for (const { row: line, cells } of body) {
     const address = addressIn(cells[at.address]);
-    const [name, list] = [at.name, at.list].map((index) => tidyName(cells[index] ?? ''));
+    const name = tidyName(cells[at.name] ?? '');
+    const list = tidyName(cells[at.list] ?? '');
     const payee: PayeeRow = Object.assign({ line, address }, name && { name }, list && { list });
     const problem =
       header !== undefined && cells.slice(titles.length).some(Boolean)
@@ -102,7 +108,7 @@ export function readPayeeFile(bytes: Uint8Array, name: string): PayeeFile {
   }
   const used = Object.values(at);
   const ignored = titles.filter((title, index) => title !== '' && !used.includes(index));
-  return { rows: [...rows.values()], problems, ignored };
+  return { rows: [...rows.values()], problems, ignored, encodingWarning };
 }
 
 /** Returns the widest header above the first address, because a title can have the words of a header. */
@@ -197,7 +203,8 @@ function contradictionTest(): (payee: PayeeRow) => string | undefined {
   return ({ line, name, address: written }) => {
     if (name === undefined) return undefined;
     const address = normalizedAddress(written)!;
-    const [same, namesake] = [byAddress.get(address), byName.get(searchForm(name))];
+    const same = byAddress.get(address);
+    const namesake = byName.get(searchForm(name));
     if (same !== undefined && same.name !== name)
       return `${written} is called ${quotedText(name)}, but ${quotedText(same.name)} in line ${same.line}: give each address one name`;
     if (namesake !== undefined && namesake.address !== address)

@@ -58,6 +58,8 @@ export interface PaymentFile {
   readonly problems: readonly RowProblem[];
   /** The headers of the columns that have no effect. */
   readonly ignored: readonly string[];
+  /** Says how the file was read, if nothing in it names its encoding. */
+  readonly encodingWarning: string | undefined;
   /** Whether a row gives its chain by name, so that the result depends on the listed chains. */
   readonly namesChains: boolean;
 }
@@ -78,7 +80,7 @@ export function readPaymentFile(
   defaults: Pick<OrderParams, 'chain' | 'note'> = {},
   listed?: Pick<Catalog, 'chains'>,
 ): PaymentFile {
-  const { refuse, beginnings, rowsOf } = openSheet(bytes, name);
+  const { refuse, encodingWarning, beginnings, rowsOf } = openSheet(bytes, name);
   const { delimiter, headerAt, lacks } = findHeader(beginnings);
   if (lacks.join() === 'id') refuse('has no header with the column id', ID_HINT);
   if (lacks.length > 0)
@@ -123,7 +125,10 @@ export function readPaymentFile(
 
   for (const { row, cells } of body) {
     const given = (column: keyof Positions): string => cell(cells, column);
-    const [id, amount, chain, note] = [given('id'), given('amount'), given('chain'), given('note')];
+    const id = given('id');
+    const amount = given('amount');
+    const chain = given('chain');
+    const note = given('note');
     const { to, payee, prefixed } = recipientOf(given('to'), given('payee'));
     const asset = given('asset') || (isForSafe ? ZERO_ADDRESS : '');
     const found = [
@@ -168,6 +173,7 @@ export function readPaymentFile(
     rows,
     problems,
     ignored,
+    encodingWarning,
     namesChains: body.some(({ cells }) => /\D/.test(cell(cells, 'chain'))),
   };
 }
@@ -177,7 +183,8 @@ function recipientOf(
   address: string,
   name: string,
 ): Pick<OrderParams, 'to' | 'payee'> & { readonly prefixed: number | undefined } {
-  const [to, payee] = [tidyName(address), tidyName(name)];
+  const to = tidyName(address);
+  const payee = tidyName(name);
   const prefixed = CHAIN_PREFIXES.get(/^(\w+):0x/.exec(to)?.[1] ?? '');
   if (to === '') return { to: payee, prefixed };
   return { to: prefixed === undefined ? to : to.replace(/^\w+:/, ''), payee: payee || undefined, prefixed };

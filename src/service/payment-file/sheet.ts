@@ -2,7 +2,8 @@
 import { isUtf8 } from 'node:buffer';
 import { CsvError, parse as parseCsv } from 'csv-parse/sync';
 import { MpcError } from '../../core/errors.js';
-import { savedBytes } from '../../core/saved-text.js';
+import { BYTE_ORDER_MARK_HINT, savedBytes } from '../../core/saved-text.js';
+import { quotedText } from '../../core/untrusted.js';
 import { isScientific } from './amounts.js';
 
 /** The limit on all rows. A spreadsheet saves every empty row that has been formatted. */
@@ -10,7 +11,13 @@ const MAX_ROWS = 20_000;
 /** The header is among the first rows, below a title at most. */
 const HEADER_ROWS = 20;
 const MAX_COLUMNS = 1_024;
-const CSV_OPTIONS = { record_delimiter: '\n', relax_column_count: true, trim: true } as const;
+/** With `relax_quotes`, a quote inside a cell without quotes around it, as in `27" monitor`, is text. */
+const CSV_OPTIONS = {
+  record_delimiter: '\n',
+  relax_column_count: true,
+  relax_quotes: true,
+  trim: true,
+} as const;
 
 export type Cells = readonly string[];
 export type Refuse = (message: string, hint: string) => never;
@@ -32,21 +39,36 @@ export interface RowKind {
 export interface Sheet {
   /** Throws `USAGE` for the whole file. */
   readonly refuse: Refuse;
+  /** Says how the file was read, if nothing in it names its encoding. */
+  readonly encodingWarning: string | undefined;
   /** The first rows, as each possible delimiter would split them. */
   readonly beginnings: readonly { readonly delimiter: string; readonly first: readonly Cells[] }[];
   /** Returns the rows that are not empty. */
   readonly rowsOf: (delimiter: string, kind: RowKind) => SheetRow[];
 }
 
-export function openSheet(bytes: Uint8Array, name: string): Sheet {
+export function openSheet(saved: Uint8Array, name: string): Sheet {
+  if (/^(504b0304|d0cf11e0)/.test(Buffer.from(saved.subarray(0, 4)).toString('hex')))
+    throw new MpcError('USAGE', `${name} is a workbook, not a CSV file`, { hint: 'save its sheet as CSV' });
+  const bytes = savedBytes(saved);
+  if (bytes.includes(0))
+    throw new MpcError('USAGE', `${name} has zero bytes, so it is not a CSV file`, {
+      hint: BYTE_ORDER_MARK_HINT,
+    });
+  // Excel saves plain CSV in the code page of its Windows, which the file does not name.
+  const encoding = isUtf8(bytes) ? 'utf-8' : 'windows-1252';
+  // Without `stream`, Node.js 20 decodes Windows-1252 as Latin-1, which lacks € and the quotes.
+  const whole = new TextDecoder(encoding).decode(bytes, { stream: true });
+  const encodingWarning = encoding === 'utf-8' ? undefined : codePageWarning(whole);
   const refuse: Refuse = (message, hint) => {
-    throw new MpcError('USAGE', `${name} ${message}`, { hint });
+    throw new MpcError('USAGE', `${name} ${message}`, {
+      hint: encodingWarning ? `${hint}; ${encodingWarning}` : hint,
+    });
   };
-  if (/^(504b0304|d0cf11e0)/.test(Buffer.from(bytes.subarray(0, 4)).toString('hex')))
-    refuse('is a workbook, not a CSV file', 'save its sheet as CSV');
-  const [, declared, text = ''] = /^(?:"?sep=([^\n])"?[,;\t]*\n)?(.*)$/is.exec(textOf(bytes))!;
+  const [, declared, text = ''] = /^(?:"?sep=([^\n])"?[,;\t]*\n)?(.*)$/is.exec(whole)!;
   return {
     refuse,
+    encodingWarning,
     beginnings: (declared ? [declared] : [',', ';', '\t', '|']).map((delimiter) => ({
       delimiter,
       first: firstRows(text, delimiter),
@@ -75,39 +97,31 @@ export const isDamaged = (cell: string): boolean =>
 
 export const DAMAGE_HINT = 'format the column as text, and enter the value again';
 
-/** Decodes UTF-8 and UTF-16, and takes all other bytes for Windows-1252, in which Excel saves plain CSV. */
-function textOf(saved: Uint8Array): string {
-  const bytes = savedBytes(saved);
-  // Without `stream`, some versions of Node.js decode Windows-1252 as Latin-1, which lacks € and the quotes.
-  return new TextDecoder(isUtf8(bytes) ? 'utf-8' : 'windows-1252').decode(bytes, { stream: true });
+/** Matches the part of a cell around a character that code pages differ in. A no-break space is in all. */
+const CODE_PAGE_SAMPLE = /[^\n,;\t|"]{0,20}[^\p{ASCII}\u00a0][^\n,;\t|"]{0,20}/u;
+
+function codePageWarning(text: string): string {
+  const [sample] = CODE_PAGE_SAMPLE.exec(text) ?? [];
+  const advice =
+    sample === undefined ? '' : `: if ${quotedText(sample.trim())} is misspelt, save it as UTF-8`;
+  return `the file is not UTF-8, and was read as Windows-1252${advice}`;
 }
 
-function firstRows(text: string, delimiter: string): Cells[] {
-  const first: Cells[] = [];
-  try {
-    const keep = (cells: string[]): undefined => void first.push(cells);
-    parseCsv(text.slice(0, 64 * 1024), {
-      ...CSV_OPTIONS,
-      delimiter,
-      relax_quotes: true,
-      to_line: HEADER_ROWS,
-      on_record: keep,
-    });
-  } catch {
-    // Quotes are misplaced if the delimiter is wrong. If it is right, `tableOf` names the row.
-  }
-  return first;
-}
+/** Quotes are misplaced if the delimiter is wrong. If it is right, `tableOf` names the row. */
+const firstRows = (text: string, delimiter: string): Cells[] =>
+  parseCsv(text.slice(0, 64 * 1024), {
+    ...CSV_OPTIONS,
+    delimiter,
+    skip_records_with_error: true,
+    to_line: HEADER_ROWS,
+  });
 
-/** A quote inside a cell without quotes around it, as in `27" monitor`, is ordinary text. */
-function tableOf(text: string, delimiter: string, kind: RowKind, refuse: Refuse, isRelaxed = false): Cells[] {
+function tableOf(text: string, delimiter: string, kind: RowKind, refuse: Refuse): Cells[] {
   let table: string[][];
   try {
-    table = parseCsv(text, { ...CSV_OPTIONS, delimiter, relax_quotes: isRelaxed, to: MAX_ROWS + 1 });
+    table = parseCsv(text, { ...CSV_OPTIONS, delimiter, to: MAX_ROWS + 1 });
   } catch (error) {
     if (!(error instanceof CsvError)) throw error;
-    if (error.code === 'INVALID_OPENING_QUOTE' && !isRelaxed)
-      return tableOf(text, delimiter, kind, refuse, true);
     return refuse(
       `has a misplaced or unclosed quote in row ${Number(error.records) + 1}`,
       'put the whole cell in double quotes, and write each quote inside it twice',

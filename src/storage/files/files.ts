@@ -13,7 +13,7 @@ import { type ErrorCode, MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
 import { TOO_LARGE_HINT } from '../../core/large-files.js';
 import { savedPem } from '../../core/saved-pem.js';
-import { savedText } from '../../core/saved-text.js';
+import { BYTE_ORDER_MARK_HINT, lacksByteOrderMark, savedText } from '../../core/saved-text.js';
 
 /** The file modes for secret files and for public files. */
 export const SECRET = 0o600;
@@ -158,9 +158,14 @@ export function readBounded(handle: number, maxBytes: number): Uint8Array | unde
  */
 export function readText(path: string, failure: ReadFailure = {}): string {
   const bytes = readBytes(path, failure);
-  const text = savedText(bytes);
-  bytes.fill(0);
-  return text;
+  try {
+    if (!lacksByteOrderMark(bytes)) return savedText(bytes);
+    throw new MpcError(failure.code ?? 'FILE', `${displayPath(path)} has zero bytes, so it is not UTF-8`, {
+      hint: BYTE_ORDER_MARK_HINT,
+    });
+  } finally {
+    bytes.fill(0);
+  }
 }
 
 /** Reads a PEM file, and normalizes it to the form that OpenSSL accepts. */

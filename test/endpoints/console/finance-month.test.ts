@@ -87,10 +87,10 @@ async function fillIn(button: string, values: Readonly<Record<string, string>>, 
       .fill(value);
 }
 
-const choose = (name: string, lines: readonly string[]): Promise<void> =>
+const choose = (name: string, lines: readonly string[], encoding?: BufferEncoding): Promise<void> =>
   dialog()
     .getByLabel('File', { exact: true })
-    .setInputFiles({ name, mimeType: 'text/csv', buffer: Buffer.from(lines.join('\r\n')) });
+    .setInputFiles({ name, mimeType: 'text/csv', buffer: Buffer.from(lines.join('\r\n'), encoding) });
 
 /** Proposes the change in the preview, and returns the preview's text. */
 async function propose(person = ann): Promise<string> {
@@ -120,9 +120,10 @@ async function importPayees(): Promise<void> {
   ];
   await ann.goTo('Payees');
   await tap('Import…');
-  await choose('payees.csv', rows.with(1, `Acme Ltd;${NEW_ACME}`));
+  await choose('payees.csv', [rows[0]!, `Acme Ltd;${NEW_ACME}`, rows[2]!], 'latin1');
   await tap('Preview change');
   await see('The file has 1 problem, so nothing was imported');
+  await see('was read as Windows-1252: if "Müller GmbH" is misspelt');
   await check('import');
   await choose('payees.csv', rows);
   await tap('Preview change');

@@ -325,7 +325,13 @@ test('a file does not escape the rejection of an invoice from Send, which can be
     row: 2 + at,
     order: { id, to: ACME, amount: '0.4', asset: 'ETH' },
   }));
-  const checked = await checkFile(commands, { rows, problems: [], ignored: [], namesChains: false });
+  const checked = await checkFile(commands, {
+    rows,
+    problems: [],
+    ignored: [],
+    encodingWarning: undefined,
+    namesChains: false,
+  });
   const problems = 'problems' in checked ? checked.problems.map(({ message }) => message) : [];
   assert.match(problems.join('\n'), /^[^\n]*"Acme-Ltd:7" .* invoice number, and was rejected$/);
   assert.equal(await idOf({ invoice: '7' }), 'Acme-Ltd:7#2');
@@ -370,7 +376,13 @@ test('a file is refused if Send has paid a row, however long ago, at whichever a
   };
   const problemsOf = async (id: string, to = 'Acme Ltd'): Promise<string[]> => {
     const rows = [{ row: 2, order: { id, to, amount: '0.4', asset: 'ETH' } }];
-    const checked = await checkFile(commands, { rows, problems: [], ignored: [], namesChains: false });
+    const checked = await checkFile(commands, {
+      rows,
+      problems: [],
+      ignored: [],
+      encodingWarning: undefined,
+      namesChains: false,
+    });
     return 'problems' in checked ? checked.problems.map(({ message }) => message) : [];
   };
   for (const to of ['Acme Ltd', MOVED])

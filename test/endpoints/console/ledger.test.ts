@@ -120,7 +120,7 @@ test('a payroll is uploaded, approved on a phone, listed and exported', { skip: 
   await preview.waitFor();
   assert.match(
     await preview.innerText(),
-    /Total: 42,830\.50 USDC.*Ignored columns: Team.*Ben Müller.*Approvers get 1 request/s,
+    /Total: 42,830\.50 USDC.*Ignored columns: Team.*read as Windows-1252.*Ben Müller.*Approvers get 1 request/s,
   );
   await check('preview');
   await tap('Send with passkey');

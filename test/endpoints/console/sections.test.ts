@@ -3,7 +3,6 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import type { PayeeImport } from '#src/approvals/authoring/payee-import.js';
 import { systemClock } from '#src/core/clock.js';
 import { MpcError } from '#src/core/errors.js';
 import { SECTIONS } from '#src/endpoints/console/sections/all.js';
@@ -16,6 +15,7 @@ import { ConsoleSnapshot, type ConsoleState } from '#src/endpoints/console/state
 import { printId } from '#src/protocol/key-share.js';
 import { AwaitedApprovers } from '#src/service/approvers/awaited.js';
 import { MAX_CHALLENGES, type NonceChallenge } from '#src/service/approvers/nonces.js';
+import type { PayeeUpload } from '#src/service/approvers/proposals.js';
 import { MAX_HOURLY, MAX_OPEN, type ProposalPreview } from '#src/service/approvers/proposals.js';
 import { OUTDATED } from '#src/storage/audit/proposal.js';
 import type { StoredHistoryEntry } from '#src/storage/history/entry.js';
@@ -161,10 +161,11 @@ test('a clerk can propose changes of payees, and nothing else', async () => {
   const viewerOf = (role: string) => ({ role, passkeys: [new Authenticator().passkey] });
   const viewers = { kim: viewerOf('clerk'), val: viewerOf('viewer') };
   const { propose, call } = await start((file) => Object.assign(file, { viewers, holdNewPayees: '24h' }));
-  const content = Buffer.from(`name,address\nInk,${payee(2).address}\n`).toString('base64');
+  const content = Buffer.from(`name,address\nMüller,${payee(2).address}\n`, 'latin1').toString('base64');
   const read = (person: string) =>
-    call<PayeeImport>('POST /proposals/payee-file', person, { name: 'a.csv', content });
-  const { edits } = await read('kim');
+    call<PayeeUpload>('POST /proposals/payee-file', person, { name: 'a.csv', content });
+  const { edits, encodingWarning } = await read('kim');
+  assert.match(encodingWarning!, /read as Windows-1252/);
   await propose('kim', { edit: 'several', edits: [payee(1), ...edits] });
   const leaver = { edit: 'remove-person', name: 'cleo' };
   for (const edit of [leaver, { edit: 'several', edits: [payee(1), leaver] }])

@@ -95,7 +95,10 @@ test('a copy of a log gives the same result in any encoding, and wrapped lines a
   const expected = await verdictOf(text);
   assert.deepEqual([expected.faults, expected.logs[0]?.records], [[], 700]);
   for (const [name, saved] of savedForms(text)) assert.deepEqual(await verdictOf(saved), expected, name);
-  const changed = Buffer.from(text.replace('"n":700', '"n":701').replaceAll('\n', '\r\n'), 'utf16le');
+  const changed = Buffer.from(
+    `\ufeff${text.replace('"n":700', '"n":701').replaceAll('\n', '\r\n')}`,
+    'utf16le',
+  );
   assert.deepEqual(
     (await verdictOf(changed)).faults.map(({ line }) => line),
     [700],

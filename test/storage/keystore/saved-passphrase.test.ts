@@ -5,10 +5,11 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, afterEach, test } from 'node:test';
 import { Secret } from '#src/core/bytes.js';
+import { cleanPassphrase } from '#src/core/saved-passphrase.js';
 import { HEADER_FILE, headerText, newHeader, parseHeader, unlock } from '#src/storage/keystore/header.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import { readPassphrase } from '#src/storage/keystore/passphrase.js';
-import { encodedForms, savedForms } from '../../support/input/saved-forms.js';
+import { encodedForms, savedForms, unmarkedForms } from '../../support/input/saved-forms.js';
 import { COST, secretOf, temporaryFolder } from '../../support/storage/stored-keys.js';
 
 const { folder: root, remove } = temporaryFolder();
@@ -17,7 +18,7 @@ const live = Secret.live;
 afterEach(() => assert.equal(Secret.live, live, 'secrets are left'));
 
 const TYPED = 'correct horse battery';
-const FORMS = savedForms(`${TYPED}\n`);
+const FORMS = [...savedForms(`${TYPED}\n`), ...unmarkedForms(`${TYPED}\n`)];
 let count = 0;
 const newFolder = (): string => join(root, `state-${count++}`);
 
@@ -76,6 +77,14 @@ test('every byte of a binary passphrase counts', async () => {
   const header = parseHeader(Buffer.from(text), HEADER_FILE);
   (await unlock(header, binary, root)).dispose();
   await assert.rejects(unlock(header, trimmed, root), /wrong passphrase/);
+});
+
+test('a passphrase that is not valid UTF-16 stays as it is', () => {
+  for (const hex of ['fffe610000d86200', 'feff0061dc00', 'fffe610062', '61006200630000d8']) {
+    using given = Secret.own(Uint8Array.from(Buffer.from(hex, 'hex')));
+    using clean = cleanPassphrase(given);
+    assert.equal(Buffer.from(clean.bytes).toString('hex'), hex);
+  }
 });
 
 test('the hint for a wrong passphrase says if the file has several lines', async () => {

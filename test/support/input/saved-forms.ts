@@ -10,6 +10,10 @@ export const encodedForms = (text: string): [string, Buffer][] => [
   ['CR', Buffer.from(text.replaceAll('\n', '\r'))],
   ['UTF-16LE with BOM and CRLF', utf16(`\ufeff${crlf(text)}`)],
   ['UTF-16BE with BOM', utf16(`\ufeff${text}`).swap16()],
+];
+
+/** Returns `text` in UTF-16 without a byte order mark, which only a passphrase may be. */
+export const unmarkedForms = (text: string): [string, Buffer][] => [
   ['UTF-16LE', utf16(text)],
   ['UTF-16BE', utf16(text).swap16()],
 ];

@@ -8,6 +8,8 @@ export interface PayeeChange {
   /** The payee's address, or the name of an imported file. */
   readonly subject: string;
   readonly text: string;
+  /** What to check before proposing an import. */
+  readonly warning?: string | undefined;
   readonly edits: readonly OneEdit[];
   /** The payee, if the change removes it from all its lists. */
   readonly removed?: Pick<PayeeView, 'exactName' | 'namesakes'> | undefined;

@@ -1,6 +1,5 @@
 /** The forms of the Payees page. Each puts a change into the basket, once the daemon has checked it. */
-import type { PayeeImport } from '../../../approvals/authoring/payee-import.js';
-import type { OneEdit } from '../../../service/approvers/proposals.js';
+import type { OneEdit, PayeeUpload } from '../../../service/approvers/proposals.js';
 import type { PayeesView, PayeeView } from '../sections/payees.js';
 import { basketOf, budgetEditsOf, editsOf, type PayeeChange, saveBasket, withChange } from './basket.js';
 import { assetFields, assetsIn, changeOf, limitFields, limitsIn } from './budget-forms.js';
@@ -11,6 +10,7 @@ import { type DomContent, element } from './elements.js';
 import { askFor, checkbox, type FormValues, help, input, OPTIONAL, select } from './forms.js';
 import type { PageContext } from './page.js';
 import { askToPropose, type Previewed, previewOf, together } from './proposals.js';
+import { warningNotice } from './send.js';
 import { amount } from './text.js';
 import { base64Of } from './upload.js';
 import { capital, count } from './words.js';
@@ -33,7 +33,9 @@ export async function reviewBasket(
   // A second tap during a slow preview must not lead to a second proposal.
   if (document.querySelector('dialog[open]') !== null) return;
   await askToPropose(shown, pageContext, {
-    intro: changes.flatMap(({ kind, text }) => (kind === 'import' ? notice('plain', `${text}.`) : [])),
+    intro: changes
+      .filter(({ kind }) => kind === 'import')
+      .map(({ text, warning }) => [notice('plain', `${text}.`), warning && warningNotice(warning)]),
     dismissal: 'Add more changes',
     done: () => saveBasket(pageContext.person, []),
   });
@@ -212,7 +214,7 @@ export function setCap(payee: PayeeView, pageContext: PageContext, view: PayeesV
   );
 }
 
-function summaryOf({ edits, unchanged }: PayeeImport): string {
+function summaryOf({ edits, unchanged }: PayeeUpload): string {
   const added = edits.filter(({ edit }) => edit === 'add-payee').length;
   const parts = { new: added, changed: edits.length - added, 'already listed': unchanged };
   return Object.entries(parts)
@@ -236,13 +238,14 @@ export function importPayees(pageContext: PageContext, view: PayeesView): Promis
     const file = values.get('file') as File;
     if (file.name === '') throw new Error('choose a file');
     if (file.size > MAX_FILE_BYTES) throw new Error('the file has more than 4 MiB: split it');
-    const read = await ask<PayeeImport>('/proposals/payee-file', {
+    const read = await ask<PayeeUpload>('/proposals/payee-file', {
       name: file.name,
       content: await base64Of(file),
       list: values.text('list') || undefined,
       replace: values.has('replace'),
     });
-    const { edits, problems } = read;
+    const { edits, problems, encodingWarning: warning } = read;
+    if (warning !== undefined) found.append(warningNotice(warning));
     if (problems.length > 0) {
       const shown = problems.slice(0, MAX_PROBLEMS).map((text) => grouped(capital(text)));
       const more = problems.length - shown.length;
@@ -250,7 +253,13 @@ export function importPayees(pageContext: PageContext, view: PayeesView): Promis
       throw new Error(`the file has ${count(problems.length, 'problem')}, so nothing was imported`);
     }
     if (edits.length === 0) throw new Error('all payees of the file are listed already');
-    return { kind: 'import', subject: file.name, text: `Import “${file.name}”: ${summaryOf(read)}`, edits };
+    return {
+      kind: 'import',
+      subject: file.name,
+      text: `Import “${file.name}”: ${summaryOf(read)}`,
+      warning,
+      edits,
+    };
   }
   return askForChange(
     'Import payees',

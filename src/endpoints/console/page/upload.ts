@@ -38,6 +38,9 @@ const ignoredLine = ({ ignored }: UploadPreview): DomContent =>
         readable(ignored.map(({ name }) => name).join(', ')),
       );
 
+const encodingNotice = ({ encodingWarning }: UploadPreview): DomContent =>
+  encodingWarning && warningNotice(encodingWarning);
+
 function problemList({ problems, hint }: Exclude<UploadPreview, Checked>): DomContent {
   const items = problems
     .slice(0, MAX_PROBLEMS)
@@ -93,6 +96,7 @@ function confirmFile(key: string, preview: Checked, pageContext: PageContext): P
         skipped(preview),
         retryLines(preview),
         ignoredLine(preview),
+        encodingNotice(preview),
         preview.warnings.map(warningNotice),
         dialogRows(rows),
         verdicts.at(-1)?.budgets?.length ? element('dl', {}, budgetLines(verdicts.at(-1)!)) : undefined,
@@ -129,7 +133,8 @@ export function askForFile(
   const options = Array.from([['', 'Choose by the asset'], ...chains], ([value, text]) =>
     element('option', { value }, text),
   );
-  const [chain, retry] = [element('select', {}, options), element('input', { type: 'checkbox' })];
+  const chain = element('select', {}, options);
+  const retry = element('input', { type: 'checkbox' });
   const found = element('div', {});
   // Without this, choosing the corrected file of the same name would not count as a change.
   input.addEventListener('click', () => {
@@ -165,7 +170,7 @@ export function askForFile(
       show(element('p', { class: 'quiet', role: 'status' }, 'Checking the rows…'));
       const preview = await ask<UploadPreview>('/payments/file', upload).finally(show);
       if ('problems' in preview) {
-        show(ignoredLine(preview), problemList(preview));
+        show(ignoredLine(preview), encodingNotice(preview), problemList(preview));
         throw new Error(
           `the file has ${count(new Set(preview.problems.map(({ row }) => row)).size, 'wrong row')}, so nothing was sent`,
         );

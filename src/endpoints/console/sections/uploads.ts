@@ -42,6 +42,7 @@ const uploadSchema = z.strictObject({
 export type UploadPreview = {
   readonly name: string;
   readonly ignored: readonly { readonly name: string }[];
+  readonly encodingWarning: string | undefined;
 } & (
   | { readonly problems: readonly RowProblem[]; readonly hint: string | undefined }
   | {
@@ -68,13 +69,15 @@ export async function preview(call: ConsoleCall): Promise<UploadPreview> {
   const { service } = call;
   const { key, content, chain, retry, ...given } = parse(uploadSchema, call.input);
   const { person } = senderOf(call, key);
-  const [name, user] = [fileNameOf(given.name), { ...call.user, by: person }];
+  const name = fileNameOf(given.name);
+  const user = { ...call.user, by: person };
   // Most daemons never get a file, and need not load the reader's package.
   const { readPaymentFile } = await import('../../../service/payment-file/reader.js');
   const file = readPaymentFile(Buffer.from(content, 'base64'), name, { chain }, service.context.cluster);
   const head = {
     name: legibleLines(name),
     ignored: file.ignored.map((title) => ({ name: title.slice(0, 40) })),
+    encodingWarning: file.encodingWarning,
   };
   const checked = await checkFile(
     {
