@@ -6,36 +6,7 @@ import { pathOf, unknownCommand } from './command-tree.js';
 import { commandHelp, listedOptions } from './help.js';
 import { ceremonyOptions, SELF_VARIABLE } from './options.js';
 
-/** The groups of commands in the top-level help. A command that is missing here is listed last. */
-const GROUPS: Readonly<Record<string, readonly string[]>> = {
-  'Signing commands': [
-    'pay',
-    'payments',
-    'balances',
-    'statement',
-    'sign',
-    'requests',
-    'approve',
-    'reject',
-    'history',
-  ],
-  'Key commands': ['keys', 'keygen', 'import', 'refresh', 'reshare', 'backup'],
-  'Daemon commands': [
-    'setup',
-    'init',
-    'certs',
-    'serve',
-    'status',
-    'reload',
-    'nodes',
-    'passphrase',
-    'console',
-    'audit',
-  ],
-  'Access commands': ['approvals', 'notifications', 'clients', 'contracts'],
-  'Other commands': ['dev', 'run', 'demo', 'completion', 'help'],
-};
-
+/** The global options in one line each. `help options` has their full descriptions. */
 const ENDING = `Global options:
   --self <name>             this party, if several are here; or ${SELF_VARIABLE}
   --config <file>           cluster file (default: "cluster.json")
@@ -54,17 +25,9 @@ const ENDING = `Global options:
 More: ecdsa-mpc help COMMAND | options | examples | environment | exit-status
 `;
 
-/** `run` is the default command, so its options work without its name. */
-const CEREMONY_USAGE = '       ecdsa-mpc --self <name> [--message <text>]   (runs the ceremony)';
-
-function programHelp(program: Command): string {
-  const summaries = new Map(program.commands.map((command) => [command.name(), command.summary()]));
-  const rows = (names: readonly string[]): string =>
-    names.map((name) => `\n  ${name.padEnd(15)}${summaries.get(name)}`).join('');
-  const groups = Object.entries(GROUPS).map(([title, names]) => `${title}:${rows(names)}`);
-  const listed = Object.values(GROUPS).flat();
-  const rest = rows([...summaries.keys()].filter((name) => !listed.includes(name)));
-  return `Usage: ecdsa-mpc ${program.usage()}\n${CEREMONY_USAGE}\n${program.description()}\n\n${groups.join('\n')}${rest}\n\n${ENDING}`;
+function programHelp(program: Command, help: Help): string {
+  help.visibleOptions = () => [];
+  return `${Help.prototype.formatHelp.call(help, program, help)}\n${ENDING}`;
 }
 
 const MIN_WIDTH = 50;
@@ -81,7 +44,7 @@ export const HELP_CONFIGURATION: HelpConfiguration = {
   visibleOptions: listedOptions,
   optionDescription: (option) =>
     `${new Help().optionDescription(option)}${option.mandatory ? ' (required)' : ''}`,
-  formatHelp: (command, help) => (command.parent ? commandHelp(command, help) : programHelp(command)),
+  formatHelp: (command, help) => (command.parent ? commandHelp(command, help) : programHelp(command, help)),
 };
 
 function exitStatusTopic(): string {
@@ -97,7 +60,8 @@ function exitStatusTopic(): string {
 function optionsTopic(program: Command): string {
   const help = new Help();
   help.prepareContext({ helpWidth: 80 });
-  const [shared, ofCeremony] = [help.visibleOptions(program), ceremonyOptions()];
+  const shared = help.visibleOptions(program);
+  const ofCeremony = ceremonyOptions();
   const width = Math.max(...[...shared, ...ofCeremony].map(({ flags }) => flags.length));
   const rows = (options: readonly Option[]): string =>
     options

@@ -43,7 +43,8 @@ import { programVersion } from './version.js';
 export function buildProgram(context: CommandContext): Command {
   const program: Command = new Command('ecdsa-mpc')
     .description('Threshold signatures (ECDSA, Ed25519, Taproot): no single machine holds a key.')
-    .usage('[options] [command]')
+    // `run` is the default command, so its options work without its name.
+    .usage('[options] [command]\n       ecdsa-mpc --self <name> [--message <text>]   (runs the ceremony)')
     .version(programVersion())
     .exitOverride()
     // `main.ts` prints all errors.
@@ -51,43 +52,57 @@ export function buildProgram(context: CommandContext): Command {
     .helpCommand(false)
     .configureHelp(HELP_CONFIGURATION);
   addSharedOptions(program);
-  program.addCommand(inherit(program, runCommand(context)), { isDefault: true });
-  for (const command of [
-    demoCommand(context),
-    devCommand(context),
-    certsCommand(context),
-    keygenCommand(context),
-    keysCommand(context),
-    signCommand(context),
-    payCommand(context),
-    paymentsCommand(program, context),
-    balancesCommand(context),
-    statementCommand(context),
-    importCommand(context),
-    refreshCommand(context),
-    reshareCommand(context),
-    setupCommand(context),
-    initCommand(context),
-    serveCommand(context),
-    statusCommand(context),
-    reloadCommand(context),
-    nodesCommand(context),
-    passphraseCommand(context),
-    requestsCommand(program, context),
-    approveCommand(context),
-    rejectCommand(context),
-    approvalsCommand(context),
-    notificationsCommand(context),
-    contractsCommand(context),
-    consoleCommand(context),
-    clientsCommand(context),
-    backupCommand(context),
-    auditCommand(context),
-    historyCommand(context, program),
-    completionCommand(program),
-    helpCommand(program),
-  ])
-    program.addCommand(inherit(program, command));
+  const groups = {
+    'Signing commands:': [
+      payCommand(context),
+      paymentsCommand(program, context),
+      balancesCommand(context),
+      statementCommand(context),
+      signCommand(context),
+      requestsCommand(program, context),
+      approveCommand(context),
+      rejectCommand(context),
+      historyCommand(context, program),
+    ],
+    'Key commands:': [
+      keysCommand(context),
+      keygenCommand(context),
+      importCommand(context),
+      refreshCommand(context),
+      reshareCommand(context),
+      backupCommand(context),
+    ],
+    'Daemon commands:': [
+      setupCommand(context),
+      initCommand(context),
+      certsCommand(context),
+      serveCommand(context),
+      statusCommand(context),
+      reloadCommand(context),
+      nodesCommand(context),
+      passphraseCommand(context),
+      consoleCommand(context),
+      auditCommand(context),
+    ],
+    'Access commands:': [
+      approvalsCommand(context),
+      notificationsCommand(context),
+      clientsCommand(context),
+      contractsCommand(context),
+    ],
+    'Other commands:': [
+      devCommand(context),
+      runCommand(context),
+      demoCommand(context),
+      completionCommand(program),
+      helpCommand(program),
+    ],
+  };
+  for (const [heading, commands] of Object.entries(groups))
+    for (const command of commands)
+      program.addCommand(inherit(program, command).helpGroup(heading), {
+        isDefault: command.name() === 'run',
+      });
   for (const command of treeOf(program).slice(1)) implySelf(program, command);
   return program;
 }

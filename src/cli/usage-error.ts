@@ -6,7 +6,7 @@ import type { Command, CommanderError } from 'commander';
 import { MpcError } from '../core/errors.js';
 import { didYouMean, similarNames } from '../core/similar.js';
 import { quotedText } from '../core/untrusted.js';
-import { pathOf, sharedOptionsOf, unknownCommand } from './command-tree.js';
+import { pathOf, unknownCommand } from './command-tree.js';
 
 export function usageError(program: Command, error: CommanderError, args: readonly string[]): MpcError {
   const { command, word } = lastCommand(program);
@@ -25,12 +25,10 @@ export function usageError(program: Command, error: CommanderError, args: readon
   // Commander's message has the form "error: <what>. <advice>" or "error: <what>\n(Did you mean
   // <suggestion>?)".
   const see = `see \`${`ecdsa-mpc ${pathOf(command)}`.trimEnd()} --help\``;
-  const [, what = '', advice = see] =
-    /^error: (.*?)(?:\.?$|\. (.*?)\.?$|\n\((.*)\)$)/s.exec(error.message)?.filter(Boolean) ?? [];
-  const hint =
-    error.code === 'commander.unknownOption'
-      ? `${meantOption(what, command.parent ? command : defaultOf(program))}${see}`
-      : `${meantChoice(what, advice)}${advice.charAt(0).toLowerCase()}${advice.slice(1)}`;
+  const [, what = '', advice = see, suggestion] =
+    /^error: (.*?)(?:\.?$|\. (.*?)\.?$|\n\((.*)\)$)/s.exec(error.message) ?? [];
+  const text = suggestion === undefined ? advice : `${suggestion} ${see}`;
+  const hint = `${meantChoice(what, advice)}${text.charAt(0).toLowerCase()}${text.slice(1)}`;
   return new MpcError('USAGE', what, { hint });
 }
 
@@ -74,14 +72,6 @@ function lastCommand(command: Command): { readonly command: Command; readonly wo
   // argument of `run`.
   const [word] = !command.parent && first?.startsWith('-') ? defaultOf(command).args : command.args;
   return { command, word: word?.startsWith('-') ? undefined : word };
-}
-
-function meantOption(what: string, command: Command): string {
-  const [, typed = ''] = /'-+([^=']*)/.exec(what) ?? [];
-  const flags = [...command.options, ...sharedOptionsOf(command)].flatMap(({ long }) => long ?? []);
-  const names = [...flags, '--help', '--version'].map((flag) => flag.slice(2));
-  const similar = names.includes(typed) ? [typed] : similarNames(typed, names);
-  return similar.length === 0 ? '' : `did you mean ${similar.map((name) => `--${name}`).join(' or ')}? `;
 }
 
 /**

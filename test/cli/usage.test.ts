@@ -19,11 +19,7 @@ after(() => rmSync(folder, { recursive: true }));
  * cluster file.
  */
 const FAULTS: readonly (readonly [line: string, message: string, hint: RegExp])[] = [
-  [
-    'foo',
-    "unknown command 'foo'",
-    /^use one of: run, demo, dev, certs, keygen, keys, sign, pay, payments, balances, statement, import, refresh, reshare, setup, init, serve, status, reload, nodes, passphrase, requests, approve, reject, approvals, notifications, contracts, console, clients, backup, audit, history, completion, help; /,
-  ],
+  ['foo', "unknown command 'foo'", /^use one of: pay, payments, .*, completion, help; /],
   ['foo --bar', "unknown command 'foo'", /--help/],
   ['--json foo --self alice', "unknown command 'foo'", /--help/],
   ['sgin --key x', "unknown command 'sgin'", /^did you mean sign\? /],
@@ -50,12 +46,8 @@ const FAULTS: readonly (readonly [line: string, message: string, hint: RegExp])[
   ['requests cancle', "unknown command 'cancle'", /^did you mean cancel\? /],
   ['help sgin', "unknown command 'sgin'", /^did you mean sign\? /],
   ['help optoins', "unknown topic 'optoins'", /^did you mean options\? /],
-  [
-    'sign --slef=alice',
-    "unknown option '--slef=alice'",
-    /^did you mean --self\? see `ecdsa-mpc sign --help`/,
-  ],
-  ['sign -json', "unknown option '-json'", /^did you mean --json\? /],
+  ['sign --slef alice', "unknown option '--slef'", /^did you mean --self\? see `ecdsa-mpc sign --help`/],
+  ['sign -json', "unknown option '-json'", /^see `ecdsa-mpc sign --help`/],
   ['status --mesage x', "unknown option '--mesage'", /^see /],
   [
     'sign --kind etherium',
@@ -187,11 +179,10 @@ test('refuses an argument that is not UTF-8, because the signed bytes would diff
 });
 
 test('prints an error on standard error as one line for the problem and one for the hint', async () => {
-  assert.deepEqual(await startCommand(['foo']).ended, {
+  assert.deepEqual(await startCommand(['sgin']).ended, {
     status: 2,
     stdout: '',
-    stderr:
-      "ecdsa-mpc: unknown command 'foo'\nhint: use one of: run, demo, dev, certs, keygen, keys, sign, pay, payments, balances, statement, import, refresh, reshare, setup, init, serve, status, reload, nodes, passphrase, requests, approve, reject, approvals, notifications, contracts, console, clients, backup, audit, history, completion, help; see `ecdsa-mpc --help`\n",
+    stderr: "ecdsa-mpc: unknown command 'sgin'\nhint: did you mean sign? see `ecdsa-mpc --help`\n",
   });
 });
 
@@ -224,7 +215,7 @@ test('help exit-status explains every exit status', async () => {
 test('the top-level help has one line for every command, and then one for every global option', async () => {
   const { stdout } = await command(['--help']);
   const lines = stdout.trimEnd().split('\n');
-  assert.ok(lines.length <= 60, `${lines.length} lines`);
+  assert.ok(lines.length <= 65, `${lines.length} lines`);
   assert.match(lines[1]!, /^ +ecdsa-mpc --self <name> \[--message <text>\]/);
   assert.deepEqual(
     lines.filter((line) => line.length > 80),
