@@ -1,6 +1,8 @@
 /**
  * Parses untrusted JSON, and rejects duplicate fields. RFC 8259 does not define the meaning of a field that
  * occurs twice in one object: some parsers use the first value, while `JSON.parse` uses the last.
+ *
+ * Every call passes through here. jsonc-parser is several times slower, and deep nesting overflows its stack.
  */
 import { type ErrorCode, MpcError } from './errors.js';
 import { printable } from './untrusted.js';
@@ -54,7 +56,8 @@ export function findDuplicateField(
   const levels: JsonNestingLevel[] = [];
   const path = (): JsonPath => levels.map((each) => each.at);
   /** The start and end of the most recent string. If a colon follows, that string is a field name. */
-  let [start, end] = [0, 0];
+  let start = 0;
+  let end = 0;
   for (let at = 0; at < text.length; at += 1) {
     const mark = text[at];
     if (mark === '"') {

@@ -2,7 +2,11 @@
  * Changes one value in a JSON text, and leaves every other character as it is. This matters because users
  * keep the approval policy in their own layout, and compare its versions line by line. All functions expect
  * valid JSON without duplicate member names.
+ *
+ * jsonc-parser finds the positions. Its `modify` is not used: removing the last item of `[1,2,3]` gives `[1,23]`.
  */
+import { createRequire } from 'node:module';
+import type { Node } from 'jsonc-parser';
 import { invariant } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
 import { asciiOnly } from '../../core/untrusted.js';
@@ -10,52 +14,22 @@ import { asciiOnly } from '../../core/untrusted.js';
 /** The path from the root to a value, as member names and array indices. */
 export type JsonEditPath = readonly (string | number)[];
 
-/**
- * The position of a value in the text. `start` and `end` delimit the value. For an object member, `from` is
- * where the member's name starts. For an array item, `from` equals `start`.
- */
-interface JsonSpan {
-  readonly key: string | number;
-  readonly from: number;
-  readonly start: number;
-  readonly end: number;
+const require = createRequire(import.meta.url);
+
+/** Most processes that load this file edit nothing, so the first edit loads the package. */
+function nodeAt(text: string, path: JsonEditPath): Node | undefined {
+  const { findNodeAtLocation, parseTree }: typeof import('jsonc-parser') = require('jsonc-parser');
+  return findNodeAtLocation(parseTree(text)!, [...path]);
 }
 
-/** Returns the positions of the members or items of the object or array that begins at `start`. */
-function childrenOf(text: string, start: number): JsonSpan[] {
-  const tokens = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s"{}[\],:]+/g;
-  tokens.lastIndex = start + 1;
-  const children: JsonSpan[] = [];
-  let [depth, from, value, end] = [0, -1, -1, -1];
-  let name: string | undefined;
-  for (let match = tokens.exec(text); match !== null; match = tokens.exec(text)) {
-    const { 0: token, index } = match;
-    if (depth === 0 && ',]}'.includes(token)) {
-      if (from >= 0) children.push({ key: name ?? children.length, from, start: value, end });
-      if (token !== ',') break;
-      from = value = -1;
-    } else if (depth === 0 && token === ':') {
-      name = String(jsonOf(text.slice(from, end), 'a name', 'CONFIG'));
-      value = -1;
-    } else {
-      if (from < 0) from = index;
-      if (value < 0) value = index;
-      depth += Number('{['.includes(token)) - Number('}]'.includes(token));
-      end = index + token.length;
-    }
-  }
-  return children;
-}
-
-function spanOf(text: string, path: JsonEditPath): JsonSpan | undefined {
-  const start = text.search(/\S/);
-  let place: JsonSpan | undefined = { key: '', from: start, start, end: text.trimEnd().length };
-  for (const step of path) place = place && childrenOf(text, place.start).find(({ key }) => key === step);
-  return place;
-}
+const endOf = ({ offset, length }: Node): number => offset + length;
 
 const spliced = (text: string, start: number, end: number, insert = ''): string =>
   text.slice(0, start) + insert + text.slice(end);
+
+/** Replaces all that is between the brackets of an object or array. */
+const withContent = (text: string, node: Node, content = ''): string =>
+  spliced(text, node.offset + 1, endOf(node) - 1, content);
 
 const indentAt = (text: string, at: number): string =>
   /^[ \t]*/.exec(text.slice(text.lastIndexOf('\n', at) + 1, at))![0];
@@ -103,35 +77,31 @@ export function textOf(value: unknown, step = '', indent = ''): string {
  * Appends members or items to an object or array, in the same layout as the previous one. `label` is the text
  * before a value: `"key": ` for a member, and empty for an array item.
  */
-function appendChildren(
-  text: string,
-  { start, end }: JsonSpan,
-  label: string,
-  values: readonly unknown[],
-): string {
-  const last = childrenOf(text, start).at(-1);
+function appendChildren(text: string, parent: Node, label: string, values: readonly unknown[]): string {
+  const last = parent.children?.at(-1);
   const step = indentUnitOf(text);
   if (last === undefined) {
-    const outer = indentAt(text, start);
+    const outer = indentAt(text, parent.offset);
     const space = step && `\n${outer}${step}`;
     const items = values.map((value) => space + label + textOf(value, step, outer + step));
-    return spliced(text, start + 1, end - 1, items.join(',') + (step && `\n${outer}`));
+    return withContent(text, parent, items.join(',') + (step && `\n${outer}`));
   }
-  const space = text.slice(text.slice(0, last.from).trimEnd().length, last.from);
-  const indent = indentAt(text, last.from);
+  const space = text.slice(text.slice(0, last.offset).trimEnd().length, last.offset);
+  const indent = indentAt(text, last.offset);
   const items = values.map((value) => {
     const isLong = space.includes('\n') && JSON.stringify(value).length > 100;
     return `,${space || (step && ' ')}${label}${textOf(value, isLong ? step : '', indent)}`;
   });
-  return spliced(text, last.end, last.end, items.join(''));
+  return spliced(text, endOf(last), endOf(last), items.join(''));
 }
 
 /** Sets the value at `path`. Missing parent objects are created. */
 export function setAt(text: string, path: JsonEditPath, value: unknown): string {
-  const place = spanOf(text, path);
-  if (place !== undefined) return spliced(text, place.start, place.end, textOf(value));
-  const [above, name] = [path.slice(0, -1), String(path.at(-1))];
-  const parent = spanOf(text, above);
+  const node = nodeAt(text, path);
+  if (node !== undefined) return spliced(text, node.offset, endOf(node), textOf(value));
+  const above = path.slice(0, -1);
+  const name = String(path.at(-1));
+  const parent = nodeAt(text, above);
   if (parent === undefined) return setAt(text, above, { [name]: value });
   return appendChildren(text, parent, `${textOf(name)}: `, [value]);
 }
@@ -139,8 +109,8 @@ export function setAt(text: string, path: JsonEditPath, value: unknown): string 
 /** Appends `values` to the array at `path`. The array is created if it is missing. */
 export function appendAll(text: string, path: JsonEditPath, values: readonly unknown[]): string {
   if (values.length === 0) return text;
-  const place = spanOf(text, path);
-  return place === undefined ? setAt(text, path, values) : appendChildren(text, place, '', values);
+  const array = nodeAt(text, path);
+  return array === undefined ? setAt(text, path, values) : appendChildren(text, array, '', values);
 }
 
 export const appendAt = (text: string, path: JsonEditPath, value: unknown): string =>
@@ -152,17 +122,18 @@ export const appendAt = (text: string, path: JsonEditPath, value: unknown): stri
  */
 export function replaceItems(text: string, path: JsonEditPath, values: ReadonlyMap<number, unknown>): string {
   if (values.size === 0) return text;
-  const array = spanOf(text, path);
-  invariant(array !== undefined, 'the array to change is not in the text');
-  const children = childrenOf(text, array.start);
-  const kept = children.flatMap(({ start, end }, index) => {
+  const array = nodeAt(text, path);
+  invariant(array?.children !== undefined, 'the array to change is not in the text');
+  const { children } = array;
+  const kept = children.flatMap((child, index) => {
     if (values.has(index) && values.get(index) === undefined) return [];
-    const item = values.has(index) ? textOf(values.get(index)) : text.slice(start, end);
-    return { item, separator: text.slice(end, children[index + 1]?.start ?? end) };
+    const end = endOf(child);
+    const item = values.has(index) ? textOf(values.get(index)) : text.slice(child.offset, end);
+    return { item, separator: text.slice(end, children[index + 1]?.offset ?? end) };
   });
-  if (kept.length === 0) return spliced(text, array.start + 1, array.end - 1);
+  if (kept.length === 0) return withContent(text, array);
   const items = kept.map(({ item, separator }, at) => (at === kept.length - 1 ? item : item + separator));
-  return spliced(text, children[0]!.start, children.at(-1)!.end, items.join(''));
+  return spliced(text, children[0]!.offset, endOf(children.at(-1)!), items.join(''));
 }
 
 /** Replaces each string within the value at `path`, if that exists, for which `replacementOf` has another. */
@@ -171,24 +142,23 @@ export function replaceStrings(
   path: JsonEditPath,
   replacementOf: (value: string) => string | undefined,
 ): string {
-  const place = spanOf(text, path);
-  if (place === undefined) return text;
-  const replaced = text.slice(place.start, place.end).replace(new RegExp(STRING, 'g'), (token) => {
+  const node = nodeAt(text, path);
+  if (node === undefined) return text;
+  const replaced = text.slice(node.offset, endOf(node)).replace(new RegExp(STRING, 'g'), (token) => {
     const value = replacementOf(String(jsonOf(token, 'a string', 'CONFIG')));
     return value === undefined ? token : textOf(value);
   });
-  return spliced(text, place.start, place.end, replaced);
+  return spliced(text, node.offset, endOf(node), replaced);
 }
 
 /** Removes the member or item at `path`, which must exist. */
 export function removeAt(text: string, path: JsonEditPath): string {
-  const parent = spanOf(text, path.slice(0, -1));
-  const children = parent === undefined ? [] : childrenOf(text, parent.start);
-  const index = children.findIndex(({ key }) => key === path.at(-1));
-  const [before, child, after] = [children[index - 1], children[index], children[index + 1]];
-  invariant(parent !== undefined && child !== undefined, 'the value to remove is not in the text');
-  if (after !== undefined) return spliced(text, child.from, after.from);
-  return before === undefined
-    ? spliced(text, parent.start + 1, parent.end - 1)
-    : spliced(text, before.end, child.end);
+  const value = nodeAt(text, path);
+  const child = value?.parent?.type === 'property' ? value.parent : value;
+  invariant(child?.parent?.children !== undefined, 'the value to remove is not in the text');
+  const siblings = child.parent.children;
+  const before = siblings[siblings.indexOf(child) - 1];
+  const after = siblings[siblings.indexOf(child) + 1];
+  if (after !== undefined) return spliced(text, child.offset, after.offset);
+  return before === undefined ? withContent(text, child.parent) : spliced(text, endOf(before), endOf(child));
 }
