@@ -7,7 +7,6 @@ import { savedBase64 } from '../core/saved-text.js';
 import { printable } from '../core/untrusted.js';
 import { type CurveName, curveByName } from '../crypto/curve/curve.js';
 import { scalarOfSeed } from '../crypto/schnorr/seed.js';
-import { bcryptPbkdf } from './bcrypt-pbkdf.js';
 
 const MAGIC = 'openssh-key-v1\0';
 const CURVES: ReadonlyMap<string, CurveName> = new Map([
@@ -78,13 +77,16 @@ export async function opensshKey(pem: string, unlock: Unlock): Promise<{ key: Se
   using file = Secret.own(bytes);
   const fields = new SshFieldReader(file.bytes);
   if (exactText(fields.bytes(MAGIC.length)) !== MAGIC) throw damaged();
-  const [cipher, kdf, options, count] = [fields.text(), fields.text(), fields.string(), fields.number()];
+  const cipher = fields.text();
+  const kdf = fields.text();
+  const options = fields.string();
+  const count = fields.number();
   if (count !== 1) throw damaged();
   const publicKey = publicKeyOf(fields.string());
   const { curve } = publicKey;
   const sealed = fields.string();
   if (cipher !== 'none') {
-    const decrypt = decryptorOf(cipher, kdf, new SshFieldReader(options), sealed, fields);
+    const decrypt = await decryptorOf(cipher, kdf, new SshFieldReader(options), sealed, fields);
     const key = await unlock((passphrase) => {
       using plain = decrypt(passphrase);
       return plain && extractPrivateKey(plain.bytes, publicKey);
@@ -119,27 +121,33 @@ function publicKeyOf(blob: Uint8Array): SshPublicKey {
  * fails. `after` reads the bytes that follow `sealed` in the file. With GCM, those bytes are the
  * authentication tag.
  */
-function decryptorOf(
+async function decryptorOf(
   cipher: string,
   kdf: string,
   options: SshFieldReader,
   sealed: Uint8Array,
   after: SshFieldReader,
-): (passphrase: Secret) => Secret | undefined {
+): Promise<(passphrase: Secret) => Secret | undefined> {
   const [, bits, mode] = /^aes(128|192|256)-(ctr|cbc|gcm)(?:@openssh\.com)?$/.exec(cipher) ?? [];
   const hint = 're-encrypt a copy of the file: ssh-keygen -p -Z aes256-ctr -a 24 -f COPY';
   if (mode === undefined || kdf !== 'bcrypt')
     throw new MpcError('FILE', `the OpenSSH key is encrypted with ${printable(cipher, 40)}, not with AES`, {
       hint,
     });
-  const [salt, rounds] = [options.string(), options.number()];
+  const salt = options.string();
+  const rounds = options.number();
   if (rounds > MAX_ROUNDS)
     throw new MpcError('FILE', `the OpenSSH key needs ${rounds} rounds, more than ${MAX_ROUNDS}`, { hint });
   const keyBytes = Number(bits) / 8;
   const tag = mode === 'gcm' ? after.bytes(16) : undefined;
-  return (passphrase) => {
-    using derived = bcryptPbkdf(passphrase, salt, rounds, keyBytes + (tag ? 12 : 16));
-    const [key, iv] = [derived.bytes.subarray(0, keyBytes), derived.bytes.subarray(keyBytes)];
+  const length = keyBytes + (tag ? 12 : 16);
+  const { pbkdf } = await import('bcrypt-pbkdf');
+  return ({ bytes: passphrase }) => {
+    using derived = Secret.own(new Uint8Array(length));
+    if (pbkdf(passphrase, passphrase.length, salt, salt.length, derived.bytes, length, rounds) !== 0)
+      return undefined;
+    const key = derived.bytes.subarray(0, keyBytes);
+    const iv = derived.bytes.subarray(keyBytes);
     const decipher = createDecipheriv(`aes-${bits}-${mode}`, key, iv).setAutoPadding(false);
     if (tag) (decipher as DecipherGCM).setAuthTag(tag);
     const plain = Secret.own(decipher.update(sealed));

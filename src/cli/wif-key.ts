@@ -4,12 +4,11 @@
  * value 1. That last byte means that the public key is compressed.
  */
 
-import { createHash } from 'node:crypto';
+import { base58check } from '../content/checksums.js';
 import { NETWORKS } from '../content/networks.js';
-import { bigintToBytes, bytesToBigint, concatBytes, equalBytes, Secret } from '../core/bytes.js';
+import { concatBytes, Secret } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 
-const BASE58 = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz';
 /**
  * The networks that a WIF key or an extended private key can name. All test networks share one format, so
  * `testnet` stands for any of them.
@@ -33,16 +32,19 @@ export interface WifKey {
   readonly network: WrittenNetwork;
 }
 
-const sha256 = (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest();
+function payloadOf(digits: string): Secret {
+  if (/[0OIl]/.test(digits)) throw mistyped('has 0, O, I or l, which no such key has');
+  try {
+    return Secret.own(base58check.decode(digits));
+  } catch {
+    throw mistyped('has a wrong checksum');
+  }
+}
 
 /** Decodes a word for which {@link looksLikeWif} is true. Throws `FILE` if it is not a valid WIF key. */
 export function wifKey(word: string): WifKey {
-  const digits = [...WIF.exec(word)![1]!].map((digit) => BASE58.indexOf(digit));
-  if (digits.includes(-1)) throw mistyped('has 0, O, I or l, which no such key has');
-  using decoded = Secret.own(bigintToBytes(digits.reduce((sum, digit) => sum * 58n + BigInt(digit), 0n)));
-  const payload = decoded.bytes.subarray(0, -4);
-  if (!equalBytes(sha256(sha256(payload)).subarray(0, 4), decoded.bytes.subarray(-4)))
-    throw mistyped('has a wrong checksum');
+  using decoded = payloadOf(WIF.exec(word)![1]!);
+  const payload = decoded.bytes;
   const isCompressed = payload.length === 34 && payload[33] === 1;
   const network = WRITTEN_NETWORKS.find((name) => NETWORKS[name].prefixes.wif === payload[0]);
   if (network === undefined || !(isCompressed || payload.length === 33))
@@ -55,12 +57,7 @@ export function wifKey(word: string): WifKey {
 /** Encodes a key as a line of WIF. All addresses that ecdsa-mpc shows use the compressed public key. */
 export function wifLine(privateKey: Secret, networkByte: number): Secret {
   using payload = Secret.own(concatBytes(Uint8Array.of(networkByte), privateKey.bytes, Uint8Array.of(1)));
-  using checked = Secret.own(concatBytes(payload.bytes, sha256(sha256(payload.bytes)).subarray(0, 4)));
-  // The network byte is never zero, so Base58 has no leading zeros to preserve.
-  let line = '\n';
-  for (let rest = bytesToBigint(checked.bytes); rest > 0n; rest /= 58n)
-    line = BASE58[Number(rest % 58n)] + line;
-  return Secret.own(new TextEncoder().encode(line));
+  return Secret.own(new TextEncoder().encode(`${base58check.encode(payload.bytes)}\n`));
 }
 
 const mistyped = (what: string): MpcError =>

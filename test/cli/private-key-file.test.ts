@@ -242,7 +242,8 @@ test('reads OpenSSH keys on P-256, with and without a passphrase', async () => {
   for (const cipher of ['aes128-ctr', 'aes256-cbc', 'aes256-gcm@openssh.com']) {
     const encrypted = rewritten(key, '-N', PASSPHRASE, '-a', '2', '-Z', cipher);
     assert.deepEqual(await read(encrypted), expected, cipher);
-    assert.match(await refusal(encrypted, 'another'), /^FILE: the passphrase is wrong/);
+    for (const wrong of ['another', ''])
+      assert.match(await refusal(encrypted, wrong), /^FILE: the passphrase is wrong/);
   }
   const chacha = rewritten(key, '-N', PASSPHRASE, '-a', '2', '-Z', 'chacha20-poly1305@openssh.com');
   assert.match(await refusal(chacha), /encrypted with chacha20-poly1305@openssh.com, not with AES/);

@@ -1,6 +1,8 @@
 /** Tests address checksums against the examples in their specifications, and against wallet libraries. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { sha256 } from '@noble/hashes/sha2.js';
+import { bech32, createBase58check } from '@scure/base';
 import { Address } from '@scure/btc-signer';
 import fc from 'fast-check';
 import { bytesToHex, getAddress } from 'viem';
@@ -43,6 +45,12 @@ test('requires a Bech32 checksum for witness version 0, and Bech32m for later ve
     assert.equal(hasWrongChecksum(wrong), true, wrong);
 });
 
+test('refuses a Bech32 text whose prefix only begins like that of Bitcoin', () => {
+  const words = [0, ...bech32.toWords(new Uint8Array(20))];
+  assert.equal(hasWrongChecksum(bech32.encode('bc', words)), false);
+  assert.equal(hasWrongChecksum(bech32.encode('bc1q', words)), true);
+});
+
 test('accepts valid addresses of each network, and detects a change of one character', () => {
   const scripts = fc.oneof(
     fc.record({ type: fc.constantFrom('pkh', 'sh', 'wpkh'), hash: bytes(20) }),
@@ -70,6 +78,13 @@ test('takes leading zeros into account in Base58Check', () => {
   assert.equal(hasWrongChecksum('1111111111111111111114oLvT2'), false);
   assert.equal(hasWrongChecksum('11111111111111111111114oLvT2'), true);
   assert.equal(hasWrongChecksum('11A1zP1eP5QGefi2DMPTfTL5SLmv7DivfNa'), true);
+});
+
+test('refuses a Base58Check text whose payload is too short for an address', () => {
+  const base58check = createBase58check(sha256);
+  const ofLength = (length: number): string => base58check.encode(new Uint8Array(length).fill(7, 1));
+  assert.equal(hasWrongChecksum(ofLength(21)), false);
+  assert.equal(hasWrongChecksum(ofLength(20)), true);
 });
 
 test('does not report a wrong checksum for a text that is not an address', () => {
