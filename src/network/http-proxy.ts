@@ -4,6 +4,9 @@
  *
  * A refusal of the proxy is a connection error, and never a response. Otherwise the proxy could confirm a
  * webhook's message in the receiver's name.
+ *
+ * The requests are those of `node:http`. The package `undici` needs WebAssembly, cannot abort a request that
+ * is still connecting, and fails on the interim status 100.
  */
 
 import { type AgentOptions, type ClientRequestArgs, Agent as HttpAgent, request as plain } from 'node:http';

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { DaemonProcesses, resultIn } from '../../support/daemons/daemon-processes.js';
 import { assertReport, programWith, type Report } from '../../support/kernel/library-program.js';
+import { TestNode } from '../../support/network/chain-node.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
 import { LAUNCHER, REPOSITORY, start, unfolded, withoutMachineCas } from '../../support/processes/command.js';
 import { reuseProcesses } from '../../support/processes/reused-processes.js';
@@ -59,6 +60,19 @@ test('without WebAssembly a thread that has chosen openssl reads points, but mul
     .ended;
   assert.equal(stdout, 'true\n', stderr);
   assert.match(stderr, /needs WebAssembly/);
+});
+
+test('without WebAssembly a node can be called', async (t) => {
+  const node = await TestNode.start(5);
+  t.after(() => node.stop());
+  const input = `const { HttpNode } = await import('#src/endpoints/http/ethereum/node.js');
+    const { systemClock: clock } = await import('#src/core/clock.js');
+    const { signal } = new AbortController();
+    console.log(await new HttpNode({ chain: 5, url: '${node.url}' }, { clock, signal }).askChain());`;
+  const options = { input, cwd: REPOSITORY, env: withoutMachineCas() };
+  const { stdout, stderr } = await start(process.execPath, ['--jitless', '--input-type=module'], options)
+    .ended;
+  assert.equal(stdout, '5\n', stderr);
 });
 
 test('the systemd unit allows the kernel', async () => {
