@@ -1,4 +1,7 @@
-/** Controls how much a daemon's heap may grow between two garbage collections. */
+/**
+ * Controls how much a daemon's heap may grow between two garbage collections. A fixed flag cannot do this:
+ * the growth that suits a small heap takes one of 300 MB to the systemd unit's limit of 1 GB.
+ */
 import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 

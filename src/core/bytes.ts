@@ -1,6 +1,6 @@
 /**
  * Byte strings: hex, concatenation, big-endian integers, constant-time comparison, and secrets that are wiped
- * after use.
+ * after use. Even `--help` loads this file, so it imports no package.
  */
 import { platform } from '#platform';
 import { invariant } from './errors.js';

@@ -15,6 +15,7 @@ import {
   Secret,
   toHex,
 } from '#src/core/bytes.js';
+import { assertNotPooled } from '../support/secrets/buffer-pool.js';
 
 const naturals = fc.bigInt({ min: 0n, max: 2n ** 600n });
 
@@ -119,15 +120,9 @@ test('random bytes are generated directly in the returned array, without a copy'
 });
 
 test('bytes of an integer or of hex leave no copy in Node’s shared buffer pool', () => {
-  const pool = () => Buffer.from(Buffer.from('00', 'hex').buffer);
   for (const convert of [bigintToBytes, (value: bigint) => fromHex(value.toString(16))!]) {
-    const before = pool();
-    const bytes = convert(bytesToBigint(randomBytes(32)) | (1n << 255n));
-    assert.equal(bytes.buffer.byteLength, 32);
-    for (const buffer of [before, pool()]) {
-      assert.ok(buffer.length > 32);
-      assert.ok(!buffer.includes(Buffer.from(bytes.buffer)));
-    }
+    const bytes = randomBytes(32).fill(255, 0, 1);
+    assertNotPooled(bytes, () => assert.equal(convert(bytesToBigint(bytes)).buffer.byteLength, 32));
   }
 });
 

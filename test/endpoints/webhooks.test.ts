@@ -21,6 +21,7 @@ import { HOST } from '../network/node.js';
 import { openJournal } from '../storage/journal/journals.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { type Credentials, TestAuthority } from '../support/network/certs.js';
+import { assertNotPooled } from '../support/secrets/buffer-pool.js';
 import { settled } from '../support/settled.js';
 import { FolderInMemory } from '../support/storage/growing-folder.js';
 import { until } from '../support/until.js';
@@ -357,6 +358,20 @@ test('does not follow a redirect, and cuts off an endless response', async () =>
     response.socket!.write('HTTP/1.1 101 Switching\r\nConnection: upgrade\r\nUpgrade: other\r\n\r\n'),
   );
   assert.notEqual(await postTo(upgrading.url), 200);
+});
+
+test('the answer after an interim status 100 counts', async () => {
+  const { url } = await newReceiver(({ response }) => {
+    response.writeContinue();
+    response.writeHead(204).end();
+  });
+  assert.equal(await postTo(url), 204);
+});
+
+test("showing a webhook's secret leaves no copy in Node's shared buffer pool", () => {
+  const webhook = newWebhook('https://shop.test/hook', undefined)!;
+  using secret = webhook.secret;
+  assertNotPooled(secret.bytes, () => webhookSecretText(webhook));
 });
 
 test("a webhook's secret is reloaded from the store, and wiped when its client is removed or the daemon stops", () => {

@@ -1,5 +1,6 @@
 /** Keys in PEM, which OpenSSL and others read. A key on BIP-340 has the files of a key on secp256k1. */
 import { createPrivateKey, createPublicKey, type JsonWebKey, type KeyObject } from 'node:crypto';
+import { base64urlnopad } from '@scure/base';
 import { Secret } from '../../core/bytes.js';
 import { invariant, MpcError } from '../../core/errors.js';
 import { validatedKey } from '../../core/validated-key.js';
@@ -28,7 +29,8 @@ export const publicKeyPem = (curve: Curve, X: Point): string =>
 export function privateKeyPem(curve: Curve, x: Secret): Secret {
   invariant(curve.name !== 'Ed25519', 'PKCS #8 would take the scalar for a seed, which is another key');
   const publicKey = publicKeyObject(curve, curve.multiplyBase(x.toBigint()));
-  const d = Buffer.from(x.bytes).toString('base64url');
+  // `Buffer.from` would leave the key in Node's shared buffer pool.
+  const d = base64urlnopad.encode(x.bytes);
   const key = createPrivateKey({ key: { ...publicKey.export({ format: 'jwk' }), d }, format: 'jwk' });
   return Secret.own(new TextEncoder().encode(key.export({ type: 'pkcs8', format: 'pem' }) as string));
 }

@@ -15,7 +15,7 @@
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';
 import type { DisplayField } from '../../content/message-type.js';
-import { equalBytes } from '../../core/bytes.js';
+import { equalBytes, toHex } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy, isSatisfied, leaves, type Policy } from '../../crypto/access/policy.js';
 import { policyWords } from '../../crypto/access/policy-words.js';
@@ -255,7 +255,7 @@ function explain(asked: ReshareRequest, stored: StoredKey | undefined): readonly
   const { publicKey, epoch, history } = sharing;
   return [
     ...fieldsOf([
-      ['key', [`${printId(sharing.keyId)}, public key ${Buffer.from(publicKey.toBytes()).toString('hex')}`]],
+      ['key', [`${printId(sharing.keyId)}, public key ${toHex(publicKey.toBytes())}`]],
       ['Bitcoin network', history?.network === undefined ? [] : [history.network]],
     ]),
     ...holderRows(sharing.policy, asked, outsidersOf(stored, [])),

@@ -5,7 +5,7 @@
  * All P-256 keys share one ephemeral key (Bellare–Boldyreva–Staddon, PKC 2003). Each trustee's part, with
  * `enc`, is standard HPKE or RSA-OAEP.
  */
-import { bytesToBigint, concatBytes } from '../../core/bytes.js';
+import { bytesToBigint, concatBytes, toHex } from '../../core/bytes.js';
 import { invariant, type PartyName } from '../../core/errors.js';
 import type { Policy } from '../../crypto/access/policy.js';
 import { coefficientCount, shareWith } from '../../crypto/access/polynomials.js';
@@ -65,7 +65,7 @@ export function makeTrustees(
 }
 
 export const hasRepeatedKey = (keys: readonly Recipient[]): boolean =>
-  new Set(keys.map(({ encoded }) => Buffer.from(encoded).toString('hex'))).size < keys.length;
+  new Set(keys.map(({ encoded }) => toHex(encoded))).size < keys.length;
 
 /**
  * The trustees of one scheme, in the order of the policy. In a ciphertext, the parts of `hpke-p256` come

@@ -3,6 +3,7 @@
  * the operator can set it.
  */
 import { X509Certificate } from 'node:crypto';
+import { base64 } from '@scure/base';
 import { z } from 'zod';
 import { Secret } from '../../core/bytes.js';
 import { bytesField } from '../../core/codec.js';
@@ -36,8 +37,7 @@ export const secretsOf = (webhook: Webhook | null): Secret[] =>
   webhook === null ? [] : [webhook.secret, ...webhook.oldSecrets.map(({ secret }) => secret)];
 
 /** Returns the secret in the format that libraries for the "Standard Webhooks" specification expect. */
-export const webhookSecretText = ({ secret }: Webhook): string =>
-  `whsec_${Buffer.from(secret.bytes).toString('base64')}`;
+export const webhookSecretText = ({ secret }: Webhook): string => `whsec_${base64.encode(secret.bytes)}`;
 
 /**
  * Creates the webhook of a new client. The caller must dispose of the webhook's secret. Throws `USAGE` for
