@@ -96,16 +96,10 @@ const requestDescription = z.strictObject({
    */
   predecessors: z.array(z.string()).optional(),
   /**
-   * The fields from here on describe the messages as an approval hook gets them (`party/one-message.ts`).
-   * They are sent only to the operator. `shortened` is true if `message` and `text` were omitted because the
-   * list of requests was too large.
+   * One line for each message: its type, its SHA-256 in hex, its length in bytes, and any derivation path.
+   * Sent only to the operator.
    */
   items: z.array(z.string()).optional(),
-  messageHash: z.string().optional(),
-  messageBytes: z.int().optional(),
-  message: z.string().optional(),
-  text: z.string().optional(),
-  shortened: z.boolean().optional(),
 });
 /** A message to sign, as this party has decoded it. */
 const messageDescription = z.strictObject({

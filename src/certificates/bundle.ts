@@ -5,7 +5,8 @@
  *
  * - the CA's certificate
  * - the party's certificate, unless that certificate was issued on another machine
- * - the cluster file, with a *pin* for every party: the fingerprint of its public key, or of its certificate
+ * - the cluster file, with a *pin* for every party: the fingerprint of its public key. A party whose
+ *   certificate is on another machine keeps the pin that it has, which may be that of its certificate
  *
  * A bundle is not secret. The cluster file is the same in all bundles, so the parties can compare its SHA-256
  * to verify that nothing was replaced in transit. That hash must cover the CA, too. A pinned certificate
@@ -65,9 +66,6 @@ const sha256 = (text: string): string => createHash('sha256').update(text).diges
 
 const textOf = (json: object): string => `${JSON.stringify(json, null, 2)}\n`;
 
-/** What a bundle pins. Versions before 0.5 can only read a cluster file that pins certificates. */
-export type PinType = 'key' | 'certificate';
-
 export interface CreatedBundles {
   /** The paths of the bundles, one for each party. The list is empty if certificates are missing. */
   readonly bundles: readonly string[];
@@ -82,7 +80,7 @@ export interface CreatedBundles {
  * pins of all parties are known. A pin is known if the certificate is on this machine, or if the cluster file
  * has it. Throws `CERTIFICATE` rather than pin a key that has been replaced.
  */
-export function makeBundles(cluster: ClusterConfig, folder = '.', pin: PinType = 'key'): CreatedBundles {
+export function makeBundles(cluster: ClusterConfig, folder = '.'): CreatedBundles {
   const ca = readCertificate(cluster, cluster.caCertPath);
   const certificates = new Map(
     cluster.parties.flatMap(({ name, certPath }) => {
@@ -106,18 +104,16 @@ export function makeBundles(cluster: ClusterConfig, folder = '.', pin: PinType =
   }
   const missing = cluster.parties
     .filter((party) => !certificates.has(party.name))
-    .filter((party) => (pin === 'key' ? pinOf(party) : party.fingerprint) === undefined)
+    .filter((party) => pinOf(party) === undefined)
     .map(({ name }) => name);
   // Start from the raw JSON, so that the fields stay as the user wrote them and only the pins change.
   const file = clusterJsonOf(readText(cluster.path));
   const parties = file.parties.map((party) => {
     const certificate = certificates.get(party.name);
     if (certificate === undefined) return party;
-    return pin === 'key'
-      ? { ...party, fingerprint: undefined, public_key: keyFingerprint(certificate.publicKey) }
-      : { ...party, fingerprint: fingerprintOf(certificate), public_key: undefined };
+    return { ...party, fingerprint: undefined, public_key: keyFingerprint(certificate.publicKey) };
   });
-  const text = textOf({ ...file, parties, ca_fingerprint: pin === 'key' ? fingerprintOf(ca) : undefined });
+  const text = textOf({ ...file, parties, ca_fingerprint: fingerprintOf(ca) });
   const clusterHash = sha256(text);
   if (missing.length > 0) return { bundles: [], missing, clusterHash };
   const files = partiesOf(cluster).map((party) => {

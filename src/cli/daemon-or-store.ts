@@ -99,7 +99,7 @@ export async function runOperation<N extends OperationName>(
 ): Promise<OperationResult<N> | undefined> {
   await checkParams(name, params);
   checkSubmitFlags(how.options);
-  return await withDaemonOrStore(how, async (party) => {
+  return await withDaemonOrStore({ ...how, isOperation: true }, async (party) => {
     const result = await party.operate(name, (await how.complete?.(party.findKey)) ?? params);
     if (result !== undefined && !how.options.json)
       await warnOfMissingBackups(name, result, (asked) => party.run('backup-status', asked));

@@ -49,6 +49,8 @@ export interface PartyAccess {
    * cluster file either.
    */
   readonly isEmergency?: boolean;
+  /** Whether the command calls `operate`. */
+  readonly isOperation?: boolean;
   /** Whether to create the state folder if it does not exist. */
   readonly create?: boolean;
   /**

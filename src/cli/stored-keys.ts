@@ -114,9 +114,10 @@ export async function withStoredKeys<T>(
 ): Promise<T> {
   const { self, options, context, emit = () => {}, create = false, tellsDue = true } = access;
   const source = settingsSource(options, self);
-  // Validate the settings and the cluster file first, so that invalid files do not leave a new state folder
-  // behind.
+  // Validate the settings and the cluster file first, so that invalid files neither leave a new state folder
+  // behind, nor let an existing one be converted.
   if (create) loadSetting(source, 'backup');
+  const approval = access.isOperation ? loadSetting(source, 'approval').by : undefined;
   if (!access.isEmergency) clusterParty(loadCluster(options.config), self);
   /** Whether the command may have changed a freeze, or have written a backup. */
   let affectsBackups = false;
@@ -130,7 +131,6 @@ export async function withStoredKeys<T>(
         affectsBackups ||= SHARE_CREATING_OPERATIONS.has(name);
         checkRecipient(store, params as BackupFields, access);
         const cluster = loadCluster(options.config, options);
-        const approval = loadSetting(source, 'approval');
         const backup = SHARE_CREATING_OPERATIONS.has(name) ? loadSetting(source, 'backup') : undefined;
         const autoBackup = backup && new AutoBackup(backup, cluster, self);
         // The options for an operation with peers. The networking code for it is imported lazily below, so
@@ -144,7 +144,7 @@ export async function withStoredKeys<T>(
           autoBackup,
         };
         if (name === 'reshare-all') throw needsDaemon(self, 'give keys other holders');
-        if ((approval.by === 'policy' || approval.by === 'command') && !options.json)
+        if ((approval === 'policy' || approval === 'command') && !options.json)
           process.stderr.write(
             `warning: no daemon runs for ${self}, so no approval rules are applied; the audit log records this\n`,
           );

@@ -25,7 +25,14 @@ import {
   pkcs11Schema,
   sshAgentSchema,
 } from './endpoint-settings.js';
-import { type FileErrorTexts, parseFields, parseJson, rule, withFileName } from './json-file.js';
+import {
+  type FileErrorTexts,
+  invalidFileError,
+  parseFields,
+  parseJson,
+  rule,
+  withFileName,
+} from './json-file.js';
 import { nodeList } from './node-list.js';
 import { eventsField, notificationsSchema, refuseInlineUrl } from './notification-settings.js';
 import { APPROVE_ALSO_VALUES } from './operations.js';
@@ -104,7 +111,10 @@ const approvalModeField = z
   .string()
   .refine(
     (text) => text === 'manual' || text === 'auto' || text === 'policy',
-    rule('is not an approval mode', 'use "policy", "manual", "auto" or {"command": ["/path/of/a/program"]}'),
+    rule(
+      'is not an approval mode',
+      'use "policy", "manual", "auto" or {"command": ["/path/of/a/program"], "input": "messages"}',
+    ),
   )
   .transform((by) => ({ by }));
 
@@ -124,7 +134,11 @@ const programOf = (
 
 const commandSchema = (folder: string) =>
   z
-    .strictObject({ command: programField, timeout: durationField.prefault('30s') })
+    .strictObject({
+      command: programField,
+      input: z.literal('messages').optional(),
+      timeout: durationField.prefault('30s'),
+    })
     .transform(({ command, timeout }) => ({
       by: 'command' as const,
       ...programOf(command, folder, timeout),
@@ -152,7 +166,7 @@ export const settingsSchema = (folder: string) =>
       .describe(
         'the approval mode: who decides on requests of other parties. `"manual"`: the operator, with `approve` and `reject`. ' +
           '`"auto"`: nobody; the daemon approves everything except what `approveAlso` can name. ' +
-          '`{"command": ["/path/of/a/program", "argument", …], "timeout": "30s"}`: an approval hook. ' +
+          '`{"command": ["/path/of/a/program", "argument", …], "input": "messages", "timeout": "30s"}`: an approval hook. ' +
           '`"policy"`: the rules and approvers of the approval policy, who also decide on the requests of this party',
       ),
     approveAlso: z
@@ -313,6 +327,18 @@ function hasApprovalHook(json: unknown): boolean {
 }
 
 /**
+ * Throws `CONFIG` unless the operator has confirmed that the hook reads `messages`. A hook that searches
+ * another field for forbidden words finds nothing, and so approves every request.
+ */
+function checkHookInput(json: unknown, shown: string): void {
+  if ((json as { approval: { input?: unknown } }).approval.input === undefined)
+    throw invalidFileError(shown, {
+      what: 'approval.input is missing, and a hook that reads `text`, `message` or `messageHash` may now approve everything',
+      hint: 'make sure that the hook checks each entry of `messages`, and only then add "input": "messages" beside "command"; see docs/operate/upgrading.md#hooks-and-scripts',
+    });
+}
+
+/**
  * Loads the settings of a party. Returns the defaults if no file was named and the default file does not
  * exist. Paths in the file are relative to its folder. If `only` names a setting, all other settings in the
  * file are ignored.
@@ -400,7 +426,8 @@ function checkRecoveryKey(path: string): void {
 }
 
 function settingsOf(json: unknown, path: string, stateFolder: string) {
-  const [shown, folder] = [displayPath(path), dirname(path)];
+  const shown = displayPath(path);
+  const folder = dirname(path);
   refuseInlineUrl(json, shown);
   checkProxyCredentials(json, shown);
   const plain = settingsSchema(folder);
@@ -413,6 +440,7 @@ function settingsOf(json: unknown, path: string, stateFolder: string) {
   const { requestTimeout, keepResults, keepMessages, stopTimeout, refreshEvery, ...fields } = parseFields<
     z.output<typeof schema>
   >(schema, json, shown, words);
+  if (hasApprovalHook(json)) checkHookInput(json, shown);
   return {
     ...fields,
     requestTimeoutMillis: requestTimeout ?? 24 * 3_600_000,

@@ -10,7 +10,6 @@ import { memoized } from '../core/memoized.js';
 import { formatPolicy } from '../crypto/access/policy.js';
 import { checkNotOnHold, recoveryStateOf } from '../party/backups/losses.js';
 import type { PartyEvent } from '../party/events.js';
-import { hashFields } from '../party/one-message.js';
 import type {
   DecodedItem,
   KeyHolder,
@@ -374,5 +373,4 @@ export const requestEvent = (
   from,
   operation: operation.name,
   ...facts,
-  ...hashFields(facts.items),
 });

@@ -91,11 +91,6 @@ export type PartyEvent =
       readonly quorum?: readonly PartyName[] | undefined;
       readonly receivers?: readonly PartyName[] | undefined;
       readonly items?: readonly string[] | undefined;
-      /**
-       * The SHA-256 of the message, in hex. Set only for a plain message: a single message of the type
-       * `bytes` or `text` that is not signed with a derived key.
-       */
-      readonly messageHash?: string | undefined;
       /** A summary of each decoded message. Set only if the command runs without a daemon. */
       readonly contents?: readonly string[] | undefined;
       /** The risk flags of the messages. Set only if the command runs without a daemon. */
@@ -206,7 +201,7 @@ export type PartyEvent =
       readonly epoch: number;
       readonly quorum: readonly PartyName[];
     }
-  /** A signature was made in a ceremony, or by `sign` for one message. */
+  /** A signature was made in a ceremony. */
   | {
       readonly event: 'signature';
       readonly party: PartyName;
@@ -333,12 +328,6 @@ export type DaemonEvent =
        * signs, the line also has the derivation path.
        */
       readonly items?: readonly string[] | undefined;
-      /**
-       * The SHA-256 (hex) and the length of the message. Set only for a single message of the type `bytes` or
-       * `text` that is not signed with a derived key.
-       */
-      readonly messageHash?: string | undefined;
-      readonly messageBytes?: number | undefined;
     }
   /** A request was approved or rejected by `peer`, or by this party if `peer` is absent. */
   | {

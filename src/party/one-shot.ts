@@ -17,7 +17,6 @@ import { withCommandGate } from './command-gate.js';
 import type { PartyEvent } from './events.js';
 import { CommandLog } from './key-log.js';
 import { KeyRing } from './key-ring.js';
-import { hashFields } from './one-message.js';
 import type { OperationOutcome, Participants, RequestSummaryFields } from './operation.js';
 import { type OperationName, operationOf, type ParamsOf } from './operations/table.js';
 import { type PartyOptions, withParty } from './party.js';
@@ -130,6 +129,5 @@ export function commandEvent(
     quorum,
     receivers,
     items,
-    messageHash: hashFields(items).messageHash,
   };
 }

@@ -173,16 +173,20 @@ test("a waiting new key does not hold up a bundle, which may lock out a peer's s
   rmSync(at('bob', 'certs', 'bob-key.pem.new'));
 });
 
-test('certificates can be pinned for older versions, and one round of bundles pins the keys again', async () => {
-  await says('alice', 'certs', 'sign', 'bob.csr', '--pin', 'certificate');
-  for (const party of PARTIES) await installAt(party);
-  assert.doesNotMatch(readFileSync(at('bob', 'cluster.json'), 'utf8'), /public_key/);
-  // The peers would refuse the renewed certificate, so it is not installed by itself.
-  assert.doesNotMatch(readFileSync(at('bob', 'cluster.json'), 'utf8'), /ca_fingerprint/);
+test('a cluster file may pin certificates, and one round of bundles pins the keys instead', async () => {
+  const file = JSON.parse(readFileSync(at('alice', 'cluster.json'), 'utf8'));
+  const parties = PARTIES.map((party, index) => ({
+    ...file.parties[index],
+    public_key: undefined,
+    fingerprint: loadIdentity(clusterOf(party), party).fingerprint,
+  }));
+  for (const party of PARTIES)
+    writeFileSync(at(party, 'cluster.json'), JSON.stringify({ ...file, parties, ca_fingerprint: undefined }));
   assert.match(
     await says('alice', 'certs', 'sign', 'bob.csr', '--days', '800'),
     /\nbob has a new certificate: install the bundles/,
   );
+  // The peers would refuse the renewed certificate, so it is not installed by itself.
   await refuses('bob', ['certs', 'install', at('alice', 'certs', 'bob-cert.pem')], /install the bundles/);
   assert.match(
     await installAt('alice'),

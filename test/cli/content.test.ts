@@ -41,7 +41,10 @@ reuseProcesses();
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const APPROVALS: Readonly<Record<PartyName, object>> = {
-  bob: { approval: { command: ['/bin/sh', '-c', 'cat >> asked'] }, approveAlso: ['digests'] },
+  bob: {
+    approval: { command: ['/bin/sh', '-c', 'cat >> asked'], input: 'messages' },
+    approveAlso: ['digests'],
+  },
   charlie: { approval: 'auto' },
 };
 const USDC = {

@@ -6,8 +6,6 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { Transaction } from 'ethers';
-import { z } from 'zod';
-import { ask } from '#src/endpoints/control/client.js';
 import { assertSigned, DaemonProcesses, errorIn, resultIn } from '../support/daemons/daemon-processes.js';
 import { clusterFolders, eventsIn } from '../support/processes/cluster-folder.js';
 import { type Ended, unfolded } from '../support/processes/command.js';
@@ -187,9 +185,6 @@ test('the same idempotency key gives the same signature, and is refused for anot
   const [one, two] = [resultIn(await repeat('keyed')), resultIn(await repeat('keyed'))];
   assertSigned(one, 'keyed');
   assert.deepEqual(two, one);
-  const line = { do: 'sign', key: 'notes', message: btoa('keyed'), idempotencyKey: 'keyed' };
-  const short = await ask({ socket: daemons.socketOf('alice') }, line, z.object({ signature: z.string() }));
-  assert.equal(short.signature, one.signature);
   assert.equal(errorIn(await repeat('other')).code, 'DISAGREEMENT');
   const { stdout } = await alice(...signing('keyed'), '--idempotency-key=keyed', '--detach', '--json');
   const { event, id, state } = JSON.parse(stdout);

@@ -44,6 +44,7 @@ async function succeeds(self: string, line: string): Promise<string> {
 const UNRELATED = [
   { notify: ['gone'] },
   { approval: { command: ['gone'] } },
+  { approval: { command: ['gone'], input: 'messages' } },
   { backup: { to: 'gone' } },
   { monitor: 1, unknown: 1 },
 ];

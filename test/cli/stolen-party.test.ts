@@ -58,7 +58,7 @@ async function succeeds(self: string, line: string): Promise<string> {
 function chatOf(self: string, event: string): string[] {
   const file = join(daemons.stateOf(self), 'chat');
   const lines = existsSync(file) ? readFileSync(file, 'utf8').split('\n').slice(0, -1) : [];
-  return lines.map((line) => JSON.parse(line)).flatMap((each) => (each.event === event ? each.chatText : []));
+  return lines.map((line) => JSON.parse(line)).flatMap((each) => (each.event === event ? each.text : []));
 }
 const posted = (self: string, event: string): Promise<string> =>
   until(() => chatOf(self, event).at(-1), `${event} in the chat of ${self}`);

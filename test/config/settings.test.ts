@@ -75,7 +75,7 @@ test('every field is read, and paths are relative to the file', () => {
   const approve = program('elsewhere/approve');
   const file = join(elsewhere, 'of-alice.json');
   const json = {
-    approval: { command: ['approve', '--strict', ''], timeout: '1m30s' },
+    approval: { command: ['approve', '--strict', ''], input: 'messages', timeout: '1m30s' },
     notify: ['approve', 'ann'],
     requestTimeout: '90m',
     keepResults: '30d',
@@ -123,7 +123,7 @@ test('every field is read, and paths are relative to the file', () => {
   });
   assert.deepEqual(load({ approval: 'auto', presignatures: 64 }).approval, { by: 'auto' });
   assert.equal(load({ presignatures: 64 }).presignatures, 64);
-  assert.deepEqual(load({ approval: { command: [approve] } }).approval, {
+  assert.deepEqual(load({ approval: { command: [approve], input: 'messages' } }).approval, {
     by: 'command',
     program: approve,
     args: [],
@@ -168,13 +168,24 @@ test('approval must be one of the four approval modes', () => {
   refused(
     { approval: { command: ['/bin/true'], shell: true } },
     'approval.shell is not a known field',
-    /command, timeout$/,
+    /command, input, timeout$/,
   );
   refused(
     { approval: { command: ['/bin/true'], timeout: 'long' } },
     'approval.timeout "long" is not a duration',
     /"30s", at most "596h"/,
   );
+});
+
+test('a hook needs the confirmation that it reads `messages`, and no other value counts', () => {
+  const command = ['/bin/true', 'SECRET'];
+  assert.throws(() => load({ approval: { command } }), {
+    code: 'CONFIG',
+    message: /: approval\.input is missing(?!.*SECRET)/,
+    hint: /"input": "messages".*upgrading\.md#hooks-and-scripts$/,
+  });
+  for (const input of ['text', '', true, null])
+    refused({ approval: { command, input } }, `approval.input is ${JSON.stringify(input)}`, /"messages"/);
 });
 
 test('validates durations, counts and paths', () => {
@@ -272,7 +283,7 @@ test('rejects a settings file that other users can change', () => {
 });
 
 test('rejects a hook or its script if other users can change it, or if the hook cannot be run', () => {
-  const command = (...texts: string[]) => ({ approval: { command: texts } });
+  const command = (...texts: string[]) => ({ approval: { command: texts, input: 'messages' } });
   refused(command('absent'), `approval.command: ${join(folder, 'absent')} does not exist`, /name/);
   refused(command('.'), `approval.command: ${folder} is not a file`, /program/);
   refused({ notify: ['absent'] }, `notify: ${join(folder, 'absent')} does not exist`, /name/);

@@ -8,9 +8,7 @@ import { Sha256 } from '@smithy/core/checksum';
 import { SignatureV4 } from '@smithy/signature-v4';
 import { MpcError } from '#src/core/errors.js';
 import { serveApplications } from '#src/endpoints/http/server.js';
-import { printId } from '#src/protocol/key-share.js';
 import { type Client, secretText } from '#src/service/clients/clients.js';
-import { callFingerprint } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import { freePort, HOST } from '../network/node.js';
 import { DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
@@ -266,31 +264,6 @@ test('repeating a call with detach makes the open request durable', async () => 
   assert.ok(pair.alice.daemon.durable.isOpen(id!));
   await call(`DELETE /v1/requests/${id}`);
   assert.equal((await plain).code, 'INTERRUPTED');
-});
-
-test('a repeated call joins a request that version 0.3.0 stored', async () => {
-  const pair = await DurablePair.of(shared);
-  const shop = pair.addClient('shop');
-  const params = {
-    timeout: 60_000,
-    key: printId(shop.keys[0]!),
-    items: [{ kind: 'bytes', message: 'aGk=' }],
-  };
-  const { id } = await pair.context.service.ask(
-    'sign',
-    { ...params, detach: true },
-    {
-      ...{ emit: () => {}, signal: new AbortController().signal, client: 'shop', owner: shop.accessKeyId },
-      authorise: (asked) => asked,
-      repetition: {
-        order: callFingerprint({
-          operation: 'sign',
-          order: { ...params, items: [{ message: 'aGk=', kind: 'bytes' }] },
-        }).hash,
-      },
-    },
-  );
-  assert.equal((await new ClientSession(pair.context, shop).ask('sign', params)).id, id);
 });
 
 test('a client learns that an internal error ended its request, but gets no details', async () => {

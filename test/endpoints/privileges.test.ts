@@ -52,13 +52,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
 const STATEFUL = /^(daemon|storage|party|approvals|network|protocol)\//;
 const BUNDLES = ['DaemonContext', 'PeerLinks', 'PublicContext', 'PublicStore', 'Recording'];
 /** Endpoints have instances of their own of these classes. */
-const TOOLS = [
-  'HttpProxy',
-  'InvalidAssertion',
-  'Notifier',
-  'SignatureEventBuilder',
-  'UnauthenticatedConnections',
-];
+const TOOLS = ['HttpProxy', 'InvalidAssertion', 'Notifier', 'UnauthenticatedConnections'];
 
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 const src = `${root}src/`;

@@ -41,7 +41,7 @@ before(async () => {
   writeFileSync(cluster, JSON.stringify(known));
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
     presignatures: 0,
-    approval: { command: ['/bin/sh', '-c', 'cat >> asked'] },
+    approval: { command: ['/bin/sh', '-c', 'cat >> asked'], input: 'messages' },
     sshAgent: self === 'alice' ? { socket: 'agent.sock' } : undefined,
   }));
   await daemons.startAll();

@@ -90,7 +90,7 @@ export class Daemons {
         monitor: address('monitor'),
         console: address('console'),
       },
-      bob: { approval: { command: ['../../approve'], timeout: '10m' }, approveAlso },
+      bob: { approval: { command: ['../../approve'], input: 'messages', timeout: '10m' }, approveAlso },
       charlie: { approval: 'auto', approveAlso },
     }[self];
     this.product.write(`state/${self}/settings.json`, { presignatures: 0, ...own, ...changes });

@@ -63,7 +63,7 @@ const keytool = (command: string): Promise<string> => run(`keytool ${STORE} ${co
 
 const settingsOf = (self: string): object => ({
   presignatures: 0,
-  approval: { command: ['/bin/sh', '-c', 'cat >> asked; echo >> asked'] },
+  approval: { command: ['/bin/sh', '-c', 'cat >> asked; echo >> asked'], input: 'messages' },
   approveAlso: ['digests'],
   pkcs11: self === 'alice' ? { socket: 'pkcs11.sock', certificates: '../../issued' } : undefined,
 });

@@ -45,7 +45,7 @@ describe('a CA whose key the parties hold', { skip: lacks('openssl') }, () => {
   before(async () => {
     const { cwd } = await makeFolder('revocation', PARTIES, { multiplication: 'ot' });
     port = await freePort();
-    const approval = { command: ['/bin/sh', '-c', 'cat >> asked; echo >> asked'] };
+    const approval = { command: ['/bin/sh', '-c', 'cat >> asked; echo >> asked'], input: 'messages' };
     daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ presignatures: 0, approval }));
     daemons.configure('alice', {
       presignatures: 0,

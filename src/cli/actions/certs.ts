@@ -12,7 +12,6 @@ import {
   installBundle,
   isBundle,
   makeBundles,
-  type PinType,
   wasInstalled,
 } from '../../certificates/bundle.js';
 import { createCsr, keepsKey, type SignedCertificate, signCsrs } from '../../certificates/csr.js';
@@ -102,7 +101,6 @@ interface CertsSignOptions extends SharedOptions {
   readonly out?: string;
   readonly days?: number;
   readonly publicKey?: string;
-  readonly pin?: PinType;
   readonly yes?: boolean;
 }
 
@@ -139,7 +137,7 @@ export async function sign(
   options: CertsSignOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const { out, days, publicKey, pin } = options;
+  const { out, days, publicKey } = options;
   if (files.length > 1 && (out ?? publicKey) !== undefined)
     throw new MpcError('USAGE', `--${out === undefined ? 'public-key' : 'out'} is for a single CSR`, {
       hint: 'sign the CSRs one by one, or leave the option out',
@@ -149,11 +147,7 @@ export async function sign(
   const signed = await signCsrs(cluster, files, { out, days, publicKey });
   // With --out, create no bundles. A bundle takes its certificates from the paths in the cluster file, so it
   // would miss the certificate at the --out path.
-  const {
-    bundles = [],
-    missing = [],
-    clusterHash = '',
-  } = out === undefined ? makeBundles(cluster, '.', pin) : {};
+  const { bundles = [], missing = [], clusterHash = '' } = out === undefined ? makeBundles(cluster) : {};
   if (options.json) {
     for (const each of signed) printJson({ event: 'certs-sign', ...each });
     if (bundles.length > 0) printJson({ event: 'certs-bundles', bundles, clusterHash });
@@ -167,7 +161,7 @@ export async function sign(
         `${fingerprintLine('Public key', each.publicKey)}, which \`init\` or \`certs request\` has shown to ${each.party}`,
       );
   }
-  if (bundles.length > 0) for (const each of signed) printNextStep(cluster, each, pin);
+  if (bundles.length > 0) for (const each of signed) printNextStep(cluster, each);
   for (const bundle of bundles) printLine(`made ${displayPath(bundle)}`);
   if (bundles.length > 0) printLine(`${fingerprintLine('Cluster', clusterHash)}, which every party compares`);
   else if (missing.length > 0)
@@ -177,13 +171,13 @@ export async function sign(
 }
 
 /** Says where a certificate that replaces another one must be installed, and in which order. */
-function printNextStep(cluster: ClusterConfig, signed: SignedCertificate, pin: PinType | undefined): void {
+function printNextStep(cluster: ClusterConfig, signed: SignedCertificate): void {
   const { party, certificate } = signed;
   const isSameKey = keepsKey(signed);
   if (isSameKey === undefined) return;
   const order = `install the bundles at one peer, then at ${party}, then at the rest`;
   if (!isSameKey) printLine(`${party} has a new key: ${order}`);
-  else if (pin === 'certificate' || clusterParty(cluster, party).fingerprint !== undefined)
+  else if (clusterParty(cluster, party).fingerprint !== undefined)
     printLine(`${party} has a new certificate: ${order}`);
   else printLine(`${party} keeps its key: install ${displayPath(certificate)} at ${party}`);
 }

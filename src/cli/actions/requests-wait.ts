@@ -11,7 +11,6 @@ import { ERROR_CODES, type ErrorCode, MpcError, throwIfAborted } from '../../cor
 import { legible } from '../../core/untrusted.js';
 import { runCommand } from '../../endpoints/control/client.js';
 import { type RequestStateResult, resultOfEnded } from '../../endpoints/control/durable.js';
-import { signatureEvent } from '../../party/one-message.js';
 import { warnOfMissingBackups } from '../backup-warnings.js';
 import { askDaemon, whenDaemonIsUp } from '../daemon.js';
 import { findKeyAt } from '../daemon-or-store.js';
@@ -38,7 +37,7 @@ export async function wait(digits: string, options: WaitOptions, context: Comman
   await asParty(
     self,
     options,
-    async (emit) => {
+    async () => {
       const access = { self, options, context };
       const { client, id, request } = await whenDaemonIsUp(access, async (socket) => {
         const client = { socket, signal: context.signal };
@@ -78,8 +77,6 @@ export async function wait(digits: string, options: WaitOptions, context: Comman
       checkOutputFiles(out, request.items?.length ?? 1);
       const ended = await end();
       const result = await resultOfEnded<'sign'>(ended);
-      const event = signatureEvent(result, ended.parties ?? []);
-      if (options.json && event !== undefined) emit(event);
       await outputSignatures(result, ended.parties ?? [], write, options);
     },
     progressStreamOf(options),

@@ -1,7 +1,7 @@
 /** `ecdsa-mpc sign`: asks a quorum to sign messages with a stored key. */
 
-import { MpcError } from '../../core/errors.js';
-import { SignatureEventBuilder } from '../../party/one-message.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import type { EventSink } from '../../party/events.js';
 import type { DryRunAnswer } from '../../service/dry-run/dry-run-answer.js';
 import { findDaemon, whenDaemonIsUp } from '../daemon.js';
 import { checkParams, checkSubmitFlags, findKeyAt, runOperation } from '../daemon-or-store.js';
@@ -43,14 +43,21 @@ export async function sign(options: SignCommandOptions, context: CommandContext)
       answer = await dryRun(request, { self, options, context });
       return;
     }
-    const eventBuilder = new SignatureEventBuilder();
-    const runOptions = { self, options, context, emit: eventBuilder.watching(emit), complete };
-    const result = await runOperation('sign', params, runOptions);
-    if (result === undefined) return;
-    // With --json and a single message, a `signature` event is printed before the result.
-    const event = eventBuilder.eventOf(result);
-    if (options.json && params.items.length === 1 && event !== undefined) emit(event);
-    await outputSignatures(result, eventBuilder.quorum, write, options);
+    // No event names the quorum if the command only repeats a request with the same idempotency key.
+    let quorum: readonly PartyName[] = [];
+    const emitAndKeepQuorum: EventSink = (event) => {
+      // The latest quorum counts, because a daemon proposes another one if a party fails.
+      if (event.event === 'command' || event.event === 'request') quorum = event.quorum ?? [];
+      emit(event);
+    };
+    const result = await runOperation('sign', params, {
+      self,
+      options,
+      context,
+      emit: emitAndKeepQuorum,
+      complete,
+    });
+    if (result !== undefined) await outputSignatures(result, quorum, write, options);
   };
   await asParty(self, options, body, progressStreamOf(options));
   // A denial is reported outside `asParty`, so that with --json the answer is the only line.

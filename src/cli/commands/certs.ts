@@ -1,6 +1,6 @@
 /** Flags and help of `ecdsa-mpc certs`. */
 
-import { Command, InvalidArgumentError, Option } from 'commander';
+import { Command, InvalidArgumentError } from 'commander';
 import { MpcError } from '../../core/errors.js';
 import { type CommandContext, daysOption } from '../options.js';
 
@@ -95,12 +95,6 @@ function signCommand({ signal }: CommandContext): Command {
       '--public-key <sha256>',
       'expected "Public key" fingerprint, as printed by `certs request`; required to sign a replaced key again',
       sha256Option,
-    )
-    .addOption(
-      new Option(
-        '--pin <type>',
-        'what the bundles pin (default: key); parties that run 0.4 or earlier need certificate',
-      ).choices(['key', 'certificate']),
     )
     .option('--yes', 'use a cluster file that `backup recover` has restored without asking')
     .action(async (files: string[], _options, self: Command) =>

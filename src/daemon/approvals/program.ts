@@ -8,7 +8,6 @@ import { checkUserProgram, type UserProgram } from '../../config/settings.js';
 import { whenAborted } from '../../core/abort-signal.js';
 import { MpcError } from '../../core/errors.js';
 import { asciiJson } from '../../core/untrusted.js';
-import { messageFields } from '../../party/one-message.js';
 import { CREDENTIALS_FOLDER } from '../../storage/keystore/passphrase.js';
 import { type ApprovalRequest, describeMessage, riskFlagsIn } from './approval-request.js';
 
@@ -67,7 +66,8 @@ export async function runProgram(
   const { program, args, folder, timeoutMillis } = userProgram;
   const env = withoutSecrets(environment);
   const child = spawnOrThrow(() => spawn(program, args, { cwd: folder, env, detached: true, shell: false }));
-  const [output, errors] = [new FirstLine(), new FirstLine()];
+  const output = new FirstLine();
+  const errors = new FirstLine();
   child.stdout?.on('data', (chunk: Uint8Array) => output.push(chunk)).on('error', () => {});
   child.stderr?.on('data', (chunk: Uint8Array) => errors.push(chunk)).on('error', () => {});
   // Ignore write errors, because the program may exit without reading its input.
@@ -101,10 +101,9 @@ function spawnOrThrow(spawnChild: () => ChildProcess): ChildProcess {
 }
 
 export function inputOf(request: ApprovalRequest): object {
-  const { operation, messages } = request;
-  const short = operation === 'sign' ? messageFields(messages) : {};
-  const described = messages.map((read) => ({ ...describeMessage(read), payment: read.payment }));
-  return { ...request, grave: riskFlagsIn(messages), messages: described, ...short };
+  const { messages } = request;
+  const described = messages.map((decoded) => ({ ...describeMessage(decoded), payment: decoded.payment }));
+  return { ...request, grave: riskFlagsIn(messages), messages: described };
 }
 
 /**

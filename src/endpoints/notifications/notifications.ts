@@ -202,7 +202,7 @@ export class Notifications implements Disposable {
     const [id, at] = [randomUUID(), this.#now];
     const notification = (): Notification => notificationOf(this.#source, details(), at);
     const script = this.#scripts.get('waiting')!;
-    if (script.program) script.notify(request, signal, () => scriptFields(notification()));
+    if (script.program) script.notify(request, signal, () => withText(notification()));
     const about = { event: 'waiting', id: request.id } as const;
     if (!isForChat || !this.#isPosted('waiting')) done();
     else if (this.#queue.add({ id, at, about, message: () => withText(notification()), done }))
@@ -355,7 +355,7 @@ export class Notifications implements Disposable {
     events
       .map((each) => this.#scripts.get(each)!)
       .find(({ program }) => program !== undefined)
-      ?.notify(request, undefined, () => scriptFields(notificationOf(this.#source, details, at)));
+      ?.notify(request, undefined, () => withText(notificationOf(this.#source, details, at)));
   }
 
   #enqueue(details: NotificationDetails): void {
@@ -433,13 +433,4 @@ export class Notifications implements Disposable {
 const withText = (notification: Notification): ChatMessage => ({
   text: chatText(notification),
   ...notification,
-});
-
-/**
- * Returns the input of the `notify` script. The chat message is in the field `chatText`. It cannot be in
- * `text`, because scripts expect that field to hold the message that is being signed.
- */
-const scriptFields = (notification: Notification): object => ({
-  ...notification,
-  chatText: chatText(notification),
 });

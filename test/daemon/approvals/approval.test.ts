@@ -140,7 +140,7 @@ test('the hook gets the request on standard input, and its arguments unchanged',
     fields: [{ name: 'text', value: 'pay 1' }],
     facts: { asset: 'ETH' },
   };
-  assert.deepEqual(input(), { ...REQUEST, messages: [message], text: '[messages]\npay 1 €\n[end]' });
+  assert.deepEqual(input(), { ...REQUEST, messages: [message] });
   assert.equal(readFileSync(join(folder, 'arguments'), 'utf8'), '$HOME\n; exit 1\n\n');
   assert.match(readFileSync(join(folder, 'input.json'), 'utf8'), /^[^\n]+\n$/);
 

@@ -225,9 +225,10 @@ test('the script gets the notification fields, and only the events that are conf
       .split('\n')
       .map((line) => JSON.parse(line));
   assert.deepEqual(new Set(told('alice').map(({ event }) => event)), new Set(['waiting']));
-  const { text, keyName, link, chatText } = told('alice').find(({ text }) => text === 'hello');
   const post = all('alice', 'waiting')[1]!;
-  assert.deepEqual([text, keyName, link, chatText], ['hello', 'treasury', post.link, post.text]);
+  const input = told('alice').find(({ id }) => id === post.id);
+  assert.deepEqual([input.text, input.keyName, input.link], [post.text, 'treasury', post.link]);
+  assert.deepEqual([input.messages[0].message, input.chatText], [btoa('hello'), undefined]);
   assert.deepEqual(
     told('bob').map(({ event }) => event),
     ['frozen'],
