@@ -18,7 +18,7 @@ export type EarlierRejection = z.output<typeof earlierRejectionSchema>;
  */
 export const earlierRejections = z.array(earlierRejectionSchema).optional();
 
-/** Why a request may pay something twice. Sent only with `limits`, and never to clients. */
+/** Why a request may pay something twice. Never sent to clients. */
 export const paymentWarnings = z.array(z.string()).optional();
 
 /**

@@ -7,13 +7,10 @@ const parties = z.array(party);
 /** A decimal number in the limit's `unit`. */
 const amount = z.string();
 
-/**
- * The parameter that asks for the fields about limits. Released programs refuse a result with a field that
- * they do not know, so those fields are sent only on request.
- */
-export const limitsParam = { limits: z.boolean().optional() };
+/** A documented parameter that asks for fields which every result has. It is accepted, and has no effect. */
+export const noEffect = z.boolean().optional();
 
-/** Why an open request waits, if no approver can do anything about it. Sent only with `limits`. */
+/** Why an open request waits, if no approver can do anything about it. */
 export const waitsBecause = z.string().optional();
 
 /** How much the whole cluster has used of one limit of a rule. */

@@ -10,7 +10,7 @@ const lock = z.strictObject({
   since: z.iso.datetime(),
 });
 
-/** Each field is missing if it has nothing to say. They are sent only with `limits`, and never to clients. */
+/** Each field is missing if it has nothing to say. They are never sent to clients. */
 export const peerKeysStatus = {
   /** `isPresent` is false if the party has got another key since, or has left the cluster. */
   locks: z.array(lock.extend({ isPresent: z.boolean() })).optional(),

@@ -19,7 +19,7 @@ import { DRY_RUN_COMMANDS } from './dry-run-schemas.js';
 import { DURABLE_COMMANDS, requestIdField as id } from './durable-schemas.js';
 import { FREEZE_COMMANDS } from './freeze-schemas.js';
 import { earlierRejections, historyCommands, paymentWarnings } from './history-schemas.js';
-import { LIMIT_COMMANDS, limitsParam, waitsBecause } from './limit-schemas.js';
+import { LIMIT_COMMANDS, noEffect, waitsBecause } from './limit-schemas.js';
 import { CONFIRM_PAYMENT_IDS, PAYMENT_COMMANDS } from './payment-schemas.js';
 import { PEER_KEY_COMMANDS } from './peer-key-schemas.js';
 import { SETUP_COMMANDS } from './setup-schemas.js';
@@ -71,7 +71,7 @@ const requestDescription = z.strictObject({
   waitsBecause,
   operation: z.string(),
   summary: z.string(),
-  /** The total of each asset, if the request has several payments. Sent only with the parameter `limits`. */
+  /** The total of each asset, if the request has several payments. */
   total: z.string().optional(),
   key: z.string().optional(),
   /** The name that this party has stored for the key. It is shown to the operator and the approvers. */
@@ -251,7 +251,7 @@ export const COMMANDS = {
       isRepeatable: true,
     },
     waitsFor: 'nothing',
-    params: z.strictObject(limitsParam),
+    params: z.strictObject({ limits: noEffect }),
     result: status,
   },
   /** Lists the open requests, optionally only those of the requester `from`. */
@@ -262,14 +262,14 @@ export const COMMANDS = {
       isRepeatable: true,
     },
     waitsFor: 'decoding',
-    params: z.strictObject({ from: party.optional(), ...limitsParam }),
+    params: z.strictObject({ from: party.optional(), limits: noEffect }),
     result: z.strictObject({ event: z.literal('requests'), party, requests: z.array(requestDescription) }),
   },
   /** Returns one open request with the full content of its messages. */
   request: {
     route: 'socket',
     waitsFor: 'decoding',
-    params: z.strictObject({ id, ...limitsParam }),
+    params: z.strictObject({ id, limits: noEffect }),
     result: z.strictObject({
       event: z.literal('request-details'),
       party,

@@ -120,21 +120,15 @@ export const status = z.strictObject({
   version: z.string(),
   since: time,
   address: z.string(),
-  /**
-   * The setting `listen`, or else why the peers may not reach `address`. Sent only with `limits`, and never
-   * to clients.
-   */
+  /** The setting `listen`, or else why the peers may not reach `address`. Never sent to clients. */
   listen: z.string().optional(),
   addressProblem: z.string().optional(),
-  /**
-   * The SHA-256 of the cluster file that the daemon has loaded, in hex. Sent only with `limits`, and never to
-   * clients.
-   */
+  /** The SHA-256 of the cluster file that the daemon has loaded, in hex. Never sent to clients. */
   clusterHash: z.string().optional(),
   certificateExpires: time,
   /**
    * Messages about web certificates of the console that have expired, or expire soon. Missing if there are
-   * none. Sent only with `limits`, and never to clients.
+   * none. Never sent to clients.
    */
   certificateProblems: z.array(z.string()).optional(),
   approval: z.string(),
@@ -188,7 +182,7 @@ export const status = z.strictObject({
   ...keyList,
   ...sharesStatus,
   ...peerKeysStatus,
-  /** Both are missing if they are empty. Sent only with `limits`, and never to clients. */
+  /** Both are missing if they are empty. Never sent to clients. */
   nodes: z.array(nodeStatus).optional(),
   accounts: z.array(accountStatus).optional(),
   /**
@@ -197,13 +191,13 @@ export const status = z.strictObject({
    */
   outboxProblems: z.array(z.string()).optional(),
   /**
-   * Messages about what keeps the cluster's limits from working normally. Missing if there are none. Sent
-   * only with `limits`, and never to clients.
+   * Messages about what keeps the cluster's limits from working normally. Missing if there are none. Never
+   * sent to clients.
    */
   limitProblems: z.array(z.string()).optional(),
   /**
    * The keys whose payment ids may be lost or are still being copied, and the ignored parties. The list is
-   * limited in length. Missing if it is empty. Sent only with `limits`, and never to clients.
+   * limited in length. Missing if it is empty. Never sent to clients.
    */
   paymentIdProblems: z
     .array(
@@ -216,18 +210,18 @@ export const status = z.strictObject({
     )
     .optional(),
   /**
-   * Messages that name the parties whose disks are slow or hang. Missing if there are none. Sent only with
-   * `limits`, and never to clients.
+   * Messages that name the parties whose disks are slow or hang. Missing if there are none. Never sent to
+   * clients.
    */
   diskProblems: z.array(z.string()).optional(),
   /**
    * Messages that name the peers that have failed a check of a pairwise setup. Missing if there are none.
-   * Sent only with `limits`, and never to clients.
+   * Never sent to clients.
    */
   peerProblems: z.array(z.string()).optional(),
   /**
-   * Messages that name the clients whose webhooks have not taken all results. Missing if there are none. Sent
-   * only with `limits`, and never to clients.
+   * Messages that name the clients whose webhooks have not taken all results. Missing if there are none.
+   * Never sent to clients.
    */
   webhookProblems: z.array(z.string()).optional(),
   /** The names in `api.publicJwks` that have no key. */

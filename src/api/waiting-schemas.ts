@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { requestIdField as id } from './durable-schemas.js';
-import { limitsParam, waitsBecause } from './limit-schemas.js';
+import { noEffect, waitsBecause } from './limit-schemas.js';
 
 const party = z.string();
 
@@ -25,7 +25,7 @@ export const WAITING_COMMANDS = {
   'waits-for': {
     route: 'socket',
     waitsFor: 'nothing',
-    params: z.strictObject({ id, ...limitsParam }),
+    params: z.strictObject({ id, limits: noEffect }),
     result: z.strictObject({
       event: z.literal('waits-for'),
       party,
@@ -44,14 +44,14 @@ export const WAITING_COMMANDS = {
           name: party,
           up: z.boolean(),
           hasPolicy: z.boolean(),
-          /** The version that keeps the party from connecting. Sent only with `limits`. */
+          /** The version that keeps the party from connecting. */
           otherVersion: z.string().optional(),
         }),
       ),
       /** The id of another request that has reserved or locked the key. */
       keyTakenBy: z.string().optional(),
       waitsBecause,
-      /** Set if an approved payment request waits only for its payments. Sent only with `limits`. */
+      /** Set if an approved payment request waits only for its payments. */
       onlyPayments: z.literal(true).optional(),
     }),
   },

@@ -6,10 +6,9 @@ import { askDaemon } from './daemon.js';
 import type { CommandContext, SharedOptions } from './options.js';
 
 /** Returns one line, or none if no party is cut off by its version. */
-export function otherVersionLines({ links, version: own }: Pick<Status, 'links' | 'version'>): string[] {
-  // A daemon of 0.4 also reports the version of a peer that has only just disconnected.
+export function otherVersionLines({ links }: Pick<Status, 'links'>): string[] {
   const others = links.flatMap(({ peer, up, version }) =>
-    up || version === undefined || version === own ? [] : `${peer} (version ${version})`,
+    up || version === undefined ? [] : `${peer} (version ${version})`,
   );
   return others.length === 0
     ? []

@@ -18,16 +18,7 @@ import type { Payment } from '../core/payment.js';
 import type { Signature } from '../crypto/curve/ecdsa.js';
 import type { CurveName } from '../crypto/curve/names.js';
 import { signatureOf } from '../crypto/signatures/described.js';
-import {
-  bytesOf,
-  checkArgument,
-  checkId,
-  checkOptions,
-  checkSignOptions,
-  checkText,
-  isObject,
-  signalOf,
-} from './arguments.js';
+import { bytesOf, checkArgument, checkId, checkOptions, checkText, isObject, signalOf } from './arguments.js';
 import type {
   ApiAddress,
   Descriptors,
@@ -509,8 +500,8 @@ export class Key {
     options: SignOptions | DetachOptions,
   ): Promise<Signature[] | DetachedRequest> {
     checkArgument(Array.isArray(messages), 'the messages are not a list', 'give [{ kind, message }]');
-    checkSignOptions(options, messages);
-    const { note, idempotencyKey, detach = false } = options ?? {};
+    checkOptions(options, ['signal', 'note', 'idempotencyKey', 'detach']);
+    const { note, idempotencyKey, detach = false } = options;
     const signal = signalOf(options);
     checkText(note, 'the note');
     checkText(idempotencyKey, 'the idempotency key');
@@ -548,6 +539,11 @@ function pickRequestFields(request: LastingRequest): LastingRequest {
 function itemOf(given: Message, path: string | undefined): SignParams['items'][number] {
   // Copy the bytes, because the caller may reuse its buffer before the request is sent.
   const message = new Uint8Array(bytesOf(given?.message));
+  checkOptions(
+    given,
+    ['kind', 'message', 'path'],
+    'give { kind, message }, and options as the second argument',
+  );
   const kind = given.kind;
   checkArgument(
     kind === undefined || typeof kind === 'string',

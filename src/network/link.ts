@@ -220,9 +220,8 @@ export class Link {
     if (this.#retired.includes(toHex(hello.incarnation))) return 'superseded';
     if (this.#peerIncarnation !== undefined && !equalBytes(this.#peerIncarnation, hello.incarnation)) {
       this.#retire(this.#peerIncarnation);
-      // Releases up to 0.5.0 change the whole incarnation when they give up.
       const isSameProcess = equalBytes(processOf(this.#peerIncarnation), processOf(hello.incarnation));
-      const what = `${isSameProcess ? '' : 'was restarted, or '}lost sight of this party for too long`;
+      const what = isSameProcess ? 'lost sight of this party for too long' : 'was restarted';
       this.#lose(this.#leftError(what, 'start the operation again on all parties'));
     }
     this.#peerIncarnation = hello.incarnation;

@@ -117,9 +117,9 @@ async function overtakenSetup(): Promise<string> {
 test('edits a draft while no policy exists, even without a daemon', async () => {
   const told = await succeeds(run('alice', 'add-payee', 'Acme Ltd', PAYEE));
   assert.match(told, /Acme Ltd.*wrote the draft state\/alice\/approvals-draft.json/s);
-  await fails(run('alice', 'add-payee', '--address', PAYEE), /is in the list payees already/);
+  await fails(run('alice', 'add-payee', PAYEE), /is in the list payees already/);
   await fails(run('alice', 'remove-payee', PAYEE, '--detach'), /--detach is for a proposal/);
-  await fails(run('alice', 'add-payee'), /the address is missing/);
+  await fails(run('alice', 'add-payee'), /missing.*address|address.*missing/);
   const hold = ['add-payee', `0x${'35'.repeat(20)}`, '--dry-run', '--hold'];
   const earliest = Date.now() + 24 * 3_600_000;
   const unfolded = (await succeeds(run('alice', ...hold, '24h'))).replaceAll(/\n *> /g, '');
@@ -197,7 +197,7 @@ test('add-person needs a passkey that two parties have seen, and waits for the a
 });
 
 test('a change can be detached, previewed with --dry-run, or collected in a draft', async () => {
-  const id = await succeeds(run('alice', 'remove-person', '--name=cleo', '--detach'));
+  const id = await succeeds(run('alice', 'remove-person', 'cleo', '--detach'));
   assert.match(id, /^[0-9a-f]{64}\n$/);
   const voids = new RegExp(`^warning: this change voids the open proposal ${id.slice(0, 16)}`, 'm');
   assert.match((await run('alice', 'remove-payee', 'Acme Ltd', '--dry-run')).stderr, voids);

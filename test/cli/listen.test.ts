@@ -82,7 +82,7 @@ test('a daemon warns while its name resolves to a loopback address that its peer
   assert.equal(status, 0);
   daemons.configure('alice', { listen: `here.test:${ports[0]}` });
   await daemons.call('alice', 'reload', {});
-  assert.equal((await daemons.call('alice', 'status', { limits: true })).addressProblem, undefined);
+  assert.equal((await daemons.call('alice', 'status', {})).addressProblem, undefined);
 });
 
 test('a backup restores the setting only if every machine has that address', () => {

@@ -101,12 +101,7 @@ describe('payments that 0.5.0 has left', { skip: LACKS_RELEASES }, () => {
       assert.equal(nonce, undefined);
       for (const self of ['alice', 'bob']) {
         const listed = async () =>
-          new Map(
-            (await cluster.daemons.call(self, 'requests', { limits: true })).requests.map((each) => [
-              each.id,
-              each,
-            ]),
-          );
+          new Map((await cluster.daemons.call(self, 'requests', {})).requests.map((each) => [each.id, each]));
         const { paymentWarnings } = await until(
           async () => (await listed()).get(request!),
           `${id} at ${self}`,

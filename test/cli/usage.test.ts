@@ -48,6 +48,11 @@ const FAULTS: readonly (readonly [line: string, message: string, hint: RegExp])[
   ['help optoins', "unknown topic 'optoins'", /^did you mean options\? /],
   ['sign --slef alice', "unknown option '--slef'", /^did you mean --self\? see `ecdsa-mpc sign --help`/],
   ['sign -json', "unknown option '-json'", /^see `ecdsa-mpc sign --help`/],
+  [
+    'approvals remove-person --name cleo',
+    "unknown option '--name'",
+    /see `ecdsa-mpc approvals remove-person --help`/,
+  ],
   ['status --mesage x', "unknown option '--mesage'", /^see /],
   [
     'sign --kind etherium',

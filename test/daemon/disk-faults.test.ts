@@ -174,7 +174,7 @@ test('a disk that has hung once is healthy at once, and slow from its next slow 
   );
 });
 
-test('`status` names a peer with a slow disk, but a released SDK does not get that field', async (t) => {
+test('`status` names a peer with a slow disk', async (t) => {
   const { alice } = await DurablePair.of(two);
   alice.context.disks.receiveReport('bob', 'slow');
   const party = { certificateExpires: new Date(), peerFacts: () => ({ up: true }) } as never;
@@ -185,7 +185,7 @@ test('`status` names a peer with a slow disk, but a released SDK does not get th
   const server = await ControlServer.listen({
     path: join(folder, 'control.sock'),
     party: 'alice',
-    handle: (call) => service.run('status', { limits: Object(call).limits }, nobody()),
+    handle: () => service.run('status', {}, nobody()),
   });
   t.after(() => server.close());
   const { stdout, stderr } = await command(['status', '--self=alice', `--state=${folder}`]);
@@ -194,7 +194,6 @@ test('`status` names a peer with a slow disk, but a released SDK does not get th
     /^Disk: +the disk of bob takes more than a second .* other signers are preferred$/m,
     stderr,
   );
-  assert.equal((await service.run('status', {}, nobody())).diskProblems, undefined);
 });
 
 test('a request can be cancelled, and stays readable, when no file descriptor is free', async () => {

@@ -294,8 +294,18 @@ test('a web service signs over HTTPS, and polls for a request that waits for app
     const refused = await call('POST', path, { headers, body: JSON.stringify(params) });
     assert.equal(refused.status, expected, JSON.stringify([path, params, refused.body]));
   }
-  const disguised = await call('POST', '/v1/public-key', { headers, body: '{"do":"refresh"}' });
-  assert.equal(disguised.body.event, 'public-key');
+  for (const [path, params] of [
+    ['/v1/public-key', {}],
+    ['/v1/sign', { items: [{ message }] }],
+    ['/v1/messages', { message }],
+  ] as const) {
+    const disguised = await call('POST', path, {
+      headers,
+      body: JSON.stringify({ ...params, do: 'refresh' }),
+    });
+    assert.deepEqual([disguised.status, disguised.body.code], [400, 'USAGE'], path);
+    assert.match(String(disguised.body.message), /no field "do"/);
+  }
   assert.deepEqual((await call('POST', '/v1/refresh', { headers, body: '{}' })).status, 403);
   assert.deepEqual((await call('GET', '/v1/keys')).status, 401);
   const { keys } = (await call('GET', '/v1/keys', { headers })).body as unknown as CommandResult<'keys'>;

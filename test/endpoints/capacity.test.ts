@@ -97,10 +97,7 @@ test('reports stored results and pending webhooks, and frees results after a rel
   await post('sign', { key: 'k', items: [{ message: btoa('pay') }], idempotencyKey: 'first' }, [200, 202]);
   assert.deepEqual(await usage('results'), [1, 250_000]);
   await until(async () => (await metric('webhooks_pending')) === 1, 'a pending webhook');
-  await until(
-    async () => (await daemons.call('alice', 'status', { limits: true })).webhookProblems,
-    'a failure',
-  );
+  await until(async () => (await daemons.call('alice', 'status', {})).webhookProblems, 'a failure');
   assert.match(
     (await daemons.run('alice', 'status')).stdout,
     /Webhook: +1 result is not delivered to the client shop/,
@@ -134,13 +131,12 @@ test('reports the expiry of every certificate, and the earliest expiry for a cha
   assert.equal(await expiry('console:alice'), endOf('server.pem'));
 });
 
-test("status and reload warn of the console's web certificate, but not to a released SDK", async () => {
+test("status and reload warn of the console's web certificate", async () => {
   const end = 1000 * endOf('server.pem');
   const date = new Date(end).toISOString().slice(0, 10);
   const warning = new RegExp(`the console's web certificate expires on ${date}: renew`);
   assert.match((await run('reload')).warnings[0], warning);
   assert.match((await daemons.run('alice', 'status')).stdout, warning);
-  assert.equal((await daemons.call('alice', 'status', {})).certificateProblems, undefined);
   const problemsAt = (now: number) =>
     consoleCertificateProblems({ 'console:alice': end, 'node:1': end }, now);
   assert.deepEqual(problemsAt(end - 15 * 86_400_000), []);

@@ -93,7 +93,7 @@ test('a request that got status 202 survives a restart, and only its own client 
     (await as(shop)('POST /v1/sign?idempotency_key=a', paramsOf('pay', { detach: true }))).status,
     400,
   );
-  assert.equal(brief(await as(shop)(`GET /v1/requests/${id}?wait=abc`)), '202 waiting');
+  assert.equal(brief(await as(shop)(`GET /v1/requests/${id}?wait=0`)), '202 waiting');
   pair.decide(APPROVED);
   const { status, ...result } = await as(shop)(`GET /v1/requests/${id}?wait=30`);
   assert.deepEqual([status, result.event], [200, 'result']);
@@ -151,11 +151,10 @@ test('parses the unit of wait, and rejects a query that would be misinterpreted'
     '0m30s': 30,
     '500ms': 0.5,
     '1.5': 1.5,
-    '7sec': 7,
+    '7s': 7,
+    '0s': 0,
     '0m': 0,
-    '-1': 0,
     '': 0,
-    '5&_=123': 5,
   };
   for (const [wait, expected] of Object.entries(seconds)) {
     assert.equal((await call(`GET /v1/requests/${id}?wait=${wait}`)).status, 202, wait);
@@ -163,14 +162,23 @@ test('parses the unit of wait, and rejects a query that would be misinterpreted'
   }
   for (const [line, why] of [
     [`GET /v1/requests/${id}?wait=5x`, /wait cannot be "5x"/],
+    [`GET /v1/requests/${id}?wait=undefined`, /wait cannot be "undefined"/],
+    [`GET /v1/requests/${id}?wait=-1`, /wait cannot be "-1"/],
+    [`GET /v1/requests/${id}?wait=5&_=123`, /cannot have "_"/],
+    [`GET /v1/keys/${pair.key}?path=`, /not the path of a derived key/],
+    [`GET /v1/keys/${pair.key}/jwks?fresh=1`, /cannot have "fresh"/],
+    ['POST /v1/sign?trace=1', /cannot have "trace"/],
     [`GET /v1/requests/${id}?wait=1&wait=2`, /wait twice/],
-    [`GET /v1/keys/${pair.key}?paht=0/5`, /write path/],
+    [`GET /v1/keys/${pair.key}?paht=0/5`, /cannot have "paht": this route takes path/],
     [`GET /v1/keys/${pair.key}/jwks?path=0/5&path=0/6`, /path twice/],
-    ['GET /v1/keys?After=00', /write after/],
-    ['POST /v1/public-key?path=0/5', /give path in the body/],
-    ['POST /v1/messages?path=0/5', /give path in the body/],
-  ] as const)
-    assert.match(String((await call(line, line.startsWith('POST') ? {} : undefined)).message), why);
+    ['GET /v1/keys?After=00', /cannot have "After"/],
+    ['POST /v1/public-key?path=0/5', /cannot have "path"/],
+    ['POST /v1/messages?path=0/5', /cannot have "path"/],
+  ] as const) {
+    const { status, code, message } = await call(line, line.startsWith('POST') ? {} : undefined);
+    assert.deepEqual([status, code], [400, 'USAGE'], line);
+    assert.match(String(message), why);
+  }
 });
 
 test("a client can cancel its request, and each error includes the request's state", async () => {

@@ -18,31 +18,19 @@ const key = new Key({ sign: refuse, detach: refuse } as unknown as Endpoint, {
 });
 const message = 'x';
 
-test('refuses a misspelled or misplaced option, but accepts other fields that existing applications pass', async () => {
-  const ofKey = [
-    'idempotency_key',
-    'Idempotency-Key',
-    'idempotenceKey',
-    'idempotancyKey',
-    'idempontencyKey',
-    'idemKey',
-  ];
-  for (const name of [...ofKey, 'detached', 'detatch', 'notes', 'Note'])
-    await assert.rejects(key.sign({ message }, { [name]: 'a' }), { code: 'USAGE', hint: /^write / }, name);
-  for (const options of ['a', { idempotencyKey: 'a', timeout: 5 }, { detach: true, wait: false }])
-    await assert.rejects(key.signAll([{ message }], options as never), { code: 'USAGE' });
-  await assert.rejects(key.sign({ message, idempotencyKey: 'a' } as never), { hint: /second argument/ });
-  const others = {
-    timeout: 5,
-    nonce: 1,
-    node: 2,
-    id: 3,
-    identity: 4,
-    details: 5,
-    instance: 6,
-    notes: undefined,
-  };
-  await assert.rejects(key.sign({ message, ...others }, others as never), { code: 'ASKED' });
+test('refuses an unknown option, and an option in a message, by its name', async () => {
+  for (const name of ['idempotency_key', 'detatch', 'timeout']) {
+    const refusal = { code: 'USAGE', message: `there is no option "${name}"` };
+    await assert.rejects(key.sign({ message }, { [name]: 'a' }), refusal);
+    await assert.rejects(key.signAll([{ message }], { [name]: 'a' }), refusal);
+  }
+  await assert.rejects(key.sign({ message }, 'a' as never), { code: 'USAGE' });
+  await assert.rejects(key.signAll([{ message }, { message, idempotencyKey: 'a' } as never]), {
+    code: 'USAGE',
+    message: /"idempotencyKey"/,
+    hint: /second argument/,
+  });
+  await assert.rejects(key.sign({ message }, { timeout: undefined } as never), { code: 'ASKED' });
 });
 
 test('the signers for other libraries pass on a note and an idempotency key', async () => {

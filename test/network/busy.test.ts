@@ -99,10 +99,7 @@ test('a peer that has given up is not said to have restarted', async () => {
   greet(bob);
   bob.patience();
   greet(bob);
-  assert.deepEqual(alice.losses, [
-    'bob was restarted, or lost sight of this party for too long',
-    'bob lost sight of this party for too long',
-  ]);
+  assert.deepEqual(alice.losses, ['bob was restarted', 'bob lost sight of this party for too long']);
 });
 
 /** Connects bob to alice through a proxy, which then stalls as alice's process would. */

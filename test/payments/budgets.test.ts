@@ -67,7 +67,7 @@ test('a warning says when waiting payments together exceed a budget, without pai
   assert.match(String(warnings), /need 12 ETH, but the budget "ether" has 10 ETH left this month/);
   const file = await cluster.run('alice', 'pay', call('3', '4'));
   assert.deepEqual(file.warnings, warnings);
-  const explained = await cluster.run('charlie', 'explain', { id: file.payments[0]!.request, limits: true });
+  const explained = await cluster.run('charlie', 'explain', { id: file.payments[0]!.request });
   assert.deepEqual(explained.paymentWarnings, warnings);
   cluster.approve(invoice.payments[0]!.request!);
   await cluster.reaches('bob', '5', 'paid');

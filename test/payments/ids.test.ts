@@ -41,7 +41,7 @@ async function duplicates(cluster: PayingDaemons, self: string, payments: object
 }
 
 const warningsAt = async (cluster: PayingDaemons, self: string, id: string | undefined) =>
-  (await cluster.run(self, 'request', { id, limits: true })).request.paymentWarnings?.join('\n') ?? '';
+  (await cluster.run(self, 'request', { id })).request.paymentWarnings?.join('\n') ?? '';
 
 async function waiting(cluster: PayingDaemons, id: string, amount: string): Promise<string> {
   await cluster.pay('alice', id, amount);
@@ -101,7 +101,7 @@ test('approvers at each party are warned of a duplicate, but not of a retry', as
       await warningsAt(cluster, self, again),
       /^the payment "b" may be a duplicate of "a#2" [^\n]*amount$/,
     );
-  assert.equal((await cluster.run('bob', 'explain', { id: again, limits: true })).paymentWarnings?.length, 1);
+  assert.equal((await cluster.run('bob', 'explain', { id: again })).paymentWarnings?.length, 1);
 });
 
 function checkerOf(cluster: PayingDaemons, account: object = {}) {

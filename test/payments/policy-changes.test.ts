@@ -148,7 +148,7 @@ test('a change says which approvals it voids, and which waiting payments it fail
   await decide(cluster, 'alice', 'ann', id);
   const said = async (fields?: object): Promise<string> => {
     const next = fields && textWith(cluster, fields);
-    return (await cluster.run('bob', 'approval-policy', { limits: true, next })).voids?.join() ?? '';
+    return (await cluster.run('bob', 'approval-policy', { next })).voids?.join() ?? '';
   };
   assert.equal(await said(NEW_SUPPLIER), '');
   assert.match(await said(), /^this change may void the approval of ann for/);
@@ -183,7 +183,7 @@ test('a change calls the payees of the affected payments by their names', async 
     (await cluster.run('alice', 'pay', { payments })).payments[0]!.request!,
   );
   const said = async (next?: string): Promise<string> =>
-    (await cluster.run('bob', 'approval-policy', { limits: true, next })).voids!.join();
+    (await cluster.run('bob', 'approval-policy', { next })).voids!.join();
   assert.match(await said(), /\([^()]*2 ETH to Acme Ltd/);
   assert.match(
     await said(textWith(cluster, payees(INK))),

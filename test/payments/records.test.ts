@@ -56,15 +56,13 @@ test("a peer's approvers see the total, and each payment's id, note and requeste
   await cluster.run('alice', 'pay', { payments: rows(7, '1.25', 'ETH') }, { by: 'cleo' });
   const bob = cluster.daemons.at('bob');
   const id = await waitingAt(bob);
-  const { request, messages } = await cluster.run('bob', 'request', { id, limits: true });
+  const { request, messages } = await cluster.run('bob', 'request', { id });
   assert.equal(request.total, '8.75 ETH');
   assert.match(request.summary, /^sign 7 payments /);
   assert.deepEqual(
     messages[6]!.fields.slice(-3).map(({ value }) => value),
     ['"row-6"', '"für 6" (unverified)', '"cleo" (unverified)'],
   );
-  // Released programs refuse a field that they do not know.
-  assert.equal((await cluster.run('bob', 'request', { id })).request.total, undefined);
   const waiting = approvalRequest(bob.daemon.participant.find(id)!.valid!);
   assert.equal(waiting.total, '8.75 ETH');
   assert.match(

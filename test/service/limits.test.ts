@@ -4,7 +4,6 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { hexToBytes, parseEther, serializeTransaction } from 'viem';
 import { COMMANDS, type CommandName, type CommandResult } from '#src/api/schemas.js';
-import { withLimits } from '#src/cli/daemon.js';
 import { limitLines } from '#src/cli/limit-lines.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { DELAY_MILLIS } from '#src/daemon/limits/limit-exchange.js';
@@ -16,7 +15,6 @@ import { AwaitedApprovers } from '#src/service/approvers/awaited.js';
 import type { Client } from '#src/service/clients/clients.js';
 import { dryRun } from '#src/service/clients/dry-run.js';
 import { describeStatus } from '#src/service/describe/describe.js';
-import { parse } from '#src/service/parse.js';
 import type { Service } from '#src/service/service.js';
 import { PAYEE } from '../support/approvals/approvals.js';
 import { policyWith } from '../support/approvals/people.js';
@@ -59,7 +57,7 @@ async function start() {
     return assembledAt(parts, status).service;
   };
   /** Returns the result as a caller receives it. */
-  const run = async <N extends CommandName>(self: string, name: N, params: object = { limits: true }) =>
+  const run = async <N extends CommandName>(self: string, name: N, params: object = {}) =>
     COMMANDS[name].result.parse(
       JSON.parse(JSON.stringify(await serviceOf(self).run(name, params, nobody()))),
     ) as CommandResult<N>;
@@ -170,12 +168,6 @@ test('a denial names the party whose figure has used the limit up, and ends once
     { code: 'REJECTED', message: /charlie reports 1000/ },
   );
 
-  // Released programs refuse a result with a field that they do not know.
-  for (const name of ['status', 'requests', 'approval-policy'] as const) {
-    const result = await run('alice', name, {});
-    assert.doesNotMatch(JSON.stringify(result), /"(limits|limitProblems|waitsBecause)":/, name);
-  }
-
   for (const self of ['alice', 'bob']) await run(self, 'ignore-totals', { peer: 'charlie', on: true });
   const paid = pay('1', ['alice', 'bob']);
   await settled();
@@ -185,7 +177,6 @@ test('a denial names the party whose figure has used the limit up, and ends once
     limitLines(await run('alice', 'approval-policy')).at(-1),
     'ignored: the spend totals of charlie',
   );
-  assert.equal((await run('alice', 'approval-policy', {})).ignoredTotals, undefined);
 });
 
 test('a party is never ignored without an audit record', async (t) => {
@@ -211,10 +202,19 @@ test('a party is never ignored without an audit record', async (t) => {
   assert.deepEqual([context.limits.ignored, recorded()], [[], ['bob true', 'bob false']]);
 });
 
-test('a command asks again without `limits` if the daemon does not know that field', async () => {
-  assert.deepEqual(await withLimits(async (param) => parse(COMMANDS.clients.params, param)), {});
-  await assert.rejects(
-    withLimits(async (param) => parse(COMMANDS.explain.params, param)),
-    /the field id is missing/,
-  );
+test('the documented parameters that ask for further fields are accepted, and change nothing', async () => {
+  const { run } = await start();
+  for (const params of [{}, { limits: true, viewers: true }, { limits: false }])
+    assert.equal((await run('alice', 'approval-policy', params)).limits?.length, 3);
+  const id = 'ab'.repeat(32);
+  for (const [name, params] of [
+    ['status', { limits: true }],
+    ['requests', { limits: true }],
+    ['request', { id, limits: true }],
+    ['explain', { id, limits: true }],
+    ['waits-for', { id, limits: true }],
+    ['suspend', { person: 'ann', on: false, passkeys: true }],
+    ['lasting-requests', { transactions: true }],
+  ] as const)
+    assert.ok(COMMANDS[name].params.safeParse(params).success, name);
 });

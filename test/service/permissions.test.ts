@@ -198,6 +198,32 @@ test('a client learns nothing about a damaged key that is not its own', () => {
   assert.throws(() => keyNamed(client, store, quick), { code: 'FILE' });
 });
 
+test("a client's status has none of the operator's fields, even if the client asks for them", async () => {
+  const ofOperator = {
+    listen: '0.0.0.0:8001',
+    addressProblem: 'a',
+    clusterHash: 'ab'.repeat(32),
+    certificateProblems: ['a'],
+    limitProblems: ['a'],
+    paymentIdProblems: [],
+    diskProblems: ['a'],
+    peerProblems: ['a'],
+    webhookProblems: ['a'],
+    keySetProblems: ['a'],
+    locks: [],
+    twoMachines: [],
+    caKey: 'ca.key',
+    nodes: [],
+    accounts: [],
+  };
+  const parts = { ...bob, status: async () => ({ ...(await bob.status()), ...ofOperator }) };
+  const shownIn = (status: object): string[] =>
+    Object.keys(ofOperator).filter((name) => Reflect.get(status, name) !== undefined);
+  assert.deepEqual(shownIn(await sendLine(parts, { do: 'status' })), Object.keys(ofOperator));
+  const bot = clientWith(['status'], undefined, parts);
+  for (const params of [{}, { limits: true }]) assert.deepEqual(shownIn(await bot.run('status', params)), []);
+});
+
 test('requests and status show nothing about other keys', async () => {
   const bot = clientWith(['requests', 'status']);
   // Alice's requests use the same client name, but a peer's client with that name is a different client.

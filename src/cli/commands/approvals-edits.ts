@@ -108,18 +108,15 @@ export function setupCommand(context: CommandContext): Command {
         'set `"approval": "policy"` at this party.',
     )
     .argument('[people...]', 'names of the approvers')
-    .addOption(new Option('--people <names>').argParser(listOption).hideHelp())
     .option('--file <file>', 'a draft with your own rules, from `approvals init`')
     .addOption(groupOption())
     .addOption(passkeyOption())
     .option('--hash <hash>', 'accept only the policy with this hash, without prompting', hexOption(64))
-    .action(async (people: string[], flags, self: Command) => {
-      const names = [...people.flatMap(wordsIn), ...(flags.people ?? [])];
+    .action(async (people: string[], _flags, self: Command) => {
+      const names = people.flatMap(wordsIn);
       await (await import('../actions/approvals-setup.js')).setup(names, self.optsWithGlobals(), context);
     });
 }
-
-const nameFlag = (): Option => new Option('--name <name>').hideHelp();
 
 function approverCommands(context: CommandContext): Command[] {
   const add = editing(
@@ -129,8 +126,7 @@ function approverCommands(context: CommandContext): Command[] {
       'person is already in the policy, add their new passkey. When you change their --group, --asks ' +
       'or --role, a passkey is added only if --passkey names it.',
   )
-    .argument('[name]', 'the name that the approver enrolled with')
-    .addOption(nameFlag())
+    .argument('<name>', 'the name that the approver enrolled with')
     .addOption(
       new Option(
         '--role <role>',
@@ -145,8 +141,8 @@ function approverCommands(context: CommandContext): Command[] {
       listOption,
     )
     .addOption(passkeyOption())
-    .action(async (name: string | undefined, flags, self: Command) =>
-      (await actions()).addApprover(either(name, flags.name, 'the name'), self.optsWithGlobals(), context),
+    .action(async (name: string, _flags, self: Command) =>
+      (await actions()).addApprover(name, self.optsWithGlobals(), context),
     );
   const remove = editing(
     'remove-person',
@@ -154,28 +150,25 @@ function approverCommands(context: CommandContext): Command[] {
     'Remove an approver from the policy, including its groups and rules. Every rule must keep enough ' +
       'approvers. To block an approver immediately, use `approvals suspend`.',
   )
-    .argument('[name]', "the approver's name")
-    .addOption(nameFlag())
-    .action(async (name: string | undefined, flags, self: Command) =>
-      (await actions()).makeEdit(
-        { edit: 'remove-person', name: either(name, flags.name, 'the name') },
-        self.optsWithGlobals(),
-        context,
-      ),
+    .argument('<name>', "the approver's name")
+    .action(async (name: string, _flags, self: Command) =>
+      (await actions()).makeEdit({ edit: 'remove-person', name }, self.optsWithGlobals(), context),
     );
   const removePasskey = editing(
     'remove-passkey',
     'remove one passkey of an approver',
     "Remove one passkey, such as that of a lost phone. The approver must keep another. Without a fingerprint, the command lists the approver's passkeys.",
   )
-    .argument('[name]', "the approver's name")
+    .argument('<name>', "the approver's name")
     .argument('[fingerprint]', "at least 16 digits of the passkey's fingerprint, or its id in the policy")
-    .addOption(nameFlag())
     .option('--passkey <fingerprint>', 'alternative to the positional argument')
-    .action(async (name: string | undefined, given: string | undefined, flags, self: Command) => {
+    .action(async (name: string, given: string | undefined, flags, self: Command) => {
       const passkey = (given ?? flags.passkey) && either(given, flags.passkey, 'the fingerprint');
-      const named = { name: either(name, flags.name, 'the name'), passkey };
-      await (await actions()).makeEdit({ edit: 'remove-passkey', ...named }, self.optsWithGlobals(), context);
+      await (await actions()).makeEdit(
+        { edit: 'remove-passkey', name, passkey },
+        self.optsWithGlobals(),
+        context,
+      );
     });
   return [add, remove, removePasskey];
 }
@@ -194,9 +187,8 @@ function payeeCommands(context: CommandContext): Command[] {
     'Add an address to an allowlist of recipients. With --replace, change the address of a payee, ' +
       'everywhere in the policy.',
   )
-    .argument('[address]', 'an Ethereum, Bitcoin or Solana address')
+    .argument('<address>', 'an Ethereum, Bitcoin or Solana address')
     .argument('[name]', 'label shown to approvers next to the address')
-    .addOption(new Option('--address <address>').hideHelp())
     .option('--name <name>', 'alternative to the positional argument')
     .option('--list <list>', 'name of the allowlist; required if the policy has several')
     .addOption(holdFlag())
@@ -206,16 +198,16 @@ function payeeCommands(context: CommandContext): Command[] {
         'give the payee with this name, or this old address, the new address; its budgets and totals stay',
       ).conflicts('list'),
     )
-    .action(async (first: string | undefined, second: string | undefined, flags, self: Command) => {
+    .action(async (first: string, second: string | undefined, flags, self: Command) => {
       const { normalizedAddress } = await import('../../content/addresses.js');
       // The user may give the name and the address in either order. Take the first argument as the address,
-      // unless --address is given or the second argument is an address. With --replace, both can be.
-      const isAddress = (text = ''): boolean => normalizedAddress(text) !== undefined;
-      const isAddressFirst =
-        flags.address === undefined && (!isAddress(second) || (flags.replace && isAddress(first)));
-      const [address, name] = isAddressFirst ? [first, second] : [second, first];
+      // unless the second argument is an address. With --replace, both can be.
+      const isAddress = (text: string): boolean => normalizedAddress(text) !== undefined;
+      const isNameFirst = second !== undefined && isAddress(second) && !(flags.replace && isAddress(first));
+      const address = isNameFirst ? second : first;
+      const name = isNameFirst ? first : second;
       const payee = {
-        address: either(address, flags.address, 'the address'),
+        address,
         name: (name ?? flags.name) === undefined ? undefined : either(name, flags.name, 'the name'),
         list: flags.list,
         notBefore: flags.hold,
@@ -248,12 +240,9 @@ function payeeCommands(context: CommandContext): Command[] {
     'remove an address from the allowlists of recipients',
     'Remove an address from the allowlists of recipients.',
   )
-    .argument('[payee]', "the recipient's address or name")
-    .addOption(new Option('--address <address>').hideHelp())
-    .addOption(nameFlag())
+    .argument('<payee>', "the recipient's address or name")
     .option('--list <list>', 'remove it from this allowlist only')
-    .action(async (given: string | undefined, flags, self: Command) => {
-      const payee = either(given, flags.address ?? flags.name, 'the payee');
+    .action(async (payee: string, flags, self: Command) => {
       await (await actions()).makeEdit(
         { edit: 'remove-payee', payee, list: flags.list },
         self.optsWithGlobals(),
@@ -382,12 +371,11 @@ function partyCommands(context: CommandContext): Command[] {
     "Add a party's console to the approval policy, or change its URL. A new party first runs `approvals " +
       'setup` to get the policy. The cluster file and the keys do not change.',
   )
-    .argument('[name]', "the party's name")
+    .argument('<name>', "the party's name")
     .argument('[console]', 'public URL of its console (default: the URL that the party reports)')
-    .addOption(nameFlag())
     .option('--console <url>', 'alternative to the positional argument')
-    .action(async (first: string | undefined, second: string | undefined, flags, self: Command) => {
-      const [name = '', joined] = either(first, flags.name, 'the name').split('=');
+    .action(async (first: string, second: string | undefined, flags, self: Command) => {
+      const [name = '', joined] = first.split('=');
       const party = { name, console: second ?? flags.console ?? joined };
       await (await actions()).addParty(party, self.optsWithGlobals(), context);
     });
@@ -396,14 +384,9 @@ function partyCommands(context: CommandContext): Command[] {
     "remove a party's console from the approval policy",
     "Remove a party's console from the approval policy.",
   )
-    .argument('[name]', "the party's name")
-    .addOption(nameFlag())
-    .action(async (name: string | undefined, flags, self: Command) =>
-      (await actions()).makeEdit(
-        { edit: 'remove-party', name: either(name, flags.name, 'the name') },
-        self.optsWithGlobals(),
-        context,
-      ),
+    .argument('<name>', "the party's name")
+    .action(async (name: string, _flags, self: Command) =>
+      (await actions()).makeEdit({ edit: 'remove-party', name }, self.optsWithGlobals(), context),
     );
   return [add, remove];
 }

@@ -67,9 +67,10 @@ export function addPaymentRoutes(app: Hono<ApiEnv>, replays: ReplayGuard): void 
   };
 
   app.post('/v1/payments', async (call) => {
-    const final = finalOf(queryOf(call, ['wait', 'final'])[1]);
+    const [waitText, finalText] = queryOf(call, ['wait', 'final']);
+    const final = finalOf(finalText);
     const { clock } = call.get('session');
-    const end = clock.millis() + Math.min(waitOf(call), MAX_WAIT_MILLIS);
+    const end = clock.millis() + Math.min(waitOf(waitText), MAX_WAIT_MILLIS);
     const body = paramsOf(call);
     const isList = body.payments !== undefined;
     const { key, path, dryRun, ...rest } = isList ? parse(paymentsBody, body) : parse(onePaymentBody, body);
@@ -95,12 +96,12 @@ export function addPaymentRoutes(app: Hono<ApiEnv>, replays: ReplayGuard): void 
     return call.body(csv, 200, { 'Content-Type': 'text/csv; charset=utf-8' });
   });
   app.get('/v1/payments/:id', async (call) => {
-    const [key, path, , state, final] = queryOf(call, ['key', 'path', 'wait', 'while', 'final']);
+    const [key, path, wait, state, final] = queryOf(call, ['key', 'path', 'wait', 'while', 'final']);
     const params = {
       key,
       path,
       id: call.req.param('id'),
-      wait: waitOf(call),
+      wait: waitOf(wait),
       while: state,
       final: finalOf(final),
     };

@@ -96,11 +96,11 @@ export class ReplayGuard {
   use(client: string, signed: RequestSignature): void {
     const { clock } = this.#context;
     const since = clock.now().getTime() - (clock.millis() - this.#startedAt);
-    // Reject signatures from before this daemon started. The previous daemon may have been an old version
-    // that kept no record of them. Round the start time down, as timestamps are whole seconds.
+    // Reject signatures from before this daemon started. This method does not wait for the journal, so a
+    // crash may have lost their record. Round the start time down, as timestamps are whole seconds.
     //
-    // `once` omits this check, so that it works right after a restart even if the client's clock is behind.
-    // CHANGELOG.md prescribes a pause during the upgrade from 0.2 instead.
+    // `once` waits for the journal before it answers, and omits this check. So it works right after a
+    // restart, even if the client's clock is behind.
     if (signed.time.getTime() < Math.floor(since / 1000) * 1000) throw replayError();
     const [second, name] = [this.#groupOf(client, signed), nameOf(signed)];
     if (second.uses.has(name)) throw replayError();

@@ -13,8 +13,8 @@ const FIELDS = ['key', 'path', 'since', 'until', 'chain', 'job', 'wait'];
 
 /** Returns a function that polls the job which the query describes. */
 function pollerOf(call: ApiCall, fields: readonly string[]): (poll?: object) => Promise<Answer> {
-  const [key, path, since, until, chain, job, , after] = queryOf(call, fields);
-  const wait = Math.min(waitOf(call), MAX_WAIT_MILLIS);
+  const [key, path, since, until, chain, job, waitText, after] = queryOf(call, fields);
+  const wait = Math.min(waitOf(waitText), MAX_WAIT_MILLIS);
   const params = { key, path, since, until, job, wait, chain: chain && +chain, after: after && +after };
   return (poll) => call.get('session').run('statement', { ...params, ...poll }) as Promise<Answer>;
 }

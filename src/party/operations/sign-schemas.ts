@@ -36,8 +36,8 @@ export const signedFields = {
    * One signature for each hash that was signed. One message can need several signatures, as a Bitcoin
    * transaction with several inputs does.
    *
-   * At a party that is not in `receivers`, this field is undefined. An empty list is not used, because
-   * released versions of the SDK refuse it.
+   * At a party that is not in `receivers`, this field is undefined. An empty list would look like a
+   * success to a caller that expects signatures.
    */
   signatures: z.array(signatureField).optional(),
 };

@@ -126,9 +126,7 @@ const TRANSACTION_STATES: Partial<Record<NonNullable<HistoryPayment['state']>, s
   paid: 'mined',
 };
 
-type Columns = Readonly<Record<string, (row: CsvRow) => string>>;
-
-const FIRST_COLUMNS: Columns = {
+const MERGED_COLUMNS: Readonly<Record<string, (row: CsvRow) => string>> = {
   time: ofEntry('time'),
   id: ofEntry('id'),
   state: ofEntry('state'),
@@ -168,16 +166,9 @@ const FIRST_COLUMNS: Columns = {
     textCell(message?.payment?.transactionHash ?? entry.transaction?.hash),
   transactionState: ({ entry, message }) =>
     textCell(message?.payment?.state ? TRANSACTION_STATES[message.payment.state] : entry.transaction?.state),
-};
-
-const COMPARISON_COLUMNS: Columns = {
   states: ({ entry }) => textCell(statesText(entry.states ?? {})),
   disagreements: ({ entry }) => textCell(entry.disagreements),
   missingLogs: ({ entry }) => textCell(entry.missingLogs),
-};
-
-/** New columns go here, so that the released ones keep their positions, in a merged history too. */
-const LAST_COLUMNS: Columns = {
   paymentId: ofPayment('id'),
   paymentState: ofPayment('state'),
   payeeName: ofPayment('payee'),
@@ -187,13 +178,19 @@ const LAST_COLUMNS: Columns = {
   idempotencyKey: ofEntry('idempotencyKey'),
 };
 
-const COLUMNS = { ...FIRST_COLUMNS, ...LAST_COLUMNS };
-const MERGED_COLUMNS = { ...FIRST_COLUMNS, ...COMPARISON_COLUMNS, ...LAST_COLUMNS };
+/** The history of one party has no columns that compare the parties. */
+const {
+  states: _states,
+  disagreements: _disagreements,
+  missingLogs: _missingLogs,
+  ...COLUMNS
+} = MERGED_COLUMNS;
 
 export const CSV_HEAD = `${Object.keys(COLUMNS).join(',')}\r\n`;
 export const MERGED_CSV_HEAD = `${Object.keys(MERGED_COLUMNS).join(',')}\r\n`;
 
-const [CELLS, MERGED_CELLS] = [Object.values(COLUMNS), Object.values(MERGED_COLUMNS)];
+const CELLS = Object.values(COLUMNS);
+const MERGED_CELLS = Object.values(MERGED_COLUMNS);
 
 const rowsOf = (entry: StoredHistoryEntry, message: RecordedMessage | undefined, at: number): CsvRow[] =>
   message?.calls?.map(({ facts, grave: riskFlags }, call) => ({

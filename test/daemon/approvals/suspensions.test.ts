@@ -101,14 +101,12 @@ async function bobAlone() {
 }
 
 test('a lifting names the passkeys from before the suspension, until one of them is removed', async () => {
-  const { daemons, bob, say } = await bobAlone();
+  const { daemons, say } = await bobAlone();
   const [phone, spare] = [PEOPLE.cleo.passkey, new Authenticator().passkey];
   const at = (): TestDaemon => daemons.at('bob');
   const list = (...passkeys: object[]) =>
     installApprovals(at(), { text: nextAt(at(), { people: { ...OTHERS, cleo: { passkeys } } }) });
-  const lift = (passkeys = true) => suspend(at(), { person: 'cleo', on: false, passkeys }).suspectPasskeys;
-  setAt(bob, true);
-  assert.equal(lift(false), undefined, 'the field is sent only on request');
+  const lift = () => suspend(at(), { person: 'cleo', on: false }).suspectPasskeys;
   assert.equal(lift(), undefined, 'nobody is suspended');
   let number = 0;
   for (const suspendCleo of [() => setAt(at(), true), () => say(suspension(++number))]) {

@@ -242,7 +242,7 @@ test('status names a peer that has failed a check, and the remedy', async (conte
   const server = await ControlServer.listen({
     path: join(folder, 'control.sock'),
     party: 'alice',
-    handle: (call) => service.run('status', { limits: Object(call).limits }, nobody()),
+    handle: () => service.run('status', {}, nobody()),
   });
   context.after(() => server.close());
   const { stdout, stderr } = await command(['status', '--self=alice', `--state=${folder}`]);
@@ -252,7 +252,6 @@ test('status names a peer that has failed a check, and the remedy', async (conte
     new RegExp(`^Failed check: +bob has failed a check .* reshare --key ${keyId}`, 'm'),
     stderr,
   );
-  assert.equal((await service.run('status', {}, nobody())).peerProblems, undefined);
 });
 
 test('a peer cannot fill the disk by interrupting pairwise setups', async () => {

@@ -55,7 +55,7 @@ async function start(settings: DaemonSettings = {}, isDropped = (_from: string, 
     signedBy: () => ['bob', 'charlie'].filter((self) => recordsOf(daemons, self, 'signing').length > 0),
     reason: () => {
       const [own] = alice.daemon.initiator.list();
-      return own && waitsFor(alice, { id: own.request.id, limits: true }).waitsBecause;
+      return own && waitsFor(alice, { id: own.request.id }).waitsBecause;
     },
   };
 }

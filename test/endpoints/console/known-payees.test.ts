@@ -63,7 +63,7 @@ async function start(policy = paymentsPolicy()) {
     const { request: id = '' } = await cluster.get('alice', `${file}-0`);
     const service = serviceAt('bob');
     const shown = (await rowsOfRequest(service, findRequest(service.daemon, 'bob', id)!.valid))!;
-    const { paymentWarnings = [] } = (await cluster.run('bob', 'request', { id, limits: true })).request;
+    const { paymentWarnings = [] } = (await cluster.run('bob', 'request', { id })).request;
     const lines = shown.map(({ payee, remarks, unchangedSince }) => {
       const texts = remarks.map(({ text }) => text.replace(/ of \d.*/, ''));
       return `${payee}: ${unchangedSince ? 'unchanged' : texts.join('; ')}`;

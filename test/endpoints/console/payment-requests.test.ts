@@ -52,7 +52,7 @@ async function start(settings = {}) {
       self,
     );
     assert.match(requests[0]!.waitsBecause!, reason, self);
-    const { waitsBecause, onlyPayments = false } = await cluster.run(self, 'waits-for', { id, limits: true });
+    const { waitsBecause, onlyPayments = false } = await cluster.run(self, 'waits-for', { id });
     assert.equal(onlyPayments, /payments are approved/.test(waitsBecause!), self);
   };
   return { consoles, cluster, approve, historyAt, outbid, assertApproved };
@@ -361,7 +361,7 @@ test('a file that is sent again shows all that it can pay, and approvers see tha
     [['added'], '0.01', ['big', 'small']],
   );
   const { request: id } = await cluster.pay('alice', 'small#2', '2');
-  const retry = (await cluster.run('alice', 'request', { id, limits: true })).request;
+  const retry = (await cluster.run('alice', 'request', { id })).request;
   assert.match(String(retry.paymentWarnings), /retry of "small", after a rejection: .*"big".*ann/);
 });
 

@@ -263,17 +263,14 @@ test('a suspension shuts a clerk out at all parties, and does not count among th
   await until(() => bob.context.statements.suspended.has('carl'), 'the suspension at bob');
   await service.run('suspend', { person: 'carl', on: false }, nobody());
   assert.ok(await signIn('carl'));
-  // Released programs refuse a result with a field that they do not know.
-  const viewersWith = async (params: object) =>
-    (await service.run('approval-policy', params, nobody())).viewers?.map((each) => [
-      each.role,
-      each.suspended,
-    ]);
-  assert.equal(await viewersWith({ limits: true }), undefined);
-  assert.deepEqual(await viewersWith({ viewers: true }), [
-    ['viewer', true],
-    ['clerk', false],
-  ]);
+  const { viewers } = await service.run('approval-policy', {}, nobody());
+  assert.deepEqual(
+    viewers?.map((each) => [each.role, each.suspended]),
+    [
+      ['viewer', true],
+      ['clerk', false],
+    ],
+  );
 });
 
 test('the passkey of a new clerk needs two consoles, and a link cannot vouch for that of a present one', async () => {

@@ -669,9 +669,8 @@ test('cancelling a transaction that was never sent withdraws it and frees its no
   const id = await unsent();
   assert.equal((await endpoint.post('', { withdraws: id })).status, 200);
   assert.deepEqual([(await pair.stateOf(id)).state, (await transactionOf(id)).state], ['done', 'withdrawn']);
-  const listed = async (order: object) =>
-    (await pair.run('lasting-requests', order, nobody())).requests.at(-1)!.transaction?.state;
-  assert.deepEqual([await listed({}), await listed({ transactions: true })], [undefined, 'withdrawn']);
+  const { requests } = await pair.run('lasting-requests', {}, nobody());
+  assert.equal(requests.at(-1)!.transaction?.state, 'withdrawn');
   assert.match((await pay(1)).error!.message, /withdrawn before it was sent/);
   const { result } = await pay(2);
   assert.deepEqual([sent, (await transactionOf(lastId())).nonce], [[result], 0]);

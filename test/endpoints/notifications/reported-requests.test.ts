@@ -252,7 +252,7 @@ for (const frozen of [['alice'], ['bob', 'charlie']])
     await settled();
     approve(id);
     for (const party of PARTIES) {
-      const reason = () => waitsFor(daemons.at(party), { id, limits: true }).waitsBecause;
+      const reason = () => waitsFor(daemons.at(party), { id }).waitsBecause;
       await until(() => reason() === 'the key is frozen', `the wait at ${party}`);
       assert.match(await expect(party, id, 'waiting', 'held'), /held by a freeze.*when the key is unfrozen/s);
     }

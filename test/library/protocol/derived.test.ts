@@ -39,8 +39,7 @@ test('derived keys are those that @scure/bip32 finds below the xpub, also after 
     assert.equal(xpub(share, path), child.publicExtendedKey);
     assertValid('secp256k1', uncompressed(child), await signWith(team, path));
   }
-  assert.deepEqual([share].map(team.at('bob').publicKey, team.at('bob')), [publicKey]);
-  assert.deepEqual(Array.from([share], team.at('bob').publicKey), [publicKey]);
+  assert.throws(() => team.at('bob').publicKey(share, 0 as never), { code: 'USAGE' });
 });
 
 test('signers must agree on the path, but not on how it is written', async () => {

@@ -263,9 +263,7 @@ async function finishRequests(cluster: Cluster): Promise<void> {
   // Wait only for the requests that exist already, because a refresh schedule keeps creating new ones.
   const earlier = new Set(trace.all('requested').map(({ id }) => id));
   const openAt = async (site: Site): Promise<RequestDescription[]> =>
-    (await site.command('requests', { from: site.name, limits: true })).requests.filter(({ id }) =>
-      earlier.has(id),
-    );
+    (await site.command('requests', { from: site.name })).requests.filter(({ id }) => earlier.has(id));
   // An approved request waits while its key is frozen, or for a signer whose old share needs a resharing.
   // Only its initiator's word excuses that.
   const needsOperator = (reason: string): boolean => {

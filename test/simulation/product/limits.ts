@@ -26,7 +26,7 @@ export function turnsOf(
 }
 
 const problemsAt = async (site: Site): Promise<readonly string[]> =>
-  (await site.command('status', { limits: true })).limitProblems ?? [];
+  (await site.command('status', {})).limitProblems ?? [];
 
 /** Runs `approvals ignore-totals` for each dishonest party. */
 export async function ignoreLiars(cluster: Cluster, site: Site): Promise<void> {
