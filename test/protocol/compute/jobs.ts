@@ -10,8 +10,6 @@ const job = <I, O>(name: string, run: (input: I, context: JobContext) => O | Pro
 
 export const double = job('double', ({ x }: { readonly x: bigint }) => ({ y: 2n * x }));
 
-export const whereAmI = job('where am I', (_: null) => threadId);
-
 /** Waits until `count` jobs run at the same time, each in a thread of its own. */
 export const meet = job('meet', ({ here, count }: { readonly here: Int32Array; readonly count: number }) => {
   Atomics.add(here, 0, 1);
