@@ -131,7 +131,6 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     approved: (id) => daemon.approved(id),
     wasJudged: (id) => audit.unfinished().get(id)?.by !== 'rule',
     claims: () => daemon.extension.claims.store,
-    rules: () => policyApprovals.file.policy?.rules ?? [],
     modeOf: (party) =>
       party === self ? policyApprovals.mode : daemon.exchange.greetingOf(party)?.signer?.mode,
   });

@@ -10,8 +10,10 @@ export interface JournalContext {
   /** The plain files of the state folder. */
   readonly folder: SecretFolder;
   readonly journal: Journal;
-  /** Reads and parses the approval policy in force, at each call. */
+  /** The approval policy. It is read at the first call. */
   readonly policy: () => ApprovalPolicy | undefined;
+  /** The approval mode of the last daemon, if the audit log has it. It is read at the first call. */
+  readonly approvalMode: () => string | undefined;
 }
 
 /**

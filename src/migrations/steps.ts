@@ -4,10 +4,12 @@ import { APPROVALS_FILE, type ApprovalPolicy } from '../approvals/policy.js';
 import { MAX_SAVED_POLICY_BYTES } from '../core/policy-size.js';
 import { savedText } from '../core/saved-text.js';
 import type { PartyIdentity } from '../network/party-signature.js';
+import { AuditLog } from '../storage/audit/log.js';
 import { folderOnDisk, type SecretFolder } from '../storage/files/folder.js';
 import { writeFolderVersion } from '../storage/files/folder-version.js';
 import type { Journal } from '../storage/journal/journal.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
+import type { JournalContext } from './context.js';
 import { JOURNAL_STEPS } from './journal/steps.js';
 
 function policyIn(folder: SecretFolder): ApprovalPolicy | undefined {
@@ -15,11 +17,31 @@ function policyIn(folder: SecretFolder): ApprovalPolicy | undefined {
   return bytes && parseAcceptedPolicy(savedText(bytes), APPROVALS_FILE);
 }
 
+function approvalModeIn({ folder, party }: Keystore): string | undefined {
+  using audit = AuditLog.open(folder, party);
+  return audit.approvalMode;
+}
+
+function once<T>(read: () => T): () => T {
+  let result: { readonly value: T } | undefined;
+  return () => {
+    result ??= { value: read() };
+    return result.value;
+  };
+}
+
 export function convertJournal(store: Keystore, journal: Journal): void {
   if (!journal.isOutdated) return;
   const folder = folderOnDisk(store.folder);
+  const context: JournalContext = {
+    store,
+    folder,
+    journal,
+    policy: once(() => policyIn(folder)),
+    approvalMode: once(() => approvalModeIn(store)),
+  };
   journal.upgrade(() => {
-    for (const step of JOURNAL_STEPS) step({ store, folder, journal, policy: () => policyIn(folder) });
+    for (const step of JOURNAL_STEPS) step(context);
   });
 }
 

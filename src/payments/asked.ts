@@ -2,58 +2,35 @@
  * Once people were asked about a payment id, neither it nor its retry is paid without people (G5). The
  * holders keep that in the order's `asked` and `sum`. This file passes both on to retries.
  */
-import { allows, asAddress } from '../approvals/rules/comparisons.js';
 import {
   boundOf,
   chosenOf,
+  closingOf,
   isSameOrder,
   nameOf,
   type Order,
   type PaymentRef,
   withDecisionsOf,
 } from '../daemon/claims/claim.js';
-import { closingOf } from '../daemon/claims/stored-causes.js';
-import { storedName } from '../party/choose-key.js';
 import { attemptBefore, firstAttemptOf } from '../service/payment-attempts.js';
 import type { PaymentParts } from './parts.js';
-import { hasPeerIn } from './signers.js';
 
 export const NO_PEOPLE_TEXT =
   'people were asked about it or its earlier attempt, so it needs people, and no rule with approvers allows it';
 export const NEW_ID_HINT = 'if it should be paid without approvers, pay it under a new id';
 
 /**
- * Whether people were asked about the order. Orders from before version 0.7 have no `asked`. Such an order
- * counts as asked if people have approved or rejected it, or if it has been in a payment request and a rule
- * with approvers, or a peer's operator, could decide on it.
+ * Whether people were asked about the order. They can also approve or reject a payment request whose plan has
+ * not foreseen that, as when only the peers have rules.
  */
 function wasAsked(parts: PaymentParts, order: Order): boolean {
   const claim = parts.claims.store.get(nameOf(order));
-  if (order.asked || boundOf(claim)?.approvers || closingOf(chosenOf(claim))?.cause === 'rejected')
-    return true;
-  return order.call === undefined && order.sum !== undefined && mayNeedPeople(parts, order);
+  return !!(order.asked ?? boundOf(claim)?.approvers) || closingOf(chosenOf(claim))?.cause === 'rejected';
 }
 
 /** Returns the order with `asked`, if its claim shows in another way that people were asked. */
 export const withAsked = (parts: PaymentParts, order: Order): Order =>
   !order.asked && wasAsked(parts, order) ? { ...order, asked: true } : order;
-
-function mayNeedPeople(parts: PaymentParts, order: Order): boolean {
-  const { policyApprovals, store } = parts.service.context;
-  const { policy } = policyApprovals.file;
-  if (!policyApprovals.isInForce || policy === undefined) return hasPeerIn(parts, order.key, 'manual');
-  const keyNames = [order.key, storedName(store, order.key)];
-  return policy.rules.some(
-    ({ operation, approvals, kind, key, chain = order.chain, asset = order.asset, to }) =>
-      operation === 'sign' &&
-      approvals > 0 &&
-      chain === order.chain &&
-      asset === order.asset &&
-      (kind === undefined || kind.includes('ethereum')) &&
-      (key === undefined || key.some((each) => keyNames.includes(each))) &&
-      (to === undefined || allows(to, order.to, policy.lists, asAddress)),
-  );
-}
 
 /** Returns the first attempt, and the previous one if that is another, for an id that looks like a retry. */
 export const earlierAttemptsOf = ({ key, path, id }: PaymentRef): PaymentRef[] =>
@@ -73,7 +50,8 @@ export function withInherited(
 ): Order[] {
   const { store } = parts.claims;
   const find = (attempt: PaymentRef): Order | undefined => {
-    const [claimed, own] = [store.get(nameOf(attempt))?.order, ownOrderOf(nameOf(attempt))];
+    const claimed = store.get(nameOf(attempt))?.order;
+    const own = ownOrderOf(nameOf(attempt));
     return claimed ? withDecisionsOf(claimed, own) : own;
   };
   const earlier = orders.map((order): Order | undefined => {

@@ -252,8 +252,7 @@ export class Asking {
     const asked = {
       request: request.id,
       signers: [...signers],
-      policy: policy?.hash,
-      paymentHash: policy?.paymentHash,
+      policy: policy?.paymentHash,
     };
     const operators = unlessEmpty(operatorsAmong(parts, signers));
     const grants = new Map(pieces.flatMap(grantsOf));

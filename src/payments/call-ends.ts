@@ -11,11 +11,6 @@ export interface FailedRow extends Explanation {
   readonly isBesideSigned?: boolean;
 }
 
-/**
- * Identifies the call of an order. Orders from before version 0.7 have no `call`, so their file stands in.
- */
-export const callOf = ({ call, file }: Order): string | undefined => call ?? file?.id;
-
 /** Says why a row fails together with the `rejected` row of its call. */
 export const rejectedWith = (rejected: Order, reason: string): Explanation => ({
   cause: 'file-rejected',
@@ -28,8 +23,8 @@ export const rejectedWith = (rejected: Order, reason: string): Explanation => ({
  */
 function withFirstCalls(jobs: Jobs, rows: readonly Job[]): Job[] {
   const asked = rows.filter(({ order }) => order.asked);
-  const others = groupsOf(asked, ({ order }) => callOf(order) ?? '').flatMap(([job]) =>
-    jobs.ofAllCalls(job!).filter(({ order }) => callOf(order) === callOf(job!.order)),
+  const others = groupsOf(asked, ({ order }) => order.call ?? '').flatMap(([job]) =>
+    jobs.ofAllCalls(job!).filter(({ order }) => order.call === job!.order.call),
   );
   return [...new Set([...rows, ...others])];
 }
@@ -48,7 +43,7 @@ export function endWith(jobs: Jobs, failed: FailedRow, rows: readonly Job[]): vo
   );
   // A row can have failed with a rejected call of another party, which knows nothing of the row's first call.
   const isRejected = (job: Job): boolean =>
-    cause === 'rejected' || (cause === 'file-rejected' && callOf(job.order) === callOf(order));
+    cause === 'rejected' || (cause === 'file-rejected' && job.order.call === order.call);
   const isOnlyThisRow = cause === 'cancelled' || cause === 'payee-removed';
   const goesOn = isOnlyThisRow && (failed.isBesideSigned || open.some((job) => job.order.asked));
   for (const job of open)
@@ -74,7 +69,7 @@ export function endRepeated(jobs: Jobs, failed: readonly FailedRow[], rows: read
       jobs,
       each,
       rows.filter(
-        ({ order }) => callOf(order) === callOf(each.order) || (each.cause === 'rejected' && !order.asked),
+        ({ order }) => order.call === each.order.call || (each.cause === 'rejected' && !order.asked),
       ),
     );
 }
@@ -85,6 +80,6 @@ export function endRepeated(jobs: Jobs, failed: readonly FailedRow[], rows: read
  */
 export const distinct = <T extends FailedRow>(failed: readonly T[]): T[] => [
   ...new Map(
-    failed.toReversed().map((each) => [`${callOf(each.order)} ${each.order.asked} ${each.cause}`, each]),
+    failed.toReversed().map((each) => [`${each.order.call} ${each.order.asked} ${each.cause}`, each]),
   ).values(),
 ];

@@ -19,7 +19,6 @@ import {
   type Order,
 } from '../daemon/claims/claim.js';
 import { isCertain, type Mined, type Progress as StoredProgress } from '../daemon/claims/progress.js';
-import { causeOf } from '../daemon/claims/stored-causes.js';
 import { paymentRequestOf } from '../daemon/validate-request.js';
 import { storedName } from '../party/choose-key.js';
 import {
@@ -204,9 +203,8 @@ export function briefOf(parts: PaymentParts, name: string, job: Job | undefined)
  * Returns why a mined payment has its outcome. A row that was cancelled with its file counts as `withdrawn`.
  * That is decided here, because a holder may store the outcome before it learns about the file.
  */
-function whyMined({ isWithFile }: NonceBinding, mined: Mined): Pick<Mined, 'cause' | 'reason'> {
-  const cause = causeOf(mined);
-  return { cause: cause === 'cancelled' && isWithFile ? 'withdrawn' : cause, reason: mined.reason };
+function whyMined({ isWithFile }: NonceBinding, { cause, reason }: Mined): Pick<Mined, 'cause' | 'reason'> {
+  return { cause: cause === 'cancelled' && isWithFile ? 'withdrawn' : cause, reason };
 }
 
 const timeText = (time: number | undefined): string | undefined =>
@@ -286,7 +284,7 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
       : inProgress(reason);
   };
   const here = ({ state }: Job): Explanation => {
-    if (state.is === 'closing') return { cause: causeOf(state)!, reason: `is about to end: ${state.reason}` };
+    if (state.is === 'closing') return { cause: state.cause, reason: `is about to end: ${state.reason}` };
     const asked = grantOf(state)?.asked?.request;
     if (state.is === 'new' || (asked !== undefined && !daemon.durable.isOpen(asked)))
       return inProgress('is being prepared');
@@ -344,7 +342,6 @@ function inWords(parts: PaymentParts, order: Order, outcome: Outcome, names = na
   const feeAsset = fee && names.coin(order.chain);
   return Object.assign({}, outcome, {
     reason: isCounted ? `${reason}; ${COUNTED_TEXT}` : reason,
-    cause: causeOf(outcome),
     feeAsset,
   });
 }

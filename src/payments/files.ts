@@ -1,7 +1,6 @@
 /** Adds up the payments that were submitted as one file. */
 import { type FileProgress, hasEnded, type Payment } from '../core/payment.js';
-import { chosenOf } from '../daemon/claims/claim.js';
-import { closingOf } from '../daemon/claims/stored-causes.js';
+import { chosenOf, closingOf } from '../daemon/claims/claim.js';
 import type { LedgerEntry } from '../service/ledger/ledger-index.js';
 import { totalsOf } from '../service/ledger/totals.js';
 import { briefOf } from './describe.js';

@@ -9,24 +9,13 @@ import { Condition } from '../core/condition.js';
 import { asMpcError, type ErrorCode, type MpcError } from '../core/errors.js';
 import type { Explanation, Payment, PaymentCause } from '../core/payment.js';
 import { type Ballot, nameOf, type Order, orderSchema, withDecisionsOf } from '../daemon/claims/claim.js';
-import { causeOfOld } from '../daemon/claims/stored-causes.js';
-import type { Service } from '../service/service.js';
 import { MAX_PREDECESSORS } from '../storage/audit/fields.js';
 import type { JournalTable } from '../storage/journal/journal.js';
 import { withAsked } from './asked.js';
 import type { Funds } from './funds.js';
 import { type PaymentParts, TICK_MILLIS } from './parts.js';
 import { type Draft, sentBy, withdraw } from './requests.js';
-import {
-  type Change,
-  grantOf,
-  next,
-  requestOf,
-  requestsOf,
-  type Signing,
-  type State,
-  stateSchema,
-} from './state.js';
+import { type Change, grantOf, next, requestOf, requestsOf, type State, stateSchema } from './state.js';
 
 const submittedSchema = z.strictObject({
   order: orderSchema,
@@ -56,74 +45,8 @@ const submittedSchema = z.strictObject({
 });
 export type Submitted = Readonly<z.output<typeof submittedSchema>>;
 
-/** A signing as version 0.5 has stored it. Its request is found by `ticket`. */
-export const signingOf05Schema = z.strictObject({
-  ticket: z.string(),
-  index: z.int(),
-  message: z.string(),
-  owner: z.string(),
-});
-
-export function fromSigningOf05(
-  { daemon }: Service,
-  { ticket, owner, index, message }: z.output<typeof signingOf05Schema>,
-): Signing {
-  return { request: daemon.durable.idOf(owner || undefined, { order: ticket }) ?? '', index, message };
-}
-
-/** Before version 0.7, these marks of one party stood in for the order's `asked`. */
-const oldSubmittedSchema = submittedSchema.extend({
-  needsApprovers: z.literal(true).optional(),
-  isNeverAutomatic: z.literal(true).optional(),
-  isWithdrawn: z.literal(true).optional(),
-});
-
-const jobOf05Schema = oldSubmittedSchema.extend({
-  nonce: z.int().optional(),
-  signing: signingOf05Schema.optional(),
-  isShared: z.boolean().optional(),
-  isParked: z.literal(true).optional(),
-  closing: z.string().optional(),
-  isCancelled: z.literal(true).optional(),
-});
-
-export const jobSchema = z.union([oldSubmittedSchema.extend({ state: stateSchema }), jobOf05Schema]);
+export const jobSchema = submittedSchema.extend({ state: stateSchema });
 type StoredJob = Submitted & { readonly state: State };
-
-function upgraded(service: Service, stored: z.output<typeof jobSchema>): StoredJob {
-  const { needsApprovers, isNeverAutomatic, isWithdrawn, ...job } =
-    'state' in stored ? stored : fromJobOf05(service, stored);
-  // If another row of its file has failed, 0.6 held a row for the approvers even if only an automatic rule
-  // fitted it. Without `asked`, the next plan would pay it.
-  if (isNeverAutomatic || (isWithdrawn && needsApprovers))
-    return { ...job, order: { ...job.order, asked: true } };
-  if (!isWithdrawn || job.state.is === 'signing') return job;
-  const reason = 'it waited for the approval of another payment of its file, which has failed';
-  return { ...job, state: next(job.state, { is: 'cancelled', cause: 'withdrawn', reason }) };
-}
-
-function fromJobOf05(
-  service: Service,
-  stored: z.output<typeof jobOf05Schema>,
-): z.output<typeof oldSubmittedSchema> & StoredJob {
-  const { nonce, signing, isShared: _, isParked: __, closing, isCancelled, ...submitted } = stored;
-  const state: State =
-    signing === undefined || nonce === undefined
-      ? { is: 'new' }
-      : { is: 'signing', grant: {}, nonce, signing: fromSigningOf05(service, signing) };
-  return {
-    ...submitted,
-    isNeverAutomatic: submitted.needsApprovers,
-    state:
-      closing === undefined
-        ? state
-        : next(state, {
-            is: isCancelled ? 'cancelled' : 'failed',
-            cause: causeOfOld(closing),
-            reason: closing,
-          }),
-  };
-}
 
 /** Only `stored` survives a restart. The times of the other fields are monotonic. */
 export class Job {
@@ -201,7 +124,7 @@ export class Jobs {
   /** Called with a job that has work to do. */
   wake: (job: Job) => void = () => {};
   readonly #parts: PaymentParts;
-  readonly #table: JournalTable<z.output<typeof jobSchema>>;
+  readonly #table: JournalTable<StoredJob>;
   readonly #jobs = new Map<string, Job>();
   readonly #byCall = new Index();
   readonly #byRequest = new Index();
@@ -211,7 +134,7 @@ export class Jobs {
     this.#table = parts.service.context.journal.table('payment jobs', jobSchema);
     for (const name of this.#table.keys()) {
       const stored = this.#table.getIfIntact(name);
-      if (stored !== undefined) this.#index(new Job(upgraded(parts.service, stored)));
+      if (stored !== undefined) this.#index(new Job(stored));
     }
   }
 
@@ -280,10 +203,8 @@ export class Jobs {
    */
   learn(job: Job): boolean {
     const claim = this.#parts.claims.store.get(job.name);
-    const [before, order] = [
-      job.order,
-      withDecisionsOf(job.order, claim && withAsked(this.#parts, claim.order)),
-    ];
+    const before = job.order;
+    const order = withDecisionsOf(before, claim && withAsked(this.#parts, claim.order));
     if (order === before || claim!.isChosen) return false;
     const isDecided = order.asked !== before.asked || order.sum !== before.sum;
     if (!before.asked && isDecided) this.move(job, { is: 'void' }, 'another party has asked people about it');
@@ -305,7 +226,8 @@ export class Jobs {
     why = 'reason' in change ? change.reason : '',
     fields?: Partial<Submitted>,
   ): void {
-    const [before, state] = [job.state, next(job.state, change)];
+    const before = job.state;
+    const state = next(before, change);
     if (state === before || !this.has(job)) return;
     // If the job leaves its request, it remembers the id, because a caller may still cancel the payment by
     // that id.
@@ -317,7 +239,9 @@ export class Jobs {
     const { predecessors = [] } = job.stored;
     const more = isOpen ? { predecessors: [...predecessors, request].slice(-MAX_PREDECESSORS) } : {};
     this.change(job, { ...fields, ...more, state });
-    [job.signed, job.behind, job.obstacle] = [undefined, undefined, undefined];
+    job.signed = undefined;
+    job.behind = undefined;
+    job.obstacle = undefined;
     if (state.is === 'closing') job.pausedUntil = 0;
     for (const id of requestsOf(state)) this.#byRequest.add(id, job);
     this.#leave(job, before, requestsOf(state), why);
@@ -384,7 +308,9 @@ export const deadlineOf = ({ service }: PaymentParts, { stored: { since, until }
 
 /** Lets a job wait until the monotonic time `until`. */
 export function pause(job: Job, obstacle: Explanation | undefined, until: number): void {
-  [job.obstacle, job.pausedUntil, job.isPlaced] = [obstacle, until, true];
+  job.obstacle = obstacle;
+  job.pausedUntil = until;
+  job.isPlaced = true;
 }
 
 /** A failure that comes this long after the pause of the previous one begins a new back-off. */

@@ -165,7 +165,9 @@ export class Leading {
     // If a holder has accepted a binding from an earlier leader, that binding may be chosen, and must be
     // proposed again. `decide` does so, and ignores the `closed` given here.
     const bound = jobs.filter((job, at) => each[at] === 'bound' && claims.hasBallot(job.name));
-    await this.decide(new Map(bound.map((job) => [job, { closed: 'it has not been signed' }])));
+    await this.decide(
+      new Map(bound.map((job) => [job, { closed: 'it has not been signed', cause: 'error' }])),
+    );
     return (
       outdated.length === 0 && each.filter((leadership) => leadership === 'leading').length === wanted.length
     );

@@ -97,10 +97,9 @@ export class OpenRequests {
 
   /** Whether a change of the approval policy has voided the approvals of the job's request. */
   #isOutdated({ state }: Job): boolean {
-    const { policy, paymentHash, signers } = grantOf(state)!.asked!;
+    const { policy, signers } = grantOf(state)!.asked!;
     const present = this.#parts.service.context.policyApprovals.file.policy;
-    const isSame =
-      paymentHash === undefined ? policy === present?.hash : paymentHash === present?.paymentHash;
+    const isSame = policy === present?.paymentHash || policy === present?.hash;
     return !isSame && appliesRules(this.#parts, signers);
   }
 

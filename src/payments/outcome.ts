@@ -11,9 +11,8 @@ import {
 import { transactionHash } from '../content/ethereum/unsigned.js';
 import { memoized } from '../core/memoized.js';
 import type { Explanation } from '../core/payment.js';
-import type { Binding, NonceBinding, Order } from '../daemon/claims/claim.js';
+import { type Binding, closingOf, type NonceBinding, type Order } from '../daemon/claims/claim.js';
 import type { Mined, Report } from '../daemon/claims/progress.js';
-import { causeOf, closingOf } from '../daemon/claims/stored-causes.js';
 import { majorityOf } from '../daemon/claims/votes.js';
 import { feeOf, type Receipt } from '../service/ethereum/chain-queries.js';
 import { idText } from './parts.js';
@@ -32,7 +31,7 @@ export const UNLISTED: Explanation = {
 
 /** Whether this party has found an equal transaction, and could not tell that it is the payment's own. */
 export const isUnlisted = (mined: Mined | undefined): boolean =>
-  mined !== undefined && causeOf(mined) === UNLISTED.cause && mined.state !== 'paid' && !mined.isReported;
+  mined?.cause === UNLISTED.cause && mined.state !== 'paid' && !mined.isReported;
 
 /** Returns the outcome that the receipt gives once its block is final. */
 export async function outcomeOf(

@@ -9,8 +9,14 @@ import { boundsOf } from '../core/clock.js';
 import { groupsOf } from '../core/collections.js';
 import type { Explanation } from '../core/payment.js';
 import { legible } from '../core/untrusted.js';
-import { type Binding, boundOf, chosenOf, isSameOrder, withDecisionsOf } from '../daemon/claims/claim.js';
-import { closingOf } from '../daemon/claims/stored-causes.js';
+import {
+  type Binding,
+  boundOf,
+  chosenOf,
+  closingOf,
+  isSameOrder,
+  withDecisionsOf,
+} from '../daemon/claims/claim.js';
 import { MAX_REASON } from '../daemon/control-messages.js';
 import { frozenHolders } from '../service/describe-frozen.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
@@ -230,8 +236,6 @@ export class Queue {
     const { settled } = boundsOf(context.clock);
     const asked: Job[] = [];
     for (const job of this.#open()) {
-      const order = job.order.call === undefined ? withAsked(parts, job.order) : job.order;
-      if (order !== job.order) jobs.change(job, { order });
       jobs.learn(job);
       const { owner, state } = job.stored;
       const obstacle = job.obstacle ?? waitBehind(parts, job.order, job.behind);

@@ -7,7 +7,7 @@ import { groupsOf } from '../core/collections.js';
 import type { PartyName } from '../core/errors.js';
 import type { Explanation } from '../core/payment.js';
 import { nameOf, type Order } from '../daemon/claims/claim.js';
-import { callOf, rejectedWith } from './call-ends.js';
+import { rejectedWith } from './call-ends.js';
 import type { Jobs } from './jobs.js';
 import type { Orphans } from './orphans.js';
 import { type PaymentParts, TAKEOVER_MILLIS } from './parts.js';
@@ -42,14 +42,13 @@ export class Rejections {
     });
     const byCall = new Map<string | undefined, Order>();
     for (const order of rejected.toReversed())
-      for (const call of [callOf(order), ...(order.repeats ?? [])])
-        byCall.set(keyAndCallOf(order, call), order);
+      for (const call of [order.call, ...(order.repeats ?? [])]) byCall.set(keyAndCallOf(order, call), order);
     byCall.delete(undefined);
     const joined = this.#joinedWith(names);
     const rest = new Set([...this.#orphans.waiting, ...this.#jobs.all.map(({ name }) => name)]);
     for (const name of names) rest.delete(name);
     this.#forEachOrder(rest, (order) => {
-      const failed = byCall.get(keyAndCallOf(order, callOf(order))) ?? joined.get(nameOf(order));
+      const failed = byCall.get(keyAndCallOf(order, order.call)) ?? joined.get(nameOf(order));
       if (failed !== undefined) this.#close(order, from, rejectedWith(failed, reason));
     });
   }

@@ -19,7 +19,6 @@ import { accountOf } from '../service/ethereum/transaction-store.js';
 import type { JournalTable } from '../storage/journal/journal.js';
 import { type Batch, coveringSigners, hasRows, isOpenTo, judge, judgeInGroups } from './cover.js';
 import type { FeeWishes } from './fees.js';
-import { fromSigningOf05, signingOf05Schema } from './jobs.js';
 import { ANSWER_MILLIS } from './lookup.js';
 import { isFault, type PaymentParts, TICK_MILLIS } from './parts.js';
 import type { Payer } from './payer.js';
@@ -35,7 +34,7 @@ import {
 import { BEING_CANCELLED, NONCE_USED, OUTBID, SUPERSEDED, whyUnsigned } from './replacement-failures.js';
 import { batchesOf, planReplacement, type ReplacementPlan } from './replacement-plan.js';
 import { clientOf, failureOf, signedOf, signingsOf, submit, withdraw } from './requests.js';
-import { type Signing, signingSchema } from './state.js';
+import { signingSchema } from './state.js';
 import { StuckPayments } from './stuck.js';
 import type { Tracker } from './tracker.js';
 
@@ -49,7 +48,7 @@ const MAX_CALLER_LENGTH = 64;
 
 export const replacementSchema = z.strictObject({
   kind: kindField,
-  signing: z.union([signingSchema, signingOf05Schema]),
+  signing: signingSchema,
   /** The hash of the payment's transaction when this was asked for. */
   replaces: z.string().optional(),
   /** How often the transaction had been stopped when this was asked for. A speed-up undoes no later stop. */
@@ -57,7 +56,7 @@ export const replacementSchema = z.strictObject({
   /** The access key id of the client in whose name it was asked for. */
   owner: z.string().optional(),
 });
-type Replacement = Omit<z.output<typeof replacementSchema>, 'signing'> & { readonly signing: Signing };
+type Replacement = Readonly<z.output<typeof replacementSchema>>;
 
 type Delegation = Exclude<Question, { is: 'signed' }>;
 
@@ -71,7 +70,7 @@ export class Replacements {
   readonly #tracker: Tracker;
   readonly #news: Condition;
   readonly #stuck: StuckPayments;
-  readonly #table: JournalTable<z.output<typeof replacementSchema>>;
+  readonly #table: JournalTable<Replacement>;
   /** The replacements that are not signed yet, by the name of the payment. */
   readonly #open = new Map<string, Replacement>();
   readonly #lock = new Semaphore(1);
@@ -88,15 +87,8 @@ export class Replacements {
     });
     this.#table = parts.service.context.journal.table('payment replacements', replacementSchema);
     for (const name of this.#table.keys()) {
-      const { signing, ...stored } = this.#table.getIfIntact(name) ?? {};
-      if (signing === undefined || !('kind' in stored)) continue;
-      const isOld = 'ticket' in signing;
-      this.#open.set(
-        name,
-        isOld
-          ? { ...stored, owner: signing.owner, signing: fromSigningOf05(parts.service, signing) }
-          : { ...stored, signing },
-      );
+      const stored = this.#table.getIfIntact(name);
+      if (stored !== undefined) this.#open.set(name, stored);
     }
     parts.claims.asked = async (peer, payments, question) => {
       try {

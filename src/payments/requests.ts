@@ -25,7 +25,6 @@ import { byCaller } from '../daemon/requests/states.js';
 import type { ValidRequest } from '../daemon/validate-request.js';
 import { MAX_NOTES_LENGTH, type PaymentTag, termsOf } from '../party/payment-fields.js';
 import { currentVerdict } from '../service/dry-run/dry-run.js';
-import { withoutRulesForOtherKeys } from '../service/stored-texts.js';
 import { MAX_PREDECESSORS, type PaymentRequestField } from '../storage/audit/fields.js';
 import { ifFailing } from './fees.js';
 import type { PaymentParts } from './parts.js';
@@ -188,10 +187,7 @@ export function failureOf({ service }: PaymentParts, request: string): Failure |
   const { end, state } = service.daemon.durable.find(request) ?? {};
   const stored = end && errorOf(end);
   if (stored === undefined) return undefined;
-  const error =
-    stored.code === 'BUG'
-      ? new MpcError('BUG', INTERNAL_ERROR_MESSAGE)
-      : withoutRulesForOtherKeys(stored, end?.isByRules);
+  const error = stored.code === 'BUG' ? new MpcError('BUG', INTERNAL_ERROR_MESSAGE) : stored;
   // If a rejection has arrived while the daemon was starting, only the audit log says that it was one.
   const { audit, self } = service.context;
   const refusal = audit.begun(self).rejections.has(request) ? 'person' : end?.refusal;

@@ -12,7 +12,10 @@ import { causeField } from '../party/payment-fields.js';
 
 /** The permission to sign a payment: its fee ceiling, and the payment request if people must approve it. */
 const grantSchema = z.strictObject({
-  /** The most that a transaction may pay in fees, in wei. Missing if version 0.5 has chosen the fees. */
+  /**
+   * The most that a transaction may pay in fees, in wei. Missing in a signing that version 0.5 has begun. Its
+   * approvals are for one transaction, so it can only be finished, or be planned again.
+   */
   ceiling: z.string().optional(),
   /** The `fee` of the rule that is expected to allow it, in wei. */
   ruleFee: z.string().optional(),
@@ -21,11 +24,8 @@ const grantSchema = z.strictObject({
     .strictObject({
       request: z.string(),
       signers: z.array(z.string()),
-      /** The hashes of the approval policy under which it was made. Version 0.6 has only the first. */
+      /** The hash by which its approvals name the approval policy under which it was made. */
       policy: z.string().optional(),
-      paymentHash: z.string().optional(),
-      /** Unused, but jobs of version 0.6 have it. */
-      isPart: z.boolean().optional(),
     })
     .optional(),
 });
@@ -65,7 +65,7 @@ export const stateSchema = z.discriminatedUnion('is', [
   z.strictObject({
     is: z.literal('closing'),
     reason: z.string(),
-    cause: causeField.optional(),
+    cause: causeField,
     request: z.string().optional(),
     isCancelled: z.literal(true).optional(),
   }),

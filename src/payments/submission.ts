@@ -18,13 +18,13 @@ import {
   bindsOrder,
   boundOf,
   chosenOf,
+  closingOf,
   isSameOrder,
   MAX_CONTINUED,
   nameOf,
   type Order,
   type PaymentRef,
 } from '../daemon/claims/claim.js';
-import { closingOf } from '../daemon/claims/stored-causes.js';
 import { checkEnabled } from '../party/choose-key.js';
 import { checkUnfrozen } from '../party/freezes/check.js';
 import type { DryRunAnswer } from '../service/dry-run/dry-run-answer.js';
@@ -32,7 +32,7 @@ import { outcomeOf } from '../service/dry-run/dry-run-answer.js';
 import type { User } from '../service/parts.js';
 import { unlessEmpty } from '../service/unless-empty.js';
 import { earlierAttemptsOf, NEW_ID_HINT, NO_PEOPLE_TEXT, withAsked, withInherited } from './asked.js';
-import { callOf, type FailedRow } from './call-ends.js';
+import type { FailedRow } from './call-ends.js';
 import { feeHintOf, feeWarningsOf, planCall, requestsFor, rulesLeftOut } from './call-plan.js';
 import { describeOrder } from './describe.js';
 import { estimateGas, type FeeWishes, priceOf, wishesOf } from './fees.js';
@@ -116,12 +116,12 @@ export class Submission {
   get failed(): FailedRow[] {
     const { store } = this.#parts.claims;
     const signed = new Set(
-      this.known.filter((order) => order.asked && boundOf(store.get(nameOf(order)))).map(callOf),
+      this.known.filter((order) => order.asked && boundOf(store.get(nameOf(order)))).map(({ call }) => call),
     );
     return this.known.flatMap((order) => {
       const closing = this.#closingOf(order);
       return closing
-        ? { ...closing, order: withAsked(this.#parts, order), isBesideSigned: signed.has(callOf(order)) }
+        ? { ...closing, order: withAsked(this.#parts, order), isBesideSigned: signed.has(order.call) }
         : [];
     });
   }
@@ -374,7 +374,7 @@ export class Submission {
   #repeatedCalls(known: readonly (Order | undefined)[]): string[] {
     const calls = known.flatMap((order, at) => {
       const isOpen = order !== undefined && !this.#parts.claims.store.get(this.names[at]!)?.isChosen;
-      return isOpen && withAsked(this.#parts, order).asked ? (callOf(order) ?? []) : [];
+      return isOpen && withAsked(this.#parts, order).asked ? (order.call ?? []) : [];
     });
     return [...new Set(calls)].filter((call) => call !== this.#call).slice(-MAX_CONTINUED);
   }

@@ -9,7 +9,7 @@ import {
   type VerifiedApproval,
 } from '#src/approvals/rules/rules.js';
 import { BriefNarrator } from '#src/cli/brief-narrator.js';
-import { MpcError } from '#src/core/errors.js';
+import type { MpcError } from '#src/core/errors.js';
 import {
   approverRefusal,
   policyRefusal,
@@ -19,7 +19,6 @@ import {
   refusalSchema,
 } from '#src/daemon/approvals/refusal.js';
 import type { PartyEvent } from '#src/party/events.js';
-import { withoutRulesForOtherKeys } from '#src/service/stored-texts.js';
 import { policyFile } from '../support/approvals/approvals.js';
 
 const STRANGER = `0x${'66'.repeat(20)}`;
@@ -170,26 +169,6 @@ test('an approver’s reason stays legible, and is printed once', () => {
   assert.equal(narrator.lines(event).length, 1);
   narrator.lines({ event: 'command', command: 'approvals', summary: '' } as PartyEvent);
   assert.deepEqual(narrator.lines(event), []);
-});
-
-test('a stored refusal from 0.3.0 is stripped of rules that may be for other keys', () => {
-  const told = (reason: string, isByRules = true): string =>
-    withoutRulesForOtherKeys(new MpcError('REJECTED', `bob does not take part: ${reason}`), isByRules)
-      .message;
-  for (const reason of [
-    'secret; a: the key shop is not secret',
-    'secret: the key is not known',
-    'secret: the rule is for sign',
-    'own: the kind a is not b; secret: the client shop is...',
-  ]) {
-    assert.doesNotMatch(told(reason), /secret/);
-    assert.ok(told(reason, false).endsWith(reason));
-  }
-  for (const reason of [
-    'own: the amount 2 ETH exceeds the limit of 1 ETH',
-    'denied by the approval policy: closest rule "own": the...',
-  ])
-    assert.ok(told(reason).endsWith(reason));
 });
 
 test('the result names the approvers who counted, including those needed for renaming a key', () => {

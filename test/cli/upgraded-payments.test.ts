@@ -222,15 +222,13 @@ function testUpgrade(origin: (typeof ORIGINS)[number]): void {
 
   test('the continued audit logs verify', () => cluster.stopAndVerifyLogs());
 
-  // 0.7.0 has the stored formats of this version.
-  if (origin === '0.6.0')
-    test('the release refuses the upgraded state folder, and says why', async () => {
-      await cluster.daemons.stopAll();
-      cluster.daemons.install('bob', join(release, 'scripts/ecdsa-mpc.js'));
-      const { code, message } = errorIn(await cluster.daemons.command('bob', 'serve', '--json').ended);
-      assert.equal(code, 'FILE');
-      assert.match(message, /journal.* newer version/);
-    });
+  test('the release refuses the upgraded state folder, and says why', async () => {
+    await cluster.daemons.stopAll();
+    cluster.daemons.install('bob', join(release, 'scripts/ecdsa-mpc.js'));
+    const { code, message } = errorIn(await cluster.daemons.command('bob', 'serve', '--json').ended);
+    assert.equal(code, 'FILE');
+    assert.match(message, /newer version/);
+  });
 }
 
 for (const origin of ORIGINS)

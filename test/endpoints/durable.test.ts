@@ -7,6 +7,7 @@ import { after, test } from 'node:test';
 import { Sha256 } from '@smithy/core/checksum';
 import { SignatureV4 } from '@smithy/signature-v4';
 import { MpcError } from '#src/core/errors.js';
+import { endedSchema } from '#src/daemon/requests/durable/store.js';
 import { serveApplications } from '#src/endpoints/http/server.js';
 import { type Client, secretText } from '#src/service/clients/clients.js';
 import { ClientSession } from '#src/service/clients/session.js';
@@ -206,16 +207,25 @@ test("a client can cancel its request, and each error includes the request's sta
   pair.decide({
     decision: 'rejected',
     by: 'policy',
-    reason: 'bob does not take part: other: the key spare is not treasury',
+    reason: 'no rule allows it',
   });
   for (const more of [{}, { idempotencyKey: 'b' }]) {
     const refused = await call('POST /v1/sign', paramsOf('4', more));
     assert.equal(brief(refused), '403 rejected REJECTED');
-    // The rejection reason above is worded as in version 0.3.0, and names another key. Only a stored result
-    // can contain such a text, so only the durable request must have the name removed.
-    if ('idempotencyKey' in more) assert.doesNotMatch(String(refused.message), /treasury/);
     assert.deepEqual(await call(`GET /v1/requests/${refused.request}`), refused);
   }
+});
+
+test('a client gets the text of an error that is stored for clients', async () => {
+  const pair = await DurablePair.of(shared);
+  const call = (await serve(pair))(pair.addClient('shop'));
+  pair.decide({ decision: 'rejected', by: 'policy', reason: 'the key spare is not treasury' });
+  const { request } = await call('POST /v1/sign', paramsOf('4', { idempotencyKey: 'a' }));
+  const results = pair.alice.context.journal.table('lasting-ended', endedSchema);
+  const key = results.keys().find((each) => each.startsWith(String(request)))!;
+  const { facts, end } = results.get(key)!;
+  results.put(key, { facts, end: { ...end, error: { ...end.error!, forClients: 'no rule allows it' } } });
+  assert.equal((await call(`GET /v1/requests/${request}`)).message, 'no rule allows it');
 });
 
 test('repeated calls share one request, even if they are concurrent or differ in their wait options', async () => {

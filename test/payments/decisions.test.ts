@@ -8,8 +8,6 @@ import type { Payment, PaymentCause } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { type Claim, MAX_CONTINUED, nameOf } from '#src/daemon/claims/claim.js';
 import { claimsOf } from '#src/daemon/claims/claims.js';
-import { causeOfOld } from '#src/daemon/claims/stored-causes.js';
-import { jobSchema } from '#src/payments/jobs.js';
 import { assertAgreement, DaemonsWithKey } from '../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RESHARING_POLICY, RULES } from '../support/daemons/payments.js';
 import type { Sent } from '../support/daemons/stored-partials.js';
@@ -229,36 +227,6 @@ for (const file of ['june.csv', 'june (2).csv', undefined])
     await has(cluster, 'alice', 'other', 'approval');
     assert.deepEqual(cluster.ledger.offered, []);
   });
-
-test('a rejected correction ends a first version that 0.6 has stored, although its party is down', async () => {
-  const cluster = await start();
-  const [kept, wrong, right] = [row('kept', '3'), row('wrong', '2'), row('right', '2')];
-  await submit(cluster, 'alice', [kept, wrong], 'june.csv');
-  await cluster.pass(5_000);
-  // The orders of 0.6 name their file, but not their call.
-  for (const self of PARTIES) {
-    const { context, daemon } = cluster.daemons.at(self);
-    const jobs = context.journal.table('payment jobs', jobSchema);
-    for (const { id } of [kept, wrong]) {
-      const name = nameOf({ key: cluster.key, path: '', id });
-      const [claim, job] = [claimsOf(daemon).store.get(name)!, jobs.get(name)];
-      const order = { ...claim.order, call: undefined };
-      claimsOf(daemon).store.put({ ...claim, order }, 'alice');
-      if (job !== undefined) jobs.put(name, { ...job, order });
-    }
-    await context.synced();
-  }
-  for (const self of PARTIES) await cluster.kill(self);
-  for (const self of PARTIES) await cluster.up(self);
-  await submit(cluster, 'charlie', [kept, right], 'june.csv');
-  const { request } = await has(cluster, 'charlie', 'right', 'approval');
-  const { order } = claimOf(cluster, 'bob', 'right');
-  assert.deepEqual(order.repeats, [claimOf(cluster, 'bob', 'wrong').order.file!.id]);
-  await cluster.kill('charlie');
-  cluster.reject(request!, 'bob');
-  for (const id of ['kept', 'wrong']) await has(cluster, 'alice', id, 'file-rejected', 'failed');
-  assert.deepEqual(cluster.ledger.offered, []);
-});
 
 test('a repeat that completes a partly known call does not name that call as an earlier one', async () => {
   const cluster = await start();
@@ -738,22 +706,6 @@ test('a request that has expired at its signer first is not taken for a denial',
       reason: 'it had expired',
     });
   await has(cluster, 'alice', 'invoice', 'expired', 'failed');
-});
-
-test("the sentences of earlier versions get their cause, whatever people's own words say", () => {
-  const causes: Record<string, PaymentCause> = {
-    'rejected by ann: "bob has cancelled it"': 'rejected',
-    'bob refused the request: rejected by ann': 'rejected',
-    'bob refused the request: ann has cancelled it': 'denied',
-    'The recipient is not allowed. It is denied by the approval policy: closest rule "a"': 'denied',
-    'the operator of alice has cancelled it': 'cancelled',
-    'it was cancelled; that counts once block 7 is final': 'cancelled',
-    'ann has cancelled its request': 'withdrawn',
-    'the request 0a has waited too long: it did not get enough approvals': 'expired',
-    'its transaction has reverted': 'reverted',
-    'the journal has lost the request': 'error',
-  };
-  for (const [reason, cause] of Object.entries(causes)) assert.equal(causeOfOld(reason), cause, reason);
 });
 
 /** Stores at all holders that an asked order of `ether` has given up its id in a race. */

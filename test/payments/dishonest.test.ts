@@ -229,7 +229,7 @@ test('a payment request itself is never signed', async (t) => {
 });
 
 test('a row is refused once its payment has failed, or has another nonce', async () => {
-  const closed = { closed: 'it was cancelled' };
+  const closed = { closed: 'it was cancelled', cause: 'cancelled' } as const;
   const bound = { nonce: 7, transaction: '0x00', request: '0'.repeat(64), revision: 0, earlier: [] };
   for (const [binding, refusal] of [
     [closed, /has failed/],

@@ -546,7 +546,8 @@ test('among four holders, a leader that comes second passes on the claim that wa
   const cluster = await PayingDaemons.start(four);
   await cluster.pay('alice', 'model');
   const order = { ...claimAt(cluster, 'alice', 'model')!.order, id: 'raced' };
-  const [ballot, binding] = [{ number: 2, party: 'charlie' }, { closed: 'it was cancelled' }];
+  const ballot = { number: 2, party: 'charlie' };
+  const binding = { closed: 'it was cancelled', cause: 'cancelled' } as const;
   const claim = {
     order: { ...order, party: 'charlie' },
     promised: ballot,

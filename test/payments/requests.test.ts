@@ -8,11 +8,9 @@ import { isLeftOut } from '#src/approvals/rules/payment-rules.js';
 import type { Payment } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
-import { nameOf } from '#src/daemon/claims/claim.js';
 import { claimsOf } from '#src/daemon/claims/claims.js';
 import { reshare } from '#src/party/operations/reshare.js';
 import { requestsFor } from '#src/payments/call-plan.js';
-import { jobSchema } from '#src/payments/jobs.js';
 import type { Piece, Row } from '#src/payments/plan.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
@@ -787,42 +785,6 @@ test('a waiting file fails if no rule allows its sum any more', async () => {
     const { reason } = await cluster.reaches('alice', 'row-1', 'failed');
     assert.match(reason!, /must allow the 2 USDC/);
   }
-});
-
-test("a stored job without a sum gets its claim's, and one that has waited in 0.5 is never automatic", async () => {
-  for (const isOld of [false, true]) {
-    const cluster = await start(PETTY);
-    await submit(cluster, rows('1', '1'));
-    const { context, daemon } = cluster.daemons.at('bob');
-    const claim = claimsOf(daemon).store.get(nameOf({ key: cluster.key, path: '', id: 'row-0' }))!;
-    const order = { ...claim.order, id: isOld ? 'old' : 'row-0', sum: undefined, asked: undefined };
-    const job = { order, owner: '', since: order.since, call: 'call', needsApprovers: isOld || undefined };
-    context.journal.table('payment jobs', jobSchema).put(nameOf(order), job);
-    await context.synced();
-    for (const self of ['alice', 'bob']) await cluster.kill(self);
-    await cluster.up('bob');
-    await cluster.pass(45_000);
-    assert.equal((await cluster.get('bob', order.id)).reason, 'waits for approval');
-  }
-});
-
-test('a row that 0.6 has held for approvers after the failure of another is not paid without them', async () => {
-  const cluster = await start([PETTY[0]!]);
-  await cluster.run('alice', 'pay', { payments: rows('1') });
-  await cluster.reaches('bob', 'row-0', 'paid');
-  const { context, daemon } = cluster.daemons.at('bob');
-  const claim = claimsOf(daemon).store.get(nameOf({ key: cluster.key, path: '', id: 'row-0' }))!;
-  const order = { ...claim.order, id: 'held', call: undefined };
-  const job = { order, owner: '', since: order.since, call: 'call', state: { is: 'new' } } as const;
-  const marks = { needsApprovers: true, isWithdrawn: true } as const;
-  context.journal.table('payment jobs', jobSchema).put(nameOf(order), { ...job, ...marks });
-  await context.synced();
-  await cluster.kill('bob');
-  await cluster.up('bob');
-  await cluster.pass(45_000);
-  const { state, reason } = await cluster.get('bob', 'held');
-  assert.equal(state, 'failed');
-  assert.match(reason!, /needs people/);
 });
 
 test('a party that takes over a file keeps the rows of each rule together', async () => {

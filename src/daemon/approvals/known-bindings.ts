@@ -20,7 +20,7 @@ export interface KnownBinding {
 const mayPay = (hex: string, { to, units }: Order): boolean =>
   hex.includes(to.slice(2)) && hex.includes(BigInt(units).toString(16));
 
-/** Claims of version 0.6 have no `asked`, but name the approvers of their transaction. */
+/** People can also approve a payment whose plan has not foreseen that, and so has not set `asked`. */
 export const wasAsked = (claim: Claim | undefined): boolean =>
   (claim?.order.asked ?? boundOf(claim)?.approvers) !== undefined;
 

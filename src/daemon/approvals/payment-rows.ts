@@ -9,8 +9,6 @@
 
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import type { Rule } from '../../approvals/policy.js';
-import { rulesNamed } from '../../approvals/rules/payment-rules.js';
 import type { PolicyEvaluation } from '../../approvals/rules/rules.js';
 import type { ApprovalMode } from '../../config/settings.js';
 import { type Random, toHex } from '../../core/bytes.js';
@@ -41,8 +39,8 @@ export const storedRowSchema = z.strictObject({
   signers: z.array(z.string()),
   /** The rule that has allowed it. */
   rule: z.string().optional(),
-  /** Whether approvers or this party's operator have approved it. Missing in rows of version 0.6. */
-  isByPeople: z.boolean().optional(),
+  /** Whether approvers or this party's operator have approved it. */
+  isByPeople: z.boolean(),
 });
 type StoredRow = z.output<typeof storedRowSchema>;
 
@@ -86,7 +84,6 @@ export interface RowsContext {
   /** Whether the rules or the operator have approved the open request `id`, and so its ceilings. */
   readonly wasJudged: (id: string) => boolean;
   readonly claims: () => KnownClaims;
-  readonly rules: () => readonly Rule[];
   /** Says who decides on signings at a party. For a peer, that is its own word. */
   readonly modeOf: (party: PartyName) => ApprovalMode['by'] | undefined;
 }
@@ -97,6 +94,8 @@ const rowKeyOf = (request: string, id: string): string =>
 const rowsById = memoized(
   (messages: ApprovalRequest['messages']) => new Map(messages.map((each) => [each.payment!.id, each])),
 );
+
+const isByPeople = (row: StoredRow | undefined): boolean => row?.ceiling !== undefined && row.isByPeople;
 
 const refusing = (reason: string, type: 'check' | 'nonce' = 'check'): PaymentBasis => ({
   is: 'refused',
@@ -249,7 +248,8 @@ export class PaymentRows {
     if (of.paymentRequest.folders[at] !== this.folder)
       return refusing('its payment request names another state folder', 'nonce');
     for (const { payment, path, consumes } of signing.messages) {
-      const [row, { content, fee }] = [rowsById(of.messages).get(payment!.id), payment!.terms!];
+      const row = rowsById(of.messages).get(payment!.id);
+      const { content, fee } = payment!.terms!;
       const what = `the payment ${quoted(payment!.id, 128)}`;
       if (row === undefined || row.payment!.terms!.content !== content || row.path.join() !== path.join())
         return refusing(`${what} is not a row of its payment request`);
@@ -265,7 +265,7 @@ export class PaymentRows {
   #asReplacements(request: ApprovalRequest): PaymentBasis | undefined {
     const { messages, quorum = [] } = request;
     const isAsked = messages.some(
-      (each) => this.#isByPeople(this.#rowOf(each)) || this.#askedClaims(request, each).length > 0,
+      (each) => isByPeople(this.#rowOf(each)) || this.#askedClaims(request, each).length > 0,
     );
     const covers = messages.map((each) => this.#coverOf(request, each));
     const isCancellation = messages.every(cancels);
@@ -296,7 +296,8 @@ export class PaymentRows {
 
   /** A stopped payment is not covered, because its speed-up would undo the stop without any approval. */
   #coverOf(request: ApprovalRequest, message: DecodedItem): Cover | undefined {
-    const [row, terms] = [this.#rowOf(message), message.payment?.terms];
+    const row = this.#rowOf(message);
+    const terms = message.payment?.terms;
     if (row === undefined || terms === undefined || row.consumes !== message.consumes![0]) return undefined;
     const { isClosed, nonce = terms.nonce, isStopped } = this.#bindingOf(request, message);
     const isSpeedUp = terms.content === row.content && message.signedFee !== undefined && !isStopped;
@@ -314,15 +315,7 @@ export class PaymentRows {
   #askedClaims({ key }: ApprovalRequest, message: DecodedItem): Claim[] {
     return replacedClaims(this.#context.claims(), key!, message).filter(
       (claim) =>
-        wasAsked(claim) ||
-        this.#isByPeople(this.#rows.get(rowKeyOf(originOf(boundOf(claim)!), claim.order.id))),
-    );
-  }
-
-  #isByPeople(row: StoredRow | undefined): boolean {
-    if (row?.ceiling === undefined) return false;
-    return (
-      row.isByPeople ?? rulesNamed(this.#context.rules(), row.rule).some(({ approvals }) => approvals > 0)
+        wasAsked(claim) || isByPeople(this.#rows.get(rowKeyOf(originOf(boundOf(claim)!), claim.order.id))),
     );
   }
 

@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { sendersOf } from '../../approvals/rules/senders.js';
 import { MAX_DECIMALS } from '../../content/amount.js';
 import { memoized } from '../../core/memoized.js';
+import type { Explanation } from '../../core/payment.js';
 import { timeField } from '../../core/time-fields.js';
 import { causeField, paymentIdField } from '../../party/payment-fields.js';
 import { clientNameField, fileNameField, noteField, partyField } from '../../party/request-fields.js';
@@ -23,6 +24,8 @@ export const MAX_CONTINUED = 16;
 const address = z.string().regex(/^0x[0-9a-f]{40}$/);
 const rowField = z.int().min(0).max(MAX_ROWS);
 const nonce = z.int().min(0);
+/** A file's id can stand in for its call, and is twice as long. */
+const callField = z.string().regex(/^([0-9a-f]{16}){1,2}$/);
 
 /**
  * Names a payment. The id belongs to the account, which is a key and a path. The key itself has the path ''.
@@ -66,19 +69,13 @@ export const orderSchema = paymentRefSchema.extend({
   asked: z.literal(true).optional(),
   /** Set if the approval policy has listed the recipient. */
   listed: z.literal(true).optional(),
-  /** Identifies the call that has first submitted it. Missing in orders from before version 0.7. */
-  call: z
-    .string()
-    .regex(/^[0-9a-f]{16}$/)
-    .optional(),
   /**
-   * The earlier calls whose asked rows that call has repeated. They fail if this order is rejected. A file
-   * from before version 0.7 is named by its id.
+   * Identifies the call that has first submitted it. Missing if that was not recorded. Such an order ends
+   * only with the rows that this party has got together with it.
    */
-  repeats: z
-    .array(z.string().regex(/^([0-9a-f]{16}){1,2}$/))
-    .max(MAX_CONTINUED)
-    .optional(),
+  call: callField.optional(),
+  /** The earlier calls whose asked rows that call has repeated. They fail if this order is rejected. */
+  repeats: z.array(callField).max(MAX_CONTINUED).optional(),
   file: z
     .strictObject({
       id: keyHexField,
@@ -131,7 +128,7 @@ const bindingSchema = z.union([
   nonceBindingSchema,
   z.strictObject({
     closed: z.string().max(MAX_REASON),
-    cause: causeField.optional(),
+    cause: causeField,
     request: requestHexField.optional(),
     /** Set if the id was closed while ids may have been lost, so that it may have been paid before. */
     mayBePaid: z.literal(true).optional(),
@@ -207,6 +204,10 @@ export function boundOf(claim: Claim | undefined): NonceBinding | undefined {
   const binding = claim?.accepted?.binding;
   return binding !== undefined && 'nonce' in binding ? binding : undefined;
 }
+
+/** Returns why a payment was closed, or undefined if it was not. */
+export const closingOf = (binding: Binding | undefined): Explanation | undefined =>
+  binding && 'closed' in binding ? { cause: binding.cause, reason: binding.closed } : undefined;
 
 export const originOf = ({ firstRequest, request }: NonceBinding): string => firstRequest ?? request;
 

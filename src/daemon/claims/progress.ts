@@ -45,8 +45,6 @@ export const progressSchema = z.strictObject({
   ceiling: text,
   /** The caller's own highest fee, in wei, if it exceeds the default cap of the chain's nodes. */
   maxFee: text,
-  /** Unused, but stored claims may have it. */
-  tip: text,
   /** The latest state that this party has reported. */
   reported: state.optional(),
   mined: minedSchema.optional(),

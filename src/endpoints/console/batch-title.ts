@@ -7,10 +7,9 @@ import { isBatchOperation } from '../../config/operations.js';
 import { legible } from '../../core/untrusted.js';
 import { operationOf } from '../../party/operations/table.js';
 import { MAX_SUMMARY } from '../../service/describe/describe.js';
-import { oldBatchTitle } from '../../service/stored-texts.js';
 
 /** Returns the title for a batch operation, and the unchanged `summary` for any other operation. */
 export const withBatchTitle = (operation: string, summary: string, title: string | undefined): string =>
   isBatchOperation(operation)
-    ? `${operationOf(operation).words}: ${legible(title ?? oldBatchTitle(summary), MAX_SUMMARY)}`
+    ? `${operationOf(operation).words}: ${legible(title ?? summary, MAX_SUMMARY)}`
     : summary;

@@ -1,4 +1,20 @@
-/** This folder converts the values that earlier versions have stored in the journal's tables. */
+/**
+ * This folder converts the values that earlier versions have stored in the journal's tables. A version
+ * converted old values only as it used them, so a journal of 0.7 may hold values of any version before.
+ */
 import type { JournalStep } from '../context.js';
+import { convertClaims, convertSignedRows, deleteLedgerPages } from './claims.js';
+import { convertKeptRequests, convertResults } from './durable-requests.js';
+import { convertJobs, convertReplacements } from './jobs.js';
+import { convertTransactions } from './transactions.js';
 
-export const JOURNAL_STEPS: readonly JournalStep[] = [];
+export const JOURNAL_STEPS: readonly JournalStep[] = [
+  convertResults,
+  convertKeptRequests,
+  convertTransactions,
+  convertClaims,
+  convertSignedRows,
+  deleteLedgerPages,
+  convertJobs,
+  convertReplacements,
+];

@@ -92,8 +92,8 @@ const headSchema = z.strictObject({
    * later.
    */
   refusal: z.string().optional(),
-  /** Whether the signed bytes may have been sent to a node. Missing in entries from version 0.3.0. */
-  offered: z.boolean().optional(),
+  /** Whether the signed bytes may have been sent to a node. */
+  offered: z.boolean(),
   /** Set if the daemon must never send the signed bytes again. */
   stopped: z.literal(true).optional(),
   /**
@@ -230,10 +230,6 @@ export class TransactionStore {
       const head = this.#table.get(id)?.head;
       if (head !== undefined) this.#track(this.#index(new TrackedTransaction(id, head)));
     }
-    // Upgrade the entries that version 0.4.0 wrote for transactions which the node refused. That version let
-    // such entries expire. They must be kept and watched, because the transaction may still be mined.
-    for (const each of this.all.filter(({ head }) => head.state === 'refused' && head.refusal === undefined))
-      this.advance(each, 'refused', { refusal: this.#outcomes.getIfIntact(each.request)?.nodeError ?? '' });
   }
 
   get all(): TrackedTransaction[] {
@@ -374,8 +370,10 @@ export class TransactionStore {
       !paidBy(tracked.head) &&
       paidBy(head) &&
       !this.#isRetried(tracked)
-    )
-      [head.told, head.ended] = [undefined, undefined];
+    ) {
+      head.told = undefined;
+      head.ended = undefined;
+    }
     const error = failureOf(head);
     if (!isWatched({ head }) && head.paymentId === undefined)
       this.#outcomes.put(request, outcomeOf(head), this.#now + this.#context.settings.keepResultsMillis);
@@ -513,7 +511,7 @@ export const holdsNonce = (tracked: TrackedTransaction): boolean =>
  * - the same payment was mined with different fees.
  */
 export const mayPay = (tracked: TrackedTransaction): boolean =>
-  isOpen(tracked) || tracked.head.offered === true || tracked.head.spedUp === true;
+  isOpen(tracked) || tracked.head.offered || tracked.head.spedUp === true;
 
 /**
  * Returns the hash under which this payment is in a block, even if it has `reverted` there. That is the

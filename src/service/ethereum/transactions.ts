@@ -121,22 +121,11 @@ export class Transactions {
   }
 
   #resume(tracked: TrackedTransaction): void {
-    const { owner, idempotencyKey, sends, hash, state, offered, paymentId } = tracked.head;
-    if (state === undefined && (isOpen(tracked) || (sends && hash !== undefined))) {
+    const { owner, idempotencyKey, state, paymentId } = tracked.head;
+    if (state === undefined && isOpen(tracked)) {
+      // The daemon may have stopped before it stored the id of the signing request.
       const durable = this.#service.daemon.durable.repeated(owner, { idempotencyKey });
-      // Restore the id of the signing request, in case the daemon stopped before storing it. Also add two
-      // fields that ecdsa-mpc 0.3.0 did not store:
-      //
-      // - `offered` says that a node may have the transaction. Version 0.3.0 sent a transaction as soon as
-      //   its signing request was `done`.
-      // - `state` is `sent` if there is a hash. Version 0.3.0 stored the hash only once a node had the
-      //   transaction.
-      if (durable !== undefined)
-        this.#store.change(tracked, {
-          request: durable.id,
-          offered: offered ?? durable.state === 'done',
-          state: hash === undefined ? undefined : 'sent',
-        });
+      if (durable !== undefined) this.#store.change(tracked, { request: durable.id });
     }
     if (!isOpen(tracked) || paymentId !== undefined) this.#watch(tracked);
     else if (tracked.request === '') this.#store.remove(tracked);

@@ -59,7 +59,6 @@ export class Archive {
   constructor(context: Pick<PublicContext, 'clock' | 'signal' | 'journal'>, claims: ClaimStore) {
     this.#context = context;
     this.#claims = claims;
-    // The copies of version 0.6 lack `cause` and `asked`. With another name, the table is built anew.
     this.#table = context.journal.table('ledger pages 2', byteString);
     this.#last = { number: Number(this.#table.keys().at(-1) ?? -1) + 1, rows: [] };
   }

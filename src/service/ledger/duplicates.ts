@@ -7,9 +7,8 @@ import type { Clock } from '../../core/clock.js';
 import { HashIndex, quickHash } from '../../core/hash-index.js';
 import type { Duplicate, Payment } from '../../core/payment.js';
 import type { FormerPayees } from '../../daemon/approvals/former-payees.js';
-import { bindsOrder, boundOf, chosenOf, nameOf, type Order } from '../../daemon/claims/claim.js';
+import { bindsOrder, boundOf, chosenOf, closingOf, nameOf, type Order } from '../../daemon/claims/claim.js';
 import type { ClaimStore } from '../../daemon/claims/claim-store.js';
-import { closingOf } from '../../daemon/claims/stored-causes.js';
 import { unlessFileFails } from '../../storage/files/files.js';
 import {
   endingsOf,

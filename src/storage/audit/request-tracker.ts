@@ -154,6 +154,11 @@ export class RequestTracker {
     return this.#approvalPolicy?.policy;
   }
 
+  /** The approval mode of the last daemon. Undefined if it has recorded none. */
+  get approvalMode(): string | undefined {
+    return this.#settings?.approval;
+  }
+
   get policyText(): string | undefined {
     return this.#approvalPolicy?.text;
   }

@@ -223,7 +223,7 @@ test('an id that is being closed while the loss is confirmed may have been paid'
     await cluster.run('alice', 'confirm-payment-ids', {});
     return lead(...asked);
   });
-  await claims.decide([{ order, binding: { closed: 'cancelled' } }]);
+  await claims.decide([{ order, binding: { closed: 'cancelled', cause: 'cancelled' } }]);
   assert.equal((await cluster.get('alice', 'invoice')).state, 'undecided');
 });
 

@@ -12,7 +12,7 @@ const orderOf = (units: string): Order => ({
 
 const bindingOf = (nonce: number | undefined): Binding =>
   nonce === undefined
-    ? { closed: 'denied' }
+    ? { closed: 'denied', cause: 'denied' }
     : { nonce, transaction: '0x02', request: 'cd'.repeat(32), revision: 0, earlier: [] };
 
 /** Returns the values that a majority has accepted under one ballot, at any time of a random run. */

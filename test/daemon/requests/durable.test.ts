@@ -333,13 +333,13 @@ test('each owner may store as much as remains free, and quota is freed when resu
   }
 });
 
-test('a shorter keepResults frees quota at once, also for 0.3 results, but drops nothing until the time is confirmed', () => {
+test('a shorter keepResults frees quota at once, but drops nothing until the time is confirmed', () => {
   const now = 10 * DAY;
   let [keepMillis, certain] = [7 * DAY, 0];
-  // All requests began four days ago. Entries from version 0.3 lack the last field, which is the end time.
+  // All requests began four days ago. The last field of a result is the time of its end.
   const labels = [
-    `old  ${6 * DAY}   done 1 ${13 * DAY}`,
-    `slow  ${6 * DAY + 1}   done 1 ${17 * DAY}`,
+    `old  ${6 * DAY}   done 1 ${13 * DAY} ${6 * DAY}`,
+    `slow  ${6 * DAY + 1}   done 1 ${17 * DAY} ${10 * DAY}`,
     `new  ${6 * DAY + 2}   done 1 ${13 * DAY} ${6 * DAY}`,
     `open  ${6 * DAY + 3}   waiting 1 `,
   ];
@@ -353,7 +353,6 @@ test('a shorter keepResults frees quota at once, also for 0.3 results, but drops
     {
       keepMillis: () => keepMillis,
       now: () => now,
-      readEnd: ({ until }) => until! - 7 * DAY,
     },
   );
   const ids = (): string => Array.from(catalogue.after(), ({ id }) => id).join();

@@ -26,6 +26,7 @@ import {
   REJECTED,
 } from '../../support/daemons/json-rpc.js';
 import { startAnvil } from '../../support/programs/anvil.js';
+import { convertRowsAt, rawTable } from '../../support/storage/old-rows.js';
 import { until } from '../../support/until.js';
 
 const [endpoint, anvil] = await Promise.all([JsonRpcEndpoint.open(), startAnvil(CHAIN)]);
@@ -241,6 +242,7 @@ test('watches a refused transaction that version 0.4.0 stored', async () => {
   const { head, body } = table.get(ordered.id)!;
   table.put(ordered.id, { head: { ...head, refusal: undefined }, body }, Date.now() + 3_600_000);
   journal.table('ethereum outcomes', transactionField).put(id, await transactionOf(id));
+  convertRowsAt(pair.alice.context);
   await endpoint.restart();
   assert.equal((await transactionOf(id)).nodeError, 'insufficient funds');
   await keep();
@@ -774,7 +776,8 @@ test('transactions stored by version 0.3.0 enter the outbox, and count as possib
     head: { request: _, state: _state, offered: _offered, block: _block, final: _final, ...head },
     body,
   } of stored)
-    table.put(head.idempotencyKey, { head, body });
+    rawTable(pair.alice.context.journal, 'ethereum transactions').put(head.idempotencyKey, { head, body });
+  convertRowsAt(pair.alice.context);
   faults[SEND] = 'insufficient funds';
   await endpoint.restart();
   await ticking(async () => (await transactionOf(open))?.nodeError !== undefined, 'a further attempt');

@@ -32,6 +32,7 @@ import { signedFreeze } from '../approvals/freezes.js';
 import { decideAtProcess } from '../approvals/people.js';
 import { type DaemonProcesses, resultIn } from '../daemons/daemon-processes.js';
 import { eventsIn } from '../processes/cluster-folder.js';
+import { rawTable } from '../storage/old-rows.js';
 import { openKeystore, PASSPHRASE } from '../storage/stored-keys.js';
 import { until } from '../until.js';
 import { FORMER_TABLES, JOURNAL_TABLES } from './journal-tables.js';
@@ -84,7 +85,7 @@ It and the passkey protect nothing else.
 `;
 
 /**
- * Returns the contents of a state folder, other than keys, that no daemon command reports. It also decodes
+ * Returns the contents of a state folder, other than keys, that no daemon command reports. It also decrypts
  * every value in the journal.
  */
 export async function insideOf(state: string, party: string): Promise<object> {
@@ -96,8 +97,8 @@ export async function insideOf(state: string, party: string): Promise<object> {
     pause: async () => {},
     warn: assert.ifError,
   });
-  const tables = Object.entries({ ...JOURNAL_TABLES, ...FORMER_TABLES }).map(([name, schema]) => {
-    const table = journal.table(name, schema);
+  const tables = Object.keys({ ...JOURNAL_TABLES, ...FORMER_TABLES }).map((name) => {
+    const table = rawTable(journal, name);
     return [name, table.keys().filter((key) => table.get(key) !== undefined)];
   });
   const batchOperation = new UnfinishedBatchOperation(store, new Date(), false);

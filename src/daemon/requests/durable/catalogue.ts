@@ -35,10 +35,7 @@ export interface CatalogueEntry {
   readonly bytes: number;
   /** When the result expires, in milliseconds since 1970. Undefined while the request is open. */
   readonly until: number | undefined;
-  /**
-   * When the request ended. Missing in entries from version 0.3, which stored this time only inside the
-   * result.
-   */
+  /** When the request ended. Missing while it is open. */
   readonly endedAt?: number;
 }
 
@@ -105,12 +102,6 @@ const QUOTA_ERROR_TEXTS = {
 const SWEEP_MILLIS = 60_000;
 
 /**
- * Entries from version 0.3 have no `endedAt`, so a sweep may have to read that time from the result on disk.
- * One sweep reads at most this many results.
- */
-const READS_PER_SWEEP = 5_000;
-
-/**
  * What the catalogue needs to apply the setting `keepResults` (how long results are kept) to existing
  * results. If the operator shortens that time, they expire earlier in the catalogue. The journal keeps them
  * until their original expiry, so the operator can undo a mistake.
@@ -122,14 +113,12 @@ export interface Retention {
    * quota. It never drops an entry from the index.
    */
   readonly now: () => number;
-  readonly readEnd: (entry: CatalogueEntry) => number | undefined;
 }
 
 export class DurableCatalogue {
   readonly #retention: Retention;
   /** Expired entries whose quota has been freed, but which have not been dropped yet. */
   readonly #freed = new WeakSet<CatalogueEntry>();
-  readonly #endTimesFromDisk = new WeakMap<CatalogueEntry, number>();
   readonly #now: () => number;
   readonly #settled: () => number;
   readonly #limits: CatalogueLimits;
@@ -158,7 +147,7 @@ export class DurableCatalogue {
     this.#settled = settled;
     this.#now = now;
     this.#limits = limits;
-    this.#retention = retention ?? { keepMillis: () => Infinity, now, readEnd: () => undefined };
+    this.#retention = retention ?? { keepMillis: () => Infinity, now };
     for (const entry of entries.toSorted((one, other) => one.number - other.number)) this.set(entry);
   }
 
@@ -181,7 +170,8 @@ export class DurableCatalogue {
 
   /** Yields the unexpired entries that come after `last`, oldest first. */
   *after(last?: CatalogueEntry): Generator<CatalogueEntry> {
-    const [entries, now] = [this.#entries, this.#now()];
+    const entries = this.#entries;
+    const now = this.#now();
     for (let at = last === undefined ? 0 : this.#indexOf(last) + 1; at < entries.length; at += 1)
       if (this.#expiry(entries[at]!) > now) yield entries[at]!;
   }
@@ -254,13 +244,13 @@ export class DurableCatalogue {
     return Math.min(at, Math.max(0, this.#entries.length - 1));
   }
 
-  #expiry(entry: CatalogueEntry): number {
-    const endedAt = entry.endedAt ?? this.#endTimesFromDisk.get(entry) ?? Infinity;
-    return Math.min(entry.until ?? Infinity, endedAt + this.#retention.keepMillis());
+  #expiry({ until = Infinity, endedAt = Infinity }: CatalogueEntry): number {
+    return Math.min(until, endedAt + this.#retention.keepMillis());
   }
 
   #sweep(): void {
-    const [now, keepMillis] = [this.#retention.now(), this.#retention.keepMillis()];
+    const now = this.#retention.now();
+    const keepMillis = this.#retention.keepMillis();
     if (
       Math.abs(now - this.#lastSweep.at) < Math.min(SWEEP_MILLIS, keepMillis) &&
       keepMillis === this.#lastSweep.keepMillis
@@ -268,15 +258,7 @@ export class DurableCatalogue {
       return;
     this.#lastSweep = { at: now, keepMillis };
     const settled = this.#settled();
-    let reads = 0;
     this.#entries = this.#entries.filter((entry) => {
-      // An entry from version 0.3 has no `endedAt`, so the end time must be read from disk. Skip the read if
-      // the entry is too young to have expired. `entry.number` is roughly the time at which the request
-      // began.
-      const mayBeOver =
-        entry.endedAt === undefined && (entry.until ?? 0) > now && entry.number + keepMillis <= now;
-      if (mayBeOver && !this.#endTimesFromDisk.has(entry) && reads++ < READS_PER_SWEEP)
-        this.#endTimesFromDisk.set(entry, this.#retention.readEnd(entry) ?? Infinity);
       const expiry = this.#expiry(entry);
       if (expiry <= settled) this.#forget(entry);
       else if (expiry <= now) {

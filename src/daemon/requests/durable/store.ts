@@ -68,6 +68,8 @@ const endSchema = z.strictObject({
     .strictObject({
       code: z.enum(Object.keys(ERROR_CODES) as ErrorCode[]),
       message: z.string(),
+      /** Replaces `message` for clients, if that names approval rules for other keys. */
+      forClients: z.string().optional(),
       hint: z.string().optional(),
       culprits: z.array(z.string()),
     })
@@ -116,6 +118,9 @@ export const contentOf = (encoded: Uint8Array): OperationRequest =>
 export const errorOf = ({ error }: StoredEnd): MpcError | undefined =>
   error && new MpcError(error.code, error.message, error);
 
+export const errorForClientsOf = ({ error }: StoredEnd): MpcError | undefined =>
+  error && new MpcError(error.code, error.forClients ?? error.message, error);
+
 export class DurableStore {
   readonly catalogue: DurableCatalogue;
   /**
@@ -130,7 +135,8 @@ export class DurableStore {
     const { journal, clock } = context;
     this.#open = journal.table('lasting-open', openSchema);
     this.#ended = journal.table('lasting-ended', endedSchema);
-    const [open, ended] = [this.#open.keys().map(entryOf), this.#ended.keys().map(entryOf)];
+    const open = this.#open.keys().map(entryOf);
+    const ended = this.#ended.keys().map(entryOf);
     this.catalogue = new DurableCatalogue(
       [...open, ...ended],
       () => boundsOf(clock).earliest,
@@ -139,7 +145,6 @@ export class DurableStore {
       {
         keepMillis: () => context.settings.keepResultsMillis,
         now: () => clock.now().getTime(),
-        readEnd: (entry) => this.#ended.getIfIntact(journalKeyOf(entry))?.end.at,
       },
     );
     this.leftOver = open.filter((entry) => this.catalogue.get(entry.id) !== entry);
