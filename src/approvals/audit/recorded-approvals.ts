@@ -13,6 +13,7 @@
 import { isBatchOperation, isForApproversOnly, ruleOperationOf } from '../../config/operations.js';
 import { asMpcError, type PartyName } from '../../core/errors.js';
 import { isInBatchOperation } from '../../storage/audit/batch-merkle-tree.js';
+import { formatOf, predatesIds } from '../../storage/audit/old-formats.js';
 import type { AuditEventOf, AuditRecord } from '../../storage/audit/record.js';
 import { RequestIdChecker } from '../../storage/audit/recorded-ids.js';
 import { parseAcceptedPolicy } from '../parse.js';
@@ -105,7 +106,7 @@ export class RecordedApprovals {
   problemOf(record: AuditRecord): string | undefined {
     if (record.event === 'opened' || record.event === 'continued') {
       this.#begin(record);
-      this.#format = record.format ?? 1;
+      this.#format = formatOf(record);
       if (record.event === 'opened') this.#version = record.version;
     }
     this.#previousHash = record.hash;
@@ -178,7 +179,7 @@ export class RecordedApprovals {
         return undefined;
       case 'signing':
       case 'committed':
-        return open && hasNonce(open) ? this.#problemOfGate(record, open) : undefined;
+        return open && !predatesIds(open.request) ? this.#problemOfGate(record, open) : undefined;
       case 'suspension':
         return void this.#noteLifting(record);
       case 'freeze':
@@ -269,7 +270,7 @@ export class RecordedApprovals {
       isBatchOperation(request.operation) && ruleOperationOf(request.operation) === operation;
     return isMatchingBatch &&
       request.from === from &&
-      hasNonce(batchOperation) &&
+      !predatesIds(batchOperation.request) &&
       isInBatchOperation(id, membershipProof, request.items?.[0])
       ? undefined
       : `approves ${id} by the batch ${batchOperationId}, which does not name it`;
@@ -320,7 +321,9 @@ export class RecordedApprovals {
     formOf: (rule: Rule) => Rule,
   ): string | undefined {
     if (by !== 'policy')
-      return open && (open.needsPolicy || isForApproversOnly(open.request.operation)) && hasNonce(open)
+      return open &&
+        (open.needsPolicy || isForApproversOnly(open.request.operation)) &&
+        !predatesIds(open.request)
         ? `approves ${id} by ${by}, while the approval policy decides`
         : undefined;
     const policy = this.#policy;
@@ -337,7 +340,7 @@ export class RecordedApprovals {
       recordedRequestOf(each, this.#format, this.#version);
     const whole = open && paymentRequestIdOf(open.request) ? this.#approvedAs(open) : undefined;
     const unmet =
-      open === undefined || !hasNonce(open)
+      open === undefined || predatesIds(open.request)
         ? []
         : open.request.paymentRequest !== undefined
           ? unmetByRows(rules, policy, recorded(open), Date.parse(time))
@@ -405,12 +408,6 @@ export class RecordedApprovals {
     return isAllowed ? undefined : 'changes the approval policy without enough approvals';
   }
 }
-
-/**
- * Whether the log has the request's nonce. This is the case from version 4 of the log format on. Earlier
- * formats also lack other data, so some checks are skipped for them.
- */
-const hasNonce = ({ request }: OpenAuditedRequest): boolean => request.nonce !== undefined;
 
 /**
  * Collects the recorded data of an open request. A request with no note and no decoded fields gets no `facts`

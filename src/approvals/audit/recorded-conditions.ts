@@ -4,8 +4,16 @@
  * rule, such as a rule that needs fewer approvers. For limits per day or month, the amounts of earlier
  * requests are not counted.
  */
+
 import type { RiskFlag } from '../../content/risk-flags.js';
 import { type RecordedDecoding, unpackCalls } from '../../storage/audit/facts.js';
+import {
+  asCoinPayment,
+  countedCallsAsCoinPayments,
+  countedReplacementsInFull,
+  mayBeBefore05,
+  wildcardsInVersion04,
+} from '../../storage/audit/old-formats.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
 import { hasCoin, isForCoin, partsOf, type RequestPart, type RuleMessage, totalsOf } from '../parts.js';
 import type { ApprovalPolicy, Rule } from '../policy.js';
@@ -116,12 +124,16 @@ function unmetByContent(
   { format, version }: Pick<RecordedRequest, 'format' | 'version'>,
 ): string[] {
   // The log does not say what a transaction replaces, and a limit lets one pass that adds nothing to it.
-  const mayReplace = format >= 7 && setting.request.messages.some(({ kind }) => REPLACEABLE.includes(kind));
+  const mayReplace =
+    !countedReplacementsInFull(format) &&
+    setting.request.messages.some(({ kind }) => REPLACEABLE.includes(kind));
   const rows = CONTENT_ROWS.filter(
     ({ field }) => canEvaluate(field, read) && !(mayReplace && LIMIT_FIELDS.includes(field)),
   );
   const refusals = (rule: Rule, recorded: readonly RequestPart[]): string[] => {
-    const parts = format < 5 ? recorded.map((part) => asInFormat4(part, rule, setting)) : recorded;
+    const parts = countedCallsAsCoinPayments(format)
+      ? recorded.map((part) => asInFormat4(part, rule, setting))
+      : recorded;
     const totals = totalsOf(parts, rule, setting);
     return rows.flatMap((row) => {
       const seen = row.field === 'wildcards' && mayBeBefore05(version) ? parts.map(asInVersion04) : parts;
@@ -145,26 +157,14 @@ function unmetByContent(
   );
 }
 
-/**
- * Reproduces the behaviour of version 0.3 (log format 4), so that its decisions are not reported as errors.
- * That version counted a contract call with attached native coin, such as ETH, as a payment of that coin. It
- * did so only under a rule with the field `contract`.
- */
 const asInFormat4 = (part: RequestPart, rule: Rule, setting: EvaluationContext): RequestPart =>
   rule.contract !== undefined && isForCoin(rule, setting) && hasCoin(part.facts)
-    ? { ...part, facts: { asset: rule.asset, amount: '0', ...part.facts } }
+    ? { ...part, facts: asCoinPayment(part.facts, rule.asset) }
     : part;
 
-const mayBeBefore05 = (version: string | undefined): boolean =>
-  version === undefined || /^0\.[0-4]\./.test(version);
-
-/**
- * Reproduces the behaviour of version 0.4, so that its decisions are not reported as errors. That version
- * treated a name as a wildcard only if it began with `*.`.
- */
 const asInVersion04 = (part: RequestPart): RequestPart => ({
   ...part,
-  facts: { names: part.facts.names?.filter((name) => name.startsWith('*.')) },
+  facts: { names: wildcardsInVersion04(part.facts.names) },
 });
 
 /**

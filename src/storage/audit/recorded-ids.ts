@@ -1,13 +1,11 @@
 /**
  * Recomputes the id of each request in an audit log from the recorded fields (see request-id.ts). Approvers
  * sign the id. So if somebody changes the initiator, key, messages or note of an approved request in the log,
- * this check reveals it. Older logs (formats 1 to 3, see record.ts) lack the fields for this check.
+ * this check reveals it. Older logs (see old-formats.ts) lack the fields for this check.
  */
+import { FORMAT_WITH_IDS, formatOf, hasFormat1Fields, predatesIds } from './old-formats.js';
 import type { AuditEventOf, AuditRecord } from './record.js';
 import { creationTimeOf, hashOfContent, requestId, signingDetailsOf } from './request-id.js';
-
-/** The first format whose records have all the fields from which an id is computed. */
-export const FORMAT_WITH_IDS = 4;
 
 type RequestEvent = AuditEventOf<'requested' | 'carried' | 'rejection'>;
 
@@ -26,7 +24,7 @@ export class RequestIdChecker {
     switch (record.event) {
       case 'opened':
       case 'continued':
-        this.#hasIds = (record.format ?? 1) >= FORMAT_WITH_IDS;
+        this.#hasIds = formatOf(record) >= FORMAT_WITH_IDS;
         return !this.#hasIds && 'approval' in record
           ? `names an earlier format, and has settings of format ${FORMAT_WITH_IDS}`
           : undefined;
@@ -47,7 +45,7 @@ export class RequestIdChecker {
       default:
         return this.#hasIds &&
           request !== undefined &&
-          request.nonce === undefined &&
+          predatesIds(request) &&
           SIGNED_OR_DONE_EVENTS.has(record.event)
           ? `is ${record.event}, and the id ${request.id} cannot be computed again: its nonce is missing`
           : undefined;
@@ -62,12 +60,12 @@ function hasNotesOf(request: RequestEvent | undefined, facts: AuditEventOf<'fact
 }
 
 function problemOfId(asked: RequestEvent, needsNonce: boolean): string | undefined {
-  const { id, nonce, made, receiver, noteHash, details, messageHash, messageBytes } = asked;
+  const { id, nonce, made, receiver, noteHash, details } = asked;
   if (nonce === undefined)
     return needsNonce || (receiver ?? noteHash ?? details) !== undefined
       ? `asks for ${id} without the nonce from which the id is computed`
       : undefined;
-  if (requestId({ ...asked, nonce }) !== id || (messageHash ?? messageBytes) !== undefined)
+  if (requestId({ ...asked, nonce }) !== id || hasFormat1Fields(asked))
     return `tells of another request than ${id}: the id does not fit its fields`;
   const recorded = signingDetailsOf(asked.predecessors, asked.payments, asked.paymentRequest);
   // A `rejection` record has only the hash. Any other record of a signing request must have its fields, too.

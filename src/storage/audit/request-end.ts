@@ -2,7 +2,9 @@
  * The end of a request at this party, as the history, the console and the chat report it. It follows from one
  * audit record alone, because the history is also built from old logs, without a daemon.
  */
+
 import type { END_STATES } from '../../core/request-states.js';
+import { signaturesInFormat1 } from './old-formats.js';
 import type { AuditEvent, AuditEventOf } from './record.js';
 
 export interface RecordedEnd {
@@ -26,14 +28,9 @@ export function endIn(record: AuditEvent): RecordedEnd | undefined {
     case 'done':
       return { id, state: 'done', unneeded: record.unneeded, signatures: record.signatures };
     case 'signed':
-      return {
-        id,
-        state: 'done',
-        signatures: record.signature === undefined ? undefined : [record.signature],
-      };
     case 'refreshed':
     case 'generated':
-      return { id, state: 'done' };
+      return { id, state: 'done', signatures: signaturesInFormat1(record) };
     case 'undecided':
       return { id, state: 'undecided', code: 'UNDECIDED', reason: record.reason, unneeded: record.unneeded };
     case 'decided':

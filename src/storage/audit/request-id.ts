@@ -3,11 +3,13 @@
  * the audit log records all these fields. Approvers sign the id. So anyone who reads the log can check which
  * message hashes an approver has approved.
  */
+
 import { createHash } from 'node:crypto';
 import { toHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
 import type { PaymentRequestField, RecordedPaymentTag } from './fields.js';
+import { predatesPaymentRequests } from './old-formats.js';
 
 /**
  * The fields that identify a request. Messages, notes and policy texts are represented by their hashes.
@@ -56,10 +58,9 @@ export function signingDetailsOf(
   paymentRequest?: PaymentRequestField,
 ): string | undefined {
   if (predecessors === undefined && payments === undefined && paymentRequest === undefined) return undefined;
-  const lines = (payments ?? []).map(({ id, by = '', noteHash = '', replaces = '', ...tag }) => {
-    const { request, terms, isAutomatic, alsoBy } = tag;
-    // A payment of version 0.5 has neither field, and keeps its id.
-    const more = (request ?? terms) ? [request, terms?.content, terms?.fee, terms?.nonce] : [];
+  const lines = (payments ?? []).map((tag) => {
+    const { id, by = '', noteHash = '', replaces = '', request, terms, isAutomatic, alsoBy } = tag;
+    const more = predatesPaymentRequests(tag) ? [] : [request, terms?.content, terms?.fee, terms?.nonce];
     const marks = [...(isAutomatic ? [true] : []), ...(alsoBy ? [alsoBy] : [])];
     return JSON.stringify([id, by, noteHash, replaces, ...more, ...marks]);
   });

@@ -11,6 +11,7 @@
 import type { PartyName } from '../../core/errors.js';
 import { BegunRequests, type FinalEnd } from './begun-requests.js';
 import type { CommitState } from './commit-state.js';
+import { predatesIds } from './old-formats.js';
 import { type AuditEvent, type AuditEventOf, FORMAT_VERSION } from './record.js';
 
 /**
@@ -354,9 +355,7 @@ export class RequestTracker {
     } else {
       if (['done', 'signed'].includes(event.event) && open.commitState === 'partial-released')
         this.#signatures += 1;
-      // A request without a nonce comes from an old log (before format 4, see record.ts). Do not treat its
-      // end as final, because those old versions let the initiator send the request again.
-      const end = open.request.nonce === undefined ? undefined : finalEndOf(event);
+      const end = predatesIds(open.request) ? undefined : finalEndOf(event);
       if (end !== undefined) this.#forbidRestart(open.request, end);
       else if (event.event === 'failed' || event.event === 'decided')
         this.begun(open.request.from).addFailure(event.id, event.event === 'failed' ? 'failed' : 'rejected');

@@ -19,10 +19,10 @@ import {
   type MissingRecords,
   type SignatureCounts,
 } from './log-comparison.js';
+import { FORMAT_WITH_IDS, formatOf, predatesIds } from './old-formats.js';
 import { type PolicyDifference, PolicyHistory } from './policy-history.js';
 import { planReading } from './reading-plan.js';
 import type { AuditEventOf, AuditRecord, LogHead } from './record.js';
-import { FORMAT_WITH_IDS } from './recorded-ids.js';
 import { RequestTracker } from './request-tracker.js';
 
 export type { LogProblem, MissingRecords } from './log-comparison.js';
@@ -257,7 +257,8 @@ class LogFileVerifier {
       this.#records === 1 &&
       this.faults.every((each) => each.line === line)
     ) {
-      const [n, hash] = [record.n - 1, record.previous];
+      const n = record.n - 1;
+      const hash = record.previous;
       this.unseen.delete(hash);
       const what = `the file that ends with record ${n}, before ${this.file}`;
       this.before = { n, hash, party: record.party, what, until: record.time };
@@ -286,7 +287,7 @@ class LogFileVerifier {
     switch (record.event) {
       case 'opened':
       case 'continued': {
-        const { format = 1 } = record;
+        const format = formatOf(record);
         if (goesBack(this.#format, format)) this.#add(line, GOES_BACK);
         this.#firstFormat ??= format;
         this.#format = format;
@@ -294,7 +295,7 @@ class LogFileVerifier {
         break;
       }
       case 'requested':
-        if (record.nonce === undefined) this.#olderRequests += 1;
+        if (predatesIds(record)) this.#olderRequests += 1;
         break;
       case 'carried': {
         const { id, approved, signing, by, rule, rules } = record;
@@ -349,9 +350,7 @@ class LogFileVerifier {
       const isSame = open?.isApproved === approved && (open.commitState === 'partial-released') === signing;
       const isSameDecider =
         JSON.stringify([by, rule, rules]) === JSON.stringify([open?.by, open?.rule, open?.rules]);
-      // Compare who approved the request only if it has a nonce. A request without one comes from format 2 or
-      // 3, which do not carry over who approved it.
-      if (!isSame || (open.request.nonce !== undefined && !isSameDecider))
+      if (!isSame || (!predatesIds(open.request) && !isSameDecider))
         this.#add(line, `takes over ${id} in a state in which no earlier file has left it`);
     }
     return true;

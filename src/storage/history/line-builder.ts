@@ -6,6 +6,7 @@
 
 import { unpackCalls } from '../audit/facts.js';
 import { clampedDate } from '../audit/fields.js';
+import { itemsOf } from '../audit/old-formats.js';
 import type { AuditRecord } from '../audit/record.js';
 import { endIn, type RecordedEnd } from '../audit/request-end.js';
 import { payeesOf } from './describe-message.js';
@@ -277,16 +278,10 @@ export class HistoryLineBuilder {
   }
 }
 
-function messagesOf({
-  items,
-  payments,
-  messageHash,
-  messageBytes = 0,
-}: RequestRecord): StoredHistoryEntry['messages'] {
-  if (messageHash !== undefined) return [{ kind: 'bytes', hash: messageHash, bytes: messageBytes }];
-  return items?.map((item, at) => {
+function messagesOf(request: RequestRecord): StoredHistoryEntry['messages'] {
+  return itemsOf(request)?.map((item, at) => {
     const [kind = '', hash = '', bytes, path] = item.split(' ');
-    const tag = payments?.[at];
+    const tag = request.payments?.[at];
     const payment = tag && { id: tag.id, by: tag.by, replaces: tag.replaces !== undefined || undefined };
     return { kind, hash, bytes: Number(bytes), path, payment };
   });
