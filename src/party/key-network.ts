@@ -5,11 +5,12 @@
 import { MAIN_NETWORK, type NetworkName, type OnNetwork } from '../core/bitcoin-networks.js';
 import { MpcError } from '../core/errors.js';
 import type { CurveName } from '../crypto/curve/curve.js';
-import type { Sharing } from '../protocol/key-share.js';
+import type { ClaimedSharing } from '../protocol/key-share.js';
 import type { StoredKey } from '../storage/keystore/keystore.js';
 import { isPending } from './sharings.js';
 
-export const networkOfSharing = ({ history }: Sharing): NetworkName => history?.network ?? MAIN_NETWORK;
+export const networkOfSharing = ({ history }: ClaimedSharing): NetworkName =>
+  history?.network ?? MAIN_NETWORK;
 
 export const isForBitcoin = (curve: CurveName): boolean => curve === 'secp256k1' || curve === 'BIP-340';
 
@@ -29,7 +30,10 @@ export const networkText = ({ network }: OnNetwork): string =>
  * If the `stored` key belongs to a different network than `sharing`, returns the network of the stored key.
  * The two can differ if the same private key was imported twice.
  */
-export const otherNetwork = (stored: StoredKey | undefined, sharing: Sharing): NetworkName | undefined =>
+export const otherNetwork = (
+  stored: StoredKey | undefined,
+  sharing: ClaimedSharing,
+): NetworkName | undefined =>
   stored?.sharings
     .filter((info) => !isPending(info))
     .map((info) => networkOfSharing(info.sharing))

@@ -41,7 +41,7 @@ export type Confirmation = {
 };
 
 /** The public data of a sharing, the same at every party: its record (docs/security/protocol.md §9). */
-export interface Sharing {
+interface SharingFields {
   readonly curve: Curve;
   readonly policy: Policy;
   /** The parties that hold a share: the leaves of the policy, in its order. */
@@ -62,11 +62,37 @@ export interface Sharing {
   readonly publicKey: Point;
   /** X_j = x_j·G for every party. */
   readonly publicShares: ReadonlyMap<PartyName, Point>;
-  /**
-   * The history is undefined for sharings that version 0.1.0 created, because that version did not record it.
-   */
+}
+
+/** A sharing whose `shid` is the hash of its other fields. So a proof about the `shid` covers all of them. */
+export interface ProvenSharing extends SharingFields {
+  readonly history: SharingHistory;
+}
+
+/**
+ * A sharing of version 0.1.0, which recorded no history. Its `shid` cannot be recomputed, so a forger can
+ * combine a real `shid` and its confirmation with any epoch, policy and public shares.
+ */
+export interface UnprovenSharing extends SharingFields {
+  /** Optional, so that the compiler refuses this type where a {@link Sharing} is needed. */
+  readonly history?: undefined;
+}
+
+/**
+ * A sharing as a message or a file describes it. There are three ways to get a {@link Sharing} from it:
+ * {@link isProven}, an equal sharing that this party has stored, or {@link acceptUnproven}.
+ */
+export type ClaimedSharing = ProvenSharing | UnprovenSharing;
+
+/** A sharing that this party acts on. It is proven, or has passed {@link acceptUnproven}. */
+export interface Sharing extends SharingFields {
   readonly history: SharingHistory | undefined;
 }
+
+export const isProven = (sharing: ClaimedSharing): sharing is ProvenSharing => sharing.history !== undefined;
+
+/** Accepts a sharing even if it is unproven. Each caller must say why a forged one cannot do harm there. */
+export const acceptUnproven = (sharing: ClaimedSharing): Sharing => sharing as Sharing;
 
 /** This party's share x_i of a {@link Sharing}. Wiped when disposed. */
 export interface KeyShare extends Disposable {
@@ -79,9 +105,9 @@ export interface KeyShare extends Disposable {
 }
 
 export function makeSharing(
-  parts: Omit<Sharing, 'parties' | 'keyId' | 'shid' | 'history'>,
+  parts: Omit<SharingFields, 'parties' | 'keyId' | 'shid'>,
   history: SharingHistory,
-): Sharing {
+): ProvenSharing {
   const { curve, policy, epoch, publicShares } = parts;
   // Normalize the public key once. Every signature encodes it, which would otherwise take a division each
   // time.

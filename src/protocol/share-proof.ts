@@ -16,7 +16,7 @@ import { MAX_PARTIES } from '../crypto/access/policy.js';
 import { type Curve, POINT_BYTES, SCALAR_BYTES } from '../crypto/curve/curve.js';
 import { proofContext } from '../crypto/zk/context.js';
 import * as dlog from '../crypto/zk/dlog.js';
-import type { Confirmation, KeyShare, Sharing } from './key-share.js';
+import type { ClaimedSharing, Confirmation, KeyShare } from './key-share.js';
 import type { Run } from './session/run.js';
 import { DIGEST_BYTES, directRound, ofPeer, toEach } from './session/run.js';
 
@@ -47,7 +47,7 @@ export const shareProofRound = memoized((curve: Curve, step: string) =>
 const contextOf = (
   { sid }: Pick<Run, 'sid'>,
   confirmed: Confirmed,
-  { curve, shid }: Sharing,
+  { curve, shid }: ClaimedSharing,
   prover: PartyName,
 ) => proofContext({ sid }, { step: confirmed, curve }, prover, '*', shid);
 
@@ -90,8 +90,11 @@ export async function confirmShare(
   return { sid: run.sid, proofs };
 }
 
-/** Whether all parties of the sharing have proved their shares. */
-export function verifyConfirmation(sharing: Sharing, { sid, proofs }: Confirmation): boolean {
+/**
+ * Whether all parties of the sharing have proved their shares. The proofs cover its `shid`, and so its other
+ * fields only if it is proven.
+ */
+export function verifyConfirmation(sharing: ClaimedSharing, { sid, proofs }: Confirmation): boolean {
   const { curve, parties, publicShares } = sharing;
   return (
     proofs.length === parties.length &&

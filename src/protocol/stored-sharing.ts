@@ -11,7 +11,7 @@ import { isConsistent } from '../crypto/access/sharing.js';
 import { type Curve, curveByName, POINT_BYTES, type Point } from '../crypto/curve/curve.js';
 import { keyIdOf } from '../crypto/curve/key-id.js';
 import { CURVE_NAMES } from '../crypto/curve/names.js';
-import { makeSharing, type Sharing, type SharingHistory } from './key-share.js';
+import { type ClaimedSharing, makeSharing, type SharingHistory } from './key-share.js';
 
 export const historySchema = z.strictObject({
   sid: bytesField(32),
@@ -73,7 +73,7 @@ export const recordSchema = z.strictObject({
  */
 export const RECORD_MAX_BYTES = 16 * 1024;
 
-export const recordOf = (sharing: Sharing): Uint8Array =>
+export const recordOf = (sharing: ClaimedSharing): Uint8Array =>
   encodeAs(recordSchema, {
     curve: sharing.curve.name,
     publicKey: sharing.publicKey.toBytes(),
@@ -88,7 +88,7 @@ export const recordOf = (sharing: Sharing): Uint8Array =>
  * Whether two sharings are the same in every field. Equal shids do not show that: see
  * {@link sharingOfRecord}.
  */
-export function isSameSharing(a: Sharing, b: Sharing): boolean {
+export function isSameSharing(a: ClaimedSharing, b: ClaimedSharing): boolean {
   if (a === b) return true;
   return equalBytes(a.shid, b.shid) && equalBytes(recordOf(a), recordOf(b));
 }
@@ -99,7 +99,7 @@ export function isSameSharing(a: Sharing, b: Sharing): boolean {
  * combine any shid with any other fields. Act on such a record only if {@link isSameSharing} finds it equal
  * to one that this party has stored.
  */
-export function sharingOfRecord(record: Uint8Array): Sharing {
+export function sharingOfRecord(record: Uint8Array): ClaimedSharing {
   const fields = decodeAs(recordSchema, record, RECORD_MAX_BYTES);
   const { policy, epoch, shid, history } = fields;
   const curve = curveByName(fields.curve);
@@ -121,10 +121,10 @@ export const recordField = decodedField(sharingOfRecord, recordOf);
  * {@link UndecodableError} unless there is one for each party, and the history is that of the sharing.
  */
 export function sharingFromFile(
-  parts: Omit<Sharing, 'publicShares' | 'history'>,
+  parts: Omit<ClaimedSharing, 'publicShares' | 'history'>,
   points: readonly Point[],
   history: SharingHistory | null,
-): Sharing {
+): ClaimedSharing {
   const { parties, shid } = parts;
   if (points.length !== parties.length)
     throw new UndecodableError('publicShares: not one for each party of the policy');

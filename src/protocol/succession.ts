@@ -5,14 +5,14 @@
  */
 import { MpcError, type PartyName } from '../core/errors.js';
 import { formatPolicy, isSatisfied, type Policy } from '../crypto/access/policy.js';
-import { printId, type Sharing } from './key-share.js';
+import { type ClaimedSharing, printId, type Sharing } from './key-share.js';
 import type { PeerMap, Run } from './session/run.js';
 import { ofPeer } from './session/run.js';
 import { isSameSharing } from './stored-sharing.js';
 
 /** A sharing that a participant reports to the others. */
 export interface KnownSharing {
-  readonly sharing: Sharing;
+  readonly sharing: ClaimedSharing;
   /** Whether the participant has the proofs of all parties. */
   readonly confirmed: boolean;
 }
@@ -76,7 +76,7 @@ export function checkSuccession(
   known: readonly KnownSharing[],
 ): void {
   const confirmed = known.filter((each) => each.confirmed).map(({ sharing }) => sharing);
-  const newest = confirmed.reduce<Sharing | undefined>(
+  const newest = confirmed.reduce<ClaimedSharing | undefined>(
     (highest, sharing) => (highest && highest.epoch >= sharing.epoch ? highest : sharing),
     undefined,
   );

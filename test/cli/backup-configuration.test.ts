@@ -29,7 +29,7 @@ import { findInFolders } from '#src/party/recovery/find-quorum.js';
 import { readBackupFolder } from '#src/party/recovery/folder.js';
 import { readRelatedFiles } from '#src/party/recovery/one-backup.js';
 import type { BackupSubject } from '#src/protocol/backup/backup-file.js';
-import { printId } from '#src/protocol/key-share.js';
+import { isProven, printId } from '#src/protocol/key-share.js';
 import { backUpAll } from '#src/service/backups/backup-all.js';
 import { describeBackupStatus } from '#src/service/describe/describe.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
@@ -559,6 +559,7 @@ test('WIF has the network of the key, and is only for the curve of Bitcoin', asy
 test('a backup that can be read but has a wrong proof is not called verified, and is made again', async () => {
   const auto = alice.context.backups.auto!;
   const { sharing } = readManifest(join(live.alice!, manifestName('alice', keyId)));
+  assert.ok(isProven(sharing));
   const { file } = auto.find(alice.keystore, sharing)!;
   const [label, other] = ['backup-alice', 'backup-alicx'].map((each) => Buffer.from(each).toString('hex'));
   fs.writeFileSync(file, read(file).replace(label!, other!));

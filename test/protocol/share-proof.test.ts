@@ -2,13 +2,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { equalBytes, Secret } from '#src/core/bytes.js';
+import { UndecodableError } from '#src/core/codec.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { dkg, dkgRounds } from '#src/protocol/dkg.js';
-import { makeKeyShare } from '#src/protocol/key-share.js';
+import { isProven, makeKeyShare, type Sharing } from '#src/protocol/key-share.js';
 import { completePending, pendingRounds } from '#src/protocol/pending.js';
 import { confirmShare, shareProofRound, verifyConfirmation } from '#src/protocol/share-proof.js';
+import { recordOf, sharingOfRecord } from '#src/protocol/stored-sharing.js';
 import { assertNamed, CHEAT } from '../support/cheats/cheating.js';
 import { Recording } from '../support/cheats/recording.js';
 import { errorAt, runParties, valueAt, valuesOf } from '../support/protocol/memory-network.js';
@@ -95,4 +97,15 @@ test('a pending key is completed only if all parties hold it', async () => {
   };
   assert.deepEqual(await completed(parties), [true, true, true]);
   assert.deepEqual(await completed(['alice', 'bob']), [false, false, false]);
+});
+
+test('a forged epoch keeps its confirmation only in an unproven sharing, which the compiler keeps apart', () => {
+  assert.ok(isProven(sharingOfRecord(recordOf(sharing))));
+  assert.throws(() => sharingOfRecord(recordOf({ ...sharing, epoch: 9 })), UndecodableError);
+
+  const forged = sharingOfRecord(recordOf({ ...sharing, epoch: 9, history: undefined }));
+  assert.ok(verifyConfirmation(forged, confirmation!));
+  // @ts-expect-error A claimed sharing may be unproven, so it is no `Sharing`.
+  const unchecked: Sharing = forged;
+  assert.ok(!isProven(unchecked));
 });

@@ -19,7 +19,7 @@ import { inFile, labelOf, listed, readBackup } from '../../party/recovery/files.
 import { type Expected, type VerifiedAgainst, verifyBackup } from '../../protocol/backup/backup.js';
 import { quorumOf } from '../../protocol/backup/whole-key.js';
 import { inlineCompute } from '../../protocol/compute/inline.js';
-import type { Sharing } from '../../protocol/key-share.js';
+import type { ClaimedSharing } from '../../protocol/key-share.js';
 import { readPem } from '../../storage/files/files.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
@@ -89,7 +89,7 @@ function expectation(curve: Curve, { publicKey, shareOf, publicShare }: BackupVe
  * Whether the sharing belongs to the public key in `fileOrHex`. A public key on another curve gives false and
  * no error, because the backup folders may hold keys on several curves.
  */
-function isKey({ curve, publicKey }: Sharing, fileOrHex: string): boolean {
+function isKey({ curve, publicKey }: ClaimedSharing, fileOrHex: string): boolean {
   try {
     const point = readPublicKey(curve, fileOrHex);
     return point.curve === curve && point.equals(publicKey);

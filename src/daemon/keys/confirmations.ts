@@ -18,7 +18,7 @@ import type { TransportLogger } from '../../network/log.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
 import { ownRecordOf } from '../../party/operations/reshare.js';
 import { inForce } from '../../party/sharings.js';
-import { printId, type Sharing } from '../../protocol/key-share.js';
+import { isProven, type ProvenSharing, printId, type Sharing } from '../../protocol/key-share.js';
 import { verifyConfirmation } from '../../protocol/share-proof.js';
 import { unlessFileFails } from '../../storage/files/files.js';
 import type { ConfirmedSharing, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
@@ -46,21 +46,16 @@ const lacksConfirmation = ({ sharings, successors }: ListedKey): boolean =>
   successors.length > 0 || sharings.some(({ confirmed }) => !confirmed);
 
 /**
- * Whether a peer's sharing (the second parameter) removes this party from the key's holders. It must not list
- * this party, and must be newer than every confirmed sharing here.
- *
- * It must also have a `history`, which sharings from version 0.1.0 lack. Otherwise the peer could lie about
- * the parties or the epoch. A confirmation proves only the sharing's id, and only a `history` ties that id to
- * the other fields.
+ * Whether a peer's sharing removes this party from the key's holders. It must not list this party, and must
+ * be newer than every confirmed sharing here. It must also be proven. Otherwise the peer could lie about the
+ * parties or the epoch, because a confirmation covers only the sharing's id.
  */
 const removesThisParty = (
   { sharings }: StoredKey,
-  { history, parties, epoch }: Sharing,
+  { parties, epoch }: ProvenSharing,
   self: PartyName,
 ): boolean =>
-  history !== undefined &&
-  !parties.includes(self) &&
-  sharings.every(({ confirmed, sharing }) => !confirmed || sharing.epoch < epoch);
+  !parties.includes(self) && sharings.every(({ confirmed, sharing }) => !confirmed || sharing.epoch < epoch);
 
 export class Confirmations {
   readonly #context: ConfirmationsContext;
@@ -197,7 +192,10 @@ export class Confirmations {
     const stored = store.key(told.keyId);
     if (stored === undefined) return undefined;
     const isForgotten =
-      this.#keysBeingForgotten.has(toHex(told.keyId)) && !recovering && removesThisParty(stored, told, self);
+      this.#keysBeingForgotten.has(toHex(told.keyId)) &&
+      !recovering &&
+      isProven(told) &&
+      removesThisParty(stored, told, self);
     const sharing = isForgotten ? told : ownRecordOf(stored, told, self);
     if (sharing === undefined || sharing === store.lastConfirmed(told.keyId)?.sharing) return undefined;
     this.#openQuestions.delete(questionOf(from, told.keyId));

@@ -23,7 +23,7 @@ import type { PartyName } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { lacksAttributesAt, type RecoveryStage } from '../../party/backups/losses.js';
 import { inForce, isPending } from '../../party/sharings.js';
-import type { Sharing } from '../../protocol/key-share.js';
+import { isProven, type Sharing } from '../../protocol/key-share.js';
 import { effectiveRevisionOf, type KeyAttributes, maxRevisionAt } from '../../storage/keystore/attributes.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
 import type { ControlBody } from '../control-messages.js';
@@ -118,7 +118,7 @@ const holdersOf = ({ self, key }: RecoveryEvidence): PartyName[] =>
 function isOutdated({ key, reports }: RecoveryEvidence, peer: PartyName): boolean {
   const { unverified, confirmed } = reports.get(peer) ?? {};
   const { sharing, confirmation } = inForce(key);
-  return Boolean(unverified && confirmation && sharing.history) && (confirmed ?? -1) < sharing.epoch;
+  return Boolean(unverified && confirmation) && isProven(sharing) && (confirmed ?? -1) < sharing.epoch;
 }
 
 function attributesOf(evidence: RecoveryEvidence, peer: PartyName): KeyAttributes | undefined {

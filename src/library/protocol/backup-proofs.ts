@@ -12,7 +12,7 @@ import { proofContext } from '../../crypto/zk/context.js';
 import * as dlog from '../../crypto/zk/dlog.js';
 import { type Ciphertext, decrypt, encrypt, type Statement, verify } from '../../protocol/backup/pve.js';
 import type { Recipient, RecipientPrivateKey } from '../../protocol/backup/recipient.js';
-import type { Sharing } from '../../protocol/key-share.js';
+import type { ClaimedSharing } from '../../protocol/key-share.js';
 import { recordOf } from '../../protocol/stored-sharing.js';
 import type { Entry } from './backup-format.js';
 
@@ -21,7 +21,7 @@ export interface Claims {
   readonly self: PartyName;
   readonly pending: boolean;
   readonly recipient: Recipient;
-  readonly sharings: readonly Sharing[];
+  readonly sharings: readonly ClaimedSharing[];
 }
 
 /** Four shares with the most sharings, or 2 MB of ciphertexts. */
@@ -59,7 +59,7 @@ export class Proofs {
     ]);
   }
 
-  prove(sharing: Sharing, x: Secret): Entry {
+  prove(sharing: ClaimedSharing, x: Secret): Entry {
     const statement = this.#statementOf(sharing);
     const { curve, Q } = statement;
     const ciphertext = cached(made, keyOf(statement), () => {
@@ -71,7 +71,7 @@ export class Proofs {
     return { record: recordOf(sharing), ciphertext, signature: { A: A.toBytes(), z: curve.scalarBytes(z) } };
   }
 
-  isSigned(sharing: Sharing, { signature }: Entry): boolean {
+  isSigned(sharing: ClaimedSharing, { signature }: Entry): boolean {
     const X = sharing.publicShares.get(this.#claims.self)!;
     const A = sharing.curve.point(signature.A);
     return (
@@ -80,24 +80,24 @@ export class Proofs {
   }
 
   /** Whether the recovery key opens the entry to the party's share. */
-  isRecoverable(sharing: Sharing, entry: Entry): boolean {
+  isRecoverable(sharing: ClaimedSharing, entry: Entry): boolean {
     const statement = this.#statementOf(sharing);
     return cached(verified, keyOf(statement, encode(entry.ciphertext)), () =>
       verify(statement, ciphertextOf(entry)),
     );
   }
 
-  open(sharing: Sharing, entry: Entry, key: RecipientPrivateKey): Secret | undefined {
+  open(sharing: ClaimedSharing, entry: Entry, key: RecipientPrivateKey): Secret | undefined {
     return decrypt(this.#statementOf(sharing), ciphertextOf(entry), key);
   }
 
-  #statementOf(sharing: Sharing): Statement {
+  #statementOf(sharing: ClaimedSharing): Statement {
     const { self, recipient } = this.#claims;
     const Q = sharing.publicShares.get(self)!;
     return { curve: sharing.curve, label: 'library', Q, recipient, subject: [self, recordOf(sharing)] };
   }
 
-  #contextOf({ curve, shid }: Sharing) {
+  #contextOf({ curve, shid }: ClaimedSharing) {
     return proofContext({ sid: this.#sid }, { step: 'library backup', curve }, this.#claims.self, '*', shid);
   }
 }

@@ -8,7 +8,7 @@ import { isEcdsa } from '../../crypto/curve/names.js';
 import { isPrivateKey } from '../../protocol/backup/hpke.js';
 import { pointOf } from '../../protocol/backup/hpke-recipient.js';
 import type { Recipient } from '../../protocol/backup/recipient.js';
-import { type KeyShare, makeKeyShare, type Sharing } from '../../protocol/key-share.js';
+import { acceptUnproven, type KeyShare, makeKeyShare, type Sharing } from '../../protocol/key-share.js';
 import { RECORD_MAX_BYTES, recordOf, recordSchema, sharingOfRecord } from '../../protocol/stored-sharing.js';
 import { limitAfter } from '../../protocol/succession.js';
 import { checkArgument, checkOptions } from '../arguments.js';
@@ -95,7 +95,8 @@ export async function recoverShare(options: RecoverShareOptions): Promise<Key['s
     await inTurns(sharings, (sharing, k) => {
       const x = proofs.open(sharing, content.sharings[k]!, key);
       if (x === undefined) throw wrongProof();
-      shares.push(makeKeyShare(sharing, content.self, x));
+      // A backup has no confirmation, so a forger could as well invent a proven sharing.
+      shares.push(makeKeyShare(acceptUnproven(sharing), content.self, x));
     });
     return writeShare(shares, content.pending);
   } finally {

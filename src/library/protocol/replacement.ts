@@ -9,7 +9,13 @@ import { bytesField } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { isEcdsa } from '../../crypto/curve/names.js';
-import { type KeyShare, makeKeyShare, type Sharing } from '../../protocol/key-share.js';
+import {
+  acceptUnproven,
+  isProven,
+  type KeyShare,
+  makeKeyShare,
+  type Sharing,
+} from '../../protocol/key-share.js';
 import { reshare, reshareRounds } from '../../protocol/reshare.js';
 import { MAX_SHARINGS } from '../../protocol/session/frames.js';
 import { broadcastRound, ofPeer, type Run } from '../../protocol/session/run.js';
@@ -94,13 +100,13 @@ export async function chooseOldSharing(
     const records = await run.broadcast(rounds.record, shown);
     await run.check('record of the sharing', (peer) => {
       const { sharing } = ofPeer(records, peer);
-      // Only a record with a history is bound to its shid.
       return (
         !survivors.includes(peer) ||
-        (sharing?.history !== undefined && isChosen(sharing) && isEcdsa(sharing.curve.name))
+        (sharing !== null && isProven(sharing) && isChosen(sharing) && isEcdsa(sharing.curve.name))
       );
     });
-    const old = (records.get(survivors[0]!) ?? shown).sharing!;
+    // This is either this party's own record, or one that the check above has found proven.
+    const old = acceptUnproven((records.get(survivors[0]!) ?? shown).sharing!);
     checkReplaceable(old, replacement);
     return old;
   });

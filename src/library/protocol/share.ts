@@ -14,7 +14,13 @@ import { printable } from '../../core/untrusted.js';
 import { SCALAR_BYTES } from '../../crypto/curve/curve.js';
 import { type DerivedKey, deriveKey, type Path } from '../../crypto/curve/derivation.js';
 import { isEcdsa } from '../../crypto/curve/names.js';
-import { type KeyShare, makeKeyShare, type Sharing } from '../../protocol/key-share.js';
+import {
+  acceptUnproven,
+  type ClaimedSharing,
+  type KeyShare,
+  makeKeyShare,
+  type Sharing,
+} from '../../protocol/key-share.js';
 import { MAX_SHARINGS } from '../../protocol/session/frames.js';
 import { isShareOf } from '../../protocol/share-check.js';
 import { RECORD_MAX_BYTES, recordField } from '../../protocol/stored-sharing.js';
@@ -83,13 +89,16 @@ export function readShare(given: Uint8Array, owner?: PartyName): HeldShares {
   const dispose = (): void => {
     for (const secret of secrets) secret.dispose();
   };
-  const fits = ({ curve, publicShares }: Sharing, k: number): boolean =>
+  const fits = ({ curve, publicShares }: ClaimedSharing, k: number): boolean =>
     isEcdsa(curve.name) && publicShares.has(self) && isShareOf(publicShares.get(self)!, secrets[k]!);
   if (!fields.sharings.every(fits)) {
     dispose();
     throw damaged('its secret does not belong to its key');
   }
-  const shares = fields.sharings.map((sharing, k) => makeKeyShare(sharing, self, secrets[k]!));
+  // This party has saved these records itself.
+  const shares = fields.sharings.map((sharing, k) =>
+    makeKeyShare(acceptUnproven(sharing), self, secrets[k]!),
+  );
   return { shares, sharing: shares[0]!.sharing, pending: fields.pending, [Symbol.dispose]: dispose };
 }
 

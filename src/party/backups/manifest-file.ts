@@ -16,7 +16,14 @@ import { isPartyName, MAX_PARTIES } from '../../crypto/access/policy.js';
 import { POINT_BYTES } from '../../crypto/curve/curve.js';
 import { proofContext } from '../../crypto/zk/context.js';
 import * as dlog from '../../crypto/zk/dlog.js';
-import { type Confirmation, type KeyShare, printId, type Sharing } from '../../protocol/key-share.js';
+import {
+  type ClaimedSharing,
+  type Confirmation,
+  isProven,
+  type KeyShare,
+  type ProvenSharing,
+  printId,
+} from '../../protocol/key-share.js';
 import { verifyConfirmation } from '../../protocol/share-proof.js';
 import { recordOf, sharingOfRecord } from '../../protocol/stored-sharing.js';
 import { jsonIn, newerVersion, readText } from '../../storage/files/files.js';
@@ -55,7 +62,7 @@ export interface BackupManifest {
    * The sharing in force. If `party` is not a holder in this sharing, a resharing has removed the party: it
    * has left the key.
    */
-  readonly sharing: Sharing;
+  readonly sharing: ClaimedSharing;
   /**
    * The confirmation of the sharing: a proof from each holder that it has stored its share.
    * {@link readManifest} sets this field to null unless {@link isConfirmed} is true.
@@ -98,16 +105,15 @@ export const hasLeft = ({ party, sharing }: BackupManifest): boolean => !sharing
 export const isRetired = (manifest: BackupManifest | undefined): boolean =>
   Boolean(manifest?.pending ?? manifest?.attributes?.deletedAt);
 
-/**
- * Whether the manifest proves that its sharing is genuine. That needs a confirmation, and also
- * `sharing.history`, which sharings from version 0.1.0 lack.
- *
- * A confirmation covers only the sharing's id (`shid`), which is a hash of the sharing's data. Without
- * `history`, that hash cannot be recomputed. A forger could then attach a real id and confirmation to
- * invented data.
- */
-export const isConfirmed = ({ sharing, confirmation }: BackupManifest): boolean =>
-  confirmation !== null && sharing.history !== undefined;
+/** A manifest that proves that its sharing is genuine. */
+export interface ConfirmedManifest extends BackupManifest {
+  readonly sharing: ProvenSharing;
+  readonly confirmation: Confirmation;
+}
+
+/** A confirmation covers only the sharing's id, so it counts only for a proven sharing. */
+export const isConfirmed = (manifest: BackupManifest): manifest is ConfirmedManifest =>
+  manifest.confirmation !== null && isProven(manifest.sharing);
 
 /** Returns the epoch of the manifest's sharing if {@link isConfirmed} is true, and -1 otherwise. */
 export const confirmedEpoch = (manifest: BackupManifest): number =>
@@ -176,13 +182,13 @@ export const asRead = (manifest: BackupManifest): BackupManifest =>
 
 const contextOf = (
   fields: BackupManifestFields,
-  { curve, shid }: Sharing,
+  { curve, shid }: ClaimedSharing,
 ): ReturnType<typeof proofContext> => {
   const sid = hash('backup manifest', [encode({ ...fields, signature: null })]);
   return proofContext({ sid }, { step: 'manifest', curve }, fields.party, '*', shid);
 };
 
-function isSigned(fields: BackupManifestFields, sharing: Sharing): boolean {
+function isSigned(fields: BackupManifestFields, sharing: ClaimedSharing): boolean {
   if (fields.signature === null) return false;
   const bytes = fromHex(fields.signature)!;
   const A = sharing.curve.point(bytes.subarray(0, POINT_BYTES));
@@ -191,7 +197,7 @@ function isSigned(fields: BackupManifestFields, sharing: Sharing): boolean {
   return A !== undefined && dlog.verify(contextOf(fields, sharing), statement, { A, z });
 }
 
-function sharingIn({ sharing }: BackupManifestFields): Sharing {
+function sharingIn({ sharing }: BackupManifestFields): ClaimedSharing {
   try {
     return sharingOfRecord(fromHex(sharing) ?? new Uint8Array());
   } catch (error) {

@@ -7,7 +7,7 @@
  * holder that the holder has stored its share.
  */
 import { equalBytes } from '../../core/bytes.js';
-import type { Sharing } from '../../protocol/key-share.js';
+import { type ClaimedSharing, isProven } from '../../protocol/key-share.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { type BackupManifest, confirmedEpoch, isConfirmed } from './manifest-file.js';
@@ -22,14 +22,15 @@ export function isNewer(one: BackupManifest, other: BackupManifest): boolean {
 }
 
 /**
- * Whether `sharing` lacks the chain code of the second argument, which is a confirmed sharing. Child keys are
- * derived from the chain code. Returns false if the confirmed sharing has no chain code.
+ * Whether `sharing` lacks the chain code of `confirmed`. Child keys are derived from the chain code. Returns
+ * false if `confirmed` has no chain code.
  *
  * Every refresh and resharing keeps the chain code. So if `sharing` lacks it, `sharing` cannot descend from
- * the confirmed sharing. It comes from version 0.1.0, or from another import of the key.
+ * the confirmed sharing. It is unproven, or comes from another import of the key.
  */
-export const lacksChainCodeOf = (sharing: Sharing, { history }: Sharing): boolean =>
-  history !== undefined && !(sharing.history && equalBytes(history.chainCode, sharing.history.chainCode));
+export const lacksChainCodeOf = (sharing: ClaimedSharing, confirmed: ClaimedSharing): boolean =>
+  isProven(confirmed) &&
+  !(isProven(sharing) && equalBytes(confirmed.history.chainCode, sharing.history.chainCode));
 
 /**
  * Returns the manifest of a key that can be trusted, or undefined if none can. `records` lists the sharings
@@ -41,15 +42,15 @@ export const lacksChainCodeOf = (sharing: Sharing, { history }: Sharing): boolea
  */
 export function trustedManifest<M extends BackupManifest>(
   manifests: readonly M[],
-  records: readonly Sharing[],
+  records: readonly ClaimedSharing[],
 ): M | undefined {
   if (manifests.length === 0) return undefined;
   // Two manifests of equal rank can vouch for different configurations, so the later one wins.
   const newest = manifests.reduce((a, b) =>
     isNewer(b, a) || (!isNewer(a, b) && b.written > a.written) ? b : a,
   );
-  const isSame = (sharing: Sharing): boolean => isSameSharing(sharing, newest.sharing);
-  const isEarlier = (sharing: Sharing): boolean =>
+  const isSame = (sharing: ClaimedSharing): boolean => isSameSharing(sharing, newest.sharing);
+  const isEarlier = (sharing: ClaimedSharing): boolean =>
     sharing.epoch < newest.sharing.epoch && !lacksChainCodeOf(sharing, newest.sharing);
   const isTrusted = isConfirmed(newest)
     ? manifests.filter(isConfirmed).every(({ sharing }) => isSame(sharing) || isEarlier(sharing))

@@ -13,7 +13,7 @@ import { verifyBackup } from '../../protocol/backup/backup.js';
 import type { Backup } from '../../protocol/backup/backup-file.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';
 import { inlineCompute } from '../../protocol/compute/inline.js';
-import type { Sharing } from '../../protocol/key-share.js';
+import type { ClaimedSharing } from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
 import type { Keystore, PublicStore } from '../../storage/keystore/keystore.js';
@@ -46,7 +46,11 @@ const isLater = (a: RecoveryKeyUse, b: RecoveryKeyUse): boolean =>
   a.madeAt.slice(0, 19) > b.madeAt.slice(0, 19);
 
 /** The backups of a sharing that were made after `since`, the newest first. */
-const laterBackups = (sharing: Sharing, files: readonly BackupFile[], since?: RecoveryKeyUse): BackupFile[] =>
+const laterBackups = (
+  sharing: ClaimedSharing,
+  files: readonly BackupFile[],
+  since?: RecoveryKeyUse,
+): BackupFile[] =>
   files
     .filter(({ backup }) => since === undefined || isLater(recoveryKeyUseOf(backup), since))
     .filter(({ backup }) => isSameSharing(backup.subject, sharing))

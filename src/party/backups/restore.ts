@@ -65,13 +65,13 @@ export function recordFound(store: Keystore, { file, backup }: BackupFile): void
  */
 export function restoreManifest(keys: KeyRing, manifest: BackupManifest): string | undefined {
   const { store } = keys;
-  const { sharing, confirmation, attributes } = manifest;
+  const { sharing, attributes } = manifest;
   const { keyId } = sharing;
   const key = store.key(keyId);
   const overruled = whyOverruled(manifest, key);
   if (key === undefined || overruled !== undefined) return overruled;
   const isStored = key.sharings.some((info) => isSameSharing(info.sharing, sharing));
-  if (isStored && isConfirmed(manifest)) keys.confirm(sharing, confirmation!);
+  if (isStored && isConfirmed(manifest)) keys.confirm(manifest.sharing, manifest.confirmation);
   const lacksAttributes = recoveryStateOf(store).lacksAttributes(printId(keyId));
   if (attributes === null) return undefined;
   const isLater =

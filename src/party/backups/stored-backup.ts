@@ -13,7 +13,15 @@ import { isConsistent } from '../../crypto/access/sharing.js';
 import type { BackupSubject } from '../../protocol/backup/backup-file.js';
 import { fingerprint, type Recipient } from '../../protocol/backup/recipient.js';
 import { recipientFromText } from '../../protocol/backup/trustees-file.js';
-import { type KeyShare, makeKeyShare, printId, type Sharing } from '../../protocol/key-share.js';
+import {
+  acceptUnproven,
+  type ClaimedSharing,
+  isProven,
+  type KeyShare,
+  makeKeyShare,
+  printId,
+  type Sharing,
+} from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
 import { checkNewFile, displayPath, PUBLIC, readText, writeNewFile } from '../../storage/files/files.js';
@@ -125,7 +133,8 @@ export function storeRecovered(
   checkSameNetwork(keystore, sharing);
   using share = makeKeyShare(sharing, keystore.party, x.clone());
   const { keyId, shid, curve } = sharing;
-  const [losses, id] = [recoveryStateOf(keystore), printId(keyId)];
+  const losses = recoveryStateOf(keystore);
+  const id = printId(keyId);
   const hasAttributes = keystore.key(keyId) !== undefined && !losses.lacksAttributes(id);
   const stage = losses.stageOf(id);
   const stageWithoutAttributes =
@@ -160,8 +169,11 @@ export function checkOwner({ party }: BackupSubject, self: PartyName): void {
 }
 
 function sharingOf(subject: BackupSubject, cluster: ClusterConfig): Sharing {
-  const { curve, policy, parties, keyId, epoch, shid, publicKey, publicShares, history } = subject;
-  const sharing = { curve, policy, parties, keyId, epoch, shid, publicKey, publicShares, history };
+  const { party: _party, label: _label, ...claimed } = subject;
+  // Backups of version 0.1.0 must stay recoverable. The share is stored as unconfirmed, and `replaces` does
+  // not trust its epoch.
+  const sharing = acceptUnproven(claimed);
+  const { curve, policy, publicKey, publicShares } = sharing;
   checkParties(cluster, sharing);
   if (isConsistent(curve, policy, publicKey, publicShares)) return sharing;
   throw new MpcError('BACKUP', 'the public shares in the backup do not add up to its public key', {
@@ -170,12 +182,11 @@ function sharingOf(subject: BackupSubject, cluster: ClusterConfig): Sharing {
 }
 
 /**
- * Whether the `confirmed` sharing supersedes the other sharing. Normally the epochs decide. But a sharing
- * from version 0.1.0 has no `history` that proves its epoch, so the epoch may be forged. Any confirmed
- * sharing with a `history` supersedes such a sharing.
+ * Whether the `confirmed` sharing supersedes `other`. Normally the epochs decide. But the epoch of an
+ * unproven sharing may be forged, so any proven sharing supersedes it.
  */
-export const replaces = (confirmed: Sharing, { epoch, history }: Sharing): boolean =>
-  confirmed.epoch >= epoch || (confirmed.history !== undefined && history === undefined);
+export const replaces = (confirmed: Sharing, other: ClaimedSharing): boolean =>
+  confirmed.epoch >= other.epoch || (isProven(confirmed) && !isProven(other));
 
 /** Throws `BACKUP` if the share is already stored, or if a confirmed sharing has superseded it. */
 function checkNotStoredOrSuperseded(keystore: Keystore, recovered: Sharing): void {

@@ -1,7 +1,7 @@
 /** The checks that stop this party from using its share of a frozen key. */
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy, isSatisfied, leaves, type Policy } from '../../crypto/access/policy.js';
-import { printId, type Sharing } from '../../protocol/key-share.js';
+import { type ClaimedSharing, printId } from '../../protocol/key-share.js';
 import { nameOf } from '../../storage/keystore/attributes.js';
 import type { PublicStore } from '../../storage/keystore/keystore.js';
 import { freezesOf } from './freezes.js';
@@ -45,7 +45,7 @@ export const frozenLast =
     failuresOf(peer) + (freezesOf(store).isFrozenAt(peer, printId(keyId)) ? FROZEN_PENALTY : 0);
 
 interface FrozenKeyResharing {
-  readonly sharing: Sharing;
+  readonly sharing: ClaimedSharing;
   readonly policy: Policy;
   /** The parties that contribute their current shares to the resharing. */
   readonly holders: readonly PartyName[];

@@ -19,7 +19,7 @@ import { equalBytes, toHex } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy, isSatisfied, leaves, type Policy } from '../../crypto/access/policy.js';
 import { policyWords } from '../../crypto/access/policy-words.js';
-import { printId, type Sharing } from '../../protocol/key-share.js';
+import { acceptUnproven, type ClaimedSharing, printId, type Sharing } from '../../protocol/key-share.js';
 import { reshareRounds, reshare as reshareSession } from '../../protocol/reshare.js';
 import {
   isSameSharing,
@@ -367,12 +367,16 @@ export function sharingsToReport(
  */
 export const ownRecordOf = (
   { sharings, successors }: StoredKey,
-  reported: Sharing,
+  reported: ClaimedSharing,
   self: PartyName,
 ): Sharing | undefined =>
   [
     ...sharings.map(({ sharing }) => sharing),
-    ...successors.map(sharingOfRecord).filter(({ parties }) => !parties.includes(self)),
+    // This party has noted these records itself.
+    ...successors
+      .map(sharingOfRecord)
+      .map(acceptUnproven)
+      .filter(({ parties }) => !parties.includes(self)),
   ].find((own) => isSameSharing(own, reported));
 
 async function reshareKey(
@@ -381,7 +385,9 @@ async function reshareKey(
 ): Promise<BackupOutcome> {
   const { keys, session, name, emit, clock } = context;
   const { store, self } = keys;
-  const { sharing: old, terms: attributes, policy, holders, lost, parties, newcomers } = asked;
+  const { terms: attributes, policy, holders, lost, parties, newcomers } = asked;
+  // The session needs all of `holders`, and each has compared this record with its own in `participants`.
+  const old = acceptUnproven(asked.sharing);
   const { keyId, shid } = old;
   const succession = { old, policy, holders, lost };
   const stored = store.key(keyId);

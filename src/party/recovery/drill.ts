@@ -7,7 +7,7 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';
 import { quorumOf } from '../../protocol/backup/whole-key.js';
-import { printId, type Sharing } from '../../protocol/key-share.js';
+import { type ClaimedSharing, printId } from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
 import { type BackupManifest, hasLeft, isConfirmed } from '../backups/manifest-file.js';
@@ -29,7 +29,7 @@ import {
 } from './folder.js';
 
 interface FoundKey {
-  readonly sharing: Sharing;
+  readonly sharing: ClaimedSharing;
   readonly files: BackupFile[];
   readonly manifests: BackupManifest[];
   /** For each party, the recovery keys that the party's backups are encrypted to. */
@@ -72,14 +72,14 @@ export interface ConfigurationResult {
 
 /** A sharing of which the folders have verified backups of a quorum. */
 export interface RebuiltKey {
-  readonly sharing: Sharing;
+  readonly sharing: ClaimedSharing;
   /** The holders that have backups of the key in the folders, but no valid backup of this sharing. */
   readonly behind: readonly PartyName[];
 }
 
 export interface DrillJob {
   /** Limits the drill to one key. The drill fails if the folders have no backup of that key. */
-  readonly isWanted?: ((sharing: Sharing) => boolean) | undefined;
+  readonly isWanted?: ((sharing: ClaimedSharing) => boolean) | undefined;
   /** Runs the computations that verify backups. */
   readonly compute?: Compute | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -162,7 +162,7 @@ const commandsOf = ({ fallbacks }: DrillRun): string[] =>
 function readFolders(folders: readonly string[], run: DrillRun): FoundKey[] {
   const { problems } = run;
   const keys = new Map<string, FoundKey>();
-  const keyOf = (sharing: Sharing): FoundKey => {
+  const keyOf = (sharing: ClaimedSharing): FoundKey => {
     const id = printId(sharing.keyId);
     if (!keys.has(id)) keys.set(id, { sharing, files: [], manifests: [], uses: new Map() });
     return keys.get(id)!;
@@ -314,7 +314,7 @@ function sharedRecoveryKeysOf(files: readonly BackupFile[]): string[] {
  */
 function warningsOn(
   { files, manifests }: FoundKey,
-  { parties: holders, epoch }: Sharing,
+  { parties: holders, epoch }: ClaimedSharing,
   parties: readonly PartyName[],
   newest: BackupManifest | undefined,
 ): string[] {

@@ -8,7 +8,7 @@ import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { verifyBackup } from '../../protocol/backup/backup.js';
 import { inlineCompute } from '../../protocol/compute/inline.js';
-import { printId, type Sharing } from '../../protocol/key-share.js';
+import { type ClaimedSharing, isProven, printId } from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
 import { displayPath } from '../../storage/files/files.js';
 import { lacksChainCodeOf } from '../backups/manifest-rank.js';
@@ -86,8 +86,10 @@ export class BackupEpochs {
  * Whether the backup has another chain code than `current`, the sharing of the key's manifest. It then
  * belongs to another import of the key, with its own epochs and other derived keys.
  */
-export const isOfOtherImport = ({ backup: { subject } }: BackupFile, current: Sharing | undefined): boolean =>
-  current !== undefined && subject.history !== undefined && lacksChainCodeOf(subject, current);
+export const isOfOtherImport = (
+  { backup: { subject } }: BackupFile,
+  current: ClaimedSharing | undefined,
+): boolean => current !== undefined && isProven(subject) && lacksChainCodeOf(subject, current);
 
 /** Whether the parties of these backups, which belong to one sharing, satisfy its signing policy. */
 export const isQuorum = (files: readonly BackupFile[]): boolean =>

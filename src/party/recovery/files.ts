@@ -2,7 +2,7 @@
 import { toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { type Backup, parseBackup } from '../../protocol/backup/backup-file.js';
-import type { Sharing } from '../../protocol/key-share.js';
+import type { ClaimedSharing } from '../../protocol/key-share.js';
 import { recordOf } from '../../protocol/stored-sharing.js';
 import { isPlainFile, readText } from '../../storage/files/files.js';
 import type { BackupFile } from '../backups/restore.js';
@@ -40,7 +40,7 @@ export async function inFile<T>(file: string, action: () => T | Promise<T>): Pro
 export const ownersOf = (files: readonly BackupFile[]): PartyName[] =>
   [...new Set(files.map(({ backup }) => backup.subject.party))].toSorted();
 
-export const subjectOf = ({ backup }: BackupFile): Sharing => backup.subject;
+export const subjectOf = ({ backup }: BackupFile): ClaimedSharing => backup.subject;
 
 export const labelOf = ({ name, keyId }: { name: string | undefined; keyId: string }): string =>
   name === undefined ? keyId.slice(0, 8) : `${name} (${keyId.slice(0, 8)})`;

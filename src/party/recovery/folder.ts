@@ -14,7 +14,7 @@
  */
 import { basename } from 'node:path';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { printId, type Sharing } from '../../protocol/key-share.js';
+import { type ClaimedSharing, isProven, printId } from '../../protocol/key-share.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
 import { displayPath, isPlainFile } from '../../storage/files/files.js';
 import { isDeletionDue } from '../../storage/keystore/attributes.js';
@@ -135,7 +135,7 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     return false;
   };
   const allManifests = new Map<string, ManifestFile[]>();
-  const foreign: Sharing[] = [];
+  const foreign: ClaimedSharing[] = [];
   const manifestFiles = new Map(
     readableOf(folder, entries.filter(isManifestName)).map((file) => [file, read(file, readManifest)]),
   );
@@ -160,7 +160,7 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
    * - The manifest names a different sharing.
    * - `party` is a holder in `sharing`.
    */
-  const dropContradictedManifest = (sharing: Sharing): void => {
+  const dropContradictedManifest = (sharing: ClaimedSharing): void => {
     const keyId = printId(sharing.keyId);
     const manifest = manifests.get(keyId);
     if (manifest && sharing.parties.includes(party) && !trustedManifest([manifest], [sharing]))
@@ -260,18 +260,15 @@ export const isDeleted = ({ attributes }: BackupManifest): boolean =>
   attributes !== null && isDeletionDue(attributes, new Date());
 
 /** Whether the manifest proves that `sharing` can never become the current sharing again. */
-export function isSuperseded(sharing: Sharing, manifest: BackupManifest | undefined): boolean {
+export function isSuperseded(sharing: ClaimedSharing, manifest: BackupManifest | undefined): boolean {
   if (!manifest || !isConfirmed(manifest) || isSameSharing(sharing, manifest.sharing)) return false;
   if (lacksChainCodeOf(sharing, manifest.sharing)) return true;
   const { epoch } = manifest.sharing;
   return sharing.epoch === epoch ? !manifest.siblings.includes(printId(sharing.shid)) : sharing.epoch < epoch;
 }
 
-/**
- * A sort key that puts backups from version 0.1.0 last. Only their sharings have no `history`. These sharings
- * are the oldest, and are easier to forge because their id (`shid`) cannot be verified.
- */
-const hasHistory = ({ backup }: BackupFile): number => Number(backup.subject.history !== undefined);
+/** A sort key that puts backups of unproven sharings last. They are the oldest, and are easier to forge. */
+const provenRank = ({ backup }: BackupFile): number => Number(isProven(backup.subject));
 
 function keyBackups(
   keyId: string,
@@ -282,7 +279,7 @@ function keyBackups(
   const own = files.filter(({ backup }) => manifest && isSameSharing(backup.subject, manifest.sharing));
   const rest = files
     .filter((each) => !own.includes(each))
-    .toSorted((a, b) => hasHistory(b) - hasHistory(a) || epochOf(b) - epochOf(a))
+    .toSorted((a, b) => provenRank(b) - provenRank(a) || epochOf(b) - epochOf(a))
     .slice(0, MAX_EXTRA_BACKUPS);
   if (manifest !== undefined) return { keyId, manifest, newest: [...own, ...rest.toReversed()], earlier: [] };
   const newest = rest.filter((each) => epochOf(each) === epochOf(rest[0]!));

@@ -8,7 +8,7 @@
 import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
-import { printId, type Sharing } from '../../protocol/key-share.js';
+import { type ClaimedSharing, printId } from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
 import { folderIdentity, isFolder, removeUnsynced, syncFolder, withFile } from '../../storage/files/files.js';
@@ -123,7 +123,7 @@ async function drillCopies({ copies, compute, signal }: PruneJob): Promise<Map<s
   // The drill skips deleted keys. Their last backups are the only way back, so they need the same check.
   const skipped = new Set(keys.filter(({ needed }) => !needed).map(({ keyId }) => keyId));
   if (skipped.size === 0) return new Map(rebuilt);
-  const isWanted = ({ keyId }: Sharing): boolean => skipped.has(printId(keyId));
+  const isWanted = ({ keyId }: ClaimedSharing): boolean => skipped.has(printId(keyId));
   return new Map([...rebuilt, ...(await runDrill(copies, { compute, signal, isWanted })).rebuilt]);
 }
 
@@ -166,5 +166,5 @@ async function whyIncomplete(
 }
 
 /** Returns a reason if the old backup has a chain code that the copies lack. Derived keys depend on it. */
-const whyUnique = (old: Sharing, copied: Sharing): string | undefined =>
+const whyUnique = (old: ClaimedSharing, copied: ClaimedSharing): string | undefined =>
   lacksChainCodeOf(copied, old) ? OTHER_CHAIN_CODE : undefined;

@@ -35,7 +35,7 @@ import { type Curve, curveByName } from '../../crypto/curve/curve.js';
 import { pointField, scalarField } from '../../crypto/curve/fields.js';
 import { KEY_ID_BYTES, keyIdOf } from '../../crypto/curve/key-id.js';
 import { CURVE_NAMES } from '../../crypto/curve/names.js';
-import type { Sharing, SharingHistory } from '../key-share.js';
+import type { ClaimedSharing, SharingHistory } from '../key-share.js';
 import { historySchema, sharingFromFile } from '../stored-sharing.js';
 import { type Ciphertext, type Cut, cover, cutOf, SALT_BYTES, SEED_BYTES, seedAt } from './pve.js';
 import { fingerprint, type Recipient, SCHEMES, TRUSTEE_SCHEMES } from './recipient.js';
@@ -46,12 +46,12 @@ import { recipientFromBytes } from './trustees-file.js';
  * Describes the share that a backup holds: the sharing that it belongs to, its owner, and the label that the
  * backup's creator chose.
  */
-export interface BackupSubject extends Sharing {
+export type BackupSubject = ClaimedSharing & {
   /** The party that owns the share. */
   readonly party: PartyName;
   /** 1 to 128 printable ASCII characters. */
   readonly label: string;
-}
+};
 
 /** A well-formed backup file. Nothing in it is proved before `verifyBackup` of backup.ts. */
 export interface Backup {

@@ -8,7 +8,7 @@ import { formatPolicy, isSatisfied, leaves, type Policy, reduceQuorum } from '..
 import { policyWords } from '../../crypto/access/policy-words.js';
 import { coefficients } from '../../crypto/access/sharing.js';
 import { SCALAR_BYTES } from '../../crypto/curve/curve.js';
-import { printId, type Sharing } from '../key-share.js';
+import { type ClaimedSharing, printId } from '../key-share.js';
 import { isSameSharing } from '../stored-sharing.js';
 import type { Backup, BackupSubject } from './backup-file.js';
 
@@ -62,7 +62,7 @@ function checkOneSharing(subjects: readonly BackupSubject[]): void {
  * {@link quorumOf} has returned. Throws `BACKUP` when they do not give the key.
  */
 export function rebuildKey(
-  { curve, policy, publicKey }: Sharing,
+  { curve, policy, publicKey }: ClaimedSharing,
   shares: ReadonlyMap<PartyName, Secret>,
 ): Secret {
   const lambda = coefficients(curve, policy, shares.keys());

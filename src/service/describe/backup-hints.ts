@@ -2,9 +2,11 @@
  * Builds the hints that say which command fixes missing backups. They appear in `status`, in the console and
  * in warnings.
  */
+
 import { MpcError, type PartyName } from '../../core/errors.js';
 import type { BackupFolderState } from '../../daemon/keys/backup-coverage.js';
 import { inForce } from '../../party/sharings.js';
+import { isProven } from '../../protocol/key-share.js';
 import { nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey, PublicStore } from '../../storage/keystore/keystore.js';
 
@@ -56,7 +58,7 @@ function hasVersion010Shares(store: PublicStore, key: ListedKey): boolean {
   // have a date.
   if (key.terms.deletedAt !== null || (madeAt !== undefined && origin !== 'backup')) return false;
   try {
-    return inForce(store.key(key.keyId)!).sharing.history === undefined;
+    return !isProven(inForce(store.key(key.keyId)!).sharing);
   } catch (error) {
     // A damaged key is reported separately.
     if (error instanceof MpcError && error.code === 'FILE') return false;

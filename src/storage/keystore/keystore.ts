@@ -25,6 +25,8 @@ import { type Clock, systemClock } from '../../core/clock.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { MAX_PARTIES } from '../../crypto/access/policy.js';
 import {
+  acceptUnproven,
+  type ClaimedSharing,
   type Confirmation,
   type KeyShare,
   makeKeyShare,
@@ -362,7 +364,7 @@ export class Keystore implements Disposable {
     beforeErasing?: BeforeErasing,
   ): void {
     const manifest = this.#manifest(keyId);
-    const isThis = (sharing: Sharing): boolean => equalBytes(sharing.shid, shid);
+    const isThis = (sharing: ClaimedSharing): boolean => equalBytes(sharing.shid, shid);
     const info = manifest.sharings.find((each) => isThis(each.sharing));
     const known = manifest.successors.map(sharingOfRecord);
     const sharing = info?.sharing ?? known.find((each) => isThis(each) && !each.parties.includes(this.party));
@@ -407,7 +409,11 @@ export class Keystore implements Disposable {
     for (const { sharing, confirmed, confirmation } of sharings)
       if (confirmed && confirmation !== null) return { sharing, confirmation };
     if (departure === null) return undefined;
-    return { sharing: sharingOfRecord(departure.record), confirmation: departure.confirmation };
+    // This party has written the record itself.
+    return {
+      sharing: acceptUnproven(sharingOfRecord(departure.record)),
+      confirmation: departure.confirmation,
+    };
   }
 
   /** Replaces the attributes of a key. Throws `FILE` if another key has the new name. */

@@ -26,7 +26,7 @@ import { isConsistent } from '../../crypto/access/sharing.js';
 import { type Curve, curveByName, POINT_BYTES, type Point } from '../../crypto/curve/curve.js';
 import { keyIdOf } from '../../crypto/curve/key-id.js';
 import { CURVE_NAMES } from '../../crypto/curve/names.js';
-import type { Confirmation, Sharing } from '../../protocol/key-share.js';
+import { acceptUnproven, type Confirmation, type Sharing } from '../../protocol/key-share.js';
 import { confirmationSchema } from '../../protocol/share-proof.js';
 import {
   epochField,
@@ -401,7 +401,10 @@ function sharingOf(
     throw new UndecodableError('parties other than those of the policy');
   if (!parties.includes(self)) throw new UndecodableError('a key of other parties');
   const points = fields.publicShares.map((bytes) => pointOf(key.curve, bytes));
-  const sharing = sharingFromFile({ ...key, policy, parties, epoch, shid }, points, fields.history);
+  // This party has written the manifest itself.
+  const sharing = acceptUnproven(
+    sharingFromFile({ ...key, policy, parties, epoch, shid }, points, fields.history),
+  );
   if (!isConsistent(key.curve, policy, key.publicKey, sharing.publicShares))
     throw new UndecodableError('public shares that do not add up to the public key');
   for (const setup of setups)

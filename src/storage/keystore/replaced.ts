@@ -16,11 +16,14 @@
  * added to `noted` if that list has a sharing of the same epoch.
  */
 import { equalBytes } from '../../core/bytes.js';
-import type { Sharing } from '../../protocol/key-share.js';
+import type { ClaimedSharing } from '../../protocol/key-share.js';
 import { recordOf, sharingOfRecord } from '../../protocol/stored-sharing.js';
 import type { SharingInfo } from './manifest.js';
 
-export function withoutRecord(records: readonly Uint8Array[], sharing: Sharing): readonly Uint8Array[] {
+export function withoutRecord(
+  records: readonly Uint8Array[],
+  sharing: ClaimedSharing,
+): readonly Uint8Array[] {
   const record = recordOf(sharing);
   return records.filter((each) => !equalBytes(each, record));
 }
@@ -29,7 +32,7 @@ export function withoutRecord(records: readonly Uint8Array[], sharing: Sharing):
  * Returns the new list of noted sharings after this party stores a share of `sharing`. The list includes
  * `sharing` only if another noted sharing has the same epoch.
  */
-export function notedAfter(records: readonly Uint8Array[], sharing: Sharing): readonly Uint8Array[] {
+export function notedAfter(records: readonly Uint8Array[], sharing: ClaimedSharing): readonly Uint8Array[] {
   const others = withoutRecord(records, sharing);
   const isTied = others.some((record) => sharingOfRecord(record).epoch === sharing.epoch);
   return isTied ? [recordOf(sharing), ...others] : others;
@@ -39,8 +42,12 @@ export function notedAfter(records: readonly Uint8Array[], sharing: Sharing): re
  * Whether `sharing` was noted after `confirmed`. A sharing that is not noted counts as older than all noted
  * sharings of its epoch.
  */
-function isNotedLater(sharing: Sharing, confirmed: Sharing, noted: readonly Sharing[]): boolean {
-  const indexOfNote = ({ shid }: Sharing): number => {
+function isNotedLater(
+  sharing: ClaimedSharing,
+  confirmed: ClaimedSharing,
+  noted: readonly ClaimedSharing[],
+): boolean {
+  const indexOfNote = ({ shid }: ClaimedSharing): number => {
     const at = noted.findIndex((each) => equalBytes(each.shid, shid));
     return at < 0 ? noted.length : at;
   };
@@ -51,15 +58,15 @@ function isNotedLater(sharing: Sharing, confirmed: Sharing, noted: readonly Shar
  * Returns the sharings in `stored` that `confirmed` replaces. `confirmed` must be in `stored` or in `noted`.
  */
 export function replacedBy(
-  confirmed: Sharing,
+  confirmed: ClaimedSharing,
   stored: readonly SharingInfo[],
-  noted: readonly Sharing[],
+  noted: readonly ClaimedSharing[],
 ): readonly SharingInfo[] {
   const own = stored.findIndex(({ sharing }) => sharing === confirmed);
   // Whether a sharing of the same epoch was created before `confirmed`. If `confirmed` was recovered from a
   // backup, its position in `stored` says nothing about its age. No sharing of the same epoch then counts as
   // earlier.
-  const isEarlier = (sharing: Sharing, at: number): boolean =>
+  const isEarlier = (sharing: ClaimedSharing, at: number): boolean =>
     own < 0 ? !isNotedLater(sharing, confirmed, noted) : at > own && stored[own]!.origin !== 'backup';
   return stored.filter(({ sharing }, at) =>
     sharing.epoch === confirmed.epoch ? isEarlier(sharing, at) : sharing.epoch < confirmed.epoch,
@@ -67,7 +74,11 @@ export function replacedBy(
 }
 
 /** Whether `sharing`, which must be in `noted`, was created after `confirmed`. */
-export const isCreatedAfter = (sharing: Sharing, confirmed: Sharing, noted: readonly Sharing[]): boolean =>
+export const isCreatedAfter = (
+  sharing: ClaimedSharing,
+  confirmed: ClaimedSharing,
+  noted: readonly ClaimedSharing[],
+): boolean =>
   sharing.epoch === confirmed.epoch
     ? isNotedLater(sharing, confirmed, noted)
     : sharing.epoch > confirmed.epoch;

@@ -7,6 +7,7 @@ import { after, beforeEach, test } from 'node:test';
 import { keccak256, Transaction } from 'ethers';
 import { detailLines } from '#src/cli/history-text.js';
 import { historyDetailsOf } from '#src/endpoints/console/sections/history-story.js';
+import { handleCall } from '#src/endpoints/control/calls.js';
 import { NodeGroup } from '#src/endpoints/http/ethereum/node-group.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { isDefinite } from '#src/service/ethereum/chain-queries.js';
@@ -171,6 +172,16 @@ test("only the errors of checks that run before a node's pool count as definite"
     'failed to publish transaction to any of the forwarding targets',
   ])
     assert.ok(!definite(message), message);
+});
+
+test('the control socket answers once for the state of a request with a transaction', async () => {
+  const { result: hash } = await pay(1);
+  const id = lastId();
+  await becomes(id, 'mined');
+  const events: object[] = [];
+  const connection = { ...nobody(), emit: (event: object) => void events.push(event) };
+  const result = await handleCall(pair.context.service, { do: 'request-state', id }, connection);
+  assert.deepEqual([Reflect.get(result, 'transaction').hash, events], [hash, []]);
 });
 
 test('the request, the history, its CSV export and the console show whether a transaction was mined', async () => {

@@ -18,7 +18,7 @@ import {
   recipientFromPem,
   type Scheme,
 } from '#src/protocol/backup/recipient.js';
-import { makeSharing } from '#src/protocol/key-share.js';
+import { makeSharing, type Sharing } from '#src/protocol/key-share.js';
 import { testHistory } from './history.js';
 
 export const PARTIES = ['alice', 'bob', 'charlie', 'dave'];
@@ -31,7 +31,7 @@ export function seededRandom(name: string): Random {
 }
 
 export interface Shared {
-  readonly subject: BackupSubject;
+  readonly subject: BackupSubject & Sharing;
   /** The share of the subject's party, 32 bytes. */
   readonly x: Uint8Array;
 }
