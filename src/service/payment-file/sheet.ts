@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { CsvError, parse as parseCsv } from 'csv-parse/sync';
 import { MpcError } from '../../core/errors.js';
-import { BYTE_ORDER_MARK_HINT, savedBytes } from '../../core/saved-text.js';
+import { BYTE_ORDER_MARK_HINT, lacksByteOrderMark, savedBytes } from '../../core/saved-text.js';
 import { quotedText } from '../../core/untrusted.js';
 import { isScientific } from './amounts.js';
 
@@ -50,11 +50,11 @@ export interface Sheet {
 export function openSheet(saved: Uint8Array, name: string): Sheet {
   if (/^(504b0304|d0cf11e0)/.test(Buffer.from(saved.subarray(0, 4)).toString('hex')))
     throw new MpcError('USAGE', `${name} is a workbook, not a CSV file`, { hint: 'save its sheet as CSV' });
-  const bytes = savedBytes(saved);
-  if (bytes.includes(0))
-    throw new MpcError('USAGE', `${name} has zero bytes, so it is not a CSV file`, {
+  if (lacksByteOrderMark(saved))
+    throw new MpcError('USAGE', `${name} has zero bytes, so it is not UTF-8`, {
       hint: BYTE_ORDER_MARK_HINT,
     });
+  const bytes = savedBytes(saved);
   // Excel saves plain CSV in the code page of its Windows, which the file does not name.
   const encoding = isUtf8(bytes) ? 'utf-8' : 'windows-1252';
   // Without `stream`, Node.js 20 decodes Windows-1252 as Latin-1, which lacks € and the quotes.
