@@ -2,12 +2,13 @@
  * Edits the settings file of a party. The rest of the file, its encoding and its line ends stay as they are.
  */
 import { realpathSync, statSync } from 'node:fs';
+import { parseJson } from '../config/json-file.js';
 import { encodingOf, savedText } from '../core/saved-text.js';
-import { exists, putInPlace, readBytes, removeFile, SECRET } from '../storage/files/files.js';
+import { displayPath, exists, putInPlace, readBytes, removeFile, SECRET } from '../storage/files/files.js';
 
 /**
- * Passes the text of the file at `path` to `edit`, and writes the result back. The file must hold valid JSON.
- * If it does not exist, `edit` gets an empty JSON object. Returns a function that undoes the change.
+ * Passes the text of the file at `path` to `edit`, and writes the result back. If the file does not exist,
+ * `edit` gets an empty JSON object. Returns a function that undoes the change. Throws `CONFIG` for invalid JSON.
  */
 export function editSettings(path: string, edit: (text: string) => string): () => void {
   if (!exists(path)) {
@@ -15,8 +16,11 @@ export function editSettings(path: string, edit: (text: string) => string): () =
     return () => removeFile(path);
   }
   const file = realpathSync(path);
-  const [saved, mode] = [readBytes(file), statSync(file).mode & 0o777];
-  putInPlace(file, encodedLike(saved, edit(savedText(saved))), mode);
+  const saved = readBytes(file);
+  const mode = statSync(file).mode & 0o777;
+  const text = savedText(saved);
+  parseJson(text, displayPath(path));
+  putInPlace(file, encodedLike(saved, edit(text)), mode);
   return () => void putInPlace(file, saved, mode);
 }
 

@@ -7,9 +7,11 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { setAt } from '#src/approvals/authoring/json-edits.js';
 import { parseAcceptedPolicy } from '#src/approvals/parse.js';
 import { APPROVALS_FILE } from '#src/approvals/policy.js';
 import { loadIdentity } from '#src/certificates/identity.js';
+import { editSettings } from '#src/cli/settings-file.js';
 import { loadCluster } from '#src/config/cluster.js';
 import { parseJson } from '#src/config/json-file.js';
 import { parseKnownHosts } from '#src/config/known-hosts.js';
@@ -108,6 +110,15 @@ test('parsing known_hosts gives the same fingerprints as ssh-keygen, even with w
     parseKnownHosts(wrapped(text.replace(/^(?=.)/gm, '@revoked '), 76)).get([...expected.keys()][0]!),
     undefined,
   );
+});
+
+test('a settings file that is not JSON, or is nested too deeply, is not edited', () => {
+  const path = join(folder, 'edited.json');
+  for (const text of ['', '{"listen": 1,}', `{"a":${'['.repeat(100_000)}${']'.repeat(100_000)}}`]) {
+    writeFileSync(path, text);
+    assert.throws(() => editSettings(path, (json) => setAt(json, ['listen'], 2)), { code: 'CONFIG' });
+    assert.equal(readFileSync(path, 'utf8'), text);
+  }
 });
 
 test('rejects invalid JSON with the line and the cause', () => {

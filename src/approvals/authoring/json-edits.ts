@@ -7,7 +7,7 @@
  */
 import { createRequire } from 'node:module';
 import type { Node } from 'jsonc-parser';
-import { invariant } from '../../core/errors.js';
+import { invariant, MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
 import { asciiOnly } from '../../core/untrusted.js';
 
@@ -19,7 +19,15 @@ const require = createRequire(import.meta.url);
 /** Most processes that load this file edit nothing, so the first edit loads the package. */
 function nodeAt(text: string, path: JsonEditPath): Node | undefined {
   const { findNodeAtLocation, parseTree }: typeof import('jsonc-parser') = require('jsonc-parser');
-  return findNodeAtLocation(parseTree(text)!, [...path]);
+  try {
+    return findNodeAtLocation(parseTree(text)!, [...path]);
+  } catch (error) {
+    // The parser is recursive.
+    if (!(error instanceof RangeError)) throw error;
+    throw new MpcError('CONFIG', 'the JSON to change is nested too deeply', {
+      hint: 'remove the nested value',
+    });
+  }
 }
 
 const endOf = ({ offset, length }: Node): number => offset + length;
