@@ -8,7 +8,8 @@ import { displayPath, exists, putInPlace, readBytes, removeFile, SECRET } from '
 
 /**
  * Passes the text of the file at `path` to `edit`, and writes the result back. If the file does not exist,
- * `edit` gets an empty JSON object. Returns a function that undoes the change. Throws `CONFIG` for invalid JSON.
+ * `edit` gets an empty JSON object. Returns a function that undoes the change. Throws `CONFIG` for
+ * invalid JSON.
  */
 export function editSettings(path: string, edit: (text: string) => string): () => void {
   if (!exists(path)) {

@@ -47,8 +47,9 @@ function decoded({ bytes }: Secret): Secret | undefined {
 }
 
 /**
- * Unlike other files, a passphrase may be UTF-16 without a byte order mark, because state folders were created
- * from such files. Each of its ASCII characters has a zero byte, all at even or all at odd positions.
+ * Unlike other files, a passphrase may be UTF-16 without a byte order mark, because state folders were
+ * created from such files. Each of its ASCII characters has a zero byte, all at even or all at odd
+ * positions.
  */
 function guessEncoding(saved: Uint8Array): TextEncoding {
   const marked = encodingOf(saved);

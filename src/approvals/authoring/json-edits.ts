@@ -3,7 +3,8 @@
  * keep the approval policy in their own layout, and compare its versions line by line. All functions expect
  * valid JSON without duplicate member names.
  *
- * jsonc-parser finds the positions. Its `modify` is not used: removing the last item of `[1,2,3]` gives `[1,23]`.
+ * jsonc-parser finds the positions. Its `modify` is not used: removing the last item of `[1,2,3]` gives
+ * `[1,23]`.
  */
 import { createRequire } from 'node:module';
 import type { Node } from 'jsonc-parser';
