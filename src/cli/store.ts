@@ -4,6 +4,7 @@ import type { ClusterConfig } from '../config/cluster.js';
 import { clusterParty, loadCluster } from '../config/cluster.js';
 import type { PartyName } from '../core/errors.js';
 import { terminalSafe } from '../core/untrusted.js';
+import { migrateKeyStore } from '../migrations/migrate.js';
 import { displayPath } from '../storage/files/files.js';
 import { isDeletionDue, nameOf } from '../storage/keystore/attributes.js';
 import { checkStateFolder, isStateFolder, Keystore } from '../storage/keystore/keystore.js';
@@ -24,6 +25,8 @@ export interface StoreOptions extends CommandContext {
    * until a waiting period is over. Default: true.
    */
   readonly tellsDue?: boolean;
+  /** Whether to convert the key store's old files. Default: true. A daemon does that later in its start. */
+  readonly migrates?: boolean;
   /** The cluster configuration to use if the cluster file has not been written yet. */
   readonly cluster?: ClusterConfig;
   /** Runs when the passphrase has been read, before the folder is opened or created. */
@@ -48,7 +51,7 @@ export async function withStore<T>(
 export async function withKeystore<T>(
   folder: string,
   options: SharedOptions,
-  { self, create = false, tellsDue = true, signal, beforeOpen }: StoreOptions,
+  { self, create = false, tellsDue = true, migrates = true, signal, beforeOpen }: StoreOptions,
   body: (keystore: Keystore) => Promise<T>,
 ): Promise<T> {
   // The folder is checked before the user is asked for a passphrase.
@@ -66,6 +69,7 @@ export async function withKeystore<T>(
   await beforeOpen?.();
   using keystore = await Keystore.open({ folder, party: self, passphrase, create });
   if (isNew) process.stderr.write(`made the state folder ${terminalSafe(displayPath(folder))}\n`);
+  if (migrates) await migrateKeyStore(keystore);
   const due = tellsDue
     ? keystore.list().filter(({ terms: attributes }) => isDeletionDue(attributes, new Date()))
     : [];

@@ -8,7 +8,6 @@ import { z } from 'zod';
 import { isKeyName } from '../storage/keystore/attributes.js';
 import { parseListenAddress } from './cluster.js';
 import { rule } from './json-file.js';
-import { nodeList } from './node-list.js';
 import { pathField, type SchemaOutput, systemText } from './setting-fields.js';
 
 export type MonitorAddress = SchemaOutput<typeof monitorSchema>;
@@ -74,7 +73,6 @@ export const apiSchema = z
       .describe(
         '`true`: accept bearer secrets without TLS, as `ecdsa-mpc dev` does. Not for real keys: while the daemon is down, any local user can listen on its port',
       ),
-    nodes: nodeList.optional().describe('like the top-level `nodes`, and tried before those'),
     publicJwks: z
       .array(
         z.union([

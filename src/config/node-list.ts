@@ -1,8 +1,10 @@
 /**
- * The settings `nodes` and `api.nodes`, which list the Ethereum nodes that the daemon uses. The URL of a node
- * may contain an API key, so no error message quotes a URL.
+ * The setting `nodes`, which lists the Ethereum nodes that the daemon uses. The URL of a node may contain an
+ * API key, so no error message quotes a URL.
  */
 import { z } from 'zod';
+import { MpcError } from '../core/errors.js';
+import { displayPath } from '../storage/files/files.js';
 
 const nodeSchema = z.strictObject({
   chain: z.int().min(1).describe('chain id; 1 is Ethereum'),
@@ -12,14 +14,19 @@ export type NodeAddress = Readonly<z.output<typeof nodeSchema>>;
 
 export interface NodeSettings {
   readonly nodes?: readonly NodeAddress[] | undefined;
-  readonly api?: { readonly nodes?: readonly NodeAddress[] | undefined } | undefined;
 }
 
-/** Returns the nodes of both settings. A node's *number* is its position in this list, counted from 1. */
-export const nodesOf = ({ nodes = [], api }: NodeSettings): NodeAddress[] => [
-  ...(api?.nodes ?? []),
-  ...nodes,
-];
+/** A node's *number* is its position in this list, counted from 1. */
+export const nodesOf = ({ nodes = [] }: NodeSettings): readonly NodeAddress[] => nodes;
+
+/** The error for a settings file at `path` that has the former setting `api.nodes`. */
+export class ApiNodesError extends MpcError {
+  constructor(readonly path: string) {
+    super('CONFIG', `${displayPath(path)}: api.nodes is no longer a setting`, {
+      hint: 'move its entries to the front of the top-level list `nodes`; a daemon does that when it starts, if it may write the file',
+    });
+  }
+}
 
 export function isNodeUrl(text: unknown): boolean {
   if (typeof text !== 'string' || !URL.canParse(text)) return false;

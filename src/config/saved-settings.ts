@@ -55,7 +55,8 @@ export function savedSettings(json: Readonly<Record<string, unknown>>): SavedSet
     else if (files.some((field) => field in Object(value))) omitted[name] = value;
     else settings[name] = value;
   }
-  // The URL of a node may hold an API key.
+  // A daemon moves `api.nodes` to `nodes` when it starts. So this field must neither be copied, because a URL
+  // may hold an API key, nor be restored from a forged copy.
   const { nodes, ...api } = Object(settings.api) as Record<string, unknown>;
   if (nodes === undefined) return { settings, omitted };
   return { settings: { ...settings, api }, omitted: { ...omitted, 'api.nodes': null } };

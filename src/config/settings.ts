@@ -33,7 +33,7 @@ import {
   rule,
   withFileName,
 } from './json-file.js';
-import { nodeList } from './node-list.js';
+import { ApiNodesError, nodeList } from './node-list.js';
 import { eventsField, notificationsSchema, refuseInlineUrl } from './notification-settings.js';
 import { APPROVE_ALSO_VALUES } from './operations.js';
 import { checkProxyCredentials, proxySchema } from './proxy-settings.js';
@@ -428,6 +428,7 @@ function checkRecoveryKey(path: string): void {
 function settingsOf(json: unknown, path: string, stateFolder: string) {
   const shown = displayPath(path);
   const folder = dirname(path);
+  if (Object(json).api?.nodes !== undefined) throw new ApiNodesError(path);
   refuseInlineUrl(json, shown);
   checkProxyCredentials(json, shown);
   const plain = settingsSchema(folder);

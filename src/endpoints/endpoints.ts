@@ -183,11 +183,9 @@ export async function* openEndpoints(settings: Settings, context: EndpointContex
  * Throws `CONFIG` if the `next` settings add, remove or change an endpoint, because that requires a restart.
  */
 export function checkSameEndpoints(current: Settings, next: Settings): void {
-  // `api.nodes` and `api.publicJwks` can change while the daemon runs.
+  // `api.publicJwks` can change while the daemon runs.
   const textOf = (settings: Settings, name: EndpointName): string | undefined =>
-    JSON.stringify(settings[name], (field, value) =>
-      field === 'nodes' || field === 'publicJwks' ? undefined : value,
-    );
+    JSON.stringify(settings[name], (field, value) => (field === 'publicJwks' ? undefined : value));
   const changed = NAMES.find((name) => textOf(current, name) !== textOf(next, name));
   if (changed !== undefined) throw restartNeededError(`\`${changed}\` of the settings has changed`);
 }

@@ -10,7 +10,12 @@ import { writeFolderVersion } from '../storage/files/folder-version.js';
 import type { Journal } from '../storage/journal/journal.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import type { JournalContext } from './context.js';
+import { convertClients } from './files/clients.js';
+import { convertPeople } from './files/people.js';
+import { convertPolicyChanges } from './files/policy-changes.js';
+import { convertSpending } from './files/spending.js';
 import { JOURNAL_STEPS } from './journal/steps.js';
+import { convertKeyStore } from './key-store-steps.js';
 
 function policyIn(folder: SecretFolder): ApprovalPolicy | undefined {
   const bytes = folder.read(APPROVALS_FILE, MAX_SAVED_POLICY_BYTES, 'see docs/approvals/approvers.md');
@@ -45,7 +50,13 @@ export function convertJournal(store: Keystore, journal: Journal): void {
   });
 }
 
-export function convertFolder(store: Keystore, journal: Journal, _sign: PartyIdentity['sign']): void {
+export function convertFolder(store: Keystore, journal: Journal, sign: PartyIdentity['sign']): void {
+  const folder = folderOnDisk(store.folder);
+  convertKeyStore(store);
   convertJournal(store, journal);
-  writeFolderVersion(folderOnDisk(store.folder));
+  convertPeople(folder, journal, store.party, sign);
+  convertClients(store);
+  convertSpending(folder);
+  convertPolicyChanges(folder);
+  writeFolderVersion(folder);
 }

@@ -10,7 +10,7 @@ import { equalBytes, fromHex, type Secret } from '../core/bytes.js';
 import { asMpcError, MpcError, throwIfAborted } from '../core/errors.js';
 import { displayPath, makeFolder, moveInPlace } from '../storage/files/files.js';
 import { folderOnDisk } from '../storage/files/folder.js';
-import { readFolderVersion } from '../storage/files/folder-version.js';
+import { OlderFormatError, readFolderVersion } from '../storage/files/folder-version.js';
 import { growingFolderOnDisk } from '../storage/files/growing-folder.js';
 import { checkPrivateFolder } from '../storage/files/private.js';
 import { JournalCipher } from '../storage/journal/format.js';
@@ -83,7 +83,9 @@ function* reencryptedFiles(
   using oldFiles = new KeyFiles(disk, party, oldKey.clone(), noopLock);
   using newFiles = new KeyFiles(disk, party, newKey.clone(), noopLock);
   oldFiles.load();
-  if (oldFiles.faults().length > 0) throw oldFiles.faults()[0];
+  // An outdated manifest is encrypted anew as it is.
+  const damage = oldFiles.faults().find((fault) => !(fault instanceof OlderFormatError));
+  if (damage !== undefined) throw damage;
   for (const file of [...disk.list().filter(isKeyFile), ...OWN_FILES]) {
     const bytes = disk.read(file, SEALED_MAX_BYTES, hintFor(file));
     if (bytes === undefined) continue;

@@ -96,13 +96,6 @@ test('neither a peer nor a restart restores a withdrawn invitation', () => {
   assert.deepEqual(invitedOf(restarted), [false, true]);
 });
 
-test('keeps the first uses in a file of version 2, and treats them as not invited', () => {
-  const folder = folderInMemory();
-  const file = { version: 2, uses: { alice: [useAtAlice('dora')] }, suspensions: [] };
-  folder.replace(PEOPLE_FILE, Buffer.from(JSON.stringify(file)));
-  assert.deepEqual(invitedOf(new Enrolments({ self: 'bob' }, folder)), [false]);
-});
-
 test('uninvited passkeys never push out an invited one', () => {
   const people = newPeople();
   people.addUse(policy, 'alice', invitedUse('dora'));
@@ -179,12 +172,4 @@ test('the invitations of one approver push out no others', () => {
       .map(({ inviters }) => inviters),
     [[], ['bea'], ['ann']],
   );
-});
-
-test('keeps the invitations in a file of version 3', () => {
-  const folder = folderInMemory();
-  const file = { version: 3, uses: { alice: [invitedUse('dora')] }, suspensions: [] };
-  folder.replace(PEOPLE_FILE, Buffer.from(JSON.stringify(file)));
-  withInviters(undefined, folder).addUse(policy, 'alice', useAtAlice('erik'));
-  assert.deepEqual(invitedOf(withInviters(undefined, folder)), [true, false]);
 });

@@ -3,48 +3,16 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
 import { SPENDING_FILE } from '#src/approvals/spending/spending-file.js';
 import { MpcError } from '#src/core/errors.js';
 import { folderInMemory, folderOnDisk } from '#src/storage/files/folder.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import { OwnTotals } from '../support/approvals/spending.js';
+import { at, ETH, NOW, payment, policy, policyOf, RULES, sums } from '../support/approvals/spending-rules.js';
 
 const path = mkdtempSync(join(tmpdir(), 'mpc-spending-'));
 after(() => rmSync(path, { recursive: true }));
-
-const at = (time: string): Date => new Date(`2026-03-${time}Z`);
-const NOW = at('02T10:00');
-const payment = (amount: string, rule = 'payments', id = 'one') => ({ id, rule, amount, perDay: '1000' });
-
-const ETH = { operation: 'sign', chain: 1, asset: 'ETH', perDay: '1000', approvals: 0 };
-const RULES: Readonly<Record<string, object | undefined>> = {
-  payments: { ...ETH, key: 'shop' },
-  others: { ...ETH, key: 'office' },
-  base: { ...ETH, chain: 8453 },
-  dollars: { ...ETH, asset: 'USDC' },
-  bitcoin: { ...ETH, chain: undefined, asset: 'BTC' },
-};
-
-/**
- * Builds a policy with {@link RULES}. Entries in `changed` replace rules, or remove them if they are
- * undefined.
- */
-function policyOf(changed: typeof RULES = {}, more: object = {}): ApprovalPolicy {
-  const rules = Object.entries({ ...RULES, ...changed }).flatMap(([name, rule]) =>
-    rule ? [{ name, ...rule }] : [],
-  );
-  return parseApprovalPolicy(JSON.stringify({ ...policyFile(), rules, ...more }), 'it');
-}
-const policy = policyOf();
-
-/** Lists the rules that have a daily limit and a non-zero spend total, each with its total. */
-const sums = (spending: OwnTotals, file: ApprovalPolicy): string[] =>
-  file.rules
-    .filter(({ perDay }) => perDay !== undefined)
-    .map(({ name }) => `${name} ${spending.spent(file, name, NOW)}`)
-    .filter((line) => !line.endsWith(' 0'));
 
 test('an amount counts for its rule, also after a restart', () => {
   const folder = folderOnDisk(path);
@@ -116,22 +84,6 @@ test('an edited rule keeps its amounts, and so does a token whose symbol changes
   assert.deepEqual(sums(spending, edited), ['payments 7', 'dollars 8']);
 });
 
-test('loads a file of version 1, whose amounts count for every rule if their own rule is gone', () => {
-  const folder = folderInMemory();
-  const entries = [{ rule: 'payments', until: NOW.getTime(), amount: '7' }];
-  folder.replace(SPENDING_FILE, new TextEncoder().encode(JSON.stringify({ version: 1, entries })));
-  new OwnTotals(folder).count(policy, [payment('1', 'base')], NOW);
-  const spending = new OwnTotals(folder);
-  assert.deepEqual(sums(spending, policy), ['payments 7', 'base 1']);
-  for (const payments of [undefined, { ...ETH, perDay: undefined }])
-    assert.deepEqual(sums(spending, policyOf({ payments })), [
-      'others 7',
-      'base 8',
-      'dollars 7',
-      'bitcoin 7',
-    ]);
-});
-
 test('amounts that are taken back stop counting, and other amounts stay', () => {
   const folder = folderInMemory();
   const spending = new OwnTotals(folder);
@@ -139,14 +91,6 @@ test('amounts that are taken back stop counting, and other amounts stay', () => 
   spending.count(policy, [payment('4')], NOW);
   first.takeBack();
   assert.deepEqual(sums(new OwnTotals(folder), policy), ['payments 4']);
-});
-
-test('loads a file of version 2', () => {
-  const folder = folderInMemory();
-  const entries = [{ rule: 'payments', asset: '1 ETH', conditions: '', until: NOW.getTime(), amount: '7' }];
-  folder.replace(SPENDING_FILE, new TextEncoder().encode(JSON.stringify({ version: 2, entries })));
-  new OwnTotals(folder, () => true).count(policy, [payment('1')], NOW);
-  assert.deepEqual(sums(new OwnTotals(folder), policy), ['payments 8']);
 });
 
 test('a restart takes back the amounts of requests without a signing record, and does so only once', () => {
@@ -239,19 +183,6 @@ test('totals that could not be loaded again are neither written nor counted', ()
   assert.throws(() => spending.count(policy, [large], NOW), { code: 'FILE', message: /would be larger/ });
   assert.throws(() => spending.count(policy, [payment('1')], new Date(Number.NaN)), { code: 'BUG' });
   assert.deepEqual([folder.list(), sums(spending, policy)], [[], []]);
-});
-
-test('loads a file of version 3, including its unrecorded amounts', () => {
-  const folder = folderInMemory();
-  const entry = { rule: 'payments', asset: '1 ETH', conditions: '00', until: NOW.getTime() };
-  const file = {
-    version: 3,
-    entries: [{ ...entry, amount: '5' }],
-    unrecorded: [{ ...entry, amount: '2', id: 'one' }],
-  };
-  folder.replace(SPENDING_FILE, Buffer.from(JSON.stringify(file)));
-  assert.deepEqual(sums(new OwnTotals(folder), policy), ['payments 5']);
-  assert.deepEqual(sums(new OwnTotals(folder, () => true), policy), ['payments 3']);
 });
 
 test('a clock that was ahead drops no amount, and its entries expire a day after it is corrected', () => {

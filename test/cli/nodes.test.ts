@@ -41,9 +41,8 @@ async function nodes(status: number, args: readonly string[], input = '', self =
 }
 
 test('without a daemon, nodes are added, checked and removed, and the other settings stay as they are', async () => {
-  const api = `"api": {"address": "127.0.0.1:8443", "nodes": [{"chain": 1, "url": "${down}"}]}`;
-  const before = `{\n\t"keepResults": "8d",\n\t${api}`;
-  writeFileSync(file, `${before}\n}\n`);
+  const before = `{\n\t"keepResults": "8d",\n\t"nodes": [{"chain": 1, "url": "${down}"}`;
+  writeFileSync(file, `${before}]\n}\n`);
   assert.match(await nodes(0, ['add'], `${known.url}\r\n`), /Added node 2 for Ethereum.*\n.*once it starts/);
   assert.match(await nodes(0, ['add', known.url]), /Kept node 2/);
   assert.match(await nodes(0, ['add', unknown.url]), /coin of chain 59144 is unknown.*"chains"/);
@@ -65,7 +64,6 @@ test('without a daemon, nodes are added, checked and removed, and the other sett
   await nodes(0, ['remove', '1']);
   assert.deepEqual(JSON.parse(readFileSync(file, 'utf8')), {
     keepResults: '8d',
-    api: { address: '127.0.0.1:8443', nodes: [] },
     nodes: [{ chain: 1, url: known.url }],
   });
 });
@@ -153,12 +151,12 @@ test('a payment whose only node fails after taking it says so, and is made once'
   assert.ok(!daemons.at('alice').stderr().includes(API_KEY));
 });
 
-test('a change of api.nodes needs no restart, and a change that the daemon has not taken is reported', async () => {
+test('a change of the nodes needs no restart, and a change that the daemon has not taken is reported', async () => {
   const api = { address: `127.0.0.1:${await freePort()}` };
   await daemons.stopAll();
   daemons.configure('alice', { api });
   await daemons.start('alice');
-  daemons.configure('alice', { api: { ...api, nodes: [{ chain: 1, url: known.url }] } });
+  daemons.configure('alice', { api, nodes: [{ chain: 1, url: known.url }] });
   assert.match(await nodes(0, []), /the settings file lists other nodes/);
   await daemons.call('alice', 'reload', {});
   assert.equal((await daemons.call('alice', 'nodes', {})).nodes[0]?.block, 16);

@@ -6,6 +6,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { randomBytes, type Secret, toHex } from '#src/core/bytes.js';
+import { migrateKeyStore } from '#src/migrations/migrate.js';
 import { recoverShare, verifyBackup } from '#src/protocol/backup/backup.js';
 import { type Backup, parseBackup } from '#src/protocol/backup/backup-file.js';
 import { answerRequest, isTrusteeBackup, Opening } from '#src/protocol/backup/opening.js';
@@ -63,6 +64,7 @@ for (const release of releases)
     test('reads the state folders unchanged', async () => {
       for (const self of PARTIES) {
         using keystore = await openKeystore(daemons.stateOf(self), { party: self });
+        await migrateKeyStore(keystore);
         const expected = JSON.parse(read(`${self}.json`));
         assert.deepEqual(fieldsOf(expected, everythingIn(keystore)), expected);
       }

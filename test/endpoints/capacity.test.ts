@@ -8,7 +8,6 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer, get, request } from 'node:https';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { apiSchema } from '#src/config/endpoint-settings.js';
 import { consoleCertificateProblems, ServerCertificates } from '#src/endpoints/expiries.js';
 import { freePort, HOST } from '../network/node.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
@@ -147,7 +146,7 @@ test("reports a node's certificate expiry under its chain id, also after a secon
   using servers = new ServerCertificates();
   const url = `https://${HOST}:${hook}/secret`;
   for (const _ of [1, 2]) await (await once(get(url, { ca: read('issuer.pem') }), 'response'))[0].toArray();
-  const settings = { api: apiSchema.parse({ ...SETTINGS.api, nodes: [{ chain: 1, url }] }) };
+  const settings = { nodes: [{ chain: 1, url }] };
   assert.deepEqual(servers.expiries(settings, []), { 'node:1': 1000 * endOf('issuer.pem') });
 });
 

@@ -10,7 +10,7 @@ import { randomBytes, Secret } from '#src/core/bytes.js';
 import { decode, encode, UndecodableError } from '#src/core/codec.js';
 import { newHeader, parseHeader } from '#src/storage/keystore/header.js';
 import { decodeManifest, emptyManifest, encodeManifest } from '#src/storage/keystore/manifest.js';
-import { FILE_VERSION, open, seal } from '#src/storage/keystore/sealed.js';
+import { open, seal } from '#src/storage/keystore/sealed.js';
 import {
   anythingFor,
   cases,
@@ -33,6 +33,8 @@ const info = {
   confirmed: true,
   confirmation: null,
   origin: 'refresh',
+  madeAt: '2026-01-02T03:04:05.678Z',
+  isDateEstimated: false,
   setups: [setup.info],
 } as const;
 const manifest = { ...emptyManifest(sharing), sharings: [info], backups: [testBackup(share)] };
@@ -49,7 +51,7 @@ test('a mutated manifest is undecodable, or encodes back to the same bytes', () 
   fc.assert(
     fc.property(fc.oneof(anythingFor(fc.constant(honest)), shapes), (bytes) => {
       const read = unlessRefused(
-        () => decodeManifest(bytes, FILE_VERSION, sharing.keyId, 'alice'),
+        () => decodeManifest(bytes, sharing.keyId, 'alice'),
         (error) => error instanceof UndecodableError,
       );
       if (read !== undefined) assert.deepEqual(encodeManifest(read), bytes);

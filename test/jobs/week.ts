@@ -202,11 +202,14 @@ before(async () => {
   weth = await chain.deploy(published('WETH9'));
 
   const { cwd } = await makeFolder('week', PARTIES, { multiplication: 'ot' });
-  const api = { address: `${HOST}:${await freePort()}`, nodes: [{ chain: CHAIN, url: chain.node.url }] };
+  const atAlice = {
+    api: { address: `${HOST}:${await freePort()}` },
+    nodes: [{ chain: CHAIN, url: chain.node.url }],
+  };
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
     approval: 'policy',
     presignatures: 0,
-    api: self === 'alice' ? api : undefined,
+    ...(self === 'alice' && atAlice),
   }));
   await daemons.startAll();
   await permit({
@@ -230,7 +233,7 @@ before(async () => {
     keys: ['treasury'],
     may: ['sign'],
   });
-  const url = `https://tools:${client.secretAccessKey}@${api.address}/v1/ethereum/${CHAIN}`;
+  const url = `https://tools:${client.secretAccessKey}@${atAlice.api.address}/v1/ethereum/${CHAIN}`;
   endpoint = { url, ca: join(cwd, 'certs/rootCA.pem') };
 
   await chain.node.fund(own, ether('1000'));

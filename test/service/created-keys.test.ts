@@ -4,13 +4,12 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import type { OperationResult } from '#src/api/schemas.js';
 import type { MessageTypeName } from '#src/content/content.js';
-import { fromHex, randomBytes, Secret } from '#src/core/bytes.js';
-import { encode } from '#src/core/codec.js';
+import { randomBytes } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import type { OperationName } from '#src/party/operations/table.js';
 import { printId } from '#src/protocol/key-share.js';
 import { assembleService } from '#src/serve/assemble-service.js';
-import { type Client, Clients, kindsOf } from '#src/service/clients/clients.js';
+import { type Client, Clients } from '#src/service/clients/clients.js';
 import { MAX_CREATED_KEYS, writeClients } from '#src/service/clients/clients-file.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import type { ServiceParts } from '#src/service/parts.js';
@@ -115,25 +114,6 @@ test("a client's new key is noted before its share is stored, and the note alone
   await hasRequests(daemons.at('bob'), 0);
   const { clients } = await daemons.restart('alice');
   assert.deepEqual([clients.withId(client.accessKeyId)!.begun.length, idsOf(client)], [1, [given]]);
-});
-
-test('the message types of a client in file format 1 restrict all its keys', () => {
-  const { store } = daemons.at('alice').context;
-  const {
-    made: _made,
-    begun: _begun,
-    limitsMade: _limitsMade,
-    oldSecrets: _oldSecrets,
-    webhook: _webhook,
-    path: _path,
-    ...old
-  } = add('old');
-  using content = Secret.own(encode({ version: 1, clients: [{ ...old, kinds: ['text'] }] }));
-  store.writeOwn('clients', content);
-  const client = new Clients(store).withId(old.accessKeyId)!;
-  const key = store.key(fromHex(given)!)!;
-  assert.deepEqual(client.keys, old.keys);
-  assert.deepEqual(kindsOf({ ...client, made: [key.keyId] }, key), []);
 });
 
 test("erased keys do not count towards a client's limit, and a client at the limit is refused immediately", (t) => {

@@ -25,7 +25,7 @@ const anchorsOf = (text: string): string[] =>
 
 test('the page names exactly the journal tables that the sources open', () => {
   const opened = readdirSync(SOURCES, { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.ts'))
+    .filter((name) => name.endsWith('.ts') && !name.includes('migrations/'))
     .flatMap((name) => matches(read(join(SOURCES, name)), /\.table\(\s*'?([^',]+)/g));
   const section = page.split(/^## /m).find((each) => each.startsWith('Journal tables')) ?? '';
   assert.deepEqual(matches(section, /^\| `([^`]+)` \|/gm).sort(), opened.sort());

@@ -18,8 +18,9 @@ import { groupBy } from '../../core/collections.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';
 import { checkedJson } from '../../storage/files/checked-json.js';
-import { jsonIn, newerVersion } from '../../storage/files/files.js';
+import { jsonIn } from '../../storage/files/files.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
+import { checkFileVersion } from '../../storage/files/folder-version.js';
 import { keyOf } from '../checks.js';
 import type { ApprovalPolicy, Passkey } from '../policy.js';
 import { approverField, firstUse, passkeyField } from './approver-fields.js';
@@ -29,22 +30,8 @@ import { userOf } from './users.js';
 
 export { approverField, firstUse, passkeyField };
 
-/**
- * The suspension of an approver, as versions up to 0.3 stored it. The party `by` has suspended the approver
- * `times` times. The state is one of these:
- *
- * - `stands`: the suspension is in effect.
- * - `lifted`: this party's operator has ended it.
- * - `ignored`: this party's operator has chosen to ignore it.
- */
-const suspensionSchema = z.strictObject({
-  person: approverField,
-  by: z.string(),
-  times: z.int().min(0),
-  state: z.enum(['stands', 'lifted', 'ignored']),
-});
-
 export const PEOPLE_FILE = 'people.json';
+const VERSION = 5;
 const MAX_BYTES = 16 * 1024 * 1024;
 
 /** The maximum number of first uses of new passkeys that are stored for each party. */
@@ -55,55 +42,19 @@ const MAX_USES = 100;
  */
 const MAX_USES_BYTES = 128 * 1024;
 
-/**
- * A first use as it is stored. `invited` is missing in files from versions up to 0.4. Those versions let
- * every signed-in approver enrol under any name, so a missing value counts as false. `inviter` is
- * missing unless an approver has issued the invitation.
- */
-const storedUse = firstUse.extend({ invited: z.boolean().optional(), inviter: approverField.optional() });
-export type FirstUse = z.output<typeof storedUse>;
+/** A first use as it is stored. `inviter` is missing unless an approver has issued the invitation. */
+const storedUse = firstUse.extend({ invited: z.boolean(), inviter: approverField.optional() });
+type StoredUse = z.output<typeof storedUse>;
+
+/** A first use as it is reported. Without `invited`, it counts as not invited. */
+export type FirstUse = Omit<StoredUse, 'invited'> & { readonly invited?: boolean | undefined };
 
 /** The first uses of passkeys, grouped by the party at whose console they took place. */
 const usesField = z.record(z.string(), z.array(storedUse));
 
 /** The schema of `people.json` in the state folder. */
-export const peopleSchema = z.strictObject({
-  version: z.literal(4),
-  uses: usesField,
-  suspensions: z.array(suspensionSchema),
-});
+export const peopleSchema = z.strictObject({ version: z.literal(VERSION), uses: usesField });
 type PeopleFile = z.output<typeof peopleSchema>;
-
-/** Version 2 lacks `invited`, and version 3 lacks `inviter`. */
-const earlierVersion = peopleSchema
-  .extend({ version: z.literal([2, 3]) })
-  .transform((file): PeopleFile => ({ ...file, version: 4 }));
-
-/**
- * Converts a file of version 1. In that version, `suspended` lists the approvers that each party has
- * suspended. `trusted` lists the approvers whose suspension this party's operator has ended.
- */
-const firstVersion = z
-  .strictObject({
-    version: z.literal(1),
-    uses: usesField,
-    suspended: z.record(z.string(), z.array(approverField)),
-    trusted: z.array(approverField),
-  })
-  .transform(
-    ({ uses, suspended, trusted }): PeopleFile => ({
-      version: 4,
-      uses,
-      suspensions: Object.entries(suspended).flatMap(([by, people]) =>
-        people.map((person) => ({
-          person,
-          by,
-          times: people.filter((name) => name === person).length,
-          state: trusted.includes(person) ? 'lifted' : 'stands',
-        })),
-      ),
-    }),
-  );
 
 interface EnrolmentsContext {
   readonly self: PartyName;
@@ -111,7 +62,7 @@ interface EnrolmentsContext {
   readonly isSuspended?: (person: string) => boolean;
 }
 
-type UseAt = FirstUse & { readonly party: PartyName };
+type UseAt = StoredUse & { readonly party: PartyName };
 
 export interface Enrolment {
   readonly person: string;
@@ -133,8 +84,7 @@ export interface Enrolment {
 export class Enrolments {
   readonly #context: EnrolmentsContext;
   readonly #folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>;
-  #suspensions: PeopleFile['suspensions'];
-  #uses: Map<PartyName, readonly FirstUse[]>;
+  #uses: Map<PartyName, readonly StoredUse[]>;
   #policy: ApprovalPolicy | undefined;
 
   /** Throws `FILE` when the file in the state folder cannot be read. */
@@ -144,7 +94,6 @@ export class Enrolments {
     const bytes = folder.read(PEOPLE_FILE, MAX_BYTES, HINT);
     const file = bytes && readFile(savedText(bytes), folder.path);
     this.#uses = new Map(Object.entries(file?.uses ?? {}));
-    this.#suspensions = file?.suspensions ?? [];
   }
 
   /**
@@ -165,7 +114,7 @@ export class Enrolments {
         passkey,
         fingerprint,
         seenAt: counted.map(({ party }) => party),
-        invited: uses.every(({ invited = false }) => invited),
+        invited: uses.every(({ invited }) => invited),
         inviters: counted.flatMap(({ inviter }) => inviter ?? []),
       };
     });
@@ -229,7 +178,7 @@ export class Enrolments {
     if (console !== party)
       throw new MpcError('FORBIDDEN', `${person} has used the new passkey at ${console}, not at ${party}`);
     const others = before.filter((each) => each !== known);
-    const stored = known?.invited === false ? { ...use, invited: false } : use;
+    const stored = { ...use, invited: use.invited === true && known?.invited !== false };
     this.#write(new Map(this.#uses).set(party, withUse(others, stored)));
     return fingerprint;
   }
@@ -239,27 +188,17 @@ export class Enrolments {
    * party's own console, so that the caller can report them to the peers.
    */
   withdrawInvitations(fingerprints: ReadonlySet<string>): readonly FirstUse[] {
-    const needsWithdrawal = ({ person, passkey, invited = false }: FirstUse): boolean =>
+    const needsWithdrawal = ({ person, passkey, invited }: StoredUse): boolean =>
       invited && fingerprints.has(enrolmentId(person, passkey));
     if (![...this.#uses.values()].flat().some(needsWithdrawal)) return [];
-    const withdrawn = (use: FirstUse): FirstUse => (needsWithdrawal(use) ? { ...use, invited: false } : use);
+    const withdrawn = (use: StoredUse): StoredUse =>
+      needsWithdrawal(use) ? { ...use, invited: false } : use;
     const own = this.usesHere.filter(needsWithdrawal).map(withdrawn);
     // Update `#uses` before writing the file, so that the withdrawal takes effect in this daemon even if the
     // write fails.
     this.#uses = new Map(Array.from(this.#uses, ([party, uses]) => [party, uses.map(withdrawn)]));
     this.#write();
     return own;
-  }
-
-  /**
-   * Migrates the suspensions that an earlier version stored in `people.json`. Passes them to `store`, and
-   * then removes them from the file.
-   */
-  moveSuspensions(store: (suspensions: PeopleFile['suspensions']) => void): void {
-    if (this.#suspensions.length === 0) return;
-    store(this.#suspensions);
-    this.#suspensions = [];
-    this.#write();
   }
 
   /**
@@ -286,9 +225,8 @@ export class Enrolments {
 
   #write(all = this.#uses): void {
     const file: PeopleFile = {
-      version: 4,
+      version: VERSION,
       uses: Object.fromEntries(Array.from(all, ([party, uses]) => [party, [...uses]])),
-      suspensions: this.#suspensions,
     };
     this.#folder.replace(PEOPLE_FILE, checkedJson(PEOPLE_FILE, peopleSchema, MAX_BYTES, file));
     this.#uses = all;
@@ -300,7 +238,7 @@ export class Enrolments {
  * then those of the same inviter, and those of the operator last. Otherwise a signed-in approver could enrol
  * many passkeys, and so push out the invited passkeys of others.
  */
-function withUse(before: readonly FirstUse[], use: FirstUse): readonly FirstUse[] {
+function withUse(before: readonly StoredUse[], use: StoredUse): readonly StoredUse[] {
   const kept = [...before];
   const worthOf = ({ invited, inviter }: FirstUse): number =>
     !invited ? 0 : inviter === undefined ? 3 : inviter === use.inviter ? 1 : 2;
@@ -311,14 +249,13 @@ function withUse(before: readonly FirstUse[], use: FirstUse): readonly FirstUse[
   return [...kept, use];
 }
 
-const HINT =
-  'restore the file; without it new passkeys have to be offered again, and suspensions of earlier versions are lost';
+const HINT = 'restore the file; without it new passkeys have to be offered again';
 
 function readFile(text: string, folder: string): PeopleFile {
   const path = `${folder}/${PEOPLE_FILE}`;
   const json = jsonIn(text, path);
-  const file = z.union([peopleSchema, earlierVersion, firstVersion]).safeParse(json);
+  const file = peopleSchema.safeParse(json);
   if (file.success) return file.data;
-  if (Number((json as { version?: unknown } | undefined)?.version) > 4) throw newerVersion(path);
+  checkFileVersion(folder, PEOPLE_FILE, json, VERSION);
   throw new MpcError('FILE', `${path} is damaged`, { hint: HINT });
 }

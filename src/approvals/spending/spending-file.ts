@@ -1,9 +1,10 @@
-/** The format of `spending.json`, the file with this party's own spend totals, and its earlier versions. */
+/** The format of `spending.json`, the file with this party's own spend totals. */
 import { z } from 'zod';
 import { MpcError } from '../../core/errors.js';
 import { checkedJson } from '../../storage/files/checked-json.js';
-import { jsonIn, newerVersion } from '../../storage/files/files.js';
+import { jsonIn } from '../../storage/files/files.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
+import { checkFileVersion } from '../../storage/files/folder-version.js';
 import { groupSchema, type ReplacementGroup } from './replacements.js';
 import { entrySchema, type SpendEntry } from './spend-entries.js';
 
@@ -52,16 +53,6 @@ export const spendingSchema = z.strictObject({
   groups: z.array(groupSchema),
 });
 
-const fourthSchema = spendingSchema
-  .pick({ entries: true, unrecorded: true, groups: true })
-  .extend({ version: z.literal(4) });
-const anyVersion = z.union([
-  spendingSchema,
-  fourthSchema,
-  fourthSchema.omit({ groups: true }).extend({ version: z.literal(3) }),
-  fourthSchema.pick({ entries: true }).extend({ version: z.literal([1, 2]) }),
-]);
-
 /** The part of the file that a party reports to its peers. */
 export interface StoredTotals {
   readonly identity: FolderIdentity;
@@ -79,8 +70,8 @@ const HINT =
   'remove the file; the other parties report what this party has signed, but their figures may be incomplete';
 
 /**
- * Reads the file in any version. A file that is missing, or is of a version without an identity, gets the
- * identity `fresh` and the number 0. Throws `FILE` if the file cannot be used.
+ * Reads the file. If it is missing, the totals get the identity `fresh` and the number 0. Throws `FILE` if
+ * the file cannot be used.
  */
 export function readSpendingFile(
   folder: Pick<SecretFolder, 'path' | 'read'>,
@@ -91,12 +82,12 @@ export function readSpendingFile(
   if (bytes === undefined) return empty;
   const path = `${folder.path}/${SPENDING_FILE}`;
   const json = jsonIn(new TextDecoder().decode(bytes), path);
-  const parsed = anyVersion.safeParse(json);
+  const parsed = spendingSchema.safeParse(json);
   if (parsed.success) {
     const { version: _, ...file } = parsed.data;
-    return { ...empty, ...file };
+    return file;
   }
-  if (Number((json as { version?: unknown } | undefined)?.version) > VERSION) throw newerVersion(path);
+  checkFileVersion(folder.path, SPENDING_FILE, json, VERSION);
   throw new MpcError('FILE', `${path} is damaged`, { hint: HINT });
 }
 

@@ -104,7 +104,7 @@ export class Spending {
 
   /**
    * Loads the spend totals. Throws `FILE` if the file in the state folder cannot be read. `fresh` becomes the
-   * identity of the state folder if the file has none.
+   * identity of the state folder if there is no file.
    *
    * A crash can happen after an amount was counted, but before its request was signed. Such an amount is
    * removed here, and is counted again if the request is signed later. `isUnsigned` identifies these

@@ -112,10 +112,7 @@ export async function remove(
   const settings = loadSettings(source);
   const listed = nodesOf(settings);
   const at = indexOf(name, listed, self);
-  const inApi = settings.api?.nodes?.length ?? 0;
-  editSettings(pathOf(settings, source), (text) =>
-    removeAt(text, at < inApi ? ['api', 'nodes', at] : ['nodes', at - inApi]),
-  );
+  editSettings(pathOf(settings, source), (text) => removeAt(text, ['nodes', at]));
   const atDaemon = await reload(source, 'removed from the settings', signal);
 
   const { chain, url } = listed[at]!;

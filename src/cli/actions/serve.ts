@@ -1,5 +1,7 @@
 /** `ecdsa-mpc serve`: runs one party as a daemon. */
 
+import { ApiNodesError } from '../../config/node-list.js';
+import type { Settings } from '../../config/settings.js';
 import { writeTogether } from '../../network/write-together.js';
 import { storedName } from '../../party/choose-key.js';
 import type { EventSink } from '../../party/events.js';
@@ -15,6 +17,12 @@ interface ServeOptions extends SharedOptions {
   readonly bundle?: string;
 }
 
+/** Rewrites settings of an earlier format, and returns a function that undoes that. */
+async function migrateSettingsFor(error: unknown): Promise<() => void> {
+  if (!(error instanceof ApiNodesError)) throw error;
+  return (await import('../migrate-settings.js')).migrateSettings(error);
+}
+
 export async function serve(options: ServeOptions, context: CommandContext): Promise<void> {
   loadPino();
   const self = requireSelf(options);
@@ -22,7 +30,16 @@ export async function serve(options: ServeOptions, context: CommandContext): Pro
   await asParty(self, options, async (emit, nameKeys) => {
     const read = () => readFiles(options, self);
     // Check the configuration files before the user is asked for a passphrase.
-    const { settings } = read();
+    let settings: Settings;
+    let undoMigration = (): void => {};
+    // After a failed start, the previous release must find the settings as they were.
+    using _unlessStarted = { [Symbol.dispose]: () => undoMigration() };
+    try {
+      settings = read().settings;
+    } catch (error) {
+      undoMigration = await migrateSettingsFor(error);
+      settings = read().settings;
+    }
     // The call of `writeTogether` below buffers standard output until the next turn of the event loop. Flush
     // that buffer on exit. Otherwise a forced exit would lose the last lines.
     process.once('exit', () => process.stdout.uncork());
@@ -30,20 +47,27 @@ export async function serve(options: ServeOptions, context: CommandContext): Pro
       writeTogether(process.stdout);
       if (isBeingConsumed(process.stdout)) emit(event);
     };
-    await withStore(options, { self, tellsDue: false, ...context }, async (store, cluster) => {
-      nameKeys((keyId) => storedName(store, keyId));
-      // This comes first, because loading the daemon's code would already let the young generation grow.
-      steerHeapGrowth();
-      // Load the daemon's code last, so that invalid files and a wrong passphrase are reported sooner.
-      const { serve: run } = await import('../../serve/serve.js');
-      await run({
-        ...partyOptions({ self, cluster, emit: emitWhileOutputIsRead }, options, context),
-        store,
-        settings,
-        read,
-        becomeService: context.becomeService,
-        version: programVersion(),
-      });
-    });
+    await withStore(
+      options,
+      { self, tellsDue: false, migrates: false, ...context },
+      async (store, cluster) => {
+        nameKeys((keyId) => storedName(store, keyId));
+        // This comes first, because loading the daemon's code would already let the young generation grow.
+        steerHeapGrowth();
+        // Load the daemon's code last, so that invalid files and a wrong passphrase are reported sooner.
+        const { serve: run } = await import('../../serve/serve.js');
+        await run({
+          ...partyOptions({ self, cluster, emit: emitWhileOutputIsRead }, options, context),
+          store,
+          settings,
+          read,
+          becomeService(service) {
+            undoMigration = () => {};
+            context.becomeService(service);
+          },
+          version: programVersion(),
+        });
+      },
+    );
   });
 }

@@ -23,6 +23,7 @@ import { OUTDATED } from '../../storage/audit/proposal.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
 import { isTransient, unlessFileFails } from '../../storage/files/files.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
+import { OlderFormatError } from '../../storage/files/folder-version.js';
 import type { Recording } from '../recorder.js';
 import { describeRequest, identityOf } from '../validate-request.js';
 import type { FormerPayees } from './former-payees.js';
@@ -72,7 +73,7 @@ function policyIfReadable(text: string | undefined): ApprovalPolicy | undefined 
 
 export class PolicyFile {
   readonly #context: PolicyFileContext;
-  readonly #folder: Pick<SecretFolder, 'read' | 'replace'>;
+  readonly #folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>;
   /** The hash of the latest policy in the audit log. */
   #recordedHash: string | undefined;
   #policy: ApprovalPolicy | undefined;
@@ -88,7 +89,7 @@ export class PolicyFile {
    * Reads the policy file from the state folder, if the file exists. Throws `CONFIG` or `FILE` if it cannot
    * be used.
    */
-  constructor(context: PolicyFileContext, folder: Pick<SecretFolder, 'read' | 'replace'>) {
+  constructor(context: PolicyFileContext, folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>) {
     this.#context = context;
     this.#folder = folder;
     this.#recordedHash = context.audit.approvalPolicy;
@@ -250,6 +251,8 @@ export class PolicyFile {
     try {
       return previous ? readChange(this.#folder, previous) : undefined;
     } catch (error) {
+      // If an old file counted as missing, a peer could repeat a change that the operator has undone.
+      if (error instanceof OlderFormatError) throw error;
       if (error instanceof MpcError && error.code === 'FILE' && !isTransient(error)) return undefined;
       throw error;
     }

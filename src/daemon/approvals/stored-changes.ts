@@ -6,13 +6,14 @@
 import { z } from 'zod';
 import { passkeyApprovalSchema } from '../../approvals/people/assertion.js';
 import { parseJson } from '../../config/json-file.js';
-import { decodeAs, UndecodableError } from '../../core/codec.js';
+import { decode, decodeAs, UndecodableError } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';
 import { MAX_POLICY_BYTES } from '../../core/policy-size.js';
 import type { ApprovalsRequest } from '../../party/operations/approvals.js';
 import { requestSchema } from '../../party/operations/table.js';
 import { digest } from '../../storage/audit/fields.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
+import { OlderFormatError } from '../../storage/files/folder-version.js';
 import { CONTROL_SCHEMAS, type ControlBody, MAX_APPROVALS } from '../control-messages.js';
 import { describeRequest } from '../validate-request.js';
 
@@ -32,10 +33,6 @@ export const storedChange = CONTROL_SCHEMAS['policy-change'].extend({
   applied: z.array(digest).max(MAX_APPLIED),
   version: z.literal(2),
 });
-const anyVersion = z.union([
-  storedChange,
-  storedChange.pick({ from: true, request: true, approvals: true }).extend({ version: z.literal(1) }),
-]);
 
 export interface StoredChange {
   readonly change: PolicyChange;
@@ -73,15 +70,18 @@ export function previousOf(text: string): string | undefined {
  * Reads the stored change that replaced the policy with the hash `previous`. Returns undefined if there is
  * none. Throws `FILE` if the file cannot be read.
  */
-export function readChange(folder: Pick<SecretFolder, 'read'>, previous: string): StoredChange | undefined {
+export function readChange(
+  folder: Pick<SecretFolder, 'path' | 'read'>,
+  previous: string,
+): StoredChange | undefined {
   const name = changeFile(previous);
   const bytes = folder.read(name, MAX_CHANGE_BYTES, REMOVE_HINT);
   if (bytes === undefined) return undefined;
   try {
-    const stored = decodeAs(anyVersion, bytes, MAX_CHANGE_BYTES);
-    const content = contentOf(stored);
-    const { id } = describeRequest(stored.from, content);
-    const { version: _version, applied, ...change } = { gateRecords: [], applied: [id], ...stored };
+    if (Object(decode(bytes, MAX_CHANGE_BYTES)).version === 1) throw new OlderFormatError(folder.path, name);
+    const { version: _version, applied, ...change } = decodeAs(storedChange, bytes, MAX_CHANGE_BYTES);
+    const content = contentOf(change);
+    const { id } = describeRequest(change.from, content);
     return { change, id, text: content.text, applied };
   } catch (error) {
     if (!(error instanceof UndecodableError)) throw error;

@@ -12,6 +12,7 @@ import { boundsOf } from '../../core/clock.js';
 import { DAY_MILLIS } from '../../core/duration.js';
 import type { PartyName } from '../../core/errors.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
+import { isMadeSince } from '../../party/share-age.js';
 import { inForce } from '../../party/sharings.js';
 import type { Sharing } from '../../protocol/key-share.js';
 import { unlessFileFails } from '../../storage/files/files.js';
@@ -329,9 +330,10 @@ export class Copies implements Disposable {
   #mayHaveVoted(key: string, listed: ListedKey | undefined): boolean {
     if (listed === undefined) return this.#loss > 0;
     const { store, limits } = this.#context;
-    const { origin, madeAt = '' } = inForce(listed);
+    const sharing = inForce(listed);
+    const { origin } = sharing;
     if (origin === 'backup' || recoveryStateOf(store).isRecovering(key)) return true;
-    const isNew = (origin === 'keygen' || origin === 'import') && Date.parse(madeAt) >= this.#loss;
+    const isNew = (origin === 'keygen' || origin === 'import') && isMadeSince(sharing, this.#loss);
     return limits.isOldCopy && !isNew;
   }
 

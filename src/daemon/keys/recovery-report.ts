@@ -32,7 +32,7 @@ export function reportFor(peer: PartyName, store: Keystore, key: StoredKey | und
   return {
     held: recoveryState.lacksAttributes(id)
       ? 'lost'
-      : { terms: key.terms, shid, since: sharesSince(store, key).toISOString() },
+      : { terms: key.terms, shid, since: sharesSince(key).toISOString() },
     sharings,
     confirmed,
     unverified,

@@ -362,8 +362,8 @@ export class RefreshSchedule implements Disposable {
    * under a wrong clock. Their real age is unknown, so they count as due.
    */
   #ageOf(key: ListedKey): number {
-    const { store, clock } = this.#options.context;
-    const age = clock.now().getTime() - sharesSince(store, key).getTime();
+    const { clock } = this.#options.context;
+    const age = clock.now().getTime() - sharesSince(key).getTime();
     return age < -DAY_MILLIS ? Infinity : age;
   }
 

@@ -144,32 +144,9 @@ export class Prohibitions {
     apply: (statement, isNew) => isNew && this.#listeners.changed(prohibitionTypeOf(statement)),
   };
 
-  /**
-   * Runs at startup, and signs the statements that are still missing:
-   *
-   * - Version 0.3 stored suspensions without a signature.
-   * - The operator may have frozen or unfrozen keys while no daemon was running.
-   */
+  /** Signs the missing statements: the operator may have frozen or unfrozen keys while no daemon ran. */
   start(): void {
-    const { self, policyApprovals, store, sync } = this.#context;
-    policyApprovals.people.moveSuspensions((suspensions) => {
-      for (const { person, by, times, state } of suspensions) {
-        // Version 0.3 stored no numbers, but counted how often a suspension was repeated (`times`). The
-        // author signs the suspension with `times` as its number. A party that has overruled the suspension
-        // stores the same `times` in `overruled`. So the suspension stays overruled when the signed version
-        // arrives.
-        const number = state === 'stands' ? Math.max(1, times) : 0;
-        const own = by === self && number > 0;
-        this.#store(this.#entry('suspension', person, by), {
-          number: own ? number : Math.min(1, number),
-          prohibition: own ? this.#sign({ type: 'suspension', author: by, subject: person, number }) : null,
-          overruled: state === 'lifted' ? times : 0,
-          isIgnored: state === 'ignored',
-          isGivenHere: own,
-        });
-      }
-      sync();
-    });
+    const { store } = this.#context;
     const keys = [
       freezesOf(store).keys,
       recoveryStateOf(store).keys,

@@ -15,6 +15,7 @@ import { Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { displayPath, jsonIn } from '../../storage/files/files.js';
+import { checkFileVersion } from '../../storage/files/folder-version.js';
 import type { PublicStore } from '../../storage/keystore/keystore.js';
 
 /**
@@ -65,18 +66,6 @@ const lossSchema = z.strictObject({
   heard: z.array(z.string()),
 });
 
-/**
- * Versions 1 and 2 stored a copy of each peer's spend totals. The peers report them again, so a peer counts
- * as heard only if it had none.
- */
-const earlierLossSchema = lossSchema
-  .omit({ heard: true })
-  .extend({ sums: z.record(z.string(), z.array(z.unknown())) })
-  .transform(({ sums, ...loss }) => ({
-    ...loss,
-    heard: Object.keys(sums).filter((peer) => sums[peer]!.length === 0),
-  }));
-
 export const lossesSchema = z.strictObject({
   version: z.literal(3),
   /** The stage of each recovered key, by key id in hex. */
@@ -104,30 +93,18 @@ export const lossesSchema = z.strictObject({
 });
 type LossesFile = Readonly<z.output<typeof lossesSchema>>;
 
-const version2 = lossesSchema
-  .omit({ recoveryKeys: true, sources: true, hasClaims: true })
-  .extend({ version: z.literal(2), folder: earlierLossSchema.nullable() })
-  .transform((file): LossesFile => ({ ...file, version: 3, recoveryKeys: [], sources: [] }));
-
-const version1 = z
-  .strictObject({
-    version: z.literal(1),
-    terms: z.record(z.string(), z.enum(['held', 'usable', 'erased'])),
-    trusted: z.array(z.string()),
-    folder: earlierLossSchema.nullable(),
-  })
-  .transform(
-    ({ terms: attributes, trusted, folder }): LossesFile => ({
-      version: 3,
-      keys: Object.fromEntries(
-        Object.entries(attributes).map(([key, state]) => [key, state === 'usable' ? state : 'unknown']),
-      ),
-      trusted,
-      folder,
-      recoveryKeys: [],
-      sources: [],
-    }),
-  );
+function readFile(store: PublicStore): LossesFile {
+  using content = store.readOwn('losses');
+  if (content === undefined)
+    return { version: 3, keys: {}, trusted: [], folder: null, recoveryKeys: [], sources: [] };
+  const json = jsonIn(new TextDecoder().decode(content.bytes), 'losses');
+  const file = lossesSchema.safeParse(json);
+  if (file.success) return file.data;
+  checkFileVersion(store.folder, 'losses', json, lossesSchema.shape.version.value);
+  throw new MpcError('FILE', `the file losses in ${displayPath(store.folder)} is of a newer version`, {
+    hint: 'install the newest version of ecdsa-mpc',
+  });
+}
 
 /** Reads and updates the file `losses`. All methods identify a key by its id in hex. */
 export class RecoveryState {
@@ -143,24 +120,7 @@ export class RecoveryState {
   /** Throws `FILE` when the file cannot be read. */
   constructor(store: PublicStore) {
     this.#store = store;
-    using content = store.readOwn('losses');
-    const read =
-      content &&
-      z
-        .union([lossesSchema, version2, version1])
-        .safeParse(jsonIn(new TextDecoder().decode(content.bytes), 'losses'));
-    if (read?.success === false)
-      throw new MpcError('FILE', `the file losses in ${displayPath(store.folder)} is of a newer version`, {
-        hint: 'install the newest version of ecdsa-mpc',
-      });
-    this.#file = read?.data ?? {
-      version: 3,
-      keys: {},
-      trusted: [],
-      folder: null,
-      recoveryKeys: [],
-      sources: [],
-    };
+    this.#file = readFile(store);
   }
 
   /** The ids of the keys for which {@link isRecovering} is true. */

@@ -28,6 +28,7 @@ import {
 } from '../../storage/files/files.js';
 import { effectiveRevisionOf, nameOf } from '../../storage/keystore/attributes.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
+import { isMadeSince } from '../share-age.js';
 import { inForce } from '../sharings.js';
 import { ConfigurationCopies, sha256Of } from './configuration-copies.js';
 import { recoveryStateOf } from './losses.js';
@@ -302,8 +303,7 @@ class BackupManifestWriter {
     // Overwrite a file that was written before this party's sharing was created, even if the file has a
     // higher epoch or revision number. Both numbers restart when a key is deleted and imported again. A
     // sharing that was recovered from a backup is excluded.
-    const { origin, madeAt = '' } = own ?? {};
-    if (origin !== 'backup' && Date.parse(existing.written) < Date.parse(madeAt)) return true;
+    if (own && own.origin !== 'backup' && isMadeSince(own, Date.parse(existing.written) + 1)) return true;
     const revisionNumberOf = ({ attributes }: BackupManifest): number =>
       attributes === null ? -1 : effectiveRevisionOf(attributes, this.#store.clock);
     // Compare the revision numbers of the attributes only if both manifests have the same sharing. A manifest

@@ -20,10 +20,11 @@ import {
   textOfName,
 } from '../../approvals/people/freeze.js';
 import { Secret } from '../../core/bytes.js';
-import { decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
+import { decode, decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { displayPath } from '../../storage/files/files.js';
+import { checkFileVersion } from '../../storage/files/folder-version.js';
 import type { PublicStore } from '../../storage/keystore/keystore.js';
 import { CONTENT_MAX_BYTES } from '../../storage/keystore/sealed.js';
 
@@ -58,7 +59,6 @@ export const MAX_REPORTED_FREEZES = 32;
 const since = z.iso.datetime();
 
 export const freezesSchema = z.strictObject({
-  /** Version 2 added gate records to the proofs. */
   version: z.literal(2),
   /** The freezes of this party's operator. */
   operator: z.array(z.strictObject({ key: freezeNameSchema.shape.key, since })),
@@ -279,14 +279,15 @@ function readFile(store: FreezesStore): Omit<FreezesFile, 'version'> {
   using content = store.readOwn('freezes');
   if (content === undefined) return NOTHING;
   try {
-    return decodeAs(
-      freezesSchema.extend({ version: z.literal([1, 2]) }),
-      content.bytes,
-      CONTENT_MAX_BYTES,
-      Infinity,
-    );
+    return decodeAs(freezesSchema, content.bytes, CONTENT_MAX_BYTES, Infinity);
   } catch (cause) {
     if (!(cause instanceof UndecodableError)) throw cause;
+    checkFileVersion(
+      store.folder,
+      'freezes',
+      decode(content.bytes, CONTENT_MAX_BYTES, Infinity),
+      NOTHING.version,
+    );
     const what = `the file freezes in ${displayPath(store.folder)} was written by a newer version of ecdsa-mpc`;
     throw new MpcError('FILE', what, { hint: 'update ecdsa-mpc', cause });
   }

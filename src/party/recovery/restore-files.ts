@@ -185,5 +185,5 @@ const HOW_TO_SET: ReadonlyMap<string, string> = new Map([
   ['listen', "this machine's own address, in the setting listen, if `status` asks for it"],
   ['proxy', 'the URL of the proxy, in the setting proxy'],
   ['nodes', 'the URLs of the nodes: ecdsa-mpc nodes add'],
-  ['api.nodes', 'the URLs of the nodes in api.nodes: ecdsa-mpc nodes add'],
+  ['api.nodes', 'the URLs of the nodes that were in api.nodes: ecdsa-mpc nodes add'],
 ]);

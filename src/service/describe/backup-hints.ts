@@ -52,11 +52,10 @@ export function refreshHints(store: PublicStore, keys: readonly ListedKey[]): st
 }
 
 function hasVersion010Shares(store: PublicStore, key: ListedKey): boolean {
-  const { madeAt, origin } = inForce(key);
-  // Loading a whole key is slow, so rule out most keys first. Version 0.1.0 stored no date (`madeAt`) with a
-  // share, so a share with a date is newer. Only a share that was restored from a backup can be old and still
-  // have a date.
-  if (key.terms.deletedAt !== null || (madeAt !== undefined && origin !== 'backup')) return false;
+  const { isDateEstimated, origin } = inForce(key);
+  // Loading a whole key is slow, so rule out most keys first. Version 0.1.0 stored no date with a share. So
+  // only a share that was restored from a backup can be that old and have an exact date.
+  if (key.terms.deletedAt !== null || (!isDateEstimated && origin !== 'backup')) return false;
   try {
     return !isProven(inForce(store.key(key.keyId)!).sharing);
   } catch (error) {

@@ -34,11 +34,19 @@ export function writeFolderVersion(folder: Pick<SecretFolder, 'replace'>): void 
   folder.replace(VERSION_FILE, content);
 }
 
+/** Throws `FILE` if the decoded `content` of a file names an older or newer version than `current`. */
+export function checkFileVersion(folder: string, file: string, content: unknown, current: number): void {
+  const { version } = Object(content);
+  if (!Number.isInteger(version) || version < 1) return;
+  if (version > current) throw newerVersion(join(folder, file));
+  if (version < current) throw new OlderFormatError(folder, file);
+}
+
 /** The error of a reader that meets a file which has not been converted, such as a copy that was put back. */
 export class OlderFormatError extends MpcError {
   constructor(folder: string, file: string) {
     super('FILE', `${displayPath(join(folder, file))} was written by an older version of ecdsa-mpc`, {
-      hint: `nothing was changed: stop the daemon, remove ${displayPath(join(folder, VERSION_FILE))} if it exists, and start the daemon once, which converts the file`,
+      hint: `nothing was changed: stop the daemon, remove ${displayPath(join(folder, VERSION_FILE))} if it exists, and start the daemon once, which converts the file unless it is damaged`,
     });
   }
 }

@@ -23,6 +23,7 @@ import { UndecodableError } from '../../core/codec.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { displayPath, isTemporary, isTransient, newerVersion } from '../files/files.js';
 import { reportingWrites, type SecretFolder } from '../files/folder.js';
+import { OlderFormatError } from '../files/folder-version.js';
 import { RESTORE_HINT } from './header.js';
 import type { FolderLock } from './lock.js';
 import {
@@ -35,6 +36,7 @@ import {
   keyOfManifestFile,
   type ListedManifest,
   listManifest,
+  ManifestFieldsError,
   manifestFile,
   setupFile,
   shareFile,
@@ -93,7 +95,7 @@ export class KeyFiles implements Disposable {
   }
 
   /**
-   * Reads the summaries of all keys. If all manifests can be read, also erases the files that killed
+   * Reads the summaries of all keys. If no manifest is damaged, also erases the files that killed
    * processes have left behind. Throws `FILE` if there are manifests but none can be read: the problem then
    * affects the whole folder, not one key.
    */
@@ -108,12 +110,40 @@ export class KeyFiles implements Disposable {
       const keyId = fromHex(id)!;
       this.#cacheSummary(
         keyId,
-        this.#readManifest(keyId, (...file) => listManifest(...file, keyId)),
+        this.#readManifest(keyId, (content) => listManifest(content, keyId)),
       );
     }
-    const [problem] = this.faults();
+    const [problem] = this.faults().filter((fault) => !(fault instanceof OlderFormatError));
     if (problem === undefined) this.#clean(files);
-    else if (this.list().length === 0) throw problem;
+    else if (this.list().length === 0 && this.outdated().length === 0) throw problem;
+  }
+
+  /** The ids of the keys whose manifests have the fields of an older version. They are among the faults. */
+  outdated(): Uint8Array[] {
+    return [...this.#listed].flatMap(([id, listed]) =>
+      listed instanceof OlderFormatError ? [fromHex(id)!] : [],
+    );
+  }
+
+  /**
+   * Replaces each outdated manifest with the result of `convert`. If that throws {@link UndecodableError} or
+   * returns an invalid manifest, the key counts as damaged, and its files stay as they are.
+   */
+  convertOutdated(convert: (manifest: Uint8Array, keyId: Uint8Array) => Uint8Array): void {
+    for (const keyId of this.outdated()) {
+      const file = manifestFile(keyId);
+      using before = this.readSecret(keyId, file);
+      let manifest: KeyManifest;
+      try {
+        manifest = decodeManifest(convert(before.bytes, keyId), keyId, this.#party);
+      } catch (error) {
+        if (!(error instanceof UndecodableError)) throw error;
+        this.#cacheSummary(keyId, this.damaged(file, error));
+        continue;
+      }
+      this.write(this.#withoutLostSetups(manifest));
+      this.eraseCondemned(this.manifest(keyId)!);
+    }
   }
 
   /**
@@ -189,8 +219,8 @@ export class KeyFiles implements Disposable {
     // The last change of this key failed, but it may still have replaced the manifest without syncing the
     // folder. Sync now, so that a power failure cannot undo the manifest that is read next.
     if (this.#listed.get(id) === undefined) this.#folder.sync();
-    const manifest = this.#readManifest(keyId, (...file) =>
-      this.#withoutLostSetups(decodeManifest(...file, keyId, this.#party)),
+    const manifest = this.#readManifest(keyId, (content) =>
+      this.#withoutLostSetups(decodeManifest(content, keyId, this.#party)),
     );
     this.#cacheSummary(keyId, manifest);
     if (manifest instanceof MpcError) throw manifest;
@@ -376,17 +406,19 @@ export class KeyFiles implements Disposable {
    * unusable, returns the error. An error that may go away on a retry, such as an I/O error, is thrown
    * instead.
    */
-  #readManifest<T>(
-    keyId: Uint8Array,
-    decode: (content: Uint8Array, version: number) => T,
-  ): T | MpcError | undefined {
+  #readManifest<T>(keyId: Uint8Array, decode: (content: Uint8Array) => T): T | MpcError | undefined {
     const file = manifestFile(keyId);
+    let version = FILE_VERSION;
     try {
       const opened = this.#read(keyId, file);
       if (opened === undefined) return undefined;
       using content = opened.content;
-      return decode(content.bytes, opened.version);
+      version = opened.version;
+      return decode(content.bytes);
     } catch (error) {
+      // Most manifests of an older version have all fields of the current one, and are used as they are.
+      if (error instanceof ManifestFieldsError && version < FILE_VERSION)
+        return new OlderFormatError(this.#folder.path, file);
       if (error instanceof UndecodableError) return this.damaged(file, error);
       if (error instanceof MpcError && error.code === 'FILE' && !isTransient(error)) return error;
       throw error;

@@ -11,6 +11,7 @@
  *     freezes                   the frozen keys: party/freezes
  *     losses                    what the party still lacks after a recovery: party/backups
  *     journal-N, journal-A-B    the state of requests, which a daemon needs after a restart: storage/journal
+ *     version.json              the version to which the whole folder was converted: files/folder-version.ts
  *     lock.N                    the process that is using the folder: lock.ts
  *
  * A sharing is identified by its `shid`. It is "confirmed" once all its parties have proved that they stored
@@ -238,6 +239,16 @@ export class Keystore implements Disposable {
     return this.#files.faults();
   }
 
+  /** Whether one of the {@link faults} is a manifest that src/migrations has yet to convert. */
+  get hasOutdatedKeys(): boolean {
+    return this.#files.outdated().length > 0;
+  }
+
+  /** See `KeyFiles.convertOutdated`. */
+  convertOutdatedKeys(convert: (manifest: Uint8Array, keyId: Uint8Array) => Uint8Array): void {
+    this.#files.convertOutdated(convert);
+  }
+
   /** The {@link faults}, and one error for each listed key whose files were damaged when last verified. */
   get damage(): readonly MpcError[] {
     return this.#files.damage();
@@ -287,7 +298,15 @@ export class Keystore implements Disposable {
       throw this.#alreadyStoredError('sharing', shid);
     const setups = setup ? [setup.info] : [];
     const madeAt = this.clock.now().toISOString();
-    const info: SharingInfo = { sharing, confirmed: false, confirmation: null, origin, madeAt, setups };
+    const info: SharingInfo = {
+      sharing,
+      confirmed: false,
+      confirmation: null,
+      origin,
+      madeAt,
+      isDateEstimated: false,
+      setups,
+    };
     using content = setup && this.#setupContent(info, setup);
     const secrets = new Map([[shareFile(keyId, shid), x]]);
     if (setup && content) secrets.set(setupFile(keyId, shid, setup.info.id), content);
@@ -305,8 +324,11 @@ export class Keystore implements Disposable {
   backdateSharing(keyId: Uint8Array, shid: Uint8Array, madeAt: string): void {
     const manifest = this.#manifest(keyId);
     const info = manifest.sharings.find((each) => equalBytes(each.sharing.shid, shid));
-    if (info?.origin !== 'backup' || Date.parse(info.madeAt ?? '') <= Date.parse(madeAt)) return;
-    const sharings = manifest.sharings.map((each) => (each === info ? { ...info, madeAt } : each));
+    if (info?.origin !== 'backup') return;
+    if (!info.isDateEstimated && Date.parse(info.madeAt) <= Date.parse(madeAt)) return;
+    const sharings = manifest.sharings.map((each) =>
+      each === info ? { ...info, madeAt, isDateEstimated: false } : each,
+    );
     this.#files.write({ ...manifest, sharings });
   }
 

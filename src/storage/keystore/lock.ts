@@ -35,7 +35,7 @@ import { readPrivate } from '../files/private.js';
 export const LOCK_VERSION = 2;
 
 export const holderSchema = z.strictObject({
-  /** Missing in locks of version 0.1.0, which does not renew its locks. */
+  /** Missing in locks of version 0.1.0, which a killed process may have left behind. */
   version: z.literal(LOCK_VERSION).optional(),
   pid: z.int().min(1),
   host: z.string().max(256),
@@ -114,10 +114,8 @@ function stateOf(holder: LockHolder): 'running' | 'ended' | 'unknown' {
   const isSameHost = holder.host === here.host;
   // The boot id differs, so either this machine has rebooted or the holder is on another machine. The host
   // name does not tell which: a Kubernetes pod keeps its name when it moves. So return `unknown`, and the
-  // caller watches whether the lock is renewed. Version 0.1.0 never renews its locks. For such a lock, assume
-  // a reboot if the host name matches.
-  if (holder.boot !== undefined && holder.boot !== here.boot)
-    return isSameHost && holder.version === undefined ? 'ended' : 'unknown';
+  // caller watches whether the lock is renewed.
+  if (holder.boot !== undefined && holder.boot !== here.boot) return 'unknown';
   if (holder.namespace === undefined ? !isSameHost : holder.namespace !== here.namespace) return 'unknown';
   try {
     process.kill(holder.pid, 0);
@@ -295,7 +293,7 @@ export async function takeLock(folder: string, silentMillis = SILENT_MILLIS): Pr
       if (holder === undefined || state === 'ended') {
         const lock = tryTakeLock(folder, last);
         if (lock !== undefined) return lock;
-      } else if (state === 'running' || holder.version === undefined) throw inUseError(folder, path, holder);
+      } else if (state === 'running') throw inUseError(folder, path, holder);
       else if (!(await isRenewed(path, silentMillis))) abandoned = last;
       else if (readHolder(path) !== undefined) throw inUseError(folder, path, holder);
     }

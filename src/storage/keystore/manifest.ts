@@ -61,11 +61,13 @@ export interface SharingInfo {
    */
   readonly confirmation: Confirmation | null;
   readonly origin: (typeof ORIGINS)[number];
+  /** The time at which the sharing was created (ISO 8601). */
+  readonly madeAt: string;
   /**
-   * The time at which the sharing was created (ISO 8601). Missing if version 0.2 or earlier stored the
-   * sharing.
+   * Whether `madeAt` is only the date of the share's file, because version 0.2 or earlier stored the sharing.
+   * A copy of the file has a later date, so decide by `isMadeSince` (party/share-age.ts).
    */
-  readonly madeAt?: string | undefined;
+  readonly isDateEstimated: boolean;
   /** The pairwise setups, newest first. */
   readonly setups: readonly SetupInfo[];
 }
@@ -141,7 +143,8 @@ export interface ListedManifest
   readonly sharings: readonly ListedSharing[];
 }
 
-export interface ListedSharing extends Pick<SharingInfo, 'confirmed' | 'origin' | 'madeAt'> {
+export interface ListedSharing
+  extends Pick<SharingInfo, 'confirmed' | 'origin' | 'madeAt' | 'isDateEstimated'> {
   readonly sharing: Pick<Sharing, 'shid' | 'epoch' | 'parties'>;
 }
 
@@ -185,14 +188,15 @@ export const isSetupFile = (name: string): boolean => name.endsWith('.setup');
 /** Whether `name` is the name of a manifest or of a secret file. */
 export const isKeyFile = (name: string): boolean => MANIFEST_FILE.test(name) || SECRET_FILE.test(name);
 
-// The schemas of the file. A new field requires a new `FILE_VERSION` (sealed.ts), and the schema of every
-// released version must be kept. Version 3 only added optional fields, so its schema also reads version 2.
+// The schemas of the file. A new field requires a new `FILE_VERSION` (sealed.ts), and a step in
+// src/migrations for the manifests that the new schema refuses.
 
 const idField = bytesField(32);
 const pointBytes = bytesField(POINT_BYTES);
 const partiesField = z.array(z.string().max(64)).min(2).max(MAX_PARTIES);
 
-const sharingSchema1 = z.strictObject({
+/** In the file, the field that holds a confirmation is named `certificate`, both here and in `departure`. */
+const sharingSchema = z.strictObject({
   shid: idField,
   epoch: epochField,
   parties: partiesField,
@@ -204,7 +208,7 @@ const sharingSchema1 = z.strictObject({
   /** In the order of `parties`. */
   publicShares: z.array(pointBytes),
   confirmed: z.boolean(),
-  origin: z.enum(['keygen', 'refresh', 'backup']),
+  origin: z.enum(ORIGINS),
   setups: z.array(
     z.strictObject({
       id: idField,
@@ -213,6 +217,10 @@ const sharingSchema1 = z.strictObject({
       security: z.int().min(1).max(1024),
     }),
   ),
+  certificate: confirmationSchema.nullable(),
+  history: historySchema.nullable(),
+  madeAt: dateField,
+  isDateEstimated: z.literal(true).exactOptional(),
 });
 
 const backupSchema = z.strictObject({
@@ -229,32 +237,6 @@ const backupSchema = z.strictObject({
 /** A backup that was made of the share. */
 export type BackupRecord = Readonly<z.output<typeof backupSchema>>;
 
-/** The schema of the manifests that version 0.1.0 wrote. */
-const manifestSchema1 = z.strictObject({
-  curve: z.enum(CURVE_NAMES),
-  publicKey: pointBytes,
-  sharings: z.array(sharingSchema1),
-  backups: z.array(backupSchema).max(MAX_BACKUPS),
-  condemned: z.array(z.string().regex(SECRET_FILE)),
-});
-
-/**
- * A stored date. Version 0.3.0 stored dates from peers with any number of decimal places in the seconds, so
- * decoding truncates a date to milliseconds.
- */
-const storedDate = z.codec(z.iso.datetime(), dateField, {
-  decode: (text) => new Date(text.replace(/(\.\d{3})\d+/, '$1')).toISOString(),
-  encode: (date) => date,
-});
-
-/** In the file, the field that holds a confirmation is named `certificate`, both here and in `departure`. */
-const sharingSchema = sharingSchema1.extend({
-  origin: z.enum(ORIGINS),
-  certificate: confirmationSchema.nullable(),
-  history: historySchema.nullable(),
-  madeAt: storedDate.exactOptional(),
-});
-
 /**
  * The maximum number of entries in `successors`. The newest ones are kept. Entries accumulate if resharings
  * are interrupted.
@@ -265,34 +247,39 @@ const recordField = z.custom<Uint8Array>(
   (value) => value instanceof Uint8Array && value.length <= RECORD_MAX_BYTES,
 );
 
-export const manifestSchema = manifestSchema1.extend({
-  terms: attributesSchema.extend({ deletedAt: storedDate.nullable() }),
+export const manifestSchema = z.strictObject({
+  curve: z.enum(CURVE_NAMES),
+  publicKey: pointBytes,
   sharings: z.array(sharingSchema),
+  backups: z.array(backupSchema).max(MAX_BACKUPS),
+  condemned: z.array(z.string().regex(SECRET_FILE)),
+  terms: attributesSchema,
   successors: z.array(recordField).max(MAX_SUCCESSORS),
   departure: z.strictObject({ record: recordField, certificate: confirmationSchema }).nullable(),
 });
 
-const dated = (madeAt: string | undefined) => (madeAt === undefined ? {} : { madeAt });
-
-/** Encodes a manifest in the newest version. Throws if the manifest does not match the schema. */
+/** Encodes a manifest. Throws if the manifest does not match the schema. */
 export const encodeManifest = (manifest: KeyManifest): Uint8Array =>
   encodeAs(manifestSchema, {
     curve: manifest.curve.name,
     publicKey: manifest.publicKey.toBytes(),
     terms: { ...manifest.terms, kinds: [...manifest.terms.kinds] },
-    sharings: manifest.sharings.map(({ sharing, confirmed, confirmation, origin, madeAt, setups }) => ({
-      shid: sharing.shid,
-      epoch: sharing.epoch,
-      parties: [...sharing.parties],
-      policy: policyBytes(sharing.policy),
-      publicShares: sharing.parties.map((party) => sharing.publicShares.get(party)!.toBytes()),
-      confirmed,
-      certificate: confirmation,
-      origin,
-      setups: setups.map((setup) => ({ ...setup, parties: [...setup.parties] })),
-      history: sharing.history ?? null,
-      ...dated(madeAt),
-    })),
+    sharings: manifest.sharings.map(
+      ({ sharing, confirmed, confirmation, origin, madeAt, isDateEstimated, setups }) => ({
+        shid: sharing.shid,
+        epoch: sharing.epoch,
+        parties: [...sharing.parties],
+        policy: policyBytes(sharing.policy),
+        publicShares: sharing.parties.map((party) => sharing.publicShares.get(party)!.toBytes()),
+        confirmed,
+        certificate: confirmation,
+        origin,
+        setups: setups.map((setup) => ({ ...setup, parties: [...setup.parties] })),
+        history: sharing.history ?? null,
+        madeAt,
+        ...(isDateEstimated && { isDateEstimated }),
+      }),
+    ),
     successors: manifest.successors.slice(0, MAX_SUCCESSORS),
     departure: manifest.departure && {
       record: manifest.departure.record,
@@ -302,15 +289,20 @@ export const encodeManifest = (manifest: KeyManifest): Uint8Array =>
     condemned: [...manifest.condemned],
   });
 
+/** A manifest does not match the schema, as opposed to one whose fields contradict each other. */
+export class ManifestFieldsError extends UndecodableError {}
+
 /**
- * Decodes the fields of a manifest from a file of the given version. Throws {@link UndecodableError} if they
- * are invalid. Versions up to 0.4 kept the records of superseded backups, which would fill the memory.
+ * Decodes the fields of a manifest. Throws {@link UndecodableError} if they are invalid. A key that has not
+ * changed since version 0.4 may have many records of superseded backups, which would fill the memory.
  */
-function fieldsOf(bytes: Uint8Array, version: number): z.output<typeof manifestSchema> {
-  const fields =
-    version === 1
-      ? upgradeFromVersion1(decodeAs(manifestSchema1, bytes, CONTENT_MAX_BYTES, Infinity))
-      : decodeAs(compiled(manifestSchema), bytes, CONTENT_MAX_BYTES, Infinity);
+function fieldsOf(bytes: Uint8Array): z.output<typeof manifestSchema> {
+  let fields: z.output<typeof manifestSchema>;
+  try {
+    fields = decodeAs(compiled(manifestSchema), bytes, CONTENT_MAX_BYTES, Infinity);
+  } catch (error) {
+    throw error instanceof UndecodableError ? new ManifestFieldsError(error.message) : error;
+  }
   const stored = fields.sharings.map(({ shid }) => shid);
   return { ...fields, backups: [...keptBackups(fields.backups, stored)] };
 }
@@ -319,22 +311,17 @@ function fieldsOf(bytes: Uint8Array, version: number): z.output<typeof manifestS
  * Decodes the summary of the key `keyId`. This takes a tenth of the time of {@link decodeManifest}, which
  * validates the whole manifest.
  */
-export function listManifest(bytes: Uint8Array, version: number, keyId: Uint8Array): ListedManifest {
-  const {
-    curve,
-    terms: attributes,
-    sharings,
-    successors,
-    departure,
-    backups,
-    condemned,
-  } = fieldsOf(bytes, version);
-  const listed = sharings.map(({ shid, epoch, parties, confirmed, origin, madeAt }) => ({
-    sharing: { shid, epoch, parties },
-    confirmed,
-    origin,
-    ...dated(madeAt),
-  }));
+export function listManifest(bytes: Uint8Array, keyId: Uint8Array): ListedManifest {
+  const { curve, terms: attributes, sharings, successors, departure, backups, condemned } = fieldsOf(bytes);
+  const listed = sharings.map(
+    ({ shid, epoch, parties, confirmed, origin, madeAt, isDateEstimated = false }) => ({
+      sharing: { shid, epoch, parties },
+      confirmed,
+      origin,
+      madeAt,
+      isDateEstimated,
+    }),
+  );
   return {
     keyId,
     curve: curveByName(curve),
@@ -348,16 +335,11 @@ export function listManifest(bytes: Uint8Array, version: number, keyId: Uint8Arr
 }
 
 /**
- * Decodes and validates the manifest of the key `keyId`, which `party` wrote in a file of the given version.
- * Throws {@link UndecodableError} if anything is invalid.
+ * Decodes and validates the manifest of the key `keyId`, which `party` wrote. Throws {@link UndecodableError}
+ * if anything is invalid.
  */
-export function decodeManifest(
-  bytes: Uint8Array,
-  version: number,
-  keyId: Uint8Array,
-  party: PartyName,
-): KeyManifest {
-  const fields = fieldsOf(bytes, version);
+export function decodeManifest(bytes: Uint8Array, keyId: Uint8Array, party: PartyName): KeyManifest {
+  const fields = fieldsOf(bytes);
   const { terms: attributes, successors, departure, backups, condemned } = fields;
   const curve = curveByName(fields.curve);
   const publicKey = pointOf(curve, fields.publicKey);
@@ -379,14 +361,6 @@ export function decodeManifest(
     condemned,
   };
 }
-
-const upgradeFromVersion1 = (fields: z.output<typeof manifestSchema1>): z.output<typeof manifestSchema> => ({
-  ...fields,
-  terms: DEFAULT_ATTRIBUTES,
-  sharings: fields.sharings.map((sharing) => ({ ...sharing, certificate: null, history: null })),
-  successors: [],
-  departure: null,
-});
 
 const departureOf = (stored: z.output<typeof manifestSchema>['departure']): Departure | null =>
   stored && { record: stored.record, confirmation: stored.certificate };
@@ -410,7 +384,8 @@ function sharingOf(
   for (const setup of setups)
     if (!setup.parties.includes(self) || !setup.parties.every((party) => parties.includes(party)))
       throw new UndecodableError('a setup of other parties');
-  return { sharing, confirmed, confirmation: certificate, origin, ...dated(fields.madeAt), setups };
+  const { madeAt, isDateEstimated = false } = fields;
+  return { sharing, confirmed, confirmation: certificate, origin, madeAt, isDateEstimated, setups };
 }
 
 const isSameSet = (a: readonly string[], b: readonly string[]): boolean =>

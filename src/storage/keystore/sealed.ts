@@ -21,16 +21,17 @@ import {
 import { invariant, type PartyName } from '../../core/errors.js';
 
 /**
- * The file version that this release writes. This release reads all versions from 1 on.
+ * The file version that this release writes. It decrypts all versions from 1 on. A manifest whose fields
+ * are outdated is converted by src/migrations.
  *
  * An older release cannot damage a stored key that a newer release has changed. Every change first rewrites
  * the key's main file (see manifest.ts). The older release cannot read that file, so it leaves the whole key
  * alone.
  *
  * Version 1 was written by release 0.1.0. Version 2 added key attributes to the main file. In version 3, a
- * sharing may name a Bitcoin network.
+ * sharing may name a Bitcoin network. In version 4, each sharing has a date.
  */
-export const FILE_VERSION = 3;
+export const FILE_VERSION = 4;
 
 /** The maximum size of an encrypted file. */
 export const SEALED_MAX_BYTES = 16 * 2 ** 20;

@@ -1,12 +1,11 @@
 // Tests how a party accepts changes of the approval policy in which it did not take part.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { PasskeyApproval } from '#src/approvals/people/assertion.js';
 import { decodeAs } from '#src/core/codec.js';
-import { readChange } from '#src/daemon/approvals/stored-changes.js';
 import { encodeControl, encodeRequest } from '#src/daemon/control-messages.js';
 import { describeRequest } from '#src/daemon/validate-request.js';
 import { approvals } from '#src/party/operations/approvals.js';
@@ -15,7 +14,6 @@ import { Authenticator, policyFile } from '../../support/approvals/approvals.js'
 import { decisionAt, firstUseAt, policyWith, waitingAt } from '../../support/approvals/people.js';
 import { DaemonsWithKey, recordsOf } from '../../support/daemons/daemons.js';
 import { gateRecordsOf } from '../../support/daemons/identity.js';
-import { REPOSITORY } from '../../support/processes/command.js';
 import { onFaultyDisk } from '../../support/storage/faulty-disk.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
@@ -118,19 +116,6 @@ test('a crash after the record of an installed policy keeps the old policy, and 
     recordsOf(daemons, 'bob', 'approval-policy').map((line) => JSON.parse(line).text),
     [FIRST, text, FIRST],
   );
-});
-
-test('reads the stored changes of earlier releases as applied and without gate records', () => {
-  for (const release of ['0.2.0', '0.2.1', '0.3.0']) {
-    const folder = join(REPOSITORY, `test/fixtures/release-${release}/alice`);
-    const [, previous] = /approvals-(\w+)\.change/.exec(readdirSync(folder).join())!;
-    const { id, applied, change } = readChange(
-      { read: (name) => readFileSync(join(folder, name)) },
-      previous!,
-    )!;
-    assert.deepEqual([applied, change.gateRecords], [[id], []]);
-    encodeControl('policy-change', change);
-  }
 });
 
 test('rejections do not count as approvals of a change', async () => {

@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { RecordedApprovals } from '#src/approvals/audit/recorded-approvals.js';
 import { MAX_LIFTINGS } from '#src/approvals/people/assertion.js';
-import { Enrolments } from '#src/approvals/people/enrolments.js';
 import { shortFingerprint } from '#src/approvals/people/passkey-id.js';
 import { MAX_UNKNOWN } from '#src/daemon/statements/prohibitions.js';
 import type { UnsignedStatement } from '#src/party/freezes/prohibition-entry.js';
@@ -20,7 +19,6 @@ import {
   suspend,
 } from '#src/service/approvals/approvals.js';
 import { challengeFor } from '#src/service/approvers/challenge.js';
-import { folderOnDisk } from '#src/storage/files/folder.js';
 import { Authenticator, PEOPLE, policyFile } from '../../support/approvals/approvals.js';
 import {
   approveAt,
@@ -44,7 +42,6 @@ import {
   type TestDaemon,
 } from '../../support/daemons/daemons.js';
 import { testIdentity } from '../../support/daemons/identity.js';
-import { onFaultyDisk } from '../../support/storage/faulty-disk.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -434,74 +431,6 @@ test('can suspend only approvers in the policy, and can ignore only peers', asyn
   assert.throws(() => setAt(bob, true, ['alice']), { code: 'USAGE', hint: 'add --off' });
   for (const name of ['bob', 'dave'])
     assert.throws(() => setAt(bob, false, [name]), { message: `"${name}" is not a peer of bob` });
-});
-
-test('migrates the suspensions and liftings in a people.json of version 1', async () => {
-  const { daemons } = await shared.make();
-  const file = {
-    version: 1,
-    uses: {},
-    suspended: { alice: ['ann', 'cleo'], bob: ['bea'] },
-    trusted: ['ann'],
-  };
-  writeFileSync(join(daemons.homes.folderOf('bob'), 'people.json'), JSON.stringify(file), { mode: 0o600 });
-  const { statements } = (await daemons.start('bob', { policy: FIRST })).context;
-  assert.deepEqual([...statements.suspended], ['cleo', 'bea']);
-});
-
-test('migrates suspensions from version 0.3: their authors sign them, and overruled ones stay overruled', async () => {
-  const { daemons } = await shared.make();
-  const stored = {
-    alice: { ann: 'stands', bea: 'stands', cleo: 'stands' },
-    bob: { ann: 'lifted', bea: 'ignored', cleo: 'stands' },
-  };
-  for (const [self, states] of Object.entries(stored)) {
-    const suspensions = Object.entries(states).map(([person, state]) => ({
-      person,
-      by: 'alice',
-      times: 2,
-      state,
-    }));
-    writeFileSync(
-      join(daemons.homes.folderOf(self), 'people.json'),
-      JSON.stringify({ version: 2, uses: {}, suspensions }),
-      { mode: 0o600 },
-    );
-  }
-  assert.ok(isSuspended(await daemons.start('bob', { policy: FIRST })));
-  const bob = await daemons.restart('bob');
-  assert.ok(isSuspended(bob));
-  const alice = await daemons.start('alice', { policy: FIRST });
-  const charlie = await daemons.start('charlie', { policy: FIRST });
-  await until(() => charlie.context.statements.suspended.size === 3, 'the suspensions at charlie');
-  setAt(alice, false);
-  await suspendedAt(daemons, []);
-  assert.deepEqual(
-    [bob.context.statements.suspended.size, isSuspended(await daemons.restart('alice'))],
-    [0, false],
-  );
-});
-
-test('a crash at any step of the migration from people.json loses no suspension', async () => {
-  for (let at = 0, isDone = false; !isDone; at += 1) {
-    const { daemons } = await shared.make();
-    const { statements, policyApprovals, sync } = (await daemons.start('bob', { policy: FIRST })).context;
-    sync();
-    const folder = daemons.homes.folderOf('bob');
-    const suspensions = [{ person: 'cleo', by: 'alice', times: 1, state: 'stands' }];
-    writeFileSync(join(folder, 'people.json'), JSON.stringify({ version: 2, uses: {}, suspensions }), {
-      mode: 0o600,
-    });
-    // Repeat the part of the start that migrates the file, because only synchronous code can get a faulty
-    // disk.
-    Object.assign(policyApprovals, {
-      people: new Enrolments(daemons.at('bob').context, folderOnDisk(folder)),
-    });
-    isDone = onFaultyDisk(() => statements.prohibitions.start(), { at, kind: 'dies' }).error === undefined;
-    assert.ok(isSuspended(await daemons.restart('bob')), `call ${at}`);
-    assert.deepEqual(JSON.parse(readFileSync(join(folder, 'people.json'), 'utf8')).suspensions, []);
-    daemons.kill('bob');
-  }
 });
 
 const rejectAt = (daemon: TestDaemon, id: string) =>

@@ -2,7 +2,6 @@
 // peers are simulated.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Secret } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import type { CurveName } from '#src/crypto/curve/names.js';
@@ -11,7 +10,7 @@ import { Recovery } from '#src/daemon/keys/recovery.js';
 import { reportFor } from '#src/daemon/keys/recovery-report.js';
 import type { RecoveryReport } from '#src/daemon/keys/recovery-step.js';
 import { awaitedWitnesses } from '#src/daemon/limits/lost-witnesses.js';
-import { RecoveryState, recoveryStateOf } from '#src/party/backups/losses.js';
+import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { checkNoSolanaPayment } from '#src/party/backups/recovered-attributes.js';
 import { NO_LOG } from '#src/party/key-log.js';
 import { KeyRing } from '#src/party/key-ring.js';
@@ -157,44 +156,6 @@ test('the share of an unfinished operation is offered only to a trusted peer, an
   recoveryStateOf(store).setStage(printId(keyId), 'unverified');
   assert.deepEqual(offered(), [1, 0]);
   assert.equal(reportFor('bob', store, store.key(keyId)).unverified, true);
-});
-
-test('reads `losses` files of versions 1 and 2, refuses later versions, and never writes an unreadable file', () => {
-  const store = Keystore.inMemory('alice');
-  const open = (file: object): RecoveryState => {
-    store.writeOwn('losses', Secret.own(new TextEncoder().encode(JSON.stringify(file))));
-    return new RecoveryState(store);
-  };
-  assert.throws(() => open({ version: 4 }), /of a newer version/);
-  const spendTotals = { bob: [{ rule: 'pay', amount: '1', until: 5 }], dave: [] };
-  const attributes = { a: 'held', b: 'usable', c: 'erased' };
-  const losses = open({
-    version: 1,
-    terms: attributes,
-    trusted: ['bob'],
-    folder: { at: 7, isHeld: true, sums: spendTotals },
-  });
-  assert.deepEqual(
-    losses.keys.map((key) => losses.stageOf(key)),
-    ['unknown', 'usable', 'unknown'],
-  );
-  assert.throws(() => losses.noteOldCopy(Number.NaN));
-  losses.noteHeard('charlie');
-  const again = new RecoveryState(store);
-  assert.deepEqual(
-    [again.trusted, again.folder],
-    [['bob'], { at: 7, isHeld: true, heard: ['dave', 'charlie'] }],
-  );
-  const second = open({
-    version: 2,
-    keys: { a: 'unverified' },
-    trusted: ['bob'],
-    folder: { at: 7, isHeld: true, sums: spendTotals },
-  });
-  assert.deepEqual(
-    [second.stageOf('a'), second.trusted, second.folder, second.recoveryKeys],
-    ['unverified', ['bob'], { at: 7, isHeld: true, heard: ['dave'] }, []],
-  );
 });
 
 test("a change of the key's state does not make the other attributes from an old manifest look current", () => {

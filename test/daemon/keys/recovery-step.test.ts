@@ -17,7 +17,8 @@ const key = testKey();
 function stored(threshold: number, size: number, epoch = 1, more: Partial<SharingInfo> = {}): SharingInfo {
   const parties = ALL.slice(0, size);
   const { sharing } = key.share(epoch, 'alice', parsePolicy({ threshold, of: parties }, parties));
-  return { sharing, confirmed: true, confirmation: null, origin: 'backup', setups: [], ...more };
+  const date = { madeAt: '2026-01-02T03:04:05.678Z', isDateEstimated: false };
+  return { sharing, confirmed: true, confirmation: null, origin: 'backup', ...date, setups: [], ...more };
 }
 const [twoOfThree, allThree, twoOfFour, twoOfFive] = [stored(2, 3), stored(3, 3), stored(2, 4), stored(2, 5)];
 const unconfirmed = (epoch: number, threshold = 2, size = 3): SharingInfo =>

@@ -84,8 +84,8 @@ test('a recovered key gets its attributes and its age back, and the audit log na
   );
   const times = ['bob', 'charlie']
     .map((self) => daemons.at(self).keystore)
-    .map((store) => +sharesSince(store, store.list()[0]!));
-  assert.equal(+sharesSince(keystore, keystore.list()[0]!), Math.min(...times));
+    .map((store) => +sharesSince(store.list()[0]!));
+  assert.equal(+sharesSince(keystore.list()[0]!), Math.min(...times));
   assert.deepEqual(daemon.recovery.problems(), []);
   await assertAgreement(daemons);
 });

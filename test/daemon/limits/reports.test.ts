@@ -16,6 +16,7 @@ import {
   reportOf as signedReport,
 } from '#src/daemon/limits/report.js';
 import { REPORTS_FILE } from '#src/daemon/limits/stored-reports.js';
+import { convertSpending } from '#src/migrations/files/spending.js';
 import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { AUTHORITY, testIdentity } from '../../support/daemons/identity.js';
 import {
@@ -434,6 +435,7 @@ test('the totals of version 0.4 count with the largest figure, and new payments 
     const entries = [{ rule: 'pay', asset: '1 ETH', conditions: '', until: 1.8e12, amount: `${at + 4}` }];
     const file = { version: 4, entries, unrecorded: [], groups: [] };
     party.folder.replace(SPENDING_FILE, Buffer.from(JSON.stringify(file)));
+    convertSpending(party.folder);
     party.restart();
   }
   for (const { self } of parties.all) parties.connect(self);

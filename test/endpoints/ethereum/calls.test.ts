@@ -471,12 +471,8 @@ test("errors about the settings never contain a node's URL", (t) => {
   const stateFolder = mkdtempSync(join(tmpdir(), 'nodes-'));
   t.after(() => rmSync(stateFolder, { recursive: true }));
   const load = (nodes: unknown) => {
-    writeFileSync(
-      join(stateFolder, 'settings.json'),
-      JSON.stringify({ api: { address: '127.0.0.1:8443', nodes } }),
-      { mode: 0o600 },
-    );
-    return loadSettings({ stateFolder }).api?.nodes;
+    writeFileSync(join(stateFolder, 'settings.json'), JSON.stringify({ nodes }), { mode: 0o600 });
+    return loadSettings({ stateFolder }).nodes;
   };
   const url = 'https://n/SECRET';
   const good = { chain: 1, url };
@@ -498,7 +494,7 @@ test("errors about the settings never contain a node's URL", (t) => {
     assert.throws(
       () => load(nodes),
       ({ code, message, hint }: MpcError) =>
-        code === 'CONFIG' && /api\.nodes/.test(message) && !/SECRET/.test(`${message}${hint}`),
+        code === 'CONFIG' && /nodes/.test(message) && !/SECRET/.test(`${message}${hint}`),
       JSON.stringify(nodes),
     );
 });

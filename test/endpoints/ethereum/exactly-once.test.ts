@@ -30,11 +30,11 @@ const [PAYMENTS, ACCOUNTS, KILL_EVERY] = [either(12, 300), either(3, 10), either
 
 const [anvil, proxy, port] = await Promise.all([startAnvil(), TestNode.start(foundry.id), freePort()]);
 const { cwd } = await clusterFolders()('exactly-once', PARTIES, { multiplication: 'ot' });
-const api = { address: `127.0.0.1:${port}`, nodes: [{ chain: foundry.id, url: proxy.url }] };
+const atAlice = { api: { address: `127.0.0.1:${port}` }, nodes: [{ chain: foundry.id, url: proxy.url }] };
 const daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
   approval: 'auto',
   presignatures: either(0, undefined),
-  api: self === 'alice' ? api : undefined,
+  ...(self === 'alice' && atAlice),
 }));
 await daemons.startAll();
 await daemons.request('alice', 'keygen', { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] });

@@ -44,9 +44,12 @@ before(async () => {
   if (skip) return;
   [anvil, port] = await Promise.all([startAnvil(), freePort()]);
   const { cwd } = await makeFolder('timeouts', PARTIES, { multiplication: 'ot' });
-  const api = { address: `127.0.0.1:${port}`, nodes: [{ chain: anvil.chainId, url: anvil.url }] };
+  const atAlice = {
+    api: { address: `127.0.0.1:${port}` },
+    nodes: [{ chain: anvil.chainId, url: anvil.url }],
+  };
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
-    api: self === 'alice' ? api : undefined,
+    ...(self === 'alice' && atAlice),
   }));
   await daemons.startAll();
   await Promise.all([

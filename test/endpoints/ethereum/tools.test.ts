@@ -35,10 +35,10 @@ before(async () => {
   [node, port] = await Promise.all([startAnvil(CHAIN), freePort()]);
   const contracts = [{ chain: CHAIN, address: DELEGATE, name: 'Delegate', delegate: true }];
   const { cwd } = await makeFolder('json-rpc', PARTIES, { multiplication: 'ot', contracts });
-  const api = { address: `127.0.0.1:${port}`, nodes: [{ chain: CHAIN, url: node.url }] };
+  const atAlice = { api: { address: `127.0.0.1:${port}` }, nodes: [{ chain: CHAIN, url: node.url }] };
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
     presignatures: either(0, undefined),
-    api: self === 'alice' ? api : undefined,
+    ...(self === 'alice' && atAlice),
   }));
   await daemons.startAll();
   const kinds = ['ethereum', 'ethereum-message', 'ethereum-typed-data'] as const;

@@ -125,7 +125,6 @@ test('a reused process id is not mistaken for the holder', { skip: !hasProc }, a
   await assert.rejects(takeLock(held), { code: 'FILE' });
   for (const gone of [
     { ...here, start: '1' },
-    { ...here, boot: '00000000-0000-0000-0000-000000000000' },
     { ...here, pid: 2 ** 22 + 1 },
   ]) {
     const folder = freshFolder();
@@ -211,15 +210,17 @@ test('a lock is renewed as long as it is held', async () => {
   await until(() => changedAt() > before, 'the renewal');
 });
 
-test('never takes the lock of an old version on another machine, and says how to remove it', async () => {
+test('a lock without a version is treated like any other, and its host is printed safely', async () => {
   const folder = freshFolder();
   const path = lockOf(folder, { pid: 1, host: 'elsewhere\u001b[2J' });
-  await assert.rejects(takeLock(folder), {
+  const taking = takeLock(folder, 20);
+  utimesSync(path, 1, 1);
+  await assert.rejects(taking, {
     code: 'FILE',
     message: `${folder} is in use by process 1 on elsewhere?[2J`,
-    hint: `end that process; if it no longer runs, delete ${path}`,
   });
-  assert.deepEqual(locks(folder), ['lock.1']);
+  (await takeLock(folder, 20))[Symbol.dispose]();
+  assert.deepEqual(locks(folder), ['lock.2']);
 });
 
 test('refuses a lock file that is invalid, is a symbolic link, or is accessible to other users', async () => {

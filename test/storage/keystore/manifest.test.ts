@@ -11,10 +11,8 @@ import {
   emptyManifest,
   encodeManifest,
   type KeyManifest,
-  listManifest,
   shareFile,
 } from '#src/storage/keystore/manifest.js';
-import { FILE_VERSION } from '#src/storage/keystore/sealed.js';
 import { testBackup, testKey, testSetup } from '../../support/storage/stored-keys.js';
 
 const share = testKey().share(1);
@@ -30,6 +28,8 @@ const info = {
   confirmed: true,
   confirmation: null,
   origin: 'refresh',
+  madeAt: '2026-01-02T03:04:05.678Z',
+  isDateEstimated: false,
   setups: [setup.info],
 } as const;
 const condemned = [shareFile(keyId, randomBytes(32))];
@@ -40,10 +40,10 @@ const manifest: KeyManifest = {
   condemned,
 };
 const refused = (bytes: Uint8Array, party = 'alice', id = keyId): void =>
-  assert.throws(() => decodeManifest(bytes, FILE_VERSION, id, party), UndecodableError);
+  assert.throws(() => decodeManifest(bytes, id, party), UndecodableError);
 
 test('a manifest is read as it was written', () => {
-  const read = decodeManifest(encodeManifest(manifest), FILE_VERSION, keyId, 'alice');
+  const read = decodeManifest(encodeManifest(manifest), keyId, 'alice');
   assert.deepEqual(encodeManifest(read), encodeManifest(manifest));
   assert.deepEqual(read.sharings[0]!.sharing.parties, sharing.parties);
   assert.deepEqual(read.sharings[0]!.sharing.history, sharing.history);
@@ -53,7 +53,7 @@ test('a manifest is read as it was written', () => {
 test('a manifest may contain more values than the limit for a message', () => {
   const many = Array.from({ length: 17_000 }, () => shareFile(keyId, randomBytes(32)));
   const bytes = encodeManifest({ ...manifest, condemned: many });
-  assert.deepEqual(decodeManifest(bytes, FILE_VERSION, keyId, 'alice').condemned, many);
+  assert.deepEqual(decodeManifest(bytes, keyId, 'alice').condemned, many);
 });
 
 test('refuses the manifest of another key, or of a key that this party does not hold', () => {
@@ -81,7 +81,7 @@ test('refuses inconsistent parties, pairwise setups and other fields', () => {
   const plain = decode(encodeManifest(manifest), 100_000) as { sharings: { [key: string]: PlainData }[] };
   const withFields = (fields: { [key: string]: PlainData }) =>
     encode({ ...plain, sharings: [{ ...plain.sharings[0]!, ...fields }] } as unknown as PlainData);
-  decodeManifest(withFields({}), FILE_VERSION, keyId, 'alice');
+  decodeManifest(withFields({}), keyId, 'alice');
   refused(withFields({ parties: ['alice', 'bob'] }));
   refused(withFields({ parties: ['alice', 'bob', 'bob'] }));
   refused(withFields({ parties: ['alice', 'bob', 'dave'] }));
@@ -105,14 +105,4 @@ test('only unused secret files of the same key can be listed as condemned', () =
   refused(condemning(condemned[0]!, condemned[0]!));
   for (const name of ['keystore.json', `${toHex(keyId)}.key`, `../${condemned[0]}`, `${condemned[0]}/..`])
     assert.throws(() => condemning(name), name);
-});
-
-test('truncates an overlong date stored by version 0.3.0 to milliseconds', () => {
-  const date = '2999-01-01T00:00:00.999Z';
-  const long = date.replace('Z', `${'9'.repeat(2 ** 20)}Z`);
-  const plain = decode(encodeManifest(manifest), 100_000) as { sharings: Record<string, PlainData>[] };
-  const attributes = { ...manifest.terms, deletedAt: long };
-  const bytes = encode({ ...plain, terms: attributes, sharings: [{ ...plain.sharings[0], madeAt: long }] });
-  for (const read of [decodeManifest(bytes, 3, keyId, 'alice'), listManifest(bytes, 3, keyId)])
-    assert.deepEqual([read.terms.deletedAt, read.sharings[0]!.madeAt], [date, date]);
 });

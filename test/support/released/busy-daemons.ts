@@ -15,6 +15,7 @@ import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { SETTINGS_FILE } from '#src/config/settings.js';
 import { systemClock } from '#src/core/clock.js';
+import { migrateKeyStore } from '#src/migrations/migrate.js';
 import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { UnfinishedBatchOperation } from '#src/party/batch-operations/unfinished.js';
 import { growingFolderOnDisk } from '#src/storage/files/growing-folder.js';
@@ -90,6 +91,7 @@ It and the passkey protect nothing else.
  */
 export async function insideOf(state: string, party: string): Promise<object> {
   using store = await openKeystore(state, { party });
+  await migrateKeyStore(store);
   using journal = Journal.open({
     folder: growingFolderOnDisk(state),
     deriveKey: (purpose) => store.deriveKey(purpose),
