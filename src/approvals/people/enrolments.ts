@@ -145,7 +145,7 @@ export class Enrolments {
   }
 
   /** The first uses at this party's console, to be sent to a peer that may have missed them. */
-  get usesHere(): readonly FirstUse[] {
+  get usesHere(): readonly StoredUse[] {
     return this.#uses.get(this.#context.self) ?? [];
   }
 
