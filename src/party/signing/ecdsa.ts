@@ -27,6 +27,7 @@ import {
   type SigningParameters,
   type SignOutcome,
   signingDescriptor,
+  signingPlan,
 } from './scheme.js';
 
 export const ecdsa: SignatureScheme = {
@@ -68,16 +69,12 @@ async function signUnprepared(
     context.messages ?? (await decodeItems(asked.items, sharing, session.cluster)),
   );
   const digests = items.map(({ digest }) => digest);
-  const plan = {
-    id: `${name} signature`,
-    operation: 'sign',
-    parties: quorum,
-    keyId,
+  const plan = signingPlan(name, asked, {
     sharings: [sharing],
     rounds: presignAndSignRounds(multiplication, items.length),
     setup,
-    terms: Object.assign(signingDescriptor(asked), digestsDescriptor(items)),
-  };
+    terms: digestsDescriptor(items),
+  });
   const signatures = await openSession(session, plan, (run, leaveSetup) =>
     presignAndSign(run, { share, setup, multiplication }, items, (presignatures) => {
       // The error of a setup that becomes invalid later must not hide that partial signatures have left.

@@ -17,7 +17,7 @@ import type { AnyRound, Run } from '../../protocol/session/run.js';
 import type { Descriptor } from '../../protocol/session/session.js';
 import type { DecodedItem, KeyContext, KeyOutcome, SignInputs, StoredSigning } from '../operation.js';
 import { rootKeyOf } from '../root-key.js';
-import { listOf } from '../session.js';
+import { listOf, type SessionPlan } from '../session.js';
 import type { RequestItem } from './messages.js';
 
 /** The fields of a signing request that a scheme needs. */
@@ -73,6 +73,22 @@ export const signingDescriptor = ({
   receiver: listOf(receivers),
   kind: items.map(({ kind }) => kind).join(','),
   path: items.map(({ path }) => path.join('/')).join(','),
+});
+
+/** Returns the plan of a session that creates its own nonces, and then signs. */
+export const signingPlan = (
+  name: string,
+  asked: SigningParameters,
+  { sharings, rounds, setup, terms }: Pick<SessionPlan, 'sharings' | 'rounds' | 'setup' | 'terms'>,
+): SessionPlan => ({
+  id: `${name} signature`,
+  operation: 'sign',
+  parties: asked.quorum,
+  keyId: asked.key,
+  sharings,
+  rounds,
+  setup,
+  terms: Object.assign(signingDescriptor(asked), terms),
 });
 
 /**

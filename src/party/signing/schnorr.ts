@@ -23,7 +23,7 @@ import {
   keyAt,
   type SignatureScheme,
   type SigningParameters,
-  signingDescriptor,
+  signingPlan,
 } from './scheme.js';
 
 export const schnorr: SignatureScheme = {
@@ -40,15 +40,11 @@ export const schnorr: SignatureScheme = {
       context.messages ?? (await decodeItems(asked.items, newest, session.cluster)),
     );
     const digests = items.map(({ digest }) => digest);
-    const plan = {
-      id: `${name} signature`,
-      operation: 'sign',
-      parties: quorum,
-      keyId,
+    const plan = signingPlan(name, asked, {
       sharings,
       rounds: schnorrRounds(newest.curve, items.length),
-      terms: Object.assign(signingDescriptor(asked), schnorrDescriptor(items)),
-    };
+      terms: schnorrDescriptor(items),
+    });
     return await openSession(session, plan, async (run) => {
       using share = keys.store.loadShare(keyId, run.sharing!.shid);
       const { sharing } = share;
