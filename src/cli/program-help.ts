@@ -27,6 +27,8 @@ More: ecdsa-mpc help COMMAND | options | examples | environment | exit-status
 
 function programHelp(program: Command, help: Help): string {
   help.visibleOptions = () => [];
+  // Each summary fits on its line, and trying to wrap them would slow down `--help`.
+  help.minWidthToWrap = Number.POSITIVE_INFINITY;
   return `${Help.prototype.formatHelp.call(help, program, help)}\n${ENDING}`;
 }
 
