@@ -19,7 +19,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a matching host name proves that the holder of a lock has exited',
     file: 'storage/keystore/lock',
-    edits: [['isSameHost && holder.version === undefined', 'isSameHost']],
+    edits: [["!== here.boot) return 'unknown'", "!== here.boot) return isSameHost ? 'ended' : 'unknown'"]],
     test: 'storage/keystore/lock',
     named: 'takes a lock with the same host name and another boot id only after seeing that it is not',
   },

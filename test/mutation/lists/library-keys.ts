@@ -77,7 +77,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a new device takes a record that is not bound to its shid',
     file: 'library/protocol/replacement',
-    edits: [['sharing?.history !== undefined', 'sharing !== null']],
+    edits: [['isProven(sharing) &&', '']],
     ...reshare,
     named: 'a new device takes no share of another key',
   },

@@ -13,7 +13,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a record without a history can be confirmed',
     file: 'party/backups/manifest-file',
-    edits: [['&& sharing.history !== undefined', '']],
+    edits: [['&& isProven(manifest.sharing)', '']],
     test: forgeries,
     named: 'treats a manifest without a history as unconfirmed, because published proofs can be',
   },
@@ -118,7 +118,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a backup without a history is stored next to a confirmed share that has a history',
     file: 'party/backups/stored-backup',
-    edits: [['confirmed.history !== undefined &&', 'false &&']],
+    edits: [['isProven(confirmed) &&', 'false &&']],
     test: forgeries,
     named: 'does not store a backup without a history next to a confirmed share that has a history',
   },

@@ -166,7 +166,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the signers of a session that presigns need not agree on the digests',
     file: 'party/signing/ecdsa',
-    edits: [['signingDescriptor(asked), digestsDescriptor(items))', 'signingDescriptor(asked))']],
+    edits: [['terms: digestsDescriptor(items)', 'terms: {}']],
     test: 'party/presignatures',
     named: 'presign and sign in one session that names the digest',
   },

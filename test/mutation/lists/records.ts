@@ -26,7 +26,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a record without history makes a party forget its key',
     file: 'daemon/keys/confirmations',
-    edits: [['history !== undefined &&', '']],
+    edits: [['isProven(told) &&', '']],
     test: 'daemon/keys/forged-records',
     named: '`keys forget` accepts only a verifiable record of a later epoch that excludes this party',
   },

@@ -19,7 +19,10 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the checksum of a WIF key is not compared',
     file: 'cli/wif-key',
-    edits: [['!equalBytes(sha256(sha256(payload)).subarray(0, 4), decoded.bytes.subarray(-4))', 'false']],
+    edits: [
+      ['import { NETWORKS }', "import { base58 } from '@scure/base'; import { NETWORKS }"],
+      ['base58check.decode(digits)', 'base58.decode(digits).slice(0, -4)'],
+    ],
     test: 'cli/private-key-file',
     named: 'WIF keys',
   },

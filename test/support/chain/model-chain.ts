@@ -10,8 +10,8 @@ import { hexOf } from '#src/service/ethereum/chain-node.js';
 
 export const TOKENS = [`0x${'a1'.repeat(20)}`, `0x${'b2'.repeat(20)}`] as const;
 export const OTHER = `0x${'c3'.repeat(20)}`;
-export const SYSTEM = `0x${'f'.repeat(39)}e`;
-export const OPENING = 10n ** 20n;
+const SYSTEM = `0x${'f'.repeat(39)}e`;
+const OPENING = 10n ** 20n;
 const GAS = 21_000n;
 
 export interface Happening {

@@ -163,7 +163,7 @@ export class Delivery implements Attack {
 }
 
 /** The seed that selects the sample of attacks when the tests do not run them all. */
-export const SEED = process.env.TEST_SEED ?? '1';
+const SEED = process.env.TEST_SEED ?? '1';
 
 /**
  * Returns `count` rows of each kind. The choice depends on {@link SEED} and on `name`. In a torture run,

@@ -63,7 +63,7 @@ export interface Held {
   readonly bytes: Uint8Array;
 }
 
-export const TIME_OUT = 'the time allowed is over';
+const TIME_OUT = 'the time allowed is over';
 
 /** Runs `act` for every party, and returns each party's outcome. If the run stalls, all parties time out. */
 export async function rehearse<T>(rehearsal: Rehearsal<T>): Promise<ReadonlyMap<PartyName, Outcome<T>>> {

@@ -15,7 +15,7 @@ export interface RequestFields {
   readonly extensions?: readonly x509.Extension[];
 }
 
-export const P256 = { name: 'ECDSA', namedCurve: 'P-256' } as const;
+const P256 = { name: 'ECDSA', namedCurve: 'P-256' } as const;
 
 export const newKeys = (
   algorithm: webcrypto.EcKeyGenParams | webcrypto.RsaHashedKeyGenParams = P256,

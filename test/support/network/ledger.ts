@@ -43,7 +43,7 @@ export const blockHashOf = (number: number, forks: readonly number[]): string =>
   wordOf(BigInt.asUintN(32, BigInt(number)) + (BigInt(forks.filter((kept) => kept < number).length) << 32n));
 
 /** Returns the recipient and the amount of a transaction, in the coin or in the token. */
-export const transferOf = ({ to, value, data }: Pick<Sent, 'to' | 'value' | 'data'>): [string, bigint] =>
+const transferOf = ({ to, value, data }: Pick<Sent, 'to' | 'value' | 'data'>): [string, bigint] =>
   to === TOKEN ? [`0x${data.slice(34, 74)}`, BigInt(`0x${data.slice(74)}`)] : [to, value];
 
 export class Ledger implements SharedNode {

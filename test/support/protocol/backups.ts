@@ -22,7 +22,7 @@ import { makeSharing, type Sharing } from '#src/protocol/key-share.js';
 import { testHistory } from './history.js';
 
 export const PARTIES = ['alice', 'bob', 'charlie', 'dave'];
-export const ALL: Policy = parsePolicy({ and: PARTIES }, PARTIES);
+const ALL: Policy = parsePolicy({ and: PARTIES }, PARTIES);
 
 /** Random bytes that depend only on `name`. */
 export function seededRandom(name: string): Random {

@@ -14,16 +14,7 @@ import {
 } from '#src/crypto/access/policy.js';
 
 /** Names in the order in which random policies use them. */
-export const NAMES: readonly PartyName[] = [
-  'alice',
-  'bob',
-  'charlie',
-  'dave',
-  'erin',
-  'frank',
-  'grace',
-  'heidi',
-];
+const NAMES: readonly PartyName[] = ['alice', 'bob', 'charlie', 'dave', 'erin', 'frank', 'grace', 'heidi'];
 
 /** A tree without names: a leaf is `null`. */
 type Shape = null | {

@@ -37,7 +37,7 @@ export interface Outside {
   readonly refusals: Readonly<Record<string, string>>;
 }
 
-export const USDC = `0x${'11'.repeat(20)}` as const;
+const USDC = `0x${'11'.repeat(20)}` as const;
 const STRANGER = `0x${'22'.repeat(20)}` as const;
 const CHAIN = { type: 'eip1559', chainId: 1, gas: 60_000n, maxFeePerGas: 30_000_000_000n } as const;
 
