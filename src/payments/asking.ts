@@ -252,7 +252,8 @@ export class Asking {
     const asked = {
       request: request.id,
       signers: [...signers],
-      policy: policy?.paymentHash,
+      policy: policy?.hash,
+      paymentHash: policy?.paymentHash,
     };
     const operators = unlessEmpty(operatorsAmong(parts, signers));
     const grants = new Map(pieces.flatMap(grantsOf));

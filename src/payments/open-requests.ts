@@ -97,9 +97,10 @@ export class OpenRequests {
 
   /** Whether a change of the approval policy has voided the approvals of the job's request. */
   #isOutdated({ state }: Job): boolean {
-    const { policy, signers } = grantOf(state)!.asked!;
+    const { policy, paymentHash, signers } = grantOf(state)!.asked!;
     const present = this.#parts.service.context.policyApprovals.file.policy;
-    const isSame = policy === present?.paymentHash || policy === present?.hash;
+    const isSame =
+      paymentHash === undefined ? policy === present?.hash : paymentHash === present?.paymentHash;
     return !isSame && appliesRules(this.#parts, signers);
   }
 

@@ -24,8 +24,10 @@ const grantSchema = z.strictObject({
     .strictObject({
       request: z.string(),
       signers: z.array(z.string()),
-      /** The hash by which its approvals name the approval policy under which it was made. */
+      /** The hash of the approval policy under which it was made. A denial stands while that is in force. */
       policy: z.string().optional(),
+      /** The hash by which its approvals name that policy. Missing if they name it by the whole hash. */
+      paymentHash: z.string().optional(),
     })
     .optional(),
 });

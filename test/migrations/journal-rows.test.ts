@@ -261,7 +261,7 @@ describe('jobs', () => {
     assert.deepEqual(stateAfter(begun), begun);
   });
 
-  test('a grant keeps the hash by which its approvals name the policy', () => {
+  test('a grant keeps both hashes of its policy', () => {
     const asked = { request: REQUEST, signers: ['alice', 'bob'], policy: 'whole' };
     const stateWith = (fields: object): object => ({
       is: 'unsigned',
@@ -270,7 +270,7 @@ describe('jobs', () => {
     assert.deepEqual(convertedJob({ state: stateWith({ isPart: false }) }).state, stateWith({}));
     assert.deepEqual(
       convertedJob({ state: stateWith({ paymentHash: 'payments' }) }).state,
-      stateWith({ policy: 'payments' }),
+      stateWith({ paymentHash: 'payments' }),
     );
   });
 });

@@ -119,9 +119,7 @@ function closed(
 
 function convertState(state: State): State {
   if (state.grant?.asked === undefined) return withCause(state);
-  // Approvals name the payment hash of their policy since version 0.7, and its whole hash before.
-  const { paymentHash, isPart: _unused, ...asked } = state.grant.asked;
-  if (paymentHash !== undefined) asked.policy = paymentHash;
+  const { isPart: _unused, ...asked } = state.grant.asked;
   return { ...state, grant: { ...state.grant, asked } };
 }
 
