@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 export const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 
 /** The console's page is compiled by itself, after the rest. */
-export const PAGE = 'src/endpoints/console/page';
+export const PAGE = 'src/apps/endpoints/console/page';
 /** The compiler writes these records last: that of the program, and that of the page. */
 export const RECORDS = ['dist/.tsbuildinfo', 'dist/.page.tsbuildinfo'];
 /** Holds the {@link fingerprint} of the last build by scripts/build.js. */
@@ -53,7 +53,7 @@ export function fingerprint() {
 }
 
 /** Whether there is a build, of whatever sources. */
-export const isBuilt = () => has('dist/cli/main.js');
+export const isBuilt = () => has('dist/apps/cli/main.js');
 
 /** Whether the build is that of the present sources. */
 export function isCurrent() {

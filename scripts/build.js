@@ -63,7 +63,7 @@ async function npm(...args) {
 async function compile() {
   console.error(`ecdsa-mpc: compiling the sources in ${ROOT}`);
   // The compiler does not emit declarations that are sources themselves.
-  cpSync(join(ROOT, 'src/library/commonjs'), join(ROOT, 'dist/library/commonjs'), { recursive: true });
+  cpSync(join(ROOT, 'src/apps/sdk/commonjs'), join(ROOT, 'dist/apps/sdk/commonjs'), { recursive: true });
   const compiler = join(ROOT, 'node_modules/typescript/bin/tsc');
   // Each thread of the compiler would infer the same types again for the declarations.
   const mode = process.argv.includes('--check') ? [] : ['--noCheck', '--singleThreaded'];

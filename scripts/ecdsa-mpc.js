@@ -63,7 +63,7 @@ const isClone = ['./build-state.js', '../src', '../tsconfig.json', '../package-l
 if (isClone) await buildClone();
 
 try {
-  await import('../dist/cli/main.js');
+  await import('../dist/apps/cli/main.js');
   process.off('SIGHUP', keepHangUp);
   if (hasPendingHangUp) process.emit('SIGHUP');
 } catch (error) {

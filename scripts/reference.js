@@ -6,8 +6,10 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Help } from 'commander';
 import { z } from 'zod';
-import { operationResult, resultSchemaOf } from '../dist/api/operation-result.js';
-import { COMMANDS } from '../dist/api/schemas.js';
+import { buildProgram } from '../dist/apps/cli/program.js';
+import { ERROR_CODES, UNDECIDED_PAYMENT } from '../dist/core/errors.js';
+import { RISK_FLAGS } from '../dist/policy/content/risk-flags.js';
+import { OPERATION_NAMES } from '../dist/policy/operations.js';
 import {
   approvalPolicySchema,
   approverSchema,
@@ -15,15 +17,13 @@ import {
   ruleSchema,
   testSchema,
   viewerSchema,
-} from '../dist/approvals/policy.js';
-import { buildProgram } from '../dist/cli/program.js';
-import { clusterSchema } from '../dist/config/cluster.js';
-import { OPERATION_NAMES } from '../dist/config/operations.js';
-import { settingsSchema } from '../dist/config/settings.js';
-import { RISK_FLAGS } from '../dist/content/risk-flags.js';
-import { ERROR_CODES, UNDECIDED_PAYMENT } from '../dist/core/errors.js';
-import { STEPS } from '../dist/party/events.js';
-import { operationOf } from '../dist/party/operations/table.js';
+} from '../dist/policy/policy.js';
+import { operationResult, resultSchemaOf } from '../dist/signer/api/operation-result.js';
+import { COMMANDS } from '../dist/signer/api/schemas.js';
+import { clusterSchema } from '../dist/signer/config/cluster.js';
+import { settingsSchema } from '../dist/signer/config/settings.js';
+import { STEPS } from '../dist/signer/party/events.js';
+import { operationOf } from '../dist/signer/party/operations/table.js';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
@@ -129,7 +129,7 @@ function fieldRows({ properties, required = [] }, prefix) {
 
 /** From the types of the events: what they and their fields mean stands in the comments there. */
 function events() {
-  const source = ['party/events.ts', 'core/errors.ts', 'cli/narrator.ts']
+  const source = ['signer/party/events.ts', 'core/errors.ts', 'apps/cli/narrator.ts']
     .map((name) => readFileSync(join(root, 'src', name), 'utf8'))
     .join('\n');
   const rows = [...source.matchAll(/readonly event: '([a-z-]+)'/g)].map(({ 1: name, index }) => {

@@ -6,7 +6,7 @@
 process.on('SIGUSR1', () => {});
 
 try {
-  await import('../dist/cli/cosign/main.js');
+  await import('../dist/apps/cli/cosign/main.js');
 } catch (error) {
   if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error;
   // cosign reads errors from standard output.

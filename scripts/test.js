@@ -15,16 +15,16 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 const LONGEST = [
   'interface/interface',
   'adversary/fields',
-  'daemon/processes',
+  'signer/daemon/processes',
   'simulation/',
   'scripts/',
   'faults/',
-  'cli/',
+  'apps/cli/',
   'adversary/',
-  'daemon/',
-  'protocol/',
-  'endpoints/',
-  'library/',
+  'signer/daemon/',
+  'mpc/',
+  'apps/endpoints/',
+  'apps/sdk/',
 ];
 /** How many of the slowest files the output names. */
 const SLOWEST = Number(process.env.TEST_SLOWEST ?? 8);

@@ -60,7 +60,7 @@ test('the generated reference tables are up to date', async () => {
 
 test("docs/approvals/hooks.md lists every field of an approval hook's input", () => {
   const request = /^export interface ApprovalRequest \{\n(.*?)^\}/ms.exec(
-    read('src/daemon/approvals/approval-request.ts'),
+    read('src/signer/daemon/approvals/approval-request.ts'),
   )![1]!;
   const given = section('docs/approvals/hooks.md', '## Who approves');
   for (const field of matches(request, /^ {2}readonly (\w+)/gm))
@@ -68,7 +68,7 @@ test("docs/approvals/hooks.md lists every field of an approval hook's input", ()
 });
 
 test('docs/operate/monitoring.md lists every metric, and the alert rules use no others', () => {
-  const source = read('src/endpoints/metrics.ts');
+  const source = read('src/apps/endpoints/metrics.ts');
   const named = matches(source, /(?:name: `\$\{PREFIX\}|(?:counter|gauge|single)\(\s*')([a-z_]+)/g).map(
     (name) => `ecdsa_mpc_${name}`,
   );

@@ -12,7 +12,7 @@ import { type ChildProcess, execFileSync, fork } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import type { CurveName } from '#src/crypto/curve/curve.js';
+import type { CurveName } from '#src/mpc/crypto/curve/curve.js';
 import { compareBackups } from './backups.js';
 import { launcherOf } from './cluster.js';
 import { COMMANDS, costOf, nameOf } from './commands.js';

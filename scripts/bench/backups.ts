@@ -3,11 +3,12 @@
  * types of recovery key. The rows have the arithmetic and curve of a wallet's daemon, and those of the ceremony.
  * Both versions are loaded into this process, each with its own modules, and take turns after a warm-up.
  */
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { ArithmeticName } from '#src/core/arithmetic-choice.js';
-import type { CurveName } from '#src/crypto/curve/curve.js';
-import type { Scheme } from '#src/protocol/backup/recipient.js';
+import type { Scheme } from '#src/mpc/backup/recipient.js';
+import type { CurveName } from '#src/mpc/crypto/curve/curve.js';
 import { cpuMillisOf, QUICK } from './measure.js';
 import { type Both, inTurns, Samples } from './samples.js';
 
@@ -23,9 +24,9 @@ const SCHEMES: readonly Scheme[] = ['hpke-p256', 'rsa-oaep'];
 interface Modules {
   'core/arithmetic-choice': typeof import('#src/core/arithmetic-choice.js');
   'core/bytes': typeof import('#src/core/bytes.js');
-  'protocol/backup/backup': typeof import('#src/protocol/backup/backup.js');
-  'protocol/backup/backup-file': typeof import('#src/protocol/backup/backup-file.js');
-  'protocol/compute/inline': typeof import('#src/protocol/compute/inline.js');
+  'mpc/backup/backup': typeof import('#src/mpc/backup/backup.js');
+  'mpc/backup/backup-file': typeof import('#src/mpc/backup/backup-file.js');
+  'mpc/protocol/compute/inline': typeof import('#src/mpc/protocol/compute/inline.js');
   'test/support/protocol/backups': typeof import('#test/support/protocol/backups.js');
 }
 
@@ -37,14 +38,17 @@ async function prepare(
   [arithmetic, curve]: (typeof USES)[number],
   scheme: Scheme,
 ): Promise<() => Promise<Times>> {
+  // In 0.7.0, `mpc/protocol` and `mpc/backup` are one folder.
+  const pathIn = (path: string): string =>
+    existsSync(join(root, 'src/mpc')) ? path : path.replace(/^mpc\/(protocol\/)?/, 'protocol/');
   const load = <P extends keyof Modules>(path: P): Promise<Modules[P]> =>
-    import(pathToFileURL(join(root, 'dist', `${path}.js`)).href);
+    import(pathToFileURL(join(root, 'dist', `${pathIn(path)}.js`)).href);
   (await load('core/arithmetic-choice')).chooseArithmetic(arithmetic);
   const { randomBytes, Secret } = await load('core/bytes');
-  const { createBackup, verifyBackup } = await load('protocol/backup/backup');
-  const { parseBackup } = await load('protocol/backup/backup-file');
+  const { createBackup, verifyBackup } = await load('mpc/backup/backup');
+  const { parseBackup } = await load('mpc/backup/backup-file');
   const { newRecoveryKey, sharedKey } = await load('test/support/protocol/backups');
-  const compute = (await load('protocol/compute/inline')).inlineCompute(randomBytes);
+  const compute = (await load('mpc/protocol/compute/inline')).inlineCompute(randomBytes);
   const { subject, x } = sharedKey(curve);
   const { recipient } = await newRecoveryKey(scheme);
   return async () => {

@@ -17,7 +17,7 @@ import {
   type Round,
   type Run,
   toEach,
-} from '#src/protocol/session/run.js';
+} from '#src/mpc/protocol/session/run.js';
 
 /** The place of one message. Either its sender or its receiver may come first. */
 interface Slot {

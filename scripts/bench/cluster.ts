@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePorts } from '#src/network/free-ports.js';
+import { freePorts } from '#src/signer/network/free-ports.js';
 import { TcpProxy } from '#test/support/network/proxy.js';
 import { command } from '#test/support/processes/command.js';
 import { ROOT } from './measure.js';

@@ -3,7 +3,7 @@
  * key for each message that it receives, so that against.ts can let the versions take turns.
  */
 import { availableParallelism } from 'node:os';
-import { WorkerPool } from '#src/protocol/compute/pool.js';
+import { WorkerPool } from '#src/mpc/protocol/compute/pool.js';
 import { type MultiplicationName, testMultiplication } from '#test/support/protocol/protocols.js';
 import { type Cost, CURVE, MemoryKey, NAMES } from './memory-key.js';
 

@@ -6,7 +6,7 @@
  * cost is the ratio between two clusters that differ only in it.
  */
 import { randomUUID } from 'node:crypto';
-import { MAX_POOL_SIZE } from '#src/daemon/presignatures/demand.js';
+import { MAX_POOL_SIZE } from '#src/signer/daemon/presignatures/demand.js';
 import { policyWith } from '#test/support/approvals/people.js';
 import { Daemons, type Setting, type SteadyLoad } from './daemons.js';
 import { duration, printTable, type Row } from './measure.js';

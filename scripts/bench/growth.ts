@@ -13,8 +13,8 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { WorkerPool } from '#src/protocol/compute/pool.js';
-import type { PrimeSource } from '#src/protocol/multiplication/paillier.js';
+import { WorkerPool } from '#src/mpc/protocol/compute/pool.js';
+import type { PrimeSource } from '#src/mpc/protocol/multiplication/paillier.js';
 import type { MultiplicationName } from '#test/support/protocol/protocols.js';
 import { multiplicationOf, primesOf } from './key-material.js';
 import { LockstepCluster } from './lockstep.js';

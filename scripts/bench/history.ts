@@ -8,8 +8,8 @@ import { createHash } from 'node:crypto';
 import { appendFileSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type HistoryLine, LINE_VERSION, textOf } from '#src/storage/history/entry.js';
-import { historyFolder, monthFile } from '#src/storage/history/months.js';
+import { type HistoryLine, LINE_VERSION, textOf } from '#src/signer/storage/history/entry.js';
+import { historyFolder, monthFile } from '#src/signer/storage/history/months.js';
 import { command } from '#test/support/processes/command.js';
 import { duration, middle, printTable, QUICK, type Row, rounded } from './measure.js';
 

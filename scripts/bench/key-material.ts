@@ -1,11 +1,11 @@
 /** Provides multiplications for clusters with more parties than the tests have stored primes for. */
 import { Secret } from '#src/core/bytes.js';
-import { securityLevel } from '#src/crypto/math/params.js';
-import type { WorkerPool } from '#src/protocol/compute/pool.js';
-import type { Multiplication } from '#src/protocol/multiplication/multiplication.js';
-import { otMultiplication } from '#src/protocol/multiplication/ot.js';
-import { type PrimeSource, paillierMultiplication } from '#src/protocol/multiplication/paillier.js';
-import { paillierPrime } from '#src/protocol/multiplication/prime-jobs.js';
+import { securityLevel } from '#src/mpc/crypto/math/params.js';
+import type { WorkerPool } from '#src/mpc/protocol/compute/pool.js';
+import type { Multiplication } from '#src/mpc/protocol/multiplication/multiplication.js';
+import { otMultiplication } from '#src/mpc/protocol/multiplication/ot.js';
+import { type PrimeSource, paillierMultiplication } from '#src/mpc/protocol/multiplication/paillier.js';
+import { paillierPrime } from '#src/mpc/protocol/multiplication/prime-jobs.js';
 import { testSafePrimes } from '#test/support/protocol/primes.js';
 import { type MultiplicationName, storedPrimes } from '#test/support/protocol/protocols.js';
 import { CURVE } from './memory-key.js';

@@ -9,11 +9,11 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { toHex } from '#src/core/bytes.js';
-import { describeKeys } from '#src/service/describe/describe.js';
-import { folderOnDisk } from '#src/storage/files/folder.js';
-import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
-import { newHeader } from '#src/storage/keystore/header.js';
-import { Keystore } from '#src/storage/keystore/keystore.js';
+import { DEFAULT_ATTRIBUTES } from '#src/policy/key-attributes.js';
+import { describeKeys } from '#src/signer/service/describe/describe.js';
+import { folderOnDisk } from '#src/signer/storage/files/folder.js';
+import { newHeader } from '#src/signer/storage/keystore/header.js';
+import { Keystore } from '#src/signer/storage/keystore/keystore.js';
 import {
   COST,
   openKeystore,

@@ -1,5 +1,5 @@
 /** The work that `library.ts` measures, in Node.js and in Chromium. */
-import type * as Library from '#src/library/protocol/protocol.js';
+import type * as Library from '#src/mpc/library/protocol.js';
 
 export interface Steps {
   keygen(): Promise<void>;

@@ -6,15 +6,13 @@ import { type Browser, chromium } from 'playwright-core';
 import { bundle } from '#test/support/programs/bundle.js';
 import { CHROMIUM } from '#test/support/programs/chromium.js';
 import { stepsOf } from './library-steps.js';
-import { duration, middle, printTable, QUICK, ROOT } from './measure.js';
+import { duration, entryOf, middle, printTable, QUICK, ROOT } from './measure.js';
 import { type Both, inTurns, Samples } from './samples.js';
 
 const RUNS = QUICK ? 1 : 7;
 const [WARM_UP, LATER] = QUICK ? [1, 1] : [10, 50];
 const CURVES = ['secp256k1', 'P-256'] as const;
 const EXAMPLE = join(ROOT, 'examples/wallet');
-
-const entryOf = (root: string): string => join(root, 'dist/library/protocol/protocol.js');
 
 const WORK = ['a key and its first signature', 'a later signature'] as const;
 
@@ -38,7 +36,7 @@ const MEASURE = `(async () => {
 async function printSizes(): Promise<void> {
   const rows: string[][] = [];
   for (const [what, names] of Object.entries({ '`createParty` only': '{ createParty }', everything: '*' })) {
-    const code = await bundle(EXAMPLE, entryOf(ROOT), names);
+    const code = await bundle(EXAMPLE, entryOf(ROOT, './protocol'), names);
     const sizes = [Buffer.byteLength(code), gzipSync(code).length];
     rows.push([what, ...sizes.map((size) => `${Math.ceil(size / 1000)} kB`)]);
   }
@@ -46,7 +44,7 @@ async function printSizes(): Promise<void> {
 }
 
 function inNode(curve: string): Times {
-  const script = `const steps = (${stepsOf})(await import(${JSON.stringify(entryOf(ROOT))}), '${curve}');
+  const script = `const steps = (${stepsOf})(await import(${JSON.stringify(entryOf(ROOT, './protocol'))}), '${curve}');
     const cpu = () => (process.cpuUsage().user + process.cpuUsage().system) / 1000;
     console.log(JSON.stringify(await ${MEASURE}));`;
   return JSON.parse(
@@ -57,7 +55,7 @@ function inNode(curve: string): Times {
 /** Returns the library of the version in the folder `root`, as a script for a page. */
 function scriptOf(root: string): Promise<string> {
   execFileSync('sh', [join(ROOT, 'scripts/wallet.sh')], { stdio: 'inherit' });
-  return bundle(EXAMPLE, entryOf(root), '{ createParty, memoryTransports }');
+  return bundle(EXAMPLE, entryOf(root, './protocol'), '{ createParty, memoryTransports }');
 }
 
 const launch = (): Promise<Browser> =>

@@ -83,3 +83,7 @@ export const bytesIn = (folder: string, pattern: RegExp): number =>
   readdirSync(folder, { recursive: true, encoding: 'utf8' })
     .filter((path) => pattern.test(path))
     .reduce((sum, path) => sum + (statSync(join(folder, path), { throwIfNoEntry: false })?.size ?? 0), 0);
+
+/** Returns the file of an entry of the package in the folder `root`, such as `./protocol`. */
+export const entryOf = (root: string, entry: string): string =>
+  join(root, JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).exports[entry].default);

@@ -4,19 +4,19 @@
  */
 
 import type { PartyName } from '#src/core/errors.js';
-import { allOf } from '#src/crypto/access/policy.js';
-import { curveByName } from '#src/crypto/curve/curve.js';
-import type { KeyShare } from '#src/protocol/key-share.js';
-import type { Multiplication } from '#src/protocol/multiplication/multiplication.js';
-import type { Presignature } from '#src/protocol/presign.js';
+import { allOf } from '#src/mpc/crypto/access/policy.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import type { KeyShare } from '#src/mpc/protocol/key-share.js';
+import type { Multiplication } from '#src/mpc/protocol/multiplication/multiplication.js';
+import type { Presignature } from '#src/mpc/protocol/presign.js';
 import {
   refresh,
   refreshRounds,
   refreshWithoutSetup,
   type SharingState,
   sharingState,
-} from '#src/protocol/refresh.js';
-import type { Compute } from '#src/protocol/session/run.js';
+} from '#src/mpc/protocol/refresh.js';
+import type { Compute } from '#src/mpc/protocol/session/run.js';
 import { MemoryCluster, type TestParty, testParty } from '#test/support/protocol/memory-network.js';
 import { keygenAt, presignAt, setUpAt, signAt, UNRECORDED } from '#test/support/protocol/protocols.js';
 

@@ -7,7 +7,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
-import { MAX_POOL_SIZE } from '#src/daemon/presignatures/demand.js';
+import { MAX_POOL_SIZE } from '#src/signer/daemon/presignatures/demand.js';
 import { CONSOLES, PEOPLE } from '#test/support/approvals/approvals.js';
 import { manyPayees, payeeAt } from '#test/support/approvals/many-payees.js';
 import { StandInNode } from '#test/support/network/stand-in-node.js';

@@ -16,7 +16,7 @@
  * - We re-randomise each presignature once the message is known, and cait-sith does not.
  * - The crates have no batches, and run on secp256k1 also in the table of P-256.
  */
-import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
+import { type CurveName, curveByName } from '#src/mpc/crypto/curve/curve.js';
 import { Crates, type Task } from './crates.js';
 import { cpuMillisOf, duration, QUICK } from './measure.js';
 import { bare, inSessions, OurKey } from './our-side.js';

@@ -6,7 +6,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { Address, OutScript, Transaction } from '@scure/btc-signer';
-import type { CurveName } from '#src/crypto/curve/names.js';
+import type { CurveName } from '#src/mpc/crypto/curve/names.js';
 import { Daemons } from './daemons.js';
 import { duration, middle, printTable, type Row } from './measure.js';
 import { loadAt, STEADY_MILLIS, TURNS, WALLET, warmUp } from './service.js';

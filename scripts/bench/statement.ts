@@ -1,5 +1,5 @@
 /** Counts the calls to a node that the account statement of an ordinary month takes. */
-import { reconcile } from '#src/service/account-statement/reconcile.js';
+import { reconcile } from '#src/treasury/account-statement/reconcile.js';
 import { LimitedNode } from '#test/support/chain/limited-node.js';
 import { ordinaryMonth } from '#test/support/chain/model-chain.js';
 import { printTable } from './measure.js';

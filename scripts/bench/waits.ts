@@ -13,7 +13,7 @@ import { start, withoutMachineCas } from '#test/support/processes/command.js';
 import { launcherOf } from './cluster.js';
 import { costOf } from './commands.js';
 import { Daemons } from './daemons.js';
-import { cpuOfTree, QUICK, ROOT } from './measure.js';
+import { cpuOfTree, entryOf, QUICK, ROOT } from './measure.js';
 import { type AtOnce, type Both, Samples } from './samples.js';
 import { loadAt, TURNS, WALLET } from './service.js';
 
@@ -103,7 +103,7 @@ async function cpuUntilReady(
 
 /** A program that starts a local cluster, as the tests of an application do. */
 const testProgramOf = (root: string): string => `
-  import { startCluster } from ${JSON.stringify(pathToFileURL(join(root, 'dist/dev/testing.js')))};
+  import { startCluster } from ${JSON.stringify(pathToFileURL(entryOf(root, './testing')))};
   const cluster = await startCluster();
   const timer = setInterval(() => {}, 60_000);
   process.once('SIGTERM', () => cluster.stop().then(() => clearInterval(timer)));

@@ -6,8 +6,8 @@ import { platform } from '#platform';
 import { invariant } from './errors.js';
 
 /**
- * Returns `length` uniformly random bytes. The code in `src/crypto` and `src/protocol` receives such a
- * function as an argument, so that tests can replace it.
+ * Returns `length` uniformly random bytes. The code in `src/mpc/crypto` and `src/mpc/protocol` receives such
+ * a function as an argument, so that tests can replace it.
  */
 export type Random = (length: number) => Uint8Array;
 

@@ -2,24 +2,24 @@
 // values are valid, so only the echoes between the honest parties show it (docs/security/protocol.md §1;
 // Goldwasser–Lindell, "Secure multi-party computation without agreement", J. Cryptology 2005).
 // Aumasson–Shlomovits (ePrint 2020/1052) and Kudelski Security's audit of ING's library (2021) describe
-// attacks that use it. Equivocation about a hello is in test/protocol/session/disagreement.test.ts, wrong
-// echoes in test/protocol/session/blame.test.ts.
+// attacks that use it. Equivocation about a hello is in test/mpc/protocol/session/disagreement.test.ts, wrong
+// echoes in test/mpc/protocol/session/blame.test.ts.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { bigintToBytes, concatBytes, randomBytes } from '#src/core/bytes.js';
 import { decode, encode, encodeAs, type PlainData } from '#src/core/codec.js';
-import { parsePolicy } from '#src/crypto/access/policy.js';
-import { share } from '#src/crypto/access/sharing.js';
-import { curveByName } from '#src/crypto/curve/curve.js';
-import * as dlog from '#src/crypto/zk/dlog.js';
-import { dealingRounds } from '#src/protocol/dealing.js';
-import { dkgRounds } from '#src/protocol/dkg.js';
-import { makeKeys, verifyModulus, verifyPrm } from '#src/protocol/multiplication/paillier-jobs.js';
-import { presignRounds } from '#src/protocol/presign.js';
-import { refresh, refreshRounds } from '#src/protocol/refresh.js';
-import type { RoundFrame } from '#src/protocol/session/frames.js';
-import { setupRounds } from '#src/protocol/setup.js';
-import { signRounds } from '#src/protocol/sign.js';
+import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
+import { share } from '#src/mpc/crypto/access/sharing.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import * as dlog from '#src/mpc/crypto/zk/dlog.js';
+import { dealingRounds } from '#src/mpc/protocol/dealing.js';
+import { dkgRounds } from '#src/mpc/protocol/dkg.js';
+import { makeKeys, verifyModulus, verifyPrm } from '#src/mpc/protocol/multiplication/paillier-jobs.js';
+import { presignRounds } from '#src/mpc/protocol/presign.js';
+import { refresh, refreshRounds } from '#src/mpc/protocol/refresh.js';
+import type { RoundFrame } from '#src/mpc/protocol/session/frames.js';
+import { setupRounds } from '#src/mpc/protocol/setup.js';
+import { signRounds } from '#src/mpc/protocol/sign.js';
 import {
   assertNamed,
   assertNobodyNamed,

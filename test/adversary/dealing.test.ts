@@ -4,13 +4,13 @@ import { test } from 'node:test';
 import { z } from 'zod';
 import { randomBytes } from '#src/core/bytes.js';
 import { bytesField } from '#src/core/codec.js';
-import { parsePolicy } from '#src/crypto/access/policy.js';
-import { share } from '#src/crypto/access/sharing.js';
-import { curveByName, type Point } from '#src/crypto/curve/curve.js';
-import { pointField } from '#src/crypto/curve/fields.js';
-import { proofContext } from '#src/crypto/zk/context.js';
-import * as dlog from '#src/crypto/zk/dlog.js';
-import type { Run } from '#src/protocol/session/run.js';
+import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
+import { share } from '#src/mpc/crypto/access/sharing.js';
+import { curveByName, type Point } from '#src/mpc/crypto/curve/curve.js';
+import { pointField } from '#src/mpc/crypto/curve/fields.js';
+import { proofContext } from '#src/mpc/crypto/zk/context.js';
+import * as dlog from '#src/mpc/crypto/zk/dlog.js';
+import type { Run } from '#src/mpc/protocol/session/run.js';
 import { cancelling } from '../support/cheats/cancelling.js';
 import {
   assertNamed,

@@ -10,7 +10,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import type { AnyRound } from '#src/protocol/session/run.js';
+import type { AnyRound } from '#src/mpc/protocol/session/run.js';
 import {
   assertRefused,
   counts,
@@ -116,41 +116,41 @@ test('every file that declares rounds has its place in the table', () => {
   // Compiled tests run from dist/test/adversary.
   const src = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..', 'src');
   const declaring = readdirSync(src, { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.ts') && !name.startsWith('protocol/session'))
+    .filter((name) => name.endsWith('.ts') && !name.startsWith('mpc/protocol/session'))
     .filter((name) =>
       /\b(broadcast|direct|mixed|confirm)Round\(/.test(readFileSync(join(src, name), 'utf8')),
     );
   const expected = [
-    'cli/ceremony/ceremony.ts',
+    'apps/cli/ceremony/ceremony.ts',
     // Its round `held` has only a party's own word: test/adversary/library.test.ts falsifies it.
-    'library/protocol/setups.ts',
-    'library/protocol/operations.ts',
-    // test/library/protocol/derived.test.ts falsifies its proof.
-    'library/protocol/import-proof.ts',
-    // Its rounds have only a party's own word and public records: test/library/protocol/reshare.test.ts
+    'mpc/library/setups.ts',
+    'mpc/library/operations.ts',
+    // test/mpc/library/derived.test.ts falsifies its proof.
+    'mpc/library/import-proof.ts',
+    // Its rounds have only a party's own word and public records: test/mpc/library/reshare.test.ts
     // falsifies them.
-    'library/protocol/replacement.ts',
-    // Its round has no secret and no proof: test/daemon/freezes/resharing.test.ts falsifies it.
-    'party/freezes/carry.ts',
-    // Its round has only a party's own word on its keys: test/daemon/batch-operations/processes.test.ts runs
+    'mpc/library/replacement.ts',
+    // Its round has no secret and no proof: test/signer/daemon/freezes/resharing.test.ts falsifies it.
+    'signer/party/freezes/carry.ts',
+    // Its round has only a party's own word on its keys: test/signer/daemon/batch-operations/processes.test.ts runs
     // it.
-    'party/batch-operations/one-shot.ts',
-    // Only daemons run its rounds: test/daemon/approvals/gate-records.test.ts falsifies them.
-    'party/operations/majority.ts',
-    'party/operations/attributes.ts',
-    'protocol/agree-on-sharing.ts',
-    'protocol/dealing.ts',
-    'protocol/deliver-partials.ts',
-    'protocol/import.ts',
-    'protocol/multiplication/ot-setup.ts',
-    'protocol/multiplication/paillier.ts',
-    'protocol/pending.ts',
-    'protocol/presign.ts',
-    'protocol/reshare.ts',
-    'protocol/setup.ts',
-    'protocol/share-proof.ts',
-    'protocol/sign-schnorr.ts',
-    'protocol/sign.ts',
+    'signer/party/batch-operations/one-shot.ts',
+    // Only daemons run its rounds: test/signer/daemon/approvals/gate-records.test.ts falsifies them.
+    'signer/party/operations/majority.ts',
+    'signer/party/operations/attributes.ts',
+    'mpc/protocol/agree-on-sharing.ts',
+    'mpc/protocol/dealing.ts',
+    'mpc/protocol/deliver-partials.ts',
+    'mpc/protocol/import.ts',
+    'mpc/protocol/multiplication/ot-setup.ts',
+    'mpc/protocol/multiplication/paillier.ts',
+    'mpc/protocol/pending.ts',
+    'mpc/protocol/presign.ts',
+    'mpc/protocol/reshare.ts',
+    'mpc/protocol/setup.ts',
+    'mpc/protocol/share-proof.ts',
+    'mpc/protocol/sign-schnorr.ts',
+    'mpc/protocol/sign.ts',
   ];
   assert.deepEqual(declaring.toSorted(), expected.toSorted());
 });

@@ -6,9 +6,9 @@ import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
 import type { PlainData } from '#src/core/codec.js';
 import { ERROR_CODES, type ErrorCode, MpcError } from '#src/core/errors.js';
-import { decodeFrame, type Frame, header } from '#src/protocol/session/frames.js';
-import { confirmRound, type HeldSharing, type Run } from '#src/protocol/session/run.js';
-import { converse, ROUNDS } from '../protocol/session/protocol.js';
+import { decodeFrame, type Frame, header } from '#src/mpc/protocol/session/frames.js';
+import { confirmRound, type HeldSharing, type Run } from '#src/mpc/protocol/session/run.js';
+import { converse, ROUNDS } from '../mpc/protocol/session/protocol.js';
 import {
   assertHarmless,
   assertRefused,

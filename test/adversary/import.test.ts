@@ -3,10 +3,10 @@
 import { test } from 'node:test';
 import { randomBytes, Secret } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
-import { parsePolicy } from '#src/crypto/access/policy.js';
-import { share } from '#src/crypto/access/sharing.js';
-import { curveByName } from '#src/crypto/curve/curve.js';
-import { importKey, importRounds } from '#src/protocol/import.js';
+import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
+import { share } from '#src/mpc/crypto/access/sharing.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { importKey, importRounds } from '#src/mpc/protocol/import.js';
 import { assertNamed, assertNobodyNamed, CHEAT, cheatingAs, withRun } from '../support/cheats/cheating.js';
 import { dealingAs } from '../support/cheats/dealing.js';
 import { runParties, type TestParty } from '../support/protocol/memory-network.js';

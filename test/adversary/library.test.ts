@@ -5,8 +5,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Secret } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
-import { curveByName } from '#src/crypto/curve/curve.js';
-import { decodeFrame } from '#src/protocol/session/frames.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { decodeFrame } from '#src/mpc/protocol/session/frames.js';
 import { type Action, firstOf, flipBit, setField, tamper } from '../support/cheats/tamper.js';
 import {
   assertValid,

@@ -4,8 +4,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { toHex } from '#src/core/bytes.js';
-import { messageDigest } from '#src/crypto/curve/digest.js';
-import { signWith } from '#src/party/signing/ecdsa.js';
+import { messageDigest } from '#src/mpc/crypto/curve/digest.js';
+import { signWith } from '#src/signer/party/signing/ecdsa.js';
 import { assertNobodyNamed, CHEAT, failureOf } from '../support/cheats/cheating.js';
 import { Presigners } from '../support/cheats/presigning.js';
 import { sessionOf } from '../support/cheats/session-context.js';

@@ -3,10 +3,10 @@
 // Doerner–Kondi–Lee–shelat, ePrint 2023/765, Protocol 3.6, step 8). A wrong ψ only shows in the signature,
 // which does not verify and is not released.
 import { test } from 'node:test';
-import type { MultiplicationSetup, ScalarPair } from '#src/protocol/multiplication/multiplication.js';
-import { sharingState } from '#src/protocol/refresh.js';
-import { decodeFrame } from '#src/protocol/session/frames.js';
-import type { Run } from '#src/protocol/session/run.js';
+import type { MultiplicationSetup, ScalarPair } from '#src/mpc/protocol/multiplication/multiplication.js';
+import { sharingState } from '#src/mpc/protocol/refresh.js';
+import { decodeFrame } from '#src/mpc/protocol/session/frames.js';
+import type { Run } from '#src/mpc/protocol/session/run.js';
 import { assertNamed, assertNobodyNamed, CHEAT, cheatingAs, withRun } from '../support/cheats/cheating.js';
 import { Presigners } from '../support/cheats/presigning.js';
 import { garbled, runParties, type TestParty } from '../support/protocol/memory-network.js';

@@ -1,14 +1,14 @@
 // Invalid points in every field that holds a point: the identity, points that are not on the curve, other
 // encodings. Points of weak curves reveal secrets: Biehl–Meyer–Müller, CRYPTO 2000; Biham–Neumann, SAC 2019
 // (ePrint 2019/1043). The identity as a public key or nonce makes the results predictable. Points in backups
-// and PEM files are tested in test/protocol/backup and test/crypto/curve.
+// and PEM files are tested in test/mpc/backup and test/mpc/crypto/curve.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decode, type PlainData } from '#src/core/codec.js';
-import { parsePolicy } from '#src/crypto/access/policy.js';
-import { type Curve, curveByName } from '#src/crypto/curve/curve.js';
-import { refresh, refreshRounds } from '#src/protocol/refresh.js';
-import { decodeFrame } from '#src/protocol/session/frames.js';
+import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
+import { type Curve, curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { refresh, refreshRounds } from '#src/mpc/protocol/refresh.js';
+import { decodeFrame } from '#src/mpc/protocol/session/frames.js';
 import { assertNamed, CHEAT } from '../support/cheats/cheating.js';
 import { Presigners } from '../support/cheats/presigning.js';
 import { setField, tamper } from '../support/cheats/tamper.js';

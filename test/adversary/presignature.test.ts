@@ -3,7 +3,7 @@
 // reveal the key, as happened with the PlayStation 3 (fail0verflow, 27C3, 2010); restored backups can bring
 // presignatures back (Blockdaemon's Builder Vault documentation). Attacks with several sessions on one
 // presignature: Groth–Shoup, "On the security of ECDSA with additive key derivation and presignatures"
-// (ePrint 2021/1330). See also test/protocol/presignature.test.ts.
+// (ePrint 2021/1330). See also test/mpc/protocol/presignature.test.ts.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';
@@ -11,13 +11,13 @@ import { bigintToBytes, bytesToBigint, randomBytes } from '#src/core/bytes.js';
 import { decodeAs } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
 import { hashToScalar } from '#src/core/transcript.js';
-import type { Point } from '#src/crypto/curve/curve.js';
-import { messageDigest } from '#src/crypto/curve/digest.js';
-import { Signature } from '#src/crypto/curve/ecdsa.js';
-import { scalarField } from '#src/crypto/curve/fields.js';
-import { signWith } from '#src/party/signing/ecdsa.js';
-import { decodeFrame } from '#src/protocol/session/frames.js';
-import type { Run } from '#src/protocol/session/run.js';
+import type { Point } from '#src/mpc/crypto/curve/curve.js';
+import { messageDigest } from '#src/mpc/crypto/curve/digest.js';
+import { Signature } from '#src/mpc/crypto/curve/ecdsa.js';
+import { scalarField } from '#src/mpc/crypto/curve/fields.js';
+import { decodeFrame } from '#src/mpc/protocol/session/frames.js';
+import type { Run } from '#src/mpc/protocol/session/run.js';
+import { signWith } from '#src/signer/party/signing/ecdsa.js';
 import { assertNobodyNamed, CHEAT, cheatingAs, withRun } from '../support/cheats/cheating.js';
 import { Presigners } from '../support/cheats/presigning.js';
 import { sessionOf } from '../support/cheats/session-context.js';

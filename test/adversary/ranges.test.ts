@@ -6,13 +6,17 @@ import { test } from 'node:test';
 import { z } from 'zod';
 import { bytesToBigint } from '#src/core/bytes.js';
 import { integerField, naturalField } from '#src/core/codec.js';
-import { encrypt } from '#src/crypto/paillier/cipher.js';
-import { PublicKey, verifiedPublicKey } from '#src/crypto/paillier/keys.js';
-import { RingPedersenPublic, verifiedRingPedersen } from '#src/crypto/paillier/ring-pedersen.js';
-import type { ProofContext } from '#src/crypto/zk/context.js';
-import { type Multiplication, scalarBytes, scalarsIn } from '#src/protocol/multiplication/multiplication.js';
-import type { Message1, Message2 } from '#src/protocol/multiplication/paillier-jobs.js';
-import * as jobs from '#src/protocol/multiplication/paillier-jobs.js';
+import { encrypt } from '#src/mpc/crypto/paillier/cipher.js';
+import { PublicKey, verifiedPublicKey } from '#src/mpc/crypto/paillier/keys.js';
+import { RingPedersenPublic, verifiedRingPedersen } from '#src/mpc/crypto/paillier/ring-pedersen.js';
+import type { ProofContext } from '#src/mpc/crypto/zk/context.js';
+import {
+  type Multiplication,
+  scalarBytes,
+  scalarsIn,
+} from '#src/mpc/protocol/multiplication/multiplication.js';
+import type { Message1, Message2 } from '#src/mpc/protocol/multiplication/paillier-jobs.js';
+import * as jobs from '#src/mpc/protocol/multiplication/paillier-jobs.js';
 import { assertNamed, CHEAT, instead, withJobs } from '../support/cheats/cheating.js';
 import { forgeAff, forgeEnc } from '../support/cheats/forgeries.js';
 import { Presigners } from '../support/cheats/presigning.js';

@@ -7,14 +7,14 @@ import { z } from 'zod';
 import { randomBytes, Secret } from '#src/core/bytes.js';
 import { bytesField } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
-import { parsePolicy } from '#src/crypto/access/policy.js';
-import { share } from '#src/crypto/access/sharing.js';
-import { curveByName } from '#src/crypto/curve/curve.js';
-import { pointField } from '#src/crypto/curve/fields.js';
-import * as dlog from '#src/crypto/zk/dlog.js';
-import { type KeyShare, makeKeyShare, makeSharing } from '#src/protocol/key-share.js';
-import { refresh, refreshRounds } from '#src/protocol/refresh.js';
-import type { Run } from '#src/protocol/session/run.js';
+import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
+import { share } from '#src/mpc/crypto/access/sharing.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { pointField } from '#src/mpc/crypto/curve/fields.js';
+import * as dlog from '#src/mpc/crypto/zk/dlog.js';
+import { type KeyShare, makeKeyShare, makeSharing } from '#src/mpc/protocol/key-share.js';
+import { refresh, refreshRounds } from '#src/mpc/protocol/refresh.js';
+import type { Run } from '#src/mpc/protocol/session/run.js';
 import {
   assertNamed,
   assertNobodyNamed,

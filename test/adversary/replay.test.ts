@@ -5,15 +5,15 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
-import { parsePolicy } from '#src/crypto/access/policy.js';
-import { share } from '#src/crypto/access/sharing.js';
-import { curveByName } from '#src/crypto/curve/curve.js';
-import { PrivateKey } from '#src/crypto/paillier/keys.js';
-import { RingPedersenOwner } from '#src/crypto/paillier/ring-pedersen.js';
-import type { ProofContext } from '#src/crypto/zk/context.js';
-import * as dlog from '#src/crypto/zk/dlog.js';
-import type { MultiplicationSetup, Opened } from '#src/protocol/multiplication/multiplication.js';
-import * as jobs from '#src/protocol/multiplication/paillier-jobs.js';
+import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
+import { share } from '#src/mpc/crypto/access/sharing.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { PrivateKey } from '#src/mpc/crypto/paillier/keys.js';
+import { RingPedersenOwner } from '#src/mpc/crypto/paillier/ring-pedersen.js';
+import type { ProofContext } from '#src/mpc/crypto/zk/context.js';
+import * as dlog from '#src/mpc/crypto/zk/dlog.js';
+import type { MultiplicationSetup, Opened } from '#src/mpc/protocol/multiplication/multiplication.js';
+import * as jobs from '#src/mpc/protocol/multiplication/paillier-jobs.js';
 import {
   assertNamed,
   CHEAT,

@@ -4,10 +4,10 @@
 // thereby information about k: CVE-2020-12118 (h2 = 1 in tss-lib), TSSHOCK (Verichains 2023).
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { curveByName } from '#src/crypto/curve/curve.js';
-import { jacobi } from '#src/crypto/math/modular.js';
-import { PrivateKey } from '#src/crypto/paillier/keys.js';
-import { makeKeys, verifyPrm } from '#src/protocol/multiplication/paillier-jobs.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { jacobi } from '#src/mpc/crypto/math/modular.js';
+import { PrivateKey } from '#src/mpc/crypto/paillier/keys.js';
+import { makeKeys, verifyPrm } from '#src/mpc/protocol/multiplication/paillier-jobs.js';
 import { instead, type Substitute, withJobs } from '../support/cheats/cheating.js';
 import { forgePrm } from '../support/cheats/forgeries.js';
 import { errorAt, runParties } from '../support/protocol/memory-network.js';

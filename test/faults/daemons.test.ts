@@ -6,8 +6,8 @@ import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asMpcError, type ErrorCode, type MpcError, type PartyName } from '#src/core/errors.js';
-import type { EventSink } from '#src/party/events.js';
-import type { AuditRecord } from '#src/storage/audit/record.js';
+import type { EventSink } from '#src/signer/party/events.js';
+import type { AuditRecord } from '#src/signer/storage/audit/record.js';
 import { assertSigned, DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import type { TcpProxy } from '../support/network/proxy.js';
 import { proxyLines } from '../support/processes/ceremonies.js';
@@ -290,7 +290,7 @@ async function endure(t: TestContext, kind: Kind): Promise<void> {
   if (isCut) count(t, 'lines between daemons cut', cuts);
 }
 
-// In the short form, test/daemon/stress.test.ts checks this with daemons in one process.
+// In the short form, test/signer/daemon/stress.test.ts checks this with daemons in one process.
 describe('every request is accounted for while daemons are killed and restarted', () => {
   for (const kind of KINDS)
     test(textOf(kind), { skip: !TORTURE && 'only in the long form' }, (t) => endure(t, kind));

@@ -5,8 +5,8 @@ import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ErrorCode, PartyName } from '#src/core/errors.js';
-import { DEFAULT_LIMITS } from '#src/network/limits.js';
-import { STEPS, type StepName } from '#src/party/events.js';
+import { DEFAULT_LIMITS } from '#src/signer/network/limits.js';
+import { STEPS, type StepName } from '#src/signer/party/events.js';
 import {
   assertSigned,
   doneOf,

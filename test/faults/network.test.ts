@@ -5,8 +5,8 @@ import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { STEPS } from '#src/party/events.js';
-import { closeAll, TestCluster, TestNode, texts } from '../network/node.js';
+import { STEPS } from '#src/signer/party/events.js';
+import { closeAll, TestCluster, TestNode, texts } from '../signer/network/node.js';
 import { type Spoiling, TcpProxy } from '../support/network/proxy.js';
 import {
   assertSigned,

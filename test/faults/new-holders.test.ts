@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { recoverTransactionAddress } from 'viem';
-import { CONTROL_SOCKET } from '#src/config/settings.js';
+import { connect } from '#src/apps/sdk/connect.js';
+import { accountOf } from '#src/apps/sdk/viem.js';
 import { asMpcError, type PartyName } from '#src/core/errors.js';
-import { connect } from '#src/library/connect.js';
-import { accountOf } from '#src/library/viem.js';
+import { CONTROL_SOCKET } from '#src/signer/config/settings.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { Chance, count, TORTURE } from '../support/torture.js';
@@ -59,7 +59,7 @@ async function holders(daemons: DaemonProcesses): Promise<PartyName[]> {
   return found.flat();
 }
 
-// These tests run only in torture mode. In a normal run, test/daemon/keys/reshare.test.ts covers parties that
+// These tests run only in torture mode. In a normal run, test/signer/daemon/keys/reshare.test.ts covers parties that
 // stop in the middle of a resharing.
 describe('processes are killed while the holders change', () => {
   for (let life = 1; life <= 12; life += 1)

@@ -33,7 +33,7 @@ async function knock(port: number, manners: readonly Visit[], stop: AbortSignal)
   return visited;
 }
 
-// In the short form, test/network/unauthenticated.test.ts sends such clients to a transport.
+// In the short form, test/signer/network/unauthenticated.test.ts sends such clients to a transport.
 test('a ceremony succeeds although unauthenticated clients keep connecting to every party', {
   skip: !TORTURE && 'only in the long form',
 }, async (t) => {

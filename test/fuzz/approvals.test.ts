@@ -5,12 +5,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
-import { summaryOf } from '#src/approvals/authoring/summary.js';
-import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
-import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { checkPasskeyApproval, passkeyApprovalSchema } from '#src/approvals/people/assertion.js';
-import { evaluatePolicy } from '#src/approvals/rules/rules.js';
+import { readApprovalPolicy } from '#src/policy/authoring/flaws.js';
+import { summaryOf } from '#src/policy/authoring/summary.js';
+import { warningsOf } from '#src/policy/authoring/warnings/warnings.js';
+import { parseApprovalPolicy } from '#src/policy/parse.js';
+import { evaluatePolicy } from '#src/policy/rules/rules.js';
+import { checkPasskeyApproval, passkeyApprovalSchema } from '#src/signer/approvals/people/assertion.js';
 import { CONSOLES, PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 import { cases, refusalWith, spoiledData, spoiledText, unlessRefused } from '../support/input/fuzz.js';
 

@@ -9,9 +9,9 @@ import { after, test } from 'node:test';
 import fc from 'fast-check';
 import { fromHex, toHex } from '#src/core/bytes.js';
 import { hash } from '#src/core/transcript.js';
-import { AUDIT_FILE, AuditLog } from '#src/storage/audit/log.js';
-import { type AuditRecord, readRecord, recordLine } from '#src/storage/audit/record.js';
-import { verifyLogs } from '#src/storage/audit/verify.js';
+import { AUDIT_FILE, AuditLog } from '#src/signer/storage/audit/log.js';
+import { type AuditRecord, readRecord, recordLine } from '#src/signer/storage/audit/record.js';
+import { verifyLogs } from '#src/signer/storage/audit/verify.js';
 import {
   anythingFor,
   cases,

@@ -8,18 +8,18 @@ import { before, test } from 'node:test';
 import fc from 'fast-check';
 import { decode, encode, type PlainData, UndecodableError } from '#src/core/codec.js';
 import type { MpcError } from '#src/core/errors.js';
-import { recoverShare, statementOf } from '#src/protocol/backup/backup.js';
-import { backupToText, describeBackup, parseBackup } from '#src/protocol/backup/backup-file.js';
-import { verify } from '#src/protocol/backup/pve.js';
+import { recoverShare, statementOf } from '#src/mpc/backup/backup.js';
+import { backupToText, describeBackup, parseBackup } from '#src/mpc/backup/backup-file.js';
+import { verify } from '#src/mpc/backup/pve.js';
 import {
   privateKeyFromPem,
   type Recipient,
   recipientFromPem,
   SCHEMES,
   type Scheme,
-} from '#src/protocol/backup/recipient.js';
-import { isTrustees } from '#src/protocol/backup/trustees.js';
-import { isTrusteesText, recipientFromBytes, recipientFromText } from '#src/protocol/backup/trustees-file.js';
+} from '#src/mpc/backup/recipient.js';
+import { isTrustees } from '#src/mpc/backup/trustees.js';
+import { isTrusteesText, recipientFromBytes, recipientFromText } from '#src/mpc/backup/trustees-file.js';
 import {
   allocatedBy,
   anythingFor,

@@ -16,11 +16,11 @@ import {
   toFunctionSelector,
   toHex,
 } from 'viem';
-import { declarationsIn } from '#src/config/abi-file.js';
-import { describe } from '#src/content/content.js';
-import { decodeCall, MAX_CALL_BYTES } from '#src/content/ethereum/abi.js';
-import { loadLibrary } from '#src/content/ethereum/library.js';
-import { parseSignature } from '#src/content/ethereum/signature.js';
+import { declarationsIn } from '#src/policy/catalog/abi-file.js';
+import { describe } from '#src/policy/content/content.js';
+import { decodeCall, MAX_CALL_BYTES } from '#src/policy/content/ethereum/abi.js';
+import { loadLibrary } from '#src/policy/content/ethereum/library.js';
+import { parseSignature } from '#src/policy/content/ethereum/signature.js';
 import { BOB, calldata, randomCall, readSent, vaultWith } from '../support/input/abi-calls.js';
 import {
   allocatedBy,

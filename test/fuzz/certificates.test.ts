@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { decodeMessage, describe } from '#src/content/content.js';
 import { toHex } from '#src/core/bytes.js';
 import { element } from '#src/core/der.js';
+import { decodeMessage, describe } from '#src/policy/content/content.js';
 import { asked, context, hex, PROFILES, profile, withPart } from '../support/input/certificates.js';
 import { lacks, refused } from '../support/input/content.js';
 import { anythingFor, cases, refusalWith } from '../support/input/fuzz.js';

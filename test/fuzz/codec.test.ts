@@ -17,9 +17,9 @@ import {
   type PlainData,
   UndecodableError,
 } from '#src/core/codec.js';
-import { policyFromPlain, policyToPlain } from '#src/crypto/access/policy.js';
-import { curveByName } from '#src/crypto/curve/curve.js';
-import { pointField, scalarField } from '#src/crypto/curve/fields.js';
+import { policyFromPlain, policyToPlain } from '#src/mpc/crypto/access/policy.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { pointField, scalarField } from '#src/mpc/crypto/curve/fields.js';
 import {
   allocatedBy,
   anythingFor,

@@ -5,8 +5,8 @@ import { test } from 'node:test';
 import * as fc from 'fast-check';
 import type { z } from 'zod';
 import { compiled, decode, type PlainData } from '#src/core/codec.js';
-import { CONTROL_SCHEMAS } from '#src/daemon/control-messages.js';
-import { header, PROTOCOL_VERSION } from '#src/protocol/session/frames.js';
+import { header, PROTOCOL_VERSION } from '#src/mpc/protocol/session/frames.js';
+import { CONTROL_SCHEMAS } from '#src/signer/daemon/control-messages.js';
 import { MESSAGES } from '../support/daemons/control-messages.js';
 import { cases, plainData, spoiledData } from '../support/input/fuzz.js';
 

@@ -26,13 +26,13 @@ import {
   serializeTransaction,
 } from 'viem';
 import { hashAuthorization } from 'viem/utils';
-import { createCsrPem, issueAuthority, issueParty } from '#src/certificates/issue.js';
-import type { ClusterParty } from '#src/config/cluster.js';
-import { decodeMessage, describe, MESSAGE_TYPES, type MessageTypeName } from '#src/content/content.js';
-import type { DecodedMessage, DecoderContext } from '#src/content/message-type.js';
-import { keyBlob } from '#src/content/ssh/wire.js';
 import { concatBytes, toHex } from '#src/core/bytes.js';
 import { sequenceOf } from '#src/core/der.js';
+import { decodeMessage, describe, MESSAGE_TYPES, type MessageTypeName } from '#src/policy/content/content.js';
+import type { DecodedMessage, DecoderContext } from '#src/policy/content/message-type.js';
+import { keyBlob } from '#src/policy/content/ssh/wire.js';
+import { createCsrPem, issueAuthority, issueParty } from '#src/signer/certificates/issue.js';
+import type { ClusterParty } from '#src/signer/config/cluster.js';
 import { pae, statement } from '../support/input/attestations.js';
 import { keyOn, utf8 } from '../support/input/content.js';
 import { anythingFor, cases, refusalWith, spoiledText } from '../support/input/fuzz.js';

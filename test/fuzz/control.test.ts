@@ -11,9 +11,9 @@ import {
   type ControlSubject,
   decodeControl,
   encodeControl,
-} from '#src/daemon/control-messages.js';
-import { describeRequest } from '#src/daemon/validate-request.js';
-import { newNonce } from '#src/party/request-fields.js';
+} from '#src/signer/daemon/control-messages.js';
+import { describeRequest } from '#src/signer/daemon/validate-request.js';
+import { newNonce } from '#src/signer/party/request-fields.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { BODIES, MESSAGES, SUBJECTS } from '../support/daemons/control-messages.js';
 import { DaemonsWithKey, nobody, refreshContent, signContent } from '../support/daemons/daemons.js';

@@ -8,14 +8,14 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { certificateIn, readPrivateKey as readPartyKey } from '#src/certificates/files.js';
-import { readPrivateKey } from '#src/cli/private-key-file.js';
-import type { ClusterConfig } from '#src/config/cluster.js';
+import { readPrivateKey } from '#src/apps/cli/private-key-file.js';
+import { placeholderCertificate } from '#src/apps/endpoints/pkcs11/certificates.js';
 import { element } from '#src/core/der.js';
-import { publicKeyFromPem } from '#src/crypto/curve/pem.js';
-import { placeholderCertificate } from '#src/endpoints/pkcs11/certificates.js';
-import { isWeak } from '#src/network/certificate.js';
-import { privateKeyFromPem, recipientFromPem } from '#src/protocol/backup/recipient.js';
+import { privateKeyFromPem, recipientFromPem } from '#src/mpc/backup/recipient.js';
+import { publicKeyFromPem } from '#src/mpc/crypto/curve/pem.js';
+import { certificateIn, readPrivateKey as readPartyKey } from '#src/signer/certificates/files.js';
+import type { ClusterConfig } from '#src/signer/config/cluster.js';
+import { isWeak } from '#src/signer/network/certificate.js';
 
 const hex = (text: string): Buffer => Buffer.from(text, 'hex');
 const pemOf = (label: string, der: Uint8Array): string =>

@@ -3,17 +3,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { unsignedTransaction } from '#src/content/ethereum/unsigned.js';
-import { MpcError } from '#src/core/errors.js';
-import { entriesIn, fieldsIn } from '#src/core/json-parts.js';
-import { errorAnswer, MAX_BATCH, parseCalls, resultAnswer } from '#src/endpoints/http/ethereum/calls.js';
+import { errorAnswer, MAX_BATCH, parseCalls, resultAnswer } from '#src/apps/endpoints/http/ethereum/calls.js';
 import {
   parseEthSign,
   parsePersonalSign,
   parseTransactionParams,
   parseTypedDataParams,
-} from '#src/endpoints/http/ethereum/parameters.js';
-import { feesOf } from '#src/service/ethereum/fill.js';
+} from '#src/apps/endpoints/http/ethereum/parameters.js';
+import { MpcError } from '#src/core/errors.js';
+import { entriesIn, fieldsIn } from '#src/core/json-parts.js';
+import { unsignedTransaction } from '#src/policy/content/ethereum/unsigned.js';
+import { feesOf } from '#src/treasury/ethereum/fill.js';
 import { anythingFor, cases } from '../support/input/fuzz.js';
 
 const ADDRESS = `0x${'35'.repeat(20)}`;

@@ -8,9 +8,9 @@ import { after, test } from 'node:test';
 import fc from 'fast-check';
 import { randomBytes, Secret } from '#src/core/bytes.js';
 import { decode, encode, UndecodableError } from '#src/core/codec.js';
-import { newHeader, parseHeader } from '#src/storage/keystore/header.js';
-import { decodeManifest, emptyManifest, encodeManifest } from '#src/storage/keystore/manifest.js';
-import { open, seal } from '#src/storage/keystore/sealed.js';
+import { newHeader, parseHeader } from '#src/signer/storage/keystore/header.js';
+import { decodeManifest, emptyManifest, encodeManifest } from '#src/signer/storage/keystore/manifest.js';
+import { open, seal } from '#src/signer/storage/keystore/sealed.js';
 import {
   anythingFor,
   cases,

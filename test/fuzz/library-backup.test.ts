@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { concatBytes, equalBytes } from '#src/core/bytes.js';
 import { decode, encode, type PlainData } from '#src/core/codec.js';
-import { recoverShare, verifyBackup } from '#src/library/protocol/protocol.js';
+import { recoverShare, verifyBackup } from '#src/mpc/library/protocol.js';
 import { anythingFor, cases, plainData, refusalWith, spoiled, spoiledData } from '../support/input/fuzz.js';
 import { bodyOf, HEAD_BYTES, RELEASED_BACKUPS, withChecksum } from '../support/protocol/library-backups.js';
 

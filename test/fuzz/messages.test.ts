@@ -8,17 +8,17 @@ import { before, test } from 'node:test';
 import fc from 'fast-check';
 import type { z } from 'zod';
 import { decode, decodeAs, encode, encodeAs, type PlainData, UndecodableError } from '#src/core/codec.js';
-import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
-import { curveByName } from '#src/crypto/curve/curve.js';
-import { agreeOnSharing, agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
-import { dkgRounds } from '#src/protocol/dkg.js';
-import { completePending, pendingRounds } from '#src/protocol/pending.js';
-import { presignRounds } from '#src/protocol/presign.js';
-import { refresh, refreshRounds } from '#src/protocol/refresh.js';
-import { decodeFrame, type RoundFrame } from '#src/protocol/session/frames.js';
-import type { AnyRound } from '#src/protocol/session/run.js';
-import { setupRounds } from '#src/protocol/setup.js';
-import { signRounds } from '#src/protocol/sign.js';
+import { type Policy, parsePolicy } from '#src/mpc/crypto/access/policy.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { agreeOnSharing, agreeOnSharingRounds } from '#src/mpc/protocol/agree-on-sharing.js';
+import { dkgRounds } from '#src/mpc/protocol/dkg.js';
+import { completePending, pendingRounds } from '#src/mpc/protocol/pending.js';
+import { presignRounds } from '#src/mpc/protocol/presign.js';
+import { refresh, refreshRounds } from '#src/mpc/protocol/refresh.js';
+import { decodeFrame, type RoundFrame } from '#src/mpc/protocol/session/frames.js';
+import type { AnyRound } from '#src/mpc/protocol/session/run.js';
+import { setupRounds } from '#src/mpc/protocol/setup.js';
+import { signRounds } from '#src/mpc/protocol/sign.js';
 import {
   allocatedBy,
   anythingFor,

@@ -5,8 +5,8 @@ import assert from 'node:assert/strict';
 import { generateKeyPairSync, type KeyPairKeyObjectResult } from 'node:crypto';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
-import { publicKeyFromPem, publicKeyPem } from '#src/crypto/curve/pem.js';
+import { type CurveName, curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { publicKeyFromPem, publicKeyPem } from '#src/mpc/crypto/curve/pem.js';
 import { anythingFor, cases, refusalWith, unlessRefused } from '../support/input/fuzz.js';
 import { spoiledPem } from '../support/input/fuzz-pem.js';
 

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Psbt, Transaction } from 'bitcoinjs-lib';
 import fc from 'fast-check';
-import { walletProblems } from '#src/config/wallet-list.js';
-import { decodeMessage, describe } from '#src/content/content.js';
 import { toHex } from '#src/core/bytes.js';
+import { walletProblems } from '#src/policy/catalog/wallet-list.js';
+import { decodeMessage, describe } from '#src/policy/content/content.js';
 import { refused } from '../support/input/content.js';
 import { anythingFor, cases, refusalWith, spoiledText } from '../support/input/fuzz.js';
 import {

@@ -5,10 +5,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { parseCosignCall } from '#src/cli/cosign/call.js';
-import { type DecodedMessage, decodeMessage, describe, type MessageTypeName } from '#src/content/content.js';
-import { jwkOf } from '#src/content/jwk.js';
-import { curveByName } from '#src/crypto/curve/curve.js';
+import { parseCosignCall } from '#src/apps/cli/cosign/call.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import {
+  type DecodedMessage,
+  decodeMessage,
+  describe,
+  type MessageTypeName,
+} from '#src/policy/content/content.js';
+import { jwkOf } from '#src/policy/content/jwk.js';
 import { pae, SHA256, signingInput, statement } from '../support/input/attestations.js';
 import { keyOn, refused } from '../support/input/content.js';
 import { cases, refusalWith, spoiledText, unlessRefused } from '../support/input/fuzz.js';

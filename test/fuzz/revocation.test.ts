@@ -7,8 +7,8 @@ import { test } from 'node:test';
 import { AsnConvert } from '@peculiar/asn1-schema';
 import { TBSCertList } from '@peculiar/asn1-x509';
 import fc from 'fast-check';
-import { decodeMessage, describe } from '#src/content/content.js';
 import { element } from '#src/core/der.js';
+import { decodeMessage, describe } from '#src/policy/content/content.js';
 import { keyOn, refused } from '../support/input/content.js';
 import { cases, refusalWith, spoiled } from '../support/input/fuzz.js';
 import {

@@ -9,7 +9,7 @@ import { before, test } from 'node:test';
 import fc from 'fast-check';
 import { encode, UndecodableError } from '#src/core/codec.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
-import { inlineCompute } from '#src/protocol/compute/inline.js';
+import { inlineCompute } from '#src/mpc/protocol/compute/inline.js';
 import {
   type ControlFrame,
   decodeFrame,
@@ -17,11 +17,11 @@ import {
   type HelloFrame,
   PROTOCOL_VERSION,
   type SentFrame,
-} from '#src/protocol/session/frames.js';
-import type { Network, NetworkHandler } from '#src/protocol/session/network.js';
-import { withSession } from '#src/protocol/session/session.js';
-import { SessionRouter } from '#src/protocol/session/session-router.js';
-import { converse, ROUNDS } from '../protocol/session/protocol.js';
+} from '#src/mpc/protocol/session/frames.js';
+import type { Network, NetworkHandler } from '#src/mpc/protocol/session/network.js';
+import { withSession } from '#src/mpc/protocol/session/session.js';
+import { SessionRouter } from '#src/mpc/protocol/session/session-router.js';
+import { converse, ROUNDS } from '../mpc/protocol/session/protocol.js';
 import {
   anythingFor,
   cases,

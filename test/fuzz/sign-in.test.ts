@@ -6,9 +6,9 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import { SignIn } from '#src/apps/endpoints/console/sign-in.js';
 import { systemClock } from '#src/core/clock.js';
-import { SignIn } from '#src/endpoints/console/sign-in.js';
+import { parseApprovalPolicy } from '#src/policy/parse.js';
 import { CONSOLES, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 
 const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'test');

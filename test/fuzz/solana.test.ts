@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { decimal } from '#src/content/amount.js';
-import { decodeMessage, describe, plainMessage } from '#src/content/content.js';
+import { decimal } from '#src/policy/content/amount.js';
+import { decodeMessage, describe, plainMessage } from '#src/policy/content/content.js';
 import { keyOn } from '../support/input/content.js';
 import { cases, refusalWith, spoiled } from '../support/input/fuzz.js';
 import {

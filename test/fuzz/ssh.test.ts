@@ -5,9 +5,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
 import fc from 'fast-check';
-import { isInNetworks } from '#src/approvals/rules/networks.js';
-import { parseKnownHosts } from '#src/config/known-hosts.js';
-import { decodeMessage, describe, type MessageTypeName } from '#src/content/content.js';
+import { parseKnownHosts } from '#src/policy/catalog/known-hosts.js';
+import { decodeMessage, describe, type MessageTypeName } from '#src/policy/content/content.js';
+import { isInNetworks } from '#src/policy/rules/networks.js';
 import { keyOn, refused } from '../support/input/content.js';
 import { anythingFor, cases, refusalWith, spoiledText } from '../support/input/fuzz.js';
 import {

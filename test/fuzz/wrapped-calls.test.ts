@@ -8,8 +8,8 @@ import fc from 'fast-check';
 import { bytesToHex, hexToBytes, zeroAddress, zeroHash } from 'viem';
 import { entryPoint08Abi, toPackedUserOperation } from 'viem/account-abstraction';
 import { encodeFunctionData } from 'viem/utils';
-import { decodeMessage, describe } from '#src/content/content.js';
-import type { DecodedMessage } from '#src/content/message-type.js';
+import { decodeMessage, describe } from '#src/policy/content/content.js';
+import type { DecodedMessage } from '#src/policy/content/message-type.js';
 import { cases, refusalWith, spoiled } from '../support/input/fuzz.js';
 import {
   ACCOUNT,

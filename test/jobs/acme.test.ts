@@ -9,7 +9,7 @@ import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
-import { freePort } from '../network/node.js';
+import { freePort } from '../signer/network/node.js';
 import { lacks } from '../support/input/content.js';
 import { REPOSITORY } from '../support/processes/command.js';
 import { assertShows } from '../support/programs/guide.js';

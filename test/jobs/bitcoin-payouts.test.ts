@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { address, Psbt, Transaction } from 'bitcoinjs-lib';
-import { decodeMessage } from '#src/content/content.js';
+import { decodeMessage } from '#src/policy/content/content.js';
 import { finalised, keyOf, type Output, own, PAYEE, signedBy, single } from '../support/input/psbts.js';
 import { lacksWallets, startWallets, type Wallets } from '../support/programs/bitcoin-wallets.js';
 

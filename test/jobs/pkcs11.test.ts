@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { promisify } from 'node:util';
-import type { MessageTypeName } from '#src/content/content.js';
+import type { MessageTypeName } from '#src/policy/content/content.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { lacks } from '../support/input/content.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 import type { Page } from 'playwright-core';
-import { freePort, HOST } from '../network/node.js';
+import { freePort, HOST } from '../signer/network/node.js';
 import { Approver } from '../support/approvals/approvers.js';
 import { WEB_DOMAIN, writeWebCertificate } from '../support/network/web-certificate.js';
 import { startAnvil } from '../support/programs/anvil.js';

@@ -20,7 +20,7 @@ const makeFolder = clusterFolders();
 
 const FIRST = 'backups-0.1.0';
 
-// The short form takes only the last of these. test/cli/released-files.test.ts opens the backups of each.
+// The short form takes only the last of these. test/apps/cli/released-files.test.ts opens the backups of each.
 const LATER = readdirSync(FIXTURES).filter((name) => name.startsWith('release-'));
 
 for (const release of [FIRST, ...either(LATER.slice(-1), LATER)])

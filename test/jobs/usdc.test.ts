@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { Address, Hex } from 'viem';
 import { generatePrivateKey, privateKeyToAccount } from 'viem/accounts';
-import type { Payment } from '#src/core/payment.js';
+import type { Payment } from '#src/signer/public-types/payment.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import { published } from '../support/chain/artifacts.js';
 import { Chain, call, newAddress } from '../support/chain/chain.js';

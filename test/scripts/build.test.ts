@@ -52,19 +52,19 @@ class Clone {
         outDir: 'dist',
         tsBuildInfoFile: 'dist/.tsbuildinfo',
       },
-      include: ['src/cli'],
+      include: ['src/apps/cli'],
     });
-    const dist = '../../../../dist';
-    write(this.at('src/endpoints/console/page/tsconfig.json'), {
+    const dist = '../../../../../dist';
+    write(this.at('src/apps/endpoints/console/page/tsconfig.json'), {
       compilerOptions: {
         ...compilerOptions,
         outDir: `${dist}/page`,
         tsBuildInfoFile: `${dist}/.page.tsbuildinfo`,
       },
-      references: [{ path: '../../../..' }],
+      references: [{ path: '../../../../..' }],
     });
-    write(this.at('src/endpoints/console/page/page.ts'), 'export {};');
-    write(this.at('src/library/commonjs/connect.d.cts'), 'export {};');
+    write(this.at('src/apps/endpoints/console/page/page.ts'), 'export {};');
+    write(this.at('src/apps/sdk/commonjs/connect.d.cts'), 'export {};');
     this.pullSource("'first'");
     this.pullLibrary('1.0.0');
   }
@@ -74,7 +74,7 @@ class Clone {
   /** Simulates pulling new source code, which prints the value of `expression`. */
   pullSource(expression: string): void {
     write(
-      this.at('src/cli/main.ts'),
+      this.at('src/apps/cli/main.ts'),
       `declare const console: { log(text: string): void };\nconsole.log(${expression});`,
     );
   }
@@ -164,7 +164,7 @@ test('a build writes declarations without checking types, and stays current afte
   clone.pullSource('7');
   assert.match((await clone.run('build', ['--check'])).stderr, /error TS2345/);
   assert.equal((await clone.run('build')).status, 0);
-  assert.ok(fs.existsSync(clone.at('dist/cli/main.d.ts')));
+  assert.ok(fs.existsSync(clone.at('dist/apps/cli/main.d.ts')));
   const checked = await start(join(REPOSITORY, 'node_modules/.bin/tsc'), ['-b'], { cwd: clone.root }).ended;
   assert.match(checked.stdout, /error TS2345/);
   // Reset the file time, as copying the clone might. The build must still count as current.

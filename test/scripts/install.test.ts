@@ -9,7 +9,7 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { freePort } from '../network/node.js';
+import { freePort } from '../signer/network/node.js';
 import { clusterJson, eventsIn } from '../support/processes/cluster-folder.js';
 import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
 import { NPM_ENVIRONMENT } from '../support/programs/npm.js';

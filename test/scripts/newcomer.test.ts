@@ -1,5 +1,5 @@
 // Tests the first steps that the README suggests to a newcomer. The demo runs only in a torture run.
-// package.test.ts runs a demo in both normal and torture runs, and dev/guided-tour.test.ts takes the tour.
+// package.test.ts runs a demo in both normal and torture runs, and apps/dev/guided-tour.test.ts takes the tour.
 import assert from 'node:assert/strict';
 import fs, { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

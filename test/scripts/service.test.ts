@@ -43,7 +43,7 @@ test("seals each party's passphrase, verifies it before shredding its file, and 
     mount --bind ${REPOSITORY} /opt/checkout
     # Some builds of Node.js load libraries from beside their folder.
     mount --bind ${join(process.execPath, '../..')} /opt/node-prefix
-    printf '#!/bin/sh\\nexec /opt/node-prefix/bin/node /opt/checkout/dist/cli/main.js "$@"' >/usr/local/bin/ecdsa-mpc
+    printf '#!/bin/sh\\nexec /opt/node-prefix/bin/node /opt/checkout/dist/apps/cli/main.js "$@"' >/usr/local/bin/ecdsa-mpc
     chmod 755 /usr/local/bin/ecdsa-mpc
     give() { install -m 600 -o ecdsa-mpc "$1" passphrase; }
     is_sealed() { systemd-creds decrypt --name=ecdsa-mpc-passphrase /etc/credstore.encrypted/ecdsa-mpc-alice - | cmp - /root/binary; }

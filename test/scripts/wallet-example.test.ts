@@ -30,8 +30,8 @@ import {
   isSettled,
   recoverShare,
   recoveryPublicKey,
-} from '#src/library/protocol/protocol.js';
-import { readShare, writeShare } from '#src/library/protocol/share.js';
+} from '#src/mpc/library/protocol.js';
+import { readShare, writeShare } from '#src/mpc/library/share.js';
 import { freePort } from '../support/network/ports.js';
 import { REPOSITORY } from '../support/processes/command.js';
 import { violations } from '../support/programs/axe.js';
@@ -39,7 +39,7 @@ import { NO_BROWSER, newBrowser, newPage } from '../support/programs/browser.js'
 import { bundle } from '../support/programs/bundle.js';
 import { installPackages, press, startExample, statusOf } from './wallet-example.js';
 
-const LIBRARY = join(REPOSITORY, 'dist/library/protocol/protocol.js');
+const LIBRARY = join(REPOSITORY, 'dist/mpc/library/protocol.js');
 const { readCode, writeCode } = await import(
   `${pathToFileURL(join(REPOSITORY, 'examples/wallet/recovery-code.js'))}`
 );

@@ -2,10 +2,11 @@
  * Simulates the humans who decide on requests during a run. Without an approval policy, each party has an
  * operator who decides. With an approval policy, each party's console has one approver.
  */
-import { APPROVALS_FILE } from '#src/approvals/policy.js';
+
 import { type Clock, pause } from '#src/core/clock.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
-import type { Approval, Decision } from '#src/daemon/approvals/approval-request.js';
+import { APPROVALS_FILE } from '#src/policy/policy.js';
+import type { Approval, Decision } from '#src/signer/daemon/approvals/approval-request.js';
 import { Authenticator } from '../support/approvals/approvals.js';
 import { type Disk, type Machine, unlessEnded } from './machine.js';
 import { NAMES } from './plan.js';

@@ -11,9 +11,13 @@ import {
   sign,
   X509Certificate,
 } from 'node:crypto';
-import { fingerprintOf, type KnownParty, keyFingerprint } from '#src/network/certificate.js';
-import { isLocked, type TlsKeyLock } from '#src/network/locks.js';
-import { type PartyIdentity, partySigner, verifyPartySignature } from '#src/network/party-signature.js';
+import { fingerprintOf, type KnownParty, keyFingerprint } from '#src/signer/network/certificate.js';
+import { isLocked, type TlsKeyLock } from '#src/signer/network/locks.js';
+import {
+  type PartyIdentity,
+  partySigner,
+  verifyPartySignature,
+} from '#src/signer/network/party-signature.js';
 
 /** Derives an Ed25519 private key from `name`. The same name always gives the same key. */
 export function ed25519KeyOf(name: string): KeyObject {

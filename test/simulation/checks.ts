@@ -3,9 +3,9 @@
  */
 import { z } from 'zod';
 import { MpcError, type PartyName } from '#src/core/errors.js';
-import { LogComparison } from '#src/storage/audit/log-comparison.js';
-import type { AuditRecord } from '#src/storage/audit/record.js';
-import { RequestTracker } from '#src/storage/audit/request-tracker.js';
+import { LogComparison } from '#src/signer/storage/audit/log-comparison.js';
+import type { AuditRecord } from '#src/signer/storage/audit/record.js';
+import { RequestTracker } from '#src/signer/storage/audit/request-tracker.js';
 import { NEEDED } from './approvers.js';
 import type { Run } from './scenario.js';
 import type { Asked } from './users.js';

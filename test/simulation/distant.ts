@@ -3,11 +3,11 @@
  * time, so the simulated clock counts only round trips and waits.
  */
 import assert from 'node:assert/strict';
-import { APPROVALS_FILE } from '#src/approvals/policy.js';
 import { pause } from '#src/core/clock.js';
 import type { PartyName } from '#src/core/errors.js';
-import { type ControlBody, type ControlSubject, decodeControl } from '#src/daemon/control-messages.js';
-import { decodeFrame } from '#src/protocol/session/frames.js';
+import { decodeFrame } from '#src/mpc/protocol/session/frames.js';
+import { APPROVALS_FILE } from '#src/policy/policy.js';
+import { type ControlBody, type ControlSubject, decodeControl } from '#src/signer/daemon/control-messages.js';
 import { faultsOf } from './checks.js';
 import type { Life } from './machine.js';
 import { NAMES, type Plan } from './plan.js';

@@ -3,8 +3,8 @@
 // presignature.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { encodeControl } from '#src/daemon/control-messages.js';
-import { decodeFrame, encodeFrame } from '#src/protocol/session/frames.js';
+import { decodeFrame, encodeFrame } from '#src/mpc/protocol/session/frames.js';
+import { encodeControl } from '#src/signer/daemon/control-messages.js';
 import { either } from '../support/torture.js';
 import { Distant, ROUND_TRIP } from './distant.js';
 import type { Asked } from './users.js';

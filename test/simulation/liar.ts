@@ -4,16 +4,16 @@
  * is turned into an approval.
  */
 import type { PartyName } from '#src/core/errors.js';
+import { decodeFrame, encodeFrame, type Frame, type RoundFrame } from '#src/mpc/protocol/session/frames.js';
+import { placeOf } from '#src/mpc/protocol/session/round-messages.js';
 import {
   type ControlBody,
   type ControlMessage,
   decodeControl,
   encodeControl,
-} from '#src/daemon/control-messages.js';
-import { END_STATES } from '#src/daemon/requests/states.js';
-import { decodeFrame, encodeFrame, type Frame, type RoundFrame } from '#src/protocol/session/frames.js';
-import { placeOf } from '#src/protocol/session/round-messages.js';
-import { FINAL_ENDS } from '#src/storage/audit/begun-requests.js';
+} from '#src/signer/daemon/control-messages.js';
+import { END_STATES } from '#src/signer/daemon/requests/states.js';
+import { FINAL_ENDS } from '#src/signer/storage/audit/begun-requests.js';
 import type { Dice, Distortion, Sent } from './world.js';
 
 /**

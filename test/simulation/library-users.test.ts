@@ -5,7 +5,7 @@ import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Secret } from '#src/core/bytes.js';
-import type { Frame } from '#src/protocol/session/frames.js';
+import type { Frame } from '#src/mpc/protocol/session/frames.js';
 import { idle } from '../support/protocol/library.js';
 import { codeOf, type Kind, SERVER, Server } from '../support/protocol/library-server.js';
 import { Chance, count, either } from '../support/torture.js';

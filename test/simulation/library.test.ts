@@ -15,8 +15,8 @@ import {
   type MpcError,
   type Party,
   type Signature,
-} from '#src/library/protocol/protocol.js';
-import { publicKeyOf, readShare } from '#src/library/protocol/share.js';
+} from '#src/mpc/library/protocol.js';
+import { publicKeyOf, readShare } from '#src/mpc/library/share.js';
 import { assertValid, DIGEST, fitTogether, idle, sharingsIn, Team } from '../support/protocol/library.js';
 import { Chance, count, either } from '../support/torture.js';
 

@@ -3,7 +3,7 @@
 // key.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { allOf, parsePolicy } from '#src/crypto/access/policy.js';
+import { allOf, parsePolicy } from '#src/mpc/crypto/access/policy.js';
 import { either } from '../support/torture.js';
 import { Life, type Plan, type Rule } from './lives.js';
 import { Dice } from './world.js';

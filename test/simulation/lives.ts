@@ -4,7 +4,7 @@
  * earlier disk image.
  *
  * The key store and the succession rules are real, while sessions are replaced by function calls. The
- * simulation shows that the order of steps and the rules in src/protocol/succession.ts never lose the key,
+ * simulation shows that the order of steps and the rules in src/mpc/protocol/succession.ts never lose the key,
  * and leave exactly one sharing of it.
  */
 import { randomBytes, Secret } from '#src/core/bytes.js';
@@ -16,15 +16,15 @@ import {
   leaves,
   type Policy,
   parsePolicy,
-} from '#src/crypto/access/policy.js';
-import { publicShares, share } from '#src/crypto/access/sharing.js';
-import { curveByName, type Point } from '#src/crypto/curve/curve.js';
-import { knownSharingsOf, ownRecordOf, sharingsToReport } from '#src/party/operations/reshare.js';
-import { inForce } from '#src/party/sharings.js';
-import { makeKeyShare, makeSharing, printId, type Sharing } from '#src/protocol/key-share.js';
-import { checkSuccession, type KnownSharing } from '#src/protocol/succession.js';
-import { folderInMemory, type SecretFolder } from '#src/storage/files/folder.js';
-import { Keystore, type StoredKey } from '#src/storage/keystore/keystore.js';
+} from '#src/mpc/crypto/access/policy.js';
+import { publicShares, share } from '#src/mpc/crypto/access/sharing.js';
+import { curveByName, type Point } from '#src/mpc/crypto/curve/curve.js';
+import { makeKeyShare, makeSharing, printId, type Sharing } from '#src/mpc/protocol/key-share.js';
+import { checkSuccession, type KnownSharing } from '#src/mpc/protocol/succession.js';
+import { knownSharingsOf, ownRecordOf, sharingsToReport } from '#src/signer/party/operations/reshare.js';
+import { inForce } from '#src/signer/party/sharings.js';
+import { folderInMemory, type SecretFolder } from '#src/signer/storage/files/folder.js';
+import { Keystore, type StoredKey } from '#src/signer/storage/keystore/keystore.js';
 import type { Dice } from './world.js';
 
 /** A safety rule that a test can disable, to show why the rule is needed. */
@@ -289,7 +289,7 @@ export class Life {
     }
   }
 
-  /** Runs the steps of src/protocol/reshare.ts in the same order. */
+  /** Runs the steps of src/mpc/protocol/reshare.ts in the same order. */
   #reshare(
     initiator: Machine,
     { policy, lost = [], reached = NAMES, cutAt = Number.POSITIVE_INFINITY }: Change,
@@ -348,7 +348,7 @@ export class Life {
     );
   }
 
-  /** Mirrors what src/daemon/keys/confirmations.ts does when `to` asks `from` for a confirmation. */
+  /** Mirrors what src/signer/daemon/keys/confirmations.ts does when `to` asks `from` for a confirmation. */
   #handOn(from: Machine, to: Machine): void {
     const own = to.isUp ? to.key : undefined;
     const found = from.isUp && own ? from.store.lastConfirmed(own.keyId) : undefined;

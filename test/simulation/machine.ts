@@ -1,44 +1,44 @@
 /**
  * The simulated machine of one party. It has a persistent disk, on which daemons are started and killed. The
- * daemon is real, except for the dependencies that src/daemon/host.ts normally provides: time, network, disk
+ * daemon is real, except for the dependencies that src/signer/daemon/host.ts normally provides: time, network, disk
  * and randomness come from the simulated world.
  */
 
-import type { ClusterConfig } from '#src/config/cluster.js';
-import type { Settings } from '#src/config/settings.js';
 import { whenAborted } from '#src/core/abort-signal.js';
 import { Secret, toHex } from '#src/core/bytes.js';
 import { type Clock, pause } from '#src/core/clock.js';
 import { invariant, MpcError, type PartyName } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';
-import { isEcdsa } from '#src/crypto/curve/names.js';
-import { approvalOf } from '#src/daemon/approvals/approval.js';
-import type { Approval, ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
-import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
+import { isEcdsa } from '#src/mpc/crypto/curve/names.js';
+import { inlineCompute } from '#src/mpc/protocol/compute/inline.js';
+import type { Multiplication } from '#src/mpc/protocol/multiplication/multiplication.js';
+import { noMultiplication } from '#src/mpc/protocol/multiplication/none.js';
+import type { Compute } from '#src/mpc/protocol/session/run.js';
+import { withSession } from '#src/mpc/protocol/session/session.js';
+import { SessionRouter } from '#src/mpc/protocol/session/session-router.js';
+import type { ClusterConfig } from '#src/signer/config/cluster.js';
+import type { Settings } from '#src/signer/config/settings.js';
+import { approvalOf } from '#src/signer/daemon/approvals/approval.js';
+import type { Approval, ApprovalRequest } from '#src/signer/daemon/approvals/approval-request.js';
+import { ManualApprovals } from '#src/signer/daemon/approvals/manual-approvals.js';
 import {
   type AssembledDaemon,
   assemble,
   type DaemonParts,
   recordsForInterruptedRequests,
-} from '#src/daemon/assemble.js';
-import { Backups } from '#src/daemon/keys/backups.js';
-import { Recorder } from '#src/daemon/recorder.js';
-import { SteadyClock } from '#src/daemon/steady-clock.js';
-import type { PartyEvent } from '#src/party/events.js';
-import type { SessionContext } from '#src/party/session.js';
-import { treasuryExtension } from '#src/payments/extension.js';
-import { inlineCompute } from '#src/protocol/compute/inline.js';
-import type { Multiplication } from '#src/protocol/multiplication/multiplication.js';
-import { noMultiplication } from '#src/protocol/multiplication/none.js';
-import type { Compute } from '#src/protocol/session/run.js';
-import { withSession } from '#src/protocol/session/session.js';
-import { SessionRouter } from '#src/protocol/session/session-router.js';
-import type { AuditEvent } from '#src/storage/audit/record.js';
-import { RequestTracker } from '#src/storage/audit/request-tracker.js';
-import { fileError } from '#src/storage/files/files.js';
-import type { SecretFolder } from '#src/storage/files/folder.js';
-import { Journal } from '#src/storage/journal/journal.js';
-import { Keystore } from '#src/storage/keystore/keystore.js';
+} from '#src/signer/daemon/assemble.js';
+import { Backups } from '#src/signer/daemon/keys/backups.js';
+import { Recorder } from '#src/signer/daemon/recorder.js';
+import { SteadyClock } from '#src/signer/daemon/steady-clock.js';
+import type { PartyEvent } from '#src/signer/party/events.js';
+import type { SessionContext } from '#src/signer/party/session.js';
+import type { AuditEvent } from '#src/signer/storage/audit/record.js';
+import { RequestTracker } from '#src/signer/storage/audit/request-tracker.js';
+import { fileError } from '#src/signer/storage/files/files.js';
+import type { SecretFolder } from '#src/signer/storage/files/folder.js';
+import { Journal } from '#src/signer/storage/journal/journal.js';
+import { Keystore } from '#src/signer/storage/keystore/keystore.js';
+import { treasuryExtension } from '#src/treasury/extension.js';
 import { testIdentity } from '../support/daemons/identity.js';
 import { FolderInMemory } from '../support/storage/growing-folder.js';
 import { type Bundle, identityOf } from './certificates.js';
@@ -58,7 +58,7 @@ const KEEP_MILLIS = 100 * 86_400_000;
 /** The state that survives when a machine stops. */
 export interface Disk {
   readonly files: Map<string, Uint8Array>;
-  /** The records of the audit log. Their hash chain is not simulated, but tested in test/storage/audit. */
+  /** The records of the audit log. Their hash chain is not simulated, but tested in test/signer/storage/audit. */
   readonly log: AuditEvent[];
   /** The files of the journal. */
   readonly journal: Map<string, Uint8Array>;
@@ -164,7 +164,7 @@ export interface Life extends AssembledDaemon {
   readonly clock: Clock;
   readonly end: AbortController;
   /**
-   * Reloads the files of the deployment, as src/daemon/host.ts does. Returns false if the changes need a
+   * Reloads the files of the deployment, as src/signer/daemon/host.ts does. Returns false if the changes need a
    * restart.
    */
   readonly reload: () => boolean;

@@ -2,9 +2,9 @@
 // presignatures must be created concurrently, and the pool must adapt to the demand.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { encodeControl } from '#src/daemon/control-messages.js';
-import { MAX_PIPELINE_DEPTH } from '#src/daemon/presignatures/pipeline-depth.js';
-import { encodeFrame } from '#src/protocol/session/frames.js';
+import { encodeFrame } from '#src/mpc/protocol/session/frames.js';
+import { encodeControl } from '#src/signer/daemon/control-messages.js';
+import { MAX_PIPELINE_DEPTH } from '#src/signer/daemon/presignatures/pipeline-depth.js';
 import { either } from '../support/torture.js';
 import { Distant, ROUND_TRIP } from './distant.js';
 

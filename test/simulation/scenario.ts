@@ -2,11 +2,12 @@
  * Executes a plan: machines crash, peer connections are cut, clocks jump, users submit requests, and
  * approvers decide on them.
  */
-import type { ClusterConfig } from '#src/config/cluster.js';
+
 import type { Clock } from '#src/core/clock.js';
 import type { PartyName } from '#src/core/errors.js';
-import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
-import { curveByName } from '#src/crypto/curve/curve.js';
+import { type Policy, parsePolicy } from '#src/mpc/crypto/access/policy.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import type { ClusterConfig } from '#src/signer/config/cluster.js';
 import { Approvers, withApprovalPolicy } from './approvers.js';
 import { Liar } from './liar.js';
 import { type Disk, Machine, type Watcher } from './machine.js';

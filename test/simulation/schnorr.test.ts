@@ -3,12 +3,12 @@
 // such keys would prove nothing.
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { curveByName } from '#src/crypto/curve/curve.js';
-import { suiteOf } from '#src/crypto/schnorr/suites.js';
-import { StoredPartials } from '#src/daemon/requests/stored-partials.js';
-import { placeOf } from '#src/protocol/session/round-messages.js';
-import { SessionRun } from '#src/protocol/session/session-run.js';
-import { schnorrRounds } from '#src/protocol/sign-schnorr.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { suiteOf } from '#src/mpc/crypto/schnorr/suites.js';
+import { placeOf } from '#src/mpc/protocol/session/round-messages.js';
+import { SessionRun } from '#src/mpc/protocol/session/session-run.js';
+import { schnorrRounds } from '#src/mpc/protocol/sign-schnorr.js';
+import { StoredPartials } from '#src/signer/daemon/requests/stored-partials.js';
 import { count, either } from '../support/torture.js';
 import type { Step } from './forging/plan.js';
 import type { Plan } from './plan.js';

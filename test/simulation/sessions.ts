@@ -1,7 +1,7 @@
 /**
  * Simplified sessions, which replace the real ones in most runs. Messages are plain objects, and nothing is
  * encoded, hashed or echoed, because that work takes most of the time of a real session. When a party leaves,
- * fails or lies, a session ends as a real one does (src/protocol/session/channel.ts).
+ * fails or lies, a session ends as a real one does (src/mpc/protocol/session/channel.ts).
  */
 import { whenAborted } from '#src/core/abort-signal.js';
 import { equalBytes } from '#src/core/bytes.js';
@@ -12,11 +12,11 @@ import {
   brokeProtocol,
   isLeaving,
   peerLeft,
-} from '#src/protocol/session/blame.js';
-import { type AbortFrame, type HelloFrame, PROTOCOL_VERSION } from '#src/protocol/session/frames.js';
-import { checkAgreement, chooseSharing, highestEpochs } from '#src/protocol/session/hello.js';
-import { PendingReceives } from '#src/protocol/session/pending-receives.js';
-import { placeOf } from '#src/protocol/session/round-messages.js';
+} from '#src/mpc/protocol/session/blame.js';
+import { type AbortFrame, type HelloFrame, PROTOCOL_VERSION } from '#src/mpc/protocol/session/frames.js';
+import { checkAgreement, chooseSharing, highestEpochs } from '#src/mpc/protocol/session/hello.js';
+import { PendingReceives } from '#src/mpc/protocol/session/pending-receives.js';
+import { placeOf } from '#src/mpc/protocol/session/round-messages.js';
 import {
   type AnyRound,
   type HeldSharing,
@@ -28,8 +28,8 @@ import {
   type Round,
   type Run,
   toEach,
-} from '#src/protocol/session/run.js';
-import type { SessionOptions } from '#src/protocol/session/session.js';
+} from '#src/mpc/protocol/session/run.js';
+import type { SessionOptions } from '#src/mpc/protocol/session/session.js';
 
 /** A message that a party sends in a session. */
 export interface Message {
@@ -60,7 +60,7 @@ export class Sessions {
     this.#send = send;
   }
 
-  /** The counterpart of `withSession` in src/protocol/session/session.ts. */
+  /** The counterpart of `withSession` in src/mpc/protocol/session/session.ts. */
   readonly run = async <T>(options: SessionOptions, body: (run: Run) => Promise<T>): Promise<T> => {
     const { operation } = options;
     const session = new Session(this.#self, options, this.#send);

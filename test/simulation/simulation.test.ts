@@ -4,17 +4,20 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import type { Secret } from '#src/core/bytes.js';
-import { PresignaturePool } from '#src/daemon/presignatures/pool.js';
-import { Recorder } from '#src/daemon/recorder.js';
-import { DormantRequests } from '#src/daemon/requests/dormant-requests.js';
-import { DurableRequests } from '#src/daemon/requests/durable/durable-requests.js';
-import { KeyLock } from '#src/daemon/requests/key-lock.js';
-import { PeerAnswers } from '#src/daemon/requests/peer-answers.js';
-import { StoredPartials } from '#src/daemon/requests/stored-partials.js';
-import { MAX_CANCELLATIONS, UnloggedCancellations } from '#src/daemon/requests/unlogged-cancellations.js';
-import { Statements } from '#src/daemon/statements/statements.js';
-import { Presignature } from '#src/protocol/presign.js';
-import { BegunRequests } from '#src/storage/audit/begun-requests.js';
+import { Presignature } from '#src/mpc/protocol/presign.js';
+import { PresignaturePool } from '#src/signer/daemon/presignatures/pool.js';
+import { Recorder } from '#src/signer/daemon/recorder.js';
+import { DormantRequests } from '#src/signer/daemon/requests/dormant-requests.js';
+import { DurableRequests } from '#src/signer/daemon/requests/durable/durable-requests.js';
+import { KeyLock } from '#src/signer/daemon/requests/key-lock.js';
+import { PeerAnswers } from '#src/signer/daemon/requests/peer-answers.js';
+import { StoredPartials } from '#src/signer/daemon/requests/stored-partials.js';
+import {
+  MAX_CANCELLATIONS,
+  UnloggedCancellations,
+} from '#src/signer/daemon/requests/unlogged-cancellations.js';
+import { Statements } from '#src/signer/daemon/statements/statements.js';
+import { BegunRequests } from '#src/signer/storage/audit/begun-requests.js';
 import { either } from '../support/torture.js';
 import { Approvers } from './approvers.js';
 import { planOf } from './plan.js';

@@ -5,7 +5,6 @@
  * the time. Nothing here keeps anything secret.
  */
 import { z } from 'zod';
-import { MESSAGE_TYPES } from '#src/content/content.js';
 import {
   bigintToBytes,
   bytesToBigint,
@@ -15,24 +14,25 @@ import {
   Secret,
 } from '#src/core/bytes.js';
 import { listField } from '#src/core/codec.js';
-import { type Coordinates, type Curve, curveByName, Point } from '#src/crypto/curve/curve.js';
-import { ENCODINGS } from '#src/crypto/curve/encodings.js';
-import { scalarField } from '#src/crypto/curve/fields.js';
-import type { GroupPoint } from '#src/crypto/curve/group.js';
-import { isEcdsa } from '#src/crypto/curve/names.js';
-import { ED25519_PREFIX } from '#src/crypto/curve/public-key.js';
-import type { Affine, Sum } from '#src/crypto/kernel/points.js';
-import { short, suiteOf } from '#src/crypto/schnorr/suites.js';
-import { type Ciphertext, cover, cutOf, infoHash, SALT_BYTES, SEED_BYTES } from '#src/protocol/backup/pve.js';
-import { encryptJob, verifyJob } from '#src/protocol/backup/pve-jobs.js';
-import { recipientOfPlain } from '#src/protocol/backup/trustees.js';
-import { inlineCompute } from '#src/protocol/compute/inline.js';
+import { type Ciphertext, cover, cutOf, infoHash, SALT_BYTES, SEED_BYTES } from '#src/mpc/backup/pve.js';
+import { encryptJob, verifyJob } from '#src/mpc/backup/pve-jobs.js';
+import { recipientOfPlain } from '#src/mpc/backup/trustees.js';
+import { type Coordinates, type Curve, curveByName, Point } from '#src/mpc/crypto/curve/curve.js';
+import { ENCODINGS } from '#src/mpc/crypto/curve/encodings.js';
+import { scalarField } from '#src/mpc/crypto/curve/fields.js';
+import type { GroupPoint } from '#src/mpc/crypto/curve/group.js';
+import { isEcdsa } from '#src/mpc/crypto/curve/names.js';
+import { ED25519_PREFIX } from '#src/mpc/crypto/curve/public-key.js';
+import type { Affine, Sum } from '#src/mpc/crypto/kernel/points.js';
+import { short, suiteOf } from '#src/mpc/crypto/schnorr/suites.js';
+import { inlineCompute } from '#src/mpc/protocol/compute/inline.js';
 import type {
   Multiplication,
   MultiplicationSetup,
   ScalarPair,
-} from '#src/protocol/multiplication/multiplication.js';
-import type { Compute } from '#src/protocol/session/run.js';
+} from '#src/mpc/protocol/multiplication/multiplication.js';
+import type { Compute } from '#src/mpc/protocol/session/run.js';
+import { MESSAGE_TYPES } from '#src/policy/content/content.js';
 
 /** The curves that the simulation replaces. */
 export const CURVES = ['P-256', 'Ed25519', 'BIP-340'] as const;

@@ -1,7 +1,7 @@
 // A signer records `signing` before its partial signature leaves, and the attempt can fail in between.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decodeFrame } from '#src/protocol/session/frames.js';
+import { decodeFrame } from '#src/mpc/protocol/session/frames.js';
 import { Distant } from './distant.js';
 
 test('a signer whose partial signature never left does not record a failure of what others have signed', async () => {

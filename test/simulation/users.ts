@@ -5,10 +5,10 @@
 import { whenAborted } from '#src/core/abort-signal.js';
 import { toHex } from '#src/core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '#src/core/errors.js';
-import type { DurableRequest } from '#src/daemon/requests/durable/store.js';
-import type { OwnRequest } from '#src/daemon/requests/own-request.js';
-import type { OperationOutcome } from '#src/party/operation.js';
-import { operationOf } from '#src/party/operations/table.js';
+import type { DurableRequest } from '#src/signer/daemon/requests/durable/store.js';
+import type { OwnRequest } from '#src/signer/daemon/requests/own-request.js';
+import type { OperationOutcome } from '#src/signer/party/operation.js';
+import { operationOf } from '#src/signer/party/operations/table.js';
 import { type Life, type Machine, unlessEnded } from './machine.js';
 import type { Manner, OperationName } from './plan.js';
 import type { Witness } from './witness.js';
@@ -147,7 +147,7 @@ export class Users {
       if (durableAfter !== undefined) this.#world.after(durableAfter, () => this.#keep(life, asked, own));
       return await daemon.run(own);
     } finally {
-      // Wait for the sync before answering, as src/service/commands.ts does.
+      // Wait for the sync before answering, as src/signer/service/commands.ts does.
       await context.synced();
     }
   }

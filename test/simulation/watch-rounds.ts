@@ -5,8 +5,8 @@
 import { toHex } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';
-import type { Commitment } from '#src/crypto/schnorr/frost.js';
-import type { AnyRound, Run } from '#src/protocol/session/run.js';
+import type { Commitment } from '#src/mpc/crypto/schnorr/frost.js';
+import type { AnyRound, Run } from '#src/mpc/protocol/session/run.js';
 import type { Machine } from './machine.js';
 
 export class RoundWatch {

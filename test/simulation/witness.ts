@@ -5,10 +5,10 @@
  */
 import { toHex } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
-import { decodeControl } from '#src/daemon/control-messages.js';
-import type { Run } from '#src/protocol/session/run.js';
-import type { AuditEvent } from '#src/storage/audit/record.js';
-import { requestId } from '#src/storage/audit/request-id.js';
+import type { Run } from '#src/mpc/protocol/session/run.js';
+import { decodeControl } from '#src/signer/daemon/control-messages.js';
+import type { AuditEvent } from '#src/signer/storage/audit/record.js';
+import { requestId } from '#src/signer/storage/audit/request-id.js';
 import type { Machine } from './machine.js';
 import type { Plan } from './plan.js';
 

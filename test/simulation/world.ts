@@ -5,8 +5,8 @@
  */
 import type { Random } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
-import { isLocked, type TlsKeyLock } from '#src/network/locks.js';
-import { type Network, type NetworkHandler, SilenceError } from '#src/protocol/session/network.js';
+import { type Network, type NetworkHandler, SilenceError } from '#src/mpc/protocol/session/network.js';
+import { isLocked, type TlsKeyLock } from '#src/signer/network/locks.js';
 import { accepts, type Bundle } from './certificates.js';
 import type { Message, Sessions } from './sessions.js';
 
@@ -122,7 +122,7 @@ export class World {
 
 /**
  * A party treats a peer as gone after this long without a connection. This mirrors `goneMillis` in
- * src/network/limits.ts.
+ * src/signer/network/limits.ts.
  */
 const GONE_MILLIS = 15_000;
 
@@ -130,7 +130,7 @@ const GONE_MILLIS = 15_000;
 export type Sent = Uint8Array | Message;
 
 /**
- * One side of a peer connection. Like src/network/link.ts, it delivers messages in order and exactly once, or
+ * One side of a peer connection. Like src/signer/network/link.ts, it delivers messages in order and exactly once, or
  * else reports the peer as lost.
  */
 interface Side {

@@ -5,7 +5,7 @@
  */
 import crypto, { createHash, type ScryptOptions } from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
-import { DEFAULT_COST } from '#src/storage/keystore/header.js';
+import { DEFAULT_COST } from '#src/signer/storage/keystore/header.js';
 import './protocol/shortcuts.js';
 import { TORTURE } from './torture.js';
 

@@ -2,49 +2,49 @@
 
 const BY_REASON: Readonly<Record<string, readonly string[]>> = {
   'The case needs a hash with a chosen value, which has a probability near 2^-256.': [
-    'protocol/sign-schnorr makePartials: always false R.isIdentity',
-    'protocol/sign rerandomise: always false R.isIdentity',
-    'protocol/sign rerandomise: always false r === 0n',
+    'mpc/protocol/sign-schnorr makePartials: always false R.isIdentity',
+    'mpc/protocol/sign rerandomise: always false R.isIdentity',
+    'mpc/protocol/sign rerandomise: always false r === 0n',
   ],
   'The decoder in the try block throws no other error, whatever its input.': [
-    'protocol/backup/backup-file policyField: always true error instanceof UndecodableError',
-    'protocol/backup/trustees-file keyOfTrustee: always true error instanceof MpcError',
-    'protocol/multiplication/ot restore: always true cause instanceof UndecodableError',
-    'protocol/session/frames asForeignHello: always true error instanceof UndecodableError',
+    'mpc/backup/backup-file policyField: always true error instanceof UndecodableError',
+    'mpc/backup/trustees-file keyOfTrustee: always true error instanceof MpcError',
+    'mpc/protocol/multiplication/ot restore: always true cause instanceof UndecodableError',
+    'mpc/protocol/session/frames asForeignHello: always true error instanceof UndecodableError',
   ],
   'The assertion narrows a type: the last hello sets the agreement, before any peer agrees or the wait for hellos ends.':
     [
-      'protocol/session/channel put: always true this.#agreement',
-      'protocol/session/channel open: always true agreement',
+      'mpc/protocol/session/channel put: always true this.#agreement',
+      'mpc/protocol/session/channel open: always true agreement',
     ],
   'The assertion narrows a type: #receive hands control messages on before any frame is kept.': [
-    "protocol/session/session-router decodeKept: always true frame.kind !== 'control'",
+    "mpc/protocol/session/session-router decodeKept: always true frame.kind !== 'control'",
   ],
   'Backup and opening come from one entry of a map, so the other operand has the same value.': [
-    'cli/actions/backup-trustees openAllWithTrustees: always false backup === undefined',
-    'cli/actions/backup-trustees openAllWithTrustees: always false opening === undefined',
+    'apps/cli/actions/backup-trustees openAllWithTrustees: always false backup === undefined',
+    'apps/cli/actions/backup-trustees openAllWithTrustees: always false opening === undefined',
   ],
   'Opening.take refuses the line "next", too, since it holds no ciphertext.': [
-    "cli/actions/backup-open openWithTrustees: always false line === 'next'",
+    "apps/cli/actions/backup-open openWithTrustees: always false line === 'next'",
   ],
   'The record holds the shid, so the other operand compares it, too.': [
-    'protocol/stored-sharing isSameSharing: always true equalBytes(a.shid, b.shid)',
+    'mpc/protocol/stored-sharing isSameSharing: always true equalBytes(a.shid, b.shid)',
   ],
   'The operand narrows a type: without bytes there is no key, which the next operand tests.': [
-    'protocol/backup/opening requestFromText: always true bytes !== undefined',
+    'mpc/backup/opening requestFromText: always true bytes !== undefined',
   ],
   'The operand narrows a type: the catch block gives the same result.': [
-    'protocol/backup/recipient recipientFromSpki: always true recipient !== undefined',
+    'mpc/backup/recipient recipientFromSpki: always true recipient !== undefined',
   ],
   'The assertion narrows a type: the compiler checks which parts a round has, and checkShape refuses a message without them.':
     [
-      'protocol/session/session-run present: always true part',
-      'protocol/session/session-run encodePart: always true schema',
-      'protocol/session/session-run decodePart: always true schema',
+      'mpc/protocol/session/session-run present: always true part',
+      'mpc/protocol/session/session-run encodePart: always true schema',
+      'mpc/protocol/session/session-run decodePart: always true schema',
     ],
   'The assertion narrows a type: the calling thread has just encoded this value.': [
-    'protocol/backup/pve-jobs statementOfPlain: always true Q !== undefined',
-    'protocol/backup/trustees recipientOfPlain: always true recipient !== undefined',
+    'mpc/backup/pve-jobs statementOfPlain: always true Q !== undefined',
+    'mpc/backup/trustees recipientOfPlain: always true recipient !== undefined',
   ],
 };
 

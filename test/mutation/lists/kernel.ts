@@ -3,7 +3,7 @@ import type { Mutant } from '../mutant.js';
 
 type Killer = Pick<Mutant, 'test' | 'named'>;
 
-const killer = (file: string, named: string): Killer => ({ test: `crypto/kernel/${file}`, named });
+const killer = (file: string, named: string): Killer => ({ test: `mpc/crypto/kernel/${file}`, named });
 
 const products = killer('field', 'products of extreme words');
 const bounds = killer('bounds', 'no function overflows');
@@ -16,14 +16,14 @@ const hashing = killer('points', 'a batch of hashes');
 const afterCall = killer('wiping', 'wiped after the call');
 const longLived = killer('choice', 'a long-lived secret goes to OpenSSL');
 
-const WORDS = 'crypto/kernel/words';
-const FIELD = 'crypto/kernel/field';
-const FORMULA = 'crypto/kernel/formula';
-const FUNCTIONS = 'crypto/kernel/point-functions';
-const SUBGROUP = 'crypto/kernel/edwards-subgroup';
-const POINTS = 'crypto/kernel/points';
-const VECTORS = 'crypto/kernel/vectors';
-const GROUPS = 'crypto/curve/kernel-groups';
+const WORDS = 'mpc/crypto/kernel/words';
+const FIELD = 'mpc/crypto/kernel/field';
+const FORMULA = 'mpc/crypto/kernel/formula';
+const FUNCTIONS = 'mpc/crypto/kernel/point-functions';
+const SUBGROUP = 'mpc/crypto/kernel/edwards-subgroup';
+const POINTS = 'mpc/crypto/kernel/points';
+const VECTORS = 'mpc/crypto/kernel/vectors';
+const GROUPS = 'mpc/crypto/curve/kernel-groups';
 const INSTANCE = 'core/webassembly/instance';
 
 /** What is wrong, the file, the text to replace, its replacement, and the test that must fail. */
@@ -96,14 +96,14 @@ const MASKS_AND_SIGNS: readonly Row[] = [
   ['the last entry of a table is not read', FUNCTIONS, 'range(MAX_DIGIT + 1)', 'range(MAX_DIGIT)', edges],
   [
     'the opposite of an Edwards point keeps its T',
-    'crypto/kernel/edwards',
+    'mpc/crypto/kernel/edwards',
     "negated: ['X', 'T']",
     "negated: ['X']",
     edges,
   ],
   [
     'the map ignores the sign of its input',
-    'crypto/kernel/map-to-curve',
+    'mpc/crypto/kernel/map-to-curve',
     'i64.xor(f.isOdd(u), f.isOdd(y))',
     'f.isOdd(y)',
     hashing,
@@ -185,14 +185,14 @@ const SECRETS: readonly Row[] = [
   ],
   [
     'long-lived secrets do not go to OpenSSL',
-    'crypto/curve/curve',
+    'mpc/crypto/curve/curve',
     "arithmeticName() !== 'openssl'",
     'true',
     longLived,
   ],
   [
     'the arithmetic typescript uses OpenSSL',
-    'crypto/curve/curve',
+    'mpc/crypto/curve/curve',
     "arithmeticName() !== 'openssl'",
     'false',
     longLived,
@@ -206,31 +206,31 @@ const SECRETS: readonly Row[] = [
   ],
   [
     'a daemon goes on without WebAssembly by itself',
-    'cli/party-arithmetic',
+    'apps/cli/party-arithmetic',
     'checkArithmetic();',
     '',
-    killer('availability', 'a daemon refuses to start'),
+    { test: 'apps/cli/webassembly', named: 'a daemon refuses to start' },
   ],
   [
     'a command multiplies by a secret without WebAssembly',
-    'crypto/curve/curve',
+    'mpc/crypto/curve/curve',
     "if (secrecy === 'secret') checkArithmetic();",
     '',
-    killer('availability', 'multiplies by no secret'),
+    { test: 'apps/cli/webassembly', named: 'multiplies by no secret' },
   ],
   [
     'a scalar in bytes loses its carries',
-    'crypto/kernel/points',
+    'mpc/crypto/kernel/points',
     'carry = sum >>> 8;',
     '',
     killer('points', 'multiples by scalars at the edges'),
   ],
   [
     'the library hides that it has no WebAssembly',
-    'library/protocol/protocol',
+    'mpc/library/protocol',
     'usesKernel() ?',
     'true ?',
-    killer('availability', 'says that it uses TypeScript'),
+    { test: 'apps/cli/webassembly', named: 'says that it uses TypeScript' },
   ],
 ];
 
@@ -241,7 +241,7 @@ const DECODERS: readonly Row[] = [
   ['a root has either sign', GROUPS, '(root & 1n) === parity ?', 'true ?', decoding],
   [
     'a y without a point is lifted',
-    'crypto/kernel/edwards',
+    'mpc/crypto/kernel/edwards',
     'i64.and(exists,',
     'i64.and(i64.constant(-1),',
     decoding,

@@ -1,11 +1,11 @@
 /** The checks that keep the users of one party object of `ecdsa-mpc/protocol` apart. */
 import type { Mutant } from '../mutant.js';
 
-const test = 'library/protocol/users';
-const router = { file: 'library/protocol/call-router', test };
-const calls = { file: 'library/protocol/calls', test };
-const operations = { file: 'library/protocol/operations', test };
-const table = { file: 'library/protocol/peer-table', test };
+const test = 'mpc/library/users';
+const router = { file: 'mpc/library/call-router', test };
+const calls = { file: 'mpc/library/calls', test };
+const operations = { file: 'mpc/library/operations', test };
+const table = { file: 'mpc/library/peer-table', test };
 
 export const mutants: readonly Mutant[] = [
   {
@@ -88,14 +88,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'messages pile up behind a send that hangs',
-    file: 'library/protocol/outbox',
+    file: 'mpc/library/outbox',
     edits: [['queue, queue.size)', 'queue, 0)']],
     test,
     named: 'a send that hangs',
   },
   {
     name: 'all users share the places of setups',
-    file: 'library/protocol/setups',
+    file: 'mpc/library/setups',
     edits: [['signers.join()', "''"]],
     test,
     named: 'a user with many keys',

@@ -1,8 +1,8 @@
 /** Which backups `backup prune` deletes, and which ones a recovery does not read. */
 import type { Mutant } from '../mutant.js';
 
-const file = 'party/recovery/prune';
-const test = 'cli/backup-prune';
+const file = 'signer/party/recovery/prune';
+const test = 'apps/cli/backup-prune';
 const notCopied = 'keeps the backups of a key whose current shares are not in the copies';
 const onlySuperseded = 'readable backups from before the confirmed epoch';
 const incomplete = 'current backup in the folder is missing or has no proof';
@@ -80,7 +80,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'one manifest hides the backups of another key with a similar id',
-    file: 'party/recovery/listing',
+    file: 'signer/party/recovery/listing',
     edits: [['keys.get(id)?.epoch ?? Infinity', 'Infinity']],
     test,
     named: 'reads a backup if any manifest that fits its name may need it',

@@ -1,29 +1,29 @@
 /** Schnorr signatures: the group of Ed25519, FROST, and what these keys refuse. */
 import type { Mutant } from '../mutant.js';
 
-const session = { file: 'protocol/sign-schnorr', test: 'protocol/sign-schnorr' };
-const known = { ...session, test: 'protocol/known-answers/schnorr', named: 'the program gives' };
-const vectors = { file: 'crypto/schnorr/frost', test: 'crypto/schnorr/frost', named: 'RFC 9591' };
-const group = { file: 'crypto/curve/kernel-groups', test: 'crypto/curve/ed25519' };
+const session = { file: 'mpc/protocol/sign-schnorr', test: 'mpc/protocol/sign-schnorr' };
+const known = { ...session, test: 'mpc/protocol/known-answers/schnorr', named: 'the program gives' };
+const vectors = { file: 'mpc/crypto/schnorr/frost', test: 'mpc/crypto/schnorr/frost', named: 'RFC 9591' };
+const group = { file: 'mpc/crypto/curve/kernel-groups', test: 'mpc/crypto/curve/ed25519' };
 const recovered = {
-  test: 'daemon/keys/recovery',
+  test: 'signer/daemon/keys/recovery',
   named: 'an Ed25519 key that all holders recovered from single backups signs bytes, but no payment',
 };
-const life = { test: 'cli/ed25519' };
+const life = { test: 'apps/cli/ed25519' };
 
 export const mutants: readonly Mutant[] = [
   {
     name: 'a point outside the subgroup decodes',
     ...group,
-    file: 'crypto/kernel/edwards',
+    file: 'mpc/crypto/kernel/edwards',
     edits: [['isInSubgroup(f, x, y)', 'exists']],
     named: 'no point outside the subgroup',
   },
   {
     name: 'a point outside the subgroup decodes in TypeScript',
-    file: 'crypto/curve/noble-groups',
+    file: 'mpc/crypto/curve/noble-groups',
     edits: [['point.isTorsionFree()', 'true']],
-    test: 'crypto/curve/arithmetic',
+    test: 'mpc/crypto/curve/arithmetic',
     named: 'neither decodes a point outside',
   },
   {
@@ -74,7 +74,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the signers do not compare the nonces',
     ...session,
-    file: 'protocol/session/session-run',
+    file: 'mpc/protocol/session/session-run',
     edits: [['if (others.length > 0)', 'if (false)']],
     named: 'if one signer gets other nonce points',
   },
@@ -123,83 +123,83 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'Ed25519 signs a message that has the length of a hash',
     ...life,
-    file: 'content/content',
+    file: 'policy/content/content',
     edits: [['[32, 64].includes(message.length)', 'false']],
     named: 'refuses ECDSA formats, ECDSA message types and hash-sized messages before sending any',
   },
   {
     name: 'a message type that names no curves is allowed on all curves',
     ...life,
-    file: 'content/content',
+    file: 'policy/content/content',
     edits: [['curves = ECDSA_CURVES', "curves = [...ECDSA_CURVES, 'Ed25519']"]],
     named: 'refuses ECDSA formats, ECDSA message types and hash-sized messages before sending any',
   },
   {
     name: 'Ed25519 signs the claim as a part of the login',
     ...life,
-    file: 'content/ssh/login',
+    file: 'policy/content/ssh/login',
     edits: [['part: signed', 'part: message']],
     named: 'a login that names no server',
   },
   {
     name: 'an import call may contain a seed',
     ...life,
-    file: 'party/operations/import',
+    file: 'signer/party/operations/import',
     edits: [['asked.isScalar !== true', 'false']],
     named: 'an import call must declare its key as a scalar, and takes no chain code',
   },
   {
     name: 'a key on Ed25519 accepts a chain code',
     ...life,
-    file: 'party/operations/import',
+    file: 'signer/party/operations/import',
     edits: [["name === 'Ed25519' && chainCode !== null", 'false']],
     named: 'an import call must declare its key as a scalar, and takes no chain code',
   },
   {
     name: 'a Solana key pair signs any bytes',
     ...life,
-    file: 'cli/actions/import',
+    file: 'apps/cli/actions/import',
     edits: [['?? read.kinds', '']],
     named: 'keys of OpenSSL, OpenSSH and Solana',
   },
   {
     name: 'a recovered key on Ed25519 signs payments as bytes',
     ...recovered,
-    file: 'party/backups/recovered-attributes',
+    file: 'signer/party/backups/recovered-attributes',
     edits: [['items.some(containsSigningKey)', 'false']],
   },
   {
     name: 'a key on Ed25519 whose attributes are lost keeps the message type bytes permanently',
     ...recovered,
-    file: 'daemon/keys/recovery',
+    file: 'signer/daemon/keys/recovery',
     edits: [["stage === 'single' ? 'usable'", "false ? 'usable'"]],
   },
   {
     name: 'a Solana key pair is not compared with its public key',
     ...life,
-    file: 'cli/private-key-file',
+    file: 'apps/cli/private-key-file',
     edits: [['equalBytes(publicKey, pair.bytes.subarray(32))', 'true']],
     named: 'keys of OpenSSL, OpenSSH and Solana',
   },
   {
     name: 'any share is accepted once the right one has been read',
-    file: 'protocol/share-check',
+    file: 'mpc/protocol/share-check',
     edits: [['equalBytes(known, digest)', 'true']],
-    test: 'protocol/share-check',
+    test: 'mpc/protocol/share-check',
     named: 'a wrong share is refused',
   },
   {
     name: "no presignatures: a peer's request for some is accepted",
-    file: 'party/signing/presign',
+    file: 'signer/party/signing/presign',
     edits: [['if (!isEcdsa(session.curve.name))', 'if (false)']],
-    test: 'daemon/presignatures/schnorr',
+    test: 'signer/daemon/presignatures/schnorr',
     named: ": refuses a peer's request for presignatures before opening a session",
   },
   {
     name: 'no presignatures: the pool tries to create some',
-    file: 'party/signing/schnorr',
+    file: 'signer/party/signing/schnorr',
     edits: [['hasPresignatures: false', 'hasPresignatures: true']],
-    test: 'daemon/presignatures/schnorr',
+    test: 'signer/daemon/presignatures/schnorr',
     named: ': creates no presignatures even if the settings ask for a pool',
   },
 ];

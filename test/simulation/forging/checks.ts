@@ -2,16 +2,16 @@
 
 import { bytesToBigint } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
-import { formatPolicy } from '#src/crypto/access/policy.js';
-import type { Point } from '#src/crypto/curve/curve.js';
-import { deriveKey } from '#src/crypto/curve/derivation.js';
-import { messageDigest } from '#src/crypto/curve/digest.js';
-import type { Signature } from '#src/crypto/curve/ecdsa.js';
-import { isEcdsa } from '#src/crypto/curve/names.js';
-import { targetOf } from '#src/crypto/schnorr/target.js';
-import { inForce } from '#src/party/sharings.js';
-import { printId } from '#src/protocol/key-share.js';
-import type { KeyAttributes } from '#src/storage/keystore/attributes.js';
+import { formatPolicy } from '#src/mpc/crypto/access/policy.js';
+import type { Point } from '#src/mpc/crypto/curve/curve.js';
+import { deriveKey } from '#src/mpc/crypto/curve/derivation.js';
+import { messageDigest } from '#src/mpc/crypto/curve/digest.js';
+import type { Signature } from '#src/mpc/crypto/curve/ecdsa.js';
+import { isEcdsa } from '#src/mpc/crypto/curve/names.js';
+import { targetOf } from '#src/mpc/crypto/schnorr/target.js';
+import { printId } from '#src/mpc/protocol/key-share.js';
+import type { KeyAttributes } from '#src/policy/key-attributes.js';
+import { inForce } from '#src/signer/party/sharings.js';
 import type { Machine } from '../machine.js';
 import type { Result } from '../simulate.js';
 import { isSchnorrSignature } from '../stand-ins.js';

@@ -6,7 +6,7 @@
 
 import type { z } from 'zod';
 import { encode, type PlainData } from '#src/core/codec.js';
-import { entryBytes } from '#src/party/operations/batch-entry.js';
+import { entryBytes } from '#src/signer/party/operations/batch-entry.js';
 import { REQUESTS } from '../../support/daemons/control-messages.js';
 import type { Dice } from '../world.js';
 import { encodedIn, type Fields, isFields, type Seen } from './seen.js';

@@ -2,16 +2,16 @@
 import { equalBytes, Secret } from '#src/core/bytes.js';
 import type { Clock } from '#src/core/clock.js';
 import { asMpcError, MpcError, type PartyName } from '#src/core/errors.js';
-import { formatPolicy, leaves, parsePolicy } from '#src/crypto/access/policy.js';
-import { share } from '#src/crypto/access/sharing.js';
-import { approvalOf } from '#src/daemon/approvals/approval.js';
-import type { Approval } from '#src/daemon/approvals/approval-request.js';
-import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
-import type { OperationOutcome } from '#src/party/operation.js';
-import { type OperationRequest, operationOf, type ParamsOf } from '#src/party/operations/table.js';
-import { makeKeyShare, makeSharing, printId, type Sharing } from '#src/protocol/key-share.js';
-import type { StoredKey } from '#src/storage/keystore/keystore.js';
-import { shareFile } from '#src/storage/keystore/manifest.js';
+import { formatPolicy, leaves, parsePolicy } from '#src/mpc/crypto/access/policy.js';
+import { share } from '#src/mpc/crypto/access/sharing.js';
+import { makeKeyShare, makeSharing, printId, type Sharing } from '#src/mpc/protocol/key-share.js';
+import { approvalOf } from '#src/signer/daemon/approvals/approval.js';
+import type { Approval } from '#src/signer/daemon/approvals/approval-request.js';
+import { ManualApprovals } from '#src/signer/daemon/approvals/manual-approvals.js';
+import type { OperationOutcome } from '#src/signer/party/operation.js';
+import { type OperationRequest, operationOf, type ParamsOf } from '#src/signer/party/operations/table.js';
+import type { StoredKey } from '#src/signer/storage/keystore/keystore.js';
+import { shareFile } from '#src/signer/storage/keystore/manifest.js';
 import { type Disk, Machine, OPERATION_MILLIS } from '../machine.js';
 import { clusterOf, multiplication } from '../scenario.js';
 import { RoundWatch } from '../watch-rounds.js';
@@ -24,7 +24,7 @@ const PATIENCE_MILLIS = 2 * OPERATION_MILLIS;
 
 /**
  * How long to wait for the cluster to become idle. This is long because a party that has locked a key for a
- * long time must wait before it gets exclusive access again (src/daemon/requests/key-lock.ts).
+ * long time must wait before it gets exclusive access again (src/signer/daemon/requests/key-lock.ts).
  */
 const REST_MILLIS = 40 * OPERATION_MILLIS;
 

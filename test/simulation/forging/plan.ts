@@ -3,7 +3,7 @@
  * plan, which is how a failing run is shrunk.
  */
 import type { PartyName } from '#src/core/errors.js';
-import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
+import { type Policy, parsePolicy } from '#src/mpc/crypto/access/policy.js';
 import { curveOf } from '../plan.js';
 import type { SimulatedCurve } from '../stand-ins.js';
 import { Dice } from '../world.js';

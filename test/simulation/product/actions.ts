@@ -1,5 +1,5 @@
 /** Executes the steps of a plan, and records the time span during which each step was in progress. */
-import { listRequests } from '#src/service/open-requests.js';
+import { listRequests } from '#src/signer/service/open-requests.js';
 import { Adversary } from './adversary.js';
 import { approve, approveByTwo, freeze, lift, reject, standing, succeeds, suspend } from './approvers.js';
 import { ask, backUpAll, type Call, newMessage } from './callers.js';

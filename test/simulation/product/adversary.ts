@@ -4,12 +4,12 @@
  * messages, garble messages as ../liar.ts does, or lie about limits (false-totals.ts).
  */
 
-import { gateDigest } from '#src/approvals/gate-records.js';
 import { toHex } from '#src/core/bytes.js';
-import { type ControlBody, type ControlMessage, encodeRequest } from '#src/daemon/control-messages.js';
-import type { Statement } from '#src/daemon/statements/statement.js';
-import { describeRequest } from '#src/daemon/validate-request.js';
-import { decodeFrame } from '#src/protocol/session/frames.js';
+import { decodeFrame } from '#src/mpc/protocol/session/frames.js';
+import { gateDigest } from '#src/signer/approvals/gate-records.js';
+import { type ControlBody, type ControlMessage, encodeRequest } from '#src/signer/daemon/control-messages.js';
+import type { Statement } from '#src/signer/daemon/statements/statement.js';
+import { describeRequest } from '#src/signer/daemon/validate-request.js';
 import { signedBy } from '../../support/approvals/statements.js';
 import { credentialsOf } from '../certificates.js';
 import { controlIn, frameOf, Liar } from '../liar.js';

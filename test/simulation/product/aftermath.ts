@@ -4,9 +4,9 @@
  * must be able to sign.
  */
 
-import type { RequestDescription } from '#src/api/schemas.js';
-import { AwaitedApprovers } from '#src/service/approvers/awaited.js';
-import { listRequests } from '#src/service/open-requests.js';
+import type { RequestDescription } from '#src/signer/api/schemas.js';
+import { AwaitedApprovers } from '#src/signer/service/approvers/awaited.js';
+import { listRequests } from '#src/signer/service/open-requests.js';
 import { invent } from './adversary.js';
 import { approve, approveByTwo, lift, succeeds } from './approvers.js';
 import { ask, type Call, newMessage } from './callers.js';

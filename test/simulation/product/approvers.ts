@@ -3,9 +3,12 @@
  * reject, suspend, freeze and lift.
  */
 import { asMpcError } from '#src/core/errors.js';
-import { challengeFor, freezeChallengeFor } from '#src/service/approvers/challenge.js';
-import { suspend as suspendByPasskey, suspensionChallenge } from '#src/service/approvers/suspending.js';
-import { awaitsApprovers, findRequest } from '#src/service/open-requests.js';
+import { challengeFor, freezeChallengeFor } from '#src/signer/service/approvers/challenge.js';
+import {
+  suspend as suspendByPasskey,
+  suspensionChallenge,
+} from '#src/signer/service/approvers/suspending.js';
+import { awaitsApprovers, findRequest } from '#src/signer/service/open-requests.js';
 import type { Authenticator } from '../../support/approvals/approvals.js';
 import type { Cluster } from './cluster.js';
 import { originOf, PASSKEYS } from './fixtures.js';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { toHex } from '#src/core/bytes.js';
 import { asMpcError, type MpcError } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';
-import type { OperationName } from '#src/party/operations/table.js';
+import type { OperationName } from '#src/signer/party/operations/table.js';
 import type { Cluster } from './cluster.js';
 import { bytesOf, PAYMENT_FEE, recoveryKeyOf, sha256 } from './fixtures.js';
 import type { Message, Observation } from './model/trace.js';

@@ -3,13 +3,17 @@
  * arrives at once. The memory of reported requests survives restarts, but is not in the simulated journal,
  * whose writes would change the random timing of every history.
  */
-import type { Settings } from '#src/config/settings.js';
+
+import type { NotificationDetails } from '#src/apps/endpoints/notifications/events.js';
+import { Reminders, type ReminderTimes } from '#src/apps/endpoints/notifications/reminders.js';
+import {
+  type ReportedRequest,
+  ReportedRequests,
+} from '#src/apps/endpoints/notifications/reported-requests.js';
 import { asMpcError } from '#src/core/errors.js';
-import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
-import type { NotificationDetails } from '#src/endpoints/notifications/events.js';
-import { Reminders, type ReminderTimes } from '#src/endpoints/notifications/reminders.js';
-import { type ReportedRequest, ReportedRequests } from '#src/endpoints/notifications/reported-requests.js';
-import type { AuditEvent } from '#src/storage/audit/record.js';
+import type { Settings } from '#src/signer/config/settings.js';
+import type { ApprovalRequest } from '#src/signer/daemon/approvals/approval-request.js';
+import type { AuditEvent } from '#src/signer/storage/audit/record.js';
 import type { Life } from '../machine.js';
 import type { Cluster } from './cluster.js';
 

@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ClusterConfig } from '#src/config/cluster.js';
-import { allOf, parsePolicy } from '#src/crypto/access/policy.js';
+import { allOf, parsePolicy } from '#src/mpc/crypto/access/policy.js';
+import type { ClusterConfig } from '#src/signer/config/cluster.js';
 import { Authority, type Bundle } from '../certificates.js';
 import type { Disk } from '../machine.js';
 import { clusterOf } from '../scenario.js';

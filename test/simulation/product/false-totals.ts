@@ -2,10 +2,10 @@
  * A dishonest party that lies about limits. It applies no rules, but claims to do so with a state folder that
  * it has invented, and signs reports for that folder.
  */
-import { monthOf } from '#src/approvals/spending/limits.js';
-import type { LimitsMessage } from '#src/daemon/limits/limit-messages.js';
-import { labelOf } from '#src/daemon/limits/quorum-labels.js';
-import { digestOf } from '#src/daemon/limits/report.js';
+import { monthOf } from '#src/policy/spending/limits.js';
+import type { LimitsMessage } from '#src/signer/daemon/limits/limit-messages.js';
+import { labelOf } from '#src/signer/daemon/limits/quorum-labels.js';
+import { digestOf } from '#src/signer/daemon/limits/report.js';
 import type { Cluster } from './cluster.js';
 import { sha256 } from './fixtures.js';
 import { EPOCH, quorumsOf, sharingOf } from './model/state.js';

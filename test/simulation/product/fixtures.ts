@@ -4,7 +4,7 @@
  */
 import { createECDH, createHash, createPrivateKey, createPublicKey } from 'node:crypto';
 import { Transaction } from 'micro-eth-signer';
-import { monthOf } from '#src/approvals/spending/limits.js';
+import { monthOf } from '#src/policy/spending/limits.js';
 import { Authenticator } from '../../support/approvals/approvals.js';
 import { ed25519KeyOf } from '../certificates.js';
 import { EPOCH, tenths } from './model/state.js';

@@ -5,15 +5,15 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { randomBytes } from '#src/core/bytes.js';
-import { sha256Of } from '#src/party/backups/configuration-copies.js';
-import { manifestText } from '#src/party/backups/manifest-file.js';
-import { findConfiguration, type ValidConfiguration } from '#src/party/recovery/configuration.js';
-import { type BackupFolder, readBackupFolder } from '#src/party/recovery/folder.js';
-import { createBackup, recoverShare } from '#src/protocol/backup/backup.js';
-import { backupToText } from '#src/protocol/backup/backup-file.js';
-import { fingerprint, type RecipientPrivateKey } from '#src/protocol/backup/recipient.js';
-import { makeKeyShare } from '#src/protocol/key-share.js';
-import { isSameSharing } from '#src/protocol/stored-sharing.js';
+import { createBackup, recoverShare } from '#src/mpc/backup/backup.js';
+import { backupToText } from '#src/mpc/backup/backup-file.js';
+import { fingerprint, type RecipientPrivateKey } from '#src/mpc/backup/recipient.js';
+import { makeKeyShare } from '#src/mpc/protocol/key-share.js';
+import { isSameSharing } from '#src/mpc/protocol/stored-sharing.js';
+import { sha256Of } from '#src/signer/party/backups/configuration-copies.js';
+import { manifestText } from '#src/signer/party/backups/manifest-file.js';
+import { findConfiguration, type ValidConfiguration } from '#src/signer/party/recovery/configuration.js';
+import { type BackupFolder, readBackupFolder } from '#src/signer/party/recovery/folder.js';
 import { withoutBackupProofs } from '../stand-ins.js';
 
 /**

@@ -2,9 +2,9 @@
 // corresponding part of the product is switched off.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { ClusterLimits } from '#src/daemon/limits/cluster-limits.js';
-import { ClusterTotals } from '#src/daemon/limits/cluster-totals.js';
-import { ReportKeeper } from '#src/daemon/limits/report-keeper.js';
+import { ClusterLimits } from '#src/signer/daemon/limits/cluster-limits.js';
+import { ClusterTotals } from '#src/signer/daemon/limits/cluster-totals.js';
+import { ReportKeeper } from '#src/signer/daemon/limits/report-keeper.js';
 import { simulate } from './history.js';
 import type { Violation } from './model/guarantees.js';
 import { signedPayments } from './model/limit-state.js';

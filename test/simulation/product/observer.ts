@@ -2,10 +2,10 @@
  * Turns what one party records and stores into observations for the model. All checks are left to the model.
  */
 
-import { recoveryStateOf } from '#src/party/backups/losses.js';
-import { freezesOf } from '#src/party/freezes/freezes.js';
-import { describeKeys } from '#src/service/describe/describe.js';
-import { type AuditEvent, type AuditEventOf, recordLine, startOf } from '#src/storage/audit/record.js';
+import { recoveryStateOf } from '#src/signer/party/backups/losses.js';
+import { freezesOf } from '#src/signer/party/freezes/freezes.js';
+import { describeKeys } from '#src/signer/service/describe/describe.js';
+import { type AuditEvent, type AuditEventOf, recordLine, startOf } from '#src/signer/storage/audit/record.js';
 import type { Machine } from '../machine.js';
 import { standing } from './approvers.js';
 import type { Cluster } from './cluster.js';

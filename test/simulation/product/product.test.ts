@@ -2,11 +2,11 @@
 // seeds.test.ts runs more seeds.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { LimitExchange } from '#src/daemon/limits/limit-exchange.js';
-import { StoredReports } from '#src/daemon/limits/stored-reports.js';
-import { RequestEnds } from '#src/daemon/requests/ends.js';
-import { Reminders } from '#src/endpoints/notifications/reminders.js';
-import type { AuditEvent } from '#src/storage/audit/record.js';
+import { Reminders } from '#src/apps/endpoints/notifications/reminders.js';
+import { LimitExchange } from '#src/signer/daemon/limits/limit-exchange.js';
+import { StoredReports } from '#src/signer/daemon/limits/stored-reports.js';
+import { RequestEnds } from '#src/signer/daemon/requests/ends.js';
+import type { AuditEvent } from '#src/signer/storage/audit/record.js';
 import { assertNothingNew, explain, findingsOf } from './findings.js';
 import { simulate } from './history.js';
 import { overlapReport, overlapsOf } from './overlaps.js';

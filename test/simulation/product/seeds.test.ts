@@ -3,13 +3,13 @@
 
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
-import { DiskWatch } from '#src/daemon/disk-watch.js';
-import { Recovery } from '#src/daemon/keys/recovery.js';
-import { DurableRequests } from '#src/daemon/requests/durable/durable-requests.js';
-import { Prohibitions } from '#src/daemon/statements/prohibitions.js';
-import type { Statement } from '#src/daemon/statements/statement.js';
-import { Statements } from '#src/daemon/statements/statements.js';
-import { Keystore } from '#src/storage/keystore/keystore.js';
+import { DiskWatch } from '#src/signer/daemon/disk-watch.js';
+import { Recovery } from '#src/signer/daemon/keys/recovery.js';
+import { DurableRequests } from '#src/signer/daemon/requests/durable/durable-requests.js';
+import { Prohibitions } from '#src/signer/daemon/statements/prohibitions.js';
+import type { Statement } from '#src/signer/daemon/statements/statement.js';
+import { Statements } from '#src/signer/daemon/statements/statements.js';
+import { Keystore } from '#src/signer/storage/keystore/keystore.js';
 import { TORTURE } from '../../support/torture.js';
 import { assertNothingNew, findingsOf } from './findings.js';
 import { simulate } from './history.js';

@@ -9,8 +9,8 @@ import {
   sign,
 } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { approvalChallenge, type PasskeyApproval } from '#src/approvals/people/assertion.js';
-import type { Passkey } from '#src/approvals/policy.js';
+import type { Passkey } from '#src/policy/policy.js';
+import { approvalChallenge, type PasskeyApproval } from '#src/signer/approvals/people/assertion.js';
 import { either } from '../torture.js';
 
 /** The WebAuthn data that the authenticator and the browser add to an approver's decision. */

@@ -1,17 +1,17 @@
 /** Freezes by approvers, and liftings of those freezes, signed with the test passkeys. */
 
-import type { PasskeyApproval } from '#src/approvals/people/assertion.js';
+import { randomBytes, toHex } from '#src/core/bytes.js';
+import { systemClock } from '#src/core/clock.js';
+import type { PasskeyApproval } from '#src/signer/approvals/people/assertion.js';
 import {
   type ApproverFreeze,
   type FreezeLifting,
   type FreezeName,
   freezeChallenge,
   requestIdOf,
-} from '#src/approvals/people/freeze.js';
-import { randomBytes, toHex } from '#src/core/bytes.js';
-import { systemClock } from '#src/core/clock.js';
-import { freezesOf } from '#src/party/freezes/freezes.js';
-import { newNonce } from '#src/party/request-fields.js';
+} from '#src/signer/approvals/people/freeze.js';
+import { freezesOf } from '#src/signer/party/freezes/freezes.js';
+import { newNonce } from '#src/signer/party/request-fields.js';
 import type { TestDaemon } from '../daemons/daemons.js';
 import { gateRecordsOf } from '../daemons/identity.js';
 import { PEOPLE } from './approvals.js';

@@ -1,13 +1,14 @@
 /** Paying daemons as approvers see them: in the consoles, and in a chat that all parties post to. */
-import type { Settings } from '#src/config/settings.js';
+
+import { ConsoleSnapshot, type ConsoleState } from '#src/apps/endpoints/console/state.js';
+import type { Notification } from '#src/apps/endpoints/notifications/message.js';
+import { Notifications } from '#src/apps/endpoints/notifications/notifications.js';
+import type { ChatWebhook } from '#src/apps/endpoints/notifications/receiver.js';
 import type { PartyName } from '#src/core/errors.js';
-import { ConsoleSnapshot, type ConsoleState } from '#src/endpoints/console/state.js';
-import type { Notification } from '#src/endpoints/notifications/message.js';
-import { Notifications } from '#src/endpoints/notifications/notifications.js';
-import type { ChatWebhook } from '#src/endpoints/notifications/receiver.js';
-import { AwaitedApprovers } from '#src/service/approvers/awaited.js';
-import { challengeFor } from '#src/service/approvers/challenge.js';
-import type { AuditEvent } from '#src/storage/audit/record.js';
+import type { Settings } from '#src/signer/config/settings.js';
+import { AwaitedApprovers } from '#src/signer/service/approvers/awaited.js';
+import { challengeFor } from '#src/signer/service/approvers/challenge.js';
+import type { AuditEvent } from '#src/signer/storage/audit/record.js';
 import type { DaemonSettings, DaemonsWithKey } from '../daemons/daemons.js';
 import { PayingDaemons } from '../daemons/payments.js';
 import { PEOPLE } from './approvals.js';

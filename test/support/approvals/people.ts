@@ -2,9 +2,10 @@
  * Helpers that approve requests at the consoles of daemons, both for daemons in memory and for daemon
  * processes.
  */
-import type { PasskeyApproval } from '#src/approvals/people/assertion.js';
-import type { FirstUse } from '#src/approvals/people/enrolments.js';
-import { enrolmentId } from '#src/approvals/people/passkey-id.js';
+
+import { enrolmentId } from '#src/policy/passkey-id.js';
+import type { PasskeyApproval } from '#src/signer/approvals/people/assertion.js';
+import type { FirstUse } from '#src/signer/approvals/people/enrolments.js';
 import type { DaemonProcesses } from '../daemons/daemon-processes.js';
 import type { TestDaemon } from '../daemons/daemons.js';
 import { until } from '../until.js';

@@ -2,7 +2,7 @@
  * Sample values for each field of a rule. The values of a field all differ in meaning, and none has the same
  * meaning as omitting the field.
  */
-import type { Rule } from '#src/approvals/policy.js';
+import type { Rule } from '#src/policy/policy.js';
 import { PAYEE } from './approvals.js';
 
 const TEXTS = ['a', ['a', 'b'], 'a or b', '@payees'];

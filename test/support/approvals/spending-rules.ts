@@ -1,6 +1,6 @@
 /** Rules with daily limits, and payments under them, for tests of one party's spend totals. */
-import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import type { ApprovalPolicy } from '#src/approvals/policy.js';
+import { parseApprovalPolicy } from '#src/policy/parse.js';
+import type { ApprovalPolicy } from '#src/policy/policy.js';
 import { policyFile } from './approvals.js';
 import type { OwnTotals } from './spending.js';
 

@@ -1,16 +1,16 @@
 /** One party's spend totals without a daemon, for tests that count amounts and read the totals back. */
 
-import type { TotalKind } from '#src/approvals/parts.js';
-import type { ApprovalPolicy } from '#src/approvals/policy.js';
-import type { Period } from '#src/approvals/spending/limits.js';
-import type { ReplacementGroupTable } from '#src/approvals/spending/replacements.js';
-import { limitOf } from '#src/approvals/spending/spend-entries.js';
-import type { RequestSpendCount } from '#src/approvals/spending/spend-plan.js';
-import { type CountedSpend, Spending } from '#src/approvals/spending/spending.js';
-import { decimal, MAX_DECIMALS } from '#src/content/amount.js';
-import { ClusterTotals } from '#src/daemon/limits/cluster-totals.js';
-import { entriesOf, keysOf } from '#src/daemon/limits/reservations.js';
-import type { SecretFolder } from '#src/storage/files/folder.js';
+import { decimal, MAX_DECIMALS } from '#src/policy/content/amount.js';
+import type { TotalKind } from '#src/policy/parts.js';
+import type { ApprovalPolicy } from '#src/policy/policy.js';
+import type { Period } from '#src/policy/spending/limits.js';
+import { limitOf } from '#src/policy/spending/spend-entries.js';
+import type { ReplacementGroupTable } from '#src/signer/approvals/spending/replacements.js';
+import type { RequestSpendCount } from '#src/signer/approvals/spending/spend-plan.js';
+import { type CountedSpend, Spending } from '#src/signer/approvals/spending/spending.js';
+import { ClusterTotals } from '#src/signer/daemon/limits/cluster-totals.js';
+import { entriesOf, keysOf } from '#src/signer/daemon/limits/reservations.js';
+import type { SecretFolder } from '#src/signer/storage/files/folder.js';
 
 type Counts = readonly Omit<RequestSpendCount, 'digest'>[];
 

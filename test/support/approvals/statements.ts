@@ -1,9 +1,9 @@
 /** Helpers that deliver statements to a daemon, as a peer would. */
-import type { PasskeyApproval } from '#src/approvals/people/assertion.js';
-import type { ApproverFreeze } from '#src/approvals/people/freeze.js';
-import { encodeControl } from '#src/daemon/control-messages.js';
-import type { Statement } from '#src/daemon/statements/statement.js';
-import { digestOf, type UnsignedStatement } from '#src/party/freezes/prohibition-entry.js';
+import type { PasskeyApproval } from '#src/signer/approvals/people/assertion.js';
+import type { ApproverFreeze } from '#src/signer/approvals/people/freeze.js';
+import { encodeControl } from '#src/signer/daemon/control-messages.js';
+import type { Statement } from '#src/signer/daemon/statements/statement.js';
+import { digestOf, type UnsignedStatement } from '#src/signer/party/freezes/prohibition-entry.js';
 import type { TestDaemon } from '../daemons/daemons.js';
 
 /** Delivers statements from the peer `from`. The daemon has processed them when this function returns. */

@@ -1,10 +1,10 @@
 /** A cluster of two daemons with a key for payments, and with consoles at which 200 approvers can sign in. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { APPROVALS_FILE } from '#src/approvals/policy.js';
-import { requestOperation } from '#src/endpoints/control/operations.js';
-import { freePort, HOST } from '../../network/node.js';
+import { requestOperation } from '#src/apps/endpoints/control/operations.js';
+import { parseApprovalPolicy } from '#src/policy/parse.js';
+import { APPROVALS_FILE } from '#src/policy/policy.js';
+import { freePort, HOST } from '../../signer/network/node.js';
 import { callOf, PAYEE, TOKENS, transaction, USDC } from '../corpus/ethereum.js';
 import { DaemonProcesses } from '../daemons/daemon-processes.js';
 import { clusterFolders } from '../processes/cluster-folder.js';

@@ -4,21 +4,17 @@ import { createPublicKey } from 'node:crypto';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, type TestContext } from 'node:test';
-import type { ClusterConfig } from '#src/config/cluster.js';
 import { concatBytes, randomBytes, Secret } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
-import { leaves, parsePolicy } from '#src/crypto/access/policy.js';
-import { publicShares, share } from '#src/crypto/access/sharing.js';
-import { curveByName } from '#src/crypto/curve/curve.js';
-import { proofContext } from '#src/crypto/zk/context.js';
-import { prove } from '#src/crypto/zk/dlog.js';
-import { type BackupManifest, manifestText } from '#src/party/backups/manifest-file.js';
-import { readBackupFolder } from '#src/party/recovery/folder.js';
-import { recoverInto } from '#src/party/recovery/shares.js';
-import { createBackup } from '#src/protocol/backup/backup.js';
-import { backupToText } from '#src/protocol/backup/backup-file.js';
-import type { Recipient, RecipientPrivateKey } from '#src/protocol/backup/recipient.js';
-import { inlineCompute } from '#src/protocol/compute/inline.js';
+import { createBackup } from '#src/mpc/backup/backup.js';
+import { backupToText } from '#src/mpc/backup/backup-file.js';
+import type { Recipient, RecipientPrivateKey } from '#src/mpc/backup/recipient.js';
+import { leaves, parsePolicy } from '#src/mpc/crypto/access/policy.js';
+import { publicShares, share } from '#src/mpc/crypto/access/sharing.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { proofContext } from '#src/mpc/crypto/zk/context.js';
+import { prove } from '#src/mpc/crypto/zk/dlog.js';
+import { inlineCompute } from '#src/mpc/protocol/compute/inline.js';
 import {
   type Confirmation,
   type KeyShare,
@@ -26,9 +22,13 @@ import {
   makeSharing,
   type Sharing,
   type SharingHistory,
-} from '#src/protocol/key-share.js';
-import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '#src/storage/keystore/attributes.js';
-import type { Keystore } from '#src/storage/keystore/keystore.js';
+} from '#src/mpc/protocol/key-share.js';
+import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '#src/policy/key-attributes.js';
+import type { ClusterConfig } from '#src/signer/config/cluster.js';
+import { type BackupManifest, manifestText } from '#src/signer/party/backups/manifest-file.js';
+import { readBackupFolder } from '#src/signer/party/recovery/folder.js';
+import { recoverInto } from '#src/signer/party/recovery/shares.js';
+import type { Keystore } from '#src/signer/storage/keystore/keystore.js';
 import { withoutBackupProofs } from '../../simulation/stand-ins.js';
 import type { RecoveryKey } from '../protocol/backups.js';
 import { testHistory } from '../protocol/history.js';

@@ -7,9 +7,9 @@
  * A torture run keeps the real size.
  */
 
-import { cutOf } from '#src/protocol/backup/pve.js';
-import { encryptJob, verifyJob } from '#src/protocol/backup/pve-jobs.js';
-import { defineJob } from '#src/protocol/compute/job.js';
+import { cutOf } from '#src/mpc/backup/pve.js';
+import { encryptJob, verifyJob } from '#src/mpc/backup/pve-jobs.js';
+import { defineJob } from '#src/mpc/protocol/compute/job.js';
 import { TORTURE } from '../torture.js';
 
 /** The flag of Node.js that gives short proofs to a process of the real launcher. */

@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { StatementNode } from '#src/service/account-statement/chain-reader.js';
-import { type ChainNode, NodeRefusal } from '#src/service/ethereum/chain-node.js';
+import type { StatementNode } from '#src/treasury/account-statement/chain-reader.js';
+import { type ChainNode, NodeRefusal } from '#src/treasury/ethereum/chain-node.js';
 
 export interface Limits {
   /** The most blocks and results of one call for logs. */

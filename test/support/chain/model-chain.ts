@@ -2,11 +2,11 @@
  * A chain of millions of blocks that is only a list of what has happened to one account. It answers the calls
  * of an account statement as a node does.
  */
-import { TRANSFER_EVENT, wordOf } from '#src/content/ethereum/transfer.js';
-import type { StatementNode } from '#src/service/account-statement/chain-reader.js';
-import { COIN, type OwnTransaction } from '#src/service/account-statement/movements.js';
-import type { Query } from '#src/service/account-statement/reconcile.js';
-import { hexOf } from '#src/service/ethereum/chain-node.js';
+import { TRANSFER_EVENT, wordOf } from '#src/policy/content/ethereum/transfer.js';
+import type { StatementNode } from '#src/treasury/account-statement/chain-reader.js';
+import { COIN, type OwnTransaction } from '#src/treasury/account-statement/movements.js';
+import type { Query } from '#src/treasury/account-statement/reconcile.js';
+import { hexOf } from '#src/treasury/ethereum/chain-node.js';
 
 export const TOKENS = [`0x${'a1'.repeat(20)}`, `0x${'b2'.repeat(20)}`] as const;
 export const OTHER = `0x${'c3'.repeat(20)}`;

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import type { TestContext } from 'node:test';
 import type { ErrorCode, MpcError, PartyName } from '#src/core/errors.js';
-import { decodeFrame, type Frame } from '#src/protocol/session/frames.js';
+import { decodeFrame, type Frame } from '#src/mpc/protocol/session/frames.js';
 import type { Intercept, Outcome } from '../protocol/memory-network.js';
 import { TORTURE } from '../torture.js';
 import { failureOf } from './cheating.js';

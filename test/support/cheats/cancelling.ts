@@ -1,6 +1,6 @@
 /** Rigs the randomness of several parties, to produce a case that no single party could cause. */
 import type { PartyName } from '#src/core/errors.js';
-import type { Curve } from '#src/crypto/curve/curve.js';
+import type { Curve } from '#src/mpc/crypto/curve/curve.js';
 import type { TestParty } from '../protocol/memory-network.js';
 import { withRun } from './cheating.js';
 

@@ -7,7 +7,7 @@ import { equalBytes } from '#src/core/bytes.js';
 import { decode, encode } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';
-import { decodeFrame, encodeFrame, type RoundFrame } from '#src/protocol/session/frames.js';
+import { decodeFrame, encodeFrame, type RoundFrame } from '#src/mpc/protocol/session/frames.js';
 import type { Intercept } from '../protocol/memory-network.js';
 
 export type Part = 'broadcast' | 'direct';

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import type { z } from 'zod';
 import type { MpcError, PartyName } from '#src/core/errors.js';
-import type { Compute, Job, Run } from '#src/protocol/session/run.js';
+import type { Compute, Job, Run } from '#src/mpc/protocol/session/run.js';
 import type { Outcome, TestParty } from '../protocol/memory-network.js';
 
 export const CHEAT = 'mallory';

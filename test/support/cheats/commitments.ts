@@ -5,7 +5,7 @@
  */
 import type { z } from 'zod';
 import { hash } from '#src/core/transcript.js';
-import type { Point } from '#src/crypto/curve/curve.js';
+import type { Point } from '#src/mpc/crypto/curve/curve.js';
 import type { FieldPath } from '../released/schemas.js';
 import type { Part } from './cheat.js';
 import { CHEAT } from './scenarios.js';

@@ -6,11 +6,11 @@
 import { decodeAs } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
 import { type HashField, hash } from '#src/core/transcript.js';
-import type { Point } from '#src/crypto/curve/curve.js';
-import type * as dlog from '#src/crypto/zk/dlog.js';
-import { type DealingParams, dealingRounds } from '#src/protocol/dealing.js';
-import { decodeFrame } from '#src/protocol/session/frames.js';
-import { peerMap, type Run } from '#src/protocol/session/run.js';
+import type { Point } from '#src/mpc/crypto/curve/curve.js';
+import type * as dlog from '#src/mpc/crypto/zk/dlog.js';
+import { type DealingParams, dealingRounds } from '#src/mpc/protocol/dealing.js';
+import { decodeFrame } from '#src/mpc/protocol/session/frames.js';
+import { peerMap, type Run } from '#src/mpc/protocol/session/run.js';
 import type { Intercept } from '../protocol/memory-network.js';
 
 /** The dealer's broadcast in round 2. */

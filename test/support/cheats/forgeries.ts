@@ -6,18 +6,18 @@
 import { generatePrimeSync } from 'node:crypto';
 import { bitLength, bytesToBigint, randomBytes } from '#src/core/bytes.js';
 import { challenge, hash, hashStream } from '#src/core/transcript.js';
-import { modPow } from '#src/crypto/math/modpow.js';
-import { jacobi, mod as reduce } from '#src/crypto/math/modular.js';
-import { areUnits, gcd, modInverse } from '#src/crypto/math/units.js';
-import { add, encrypt, scale } from '#src/crypto/paillier/cipher.js';
-import type { PaillierKey, PrivateKey, VerifiedPublicKey } from '#src/crypto/paillier/keys.js';
-import type { VerifiedRingPedersen } from '#src/crypto/paillier/ring-pedersen.js';
-import type * as aff from '#src/crypto/zk/aff.js';
-import { contextFields, type ProofContext } from '#src/crypto/zk/context.js';
-import type * as enc from '#src/crypto/zk/enc.js';
-import type * as fac from '#src/crypto/zk/fac.js';
-import type * as mod from '#src/crypto/zk/mod.js';
-import type * as prm from '#src/crypto/zk/prm.js';
+import { modPow } from '#src/mpc/crypto/math/modpow.js';
+import { jacobi, mod as reduce } from '#src/mpc/crypto/math/modular.js';
+import { areUnits, gcd, modInverse } from '#src/mpc/crypto/math/units.js';
+import { add, encrypt, scale } from '#src/mpc/crypto/paillier/cipher.js';
+import type { PaillierKey, PrivateKey, VerifiedPublicKey } from '#src/mpc/crypto/paillier/keys.js';
+import type { VerifiedRingPedersen } from '#src/mpc/crypto/paillier/ring-pedersen.js';
+import type * as aff from '#src/mpc/crypto/zk/aff.js';
+import { contextFields, type ProofContext } from '#src/mpc/crypto/zk/context.js';
+import type * as enc from '#src/mpc/crypto/zk/enc.js';
+import type * as fac from '#src/mpc/crypto/zk/fac.js';
+import type * as mod from '#src/mpc/crypto/zk/mod.js';
+import type * as prm from '#src/mpc/crypto/zk/prm.js';
 
 /** Returns a Paillier key for an arbitrary modulus, without using its factors. */
 export const keyWithoutFactors = (N: bigint): PaillierKey => ({

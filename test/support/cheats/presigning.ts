@@ -1,11 +1,11 @@
 /** Runs presigning with alice, optionally bob, and mallory, who deviates from the protocol. */
 
 import type { PartyName } from '#src/core/errors.js';
-import { parsePolicy } from '#src/crypto/access/policy.js';
-import { type Curve, curveByName } from '#src/crypto/curve/curve.js';
-import type { Multiplication, MultiplicationSetup } from '#src/protocol/multiplication/multiplication.js';
-import type { Presignature } from '#src/protocol/presign.js';
-import type { SharingState } from '#src/protocol/refresh.js';
+import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
+import { type Curve, curveByName } from '#src/mpc/crypto/curve/curve.js';
+import type { Multiplication, MultiplicationSetup } from '#src/mpc/protocol/multiplication/multiplication.js';
+import type { Presignature } from '#src/mpc/protocol/presign.js';
+import type { SharingState } from '#src/mpc/protocol/refresh.js';
 import { type Outcome, runParties, type TestParty } from '../protocol/memory-network.js';
 import {
   type MultiplicationName,

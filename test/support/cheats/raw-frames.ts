@@ -1,11 +1,11 @@
 /**
  * Splits and reassembles frames without validating them. The format is defined in
- * src/protocol/session/frames.ts.
+ * src/mpc/protocol/session/frames.ts.
  */
 import { z } from 'zod';
 import { concatBytes } from '#src/core/bytes.js';
 import { bytesField, decode, encode, type PlainData } from '#src/core/codec.js';
-import { decodeFrame, type RoundFrame } from '#src/protocol/session/frames.js';
+import { decodeFrame, type RoundFrame } from '#src/mpc/protocol/session/frames.js';
 
 const LENGTH_BYTES = 4;
 const LIMIT = 1 << 24;

@@ -4,7 +4,7 @@
  */
 import { decode, type PlainData } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
-import { decodeFrame, type RoundFrame } from '#src/protocol/session/frames.js';
+import { decodeFrame, type RoundFrame } from '#src/mpc/protocol/session/frames.js';
 import type { Intercept } from '../protocol/memory-network.js';
 import { keyOf, MESSAGE_LIMIT, type Part, type RoundAddress } from './cheat.js';
 

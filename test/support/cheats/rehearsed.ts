@@ -8,8 +8,8 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { serialize } from 'node:v8';
 import { type Random, randomBytes } from '#src/core/bytes.js';
 import { MpcError, type PartyName, throwIfAborted } from '#src/core/errors.js';
-import { inlineCompute } from '#src/protocol/compute/inline.js';
-import type { Compute } from '#src/protocol/session/run.js';
+import { inlineCompute } from '#src/mpc/protocol/compute/inline.js';
+import type { Compute } from '#src/mpc/protocol/session/run.js';
 import {
   type Intercept,
   MemoryCluster,

@@ -5,31 +5,35 @@
 import assert from 'node:assert/strict';
 import { equalBytes, randomBytes, Secret } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
-import { parsePolicy } from '#src/crypto/access/policy.js';
-import { type Curve, curveByName } from '#src/crypto/curve/curve.js';
-import { messageDigest } from '#src/crypto/curve/digest.js';
-import type { Signature } from '#src/crypto/curve/ecdsa.js';
-import type { CurveOf } from '#src/crypto/curve/names.js';
-import { suiteOf } from '#src/crypto/schnorr/suites.js';
-import { agreeOnNumber, numberRound, storedRound } from '#src/party/operations/attributes.js';
-import { type AgreedSharing, agreeOnSharing, agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
-import { dkg, dkgRounds } from '#src/protocol/dkg.js';
-import { importKey, importRounds } from '#src/protocol/import.js';
-import type { KeyShare, Sharing } from '#src/protocol/key-share.js';
-import type { Multiplication } from '#src/protocol/multiplication/multiplication.js';
-import { completePending, pendingRounds } from '#src/protocol/pending.js';
-import { presignRounds } from '#src/protocol/presign.js';
-import { refresh, refreshRounds, type SharingState, sharingState } from '#src/protocol/refresh.js';
-import { reshare, reshareRounds } from '#src/protocol/reshare.js';
-import { type AnyRound, confirmRound, type HeldSharing } from '#src/protocol/session/run.js';
+import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
+import { type Curve, curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { messageDigest } from '#src/mpc/crypto/curve/digest.js';
+import type { Signature } from '#src/mpc/crypto/curve/ecdsa.js';
+import type { CurveOf } from '#src/mpc/crypto/curve/names.js';
+import { suiteOf } from '#src/mpc/crypto/schnorr/suites.js';
+import {
+  type AgreedSharing,
+  agreeOnSharing,
+  agreeOnSharingRounds,
+} from '#src/mpc/protocol/agree-on-sharing.js';
+import { dkg, dkgRounds } from '#src/mpc/protocol/dkg.js';
+import { importKey, importRounds } from '#src/mpc/protocol/import.js';
+import type { KeyShare, Sharing } from '#src/mpc/protocol/key-share.js';
+import type { Multiplication } from '#src/mpc/protocol/multiplication/multiplication.js';
+import { completePending, pendingRounds } from '#src/mpc/protocol/pending.js';
+import { presignRounds } from '#src/mpc/protocol/presign.js';
+import { refresh, refreshRounds, type SharingState, sharingState } from '#src/mpc/protocol/refresh.js';
+import { reshare, reshareRounds } from '#src/mpc/protocol/reshare.js';
+import { type AnyRound, confirmRound, type HeldSharing } from '#src/mpc/protocol/session/run.js';
 import {
   confirmedSetup,
   confirmedSetupRounds,
   type PairwiseSetup,
   setupRounds,
-} from '#src/protocol/setup.js';
-import { signRounds } from '#src/protocol/sign.js';
-import { schnorrRounds } from '#src/protocol/sign-schnorr.js';
+} from '#src/mpc/protocol/setup.js';
+import { signRounds } from '#src/mpc/protocol/sign.js';
+import { schnorrRounds } from '#src/mpc/protocol/sign-schnorr.js';
+import { agreeOnNumber, numberRound, storedRound } from '#src/signer/party/operations/attributes.js';
 import { runParties, type TestParty, valueAt, valuesOf } from '../protocol/memory-network.js';
 import {
   copyOf,
@@ -237,7 +241,7 @@ function importing(): Scenario<Sharing> {
 
 /**
  * The first step of the ceremony, which consists of a single confirmation round
- * (src/cli/ceremony/ceremony.ts).
+ * (src/apps/cli/ceremony/ceremony.ts).
  */
 function agreement(): Scenario<Uint8Array> {
   const round = confirmRound('agree', 'confirm');
@@ -254,7 +258,7 @@ function agreement(): Scenario<Uint8Array> {
   };
 }
 
-/** A change of key attributes (src/party/operations/attributes.ts). */
+/** A change of key attributes (src/signer/party/operations/attributes.ts). */
 function changingAttributes(): Scenario<number> {
   const rounds = [numberRound, storedRound];
   return {

@@ -1,6 +1,6 @@
-import type { ClusterConfig } from '#src/config/cluster.js';
-import type { SessionContext } from '#src/party/session.js';
-import { withSession } from '#src/protocol/session/session.js';
+import { withSession } from '#src/mpc/protocol/session/session.js';
+import type { ClusterConfig } from '#src/signer/config/cluster.js';
+import type { SessionContext } from '#src/signer/party/session.js';
 import type { TestParty } from '../protocol/memory-network.js';
 import { testMultiplication } from '../protocol/protocols.js';
 import type { Presigners } from './presigning.js';

@@ -7,10 +7,10 @@ import { z } from 'zod';
 import { equalBytes } from '#src/core/bytes.js';
 import { decode, encode, type PlainData } from '#src/core/codec.js';
 import type { ErrorCode, PartyName } from '#src/core/errors.js';
-import { curveByName, POINT_BYTES } from '#src/crypto/curve/curve.js';
-import { encodeFrame, type RoundFrame } from '#src/protocol/session/frames.js';
-import { echoRound } from '#src/protocol/session/round-messages.js';
-import type { AnyRound } from '#src/protocol/session/run.js';
+import { curveByName, POINT_BYTES } from '#src/mpc/crypto/curve/curve.js';
+import { encodeFrame, type RoundFrame } from '#src/mpc/protocol/session/frames.js';
+import { echoRound } from '#src/mpc/protocol/session/round-messages.js';
+import type { AnyRound } from '#src/mpc/protocol/session/run.js';
 import { valuesOf } from '../protocol/memory-network.js';
 import { type FieldPath, fieldsOf, type SchemaField } from '../released/schemas.js';
 import {

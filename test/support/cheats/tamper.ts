@@ -1,7 +1,7 @@
 /** Intercepts a party's outgoing frames, and changes, drops, repeats, delays or replaces them. */
 import { decode, encode, type PlainData } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
-import { decodeFrame, encodeFrame, type Frame, type SentFrame } from '#src/protocol/session/frames.js';
+import { decodeFrame, encodeFrame, type Frame, type SentFrame } from '#src/mpc/protocol/session/frames.js';
 import type { Intercept } from '../protocol/memory-network.js';
 
 /** Selects the frames that match all of the given fields. */

@@ -4,7 +4,7 @@
  * the attack.
  */
 import type { PartyName } from '#src/core/errors.js';
-import { decodeFrame, encodeFrame, type RoundFrame } from '#src/protocol/session/frames.js';
+import { decodeFrame, encodeFrame, type RoundFrame } from '#src/mpc/protocol/session/frames.js';
 import type { Intercept } from '../protocol/memory-network.js';
 import { echoOf, isEqual, type Views, withEchoes } from './cheat.js';
 

@@ -1,7 +1,7 @@
 /** PSBTs in the forms that wallets produce. They are deterministic. */
 import { HDKey } from '@scure/bip32';
 import { p2ms, p2pkh, p2sh, p2wpkh, p2wsh, RawTx, Script, Transaction } from '@scure/btc-signer';
-import type { SigningKey } from '#src/content/message-type.js';
+import type { SigningKey } from '#src/policy/content/message-type.js';
 import { CHAIN_CODE, keyFor, type Message } from './message.js';
 
 const KEY = keyFor('bitcoin');

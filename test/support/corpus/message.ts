@@ -1,6 +1,7 @@
 /** One message of the corpus, and the keys that are asked to sign it. */
-import { signingKeyOf } from '#src/content/signing-key.js';
-import { curveByName } from '#src/crypto/curve/curve.js';
+
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { signingKeyOf } from '#src/policy/content/signing-key.js';
 
 export interface Message {
   readonly kind: string;

@@ -8,8 +8,8 @@
 import { writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type { DecodedMessage } from '#src/content/message-type.js';
-import { refusal } from '#src/content/message-type.js';
+import type { DecodedMessage } from '#src/policy/content/message-type.js';
+import { refusal } from '#src/policy/content/message-type.js';
 import { VERDICTS_FILE, verdictsOf } from './verdicts.js';
 
 const [checkout] = process.argv.slice(2);

@@ -3,8 +3,8 @@
  * rules that version 0.2.1 supports.
  */
 import { createHash } from 'node:crypto';
-import type { DecodedFields, DecodedMessage } from '#src/content/message-type.js';
 import { toHex } from '#src/core/bytes.js';
+import type { DecodedFields, DecodedMessage } from '#src/policy/content/message-type.js';
 import { policyFile } from '../approvals/approvals.js';
 import { BITCOIN, BITCOIN_PAYEE } from './bitcoin.js';
 import { ETHEREUM, PAYEE, SAFE, TOKENS, USDC, VAULT } from './ethereum.js';

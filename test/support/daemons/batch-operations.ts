@@ -3,18 +3,21 @@
  * might.
  */
 import { join } from 'node:path';
-import { RecordedApprovals } from '#src/approvals/audit/recorded-approvals.js';
-import { entryOf } from '#src/daemon/requests/expected-batch-entry.js';
-import type { OwnRequest } from '#src/daemon/requests/own-request.js';
-import type { PartyEvent } from '#src/party/events.js';
-import type { BatchEntry } from '#src/party/operations/batch-entry.js';
-import type { BatchOperationName, BatchOperationParams } from '#src/party/operations/batch-operation.js';
-import type { OperationRequest } from '#src/party/operations/table.js';
-import { commonFieldsFor } from '#src/party/request-fields.js';
-import { handleBatchOperation } from '#src/service/operations/handle-batch-operation.js';
-import type { ServiceParts } from '#src/service/parts.js';
-import { AUDIT_FILE } from '#src/storage/audit/log.js';
-import { verifyLogs } from '#src/storage/audit/verify.js';
+import { RecordedApprovals } from '#src/signer/approvals/audit/recorded-approvals.js';
+import { entryOf } from '#src/signer/daemon/requests/expected-batch-entry.js';
+import type { OwnRequest } from '#src/signer/daemon/requests/own-request.js';
+import type { PartyEvent } from '#src/signer/party/events.js';
+import type { BatchEntry } from '#src/signer/party/operations/batch-entry.js';
+import type {
+  BatchOperationName,
+  BatchOperationParams,
+} from '#src/signer/party/operations/batch-operation.js';
+import type { OperationRequest } from '#src/signer/party/operations/table.js';
+import { commonFieldsFor } from '#src/signer/party/request-fields.js';
+import { handleBatchOperation } from '#src/signer/service/operations/handle-batch-operation.js';
+import type { ServiceParts } from '#src/signer/service/parts.js';
+import { AUDIT_FILE } from '#src/signer/storage/audit/log.js';
+import { verifyLogs } from '#src/signer/storage/audit/verify.js';
 import { type Daemons, nobody, type TestDaemon } from './daemons.js';
 
 export function submitBatchOperation(

@@ -6,7 +6,7 @@ import { createPublicKey, verify } from 'node:crypto';
 import { schnorr, secp256k1 } from '@noble/curves/secp256k1.js';
 import { Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { hexToBytes, keccak256, parseEther, parseUnits, serializeTransaction } from 'viem';
-import type { MessageTypeName } from '#src/content/content.js';
+import type { MessageTypeName } from '#src/policy/content/content.js';
 import { PAYEE } from '../approvals/approvals.js';
 import { PAYEE as BITCOIN_PAYEE, psbtOf } from '../input/psbts.js';
 

@@ -3,15 +3,15 @@
  * an error if one is missing.
  */
 
-import type { PasskeyApproval } from '#src/approvals/people/assertion.js';
-import type { Passkey } from '#src/approvals/policy.js';
 import { randomBytes } from '#src/core/bytes.js';
-import { parsePolicy } from '#src/crypto/access/policy.js';
-import { type Claim, nonceNameOf } from '#src/daemon/claims/claim.js';
-import { type ControlBody, type ControlSubject, encodeControl } from '#src/daemon/control-messages.js';
-import type { Statement, StatementOf } from '#src/daemon/statements/statement.js';
-import type { OperationName, OperationRequest } from '#src/party/operations/table.js';
-import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
+import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
+import { DEFAULT_ATTRIBUTES } from '#src/policy/key-attributes.js';
+import type { Passkey } from '#src/policy/policy.js';
+import type { PasskeyApproval } from '#src/signer/approvals/people/assertion.js';
+import { type ControlBody, type ControlSubject, encodeControl } from '#src/signer/daemon/control-messages.js';
+import { type Claim, nonceNameOf } from '#src/signer/daemon/extension/claim.js';
+import type { Statement, StatementOf } from '#src/signer/daemon/statements/statement.js';
+import type { OperationName, OperationRequest } from '#src/signer/party/operations/table.js';
 import { testKey } from '../storage/stored-keys.js';
 import { gateRecordsOf } from './identity.js';
 

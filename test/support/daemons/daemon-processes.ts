@@ -7,6 +7,9 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after } from 'node:test';
+import { runCommand } from '#src/apps/endpoints/control/client.js';
+import { requestOperation } from '#src/apps/endpoints/control/operations.js';
+import type { PartyName } from '#src/core/errors.js';
 import type {
   CommandName,
   CommandParams,
@@ -14,16 +17,13 @@ import type {
   OperationResult,
   RequestDescription,
   Status,
-} from '#src/api/schemas.js';
-import { CONTROL_SOCKET, SETTINGS_FILE } from '#src/config/settings.js';
-import type { PartyName } from '#src/core/errors.js';
-import { runCommand } from '#src/endpoints/control/client.js';
-import { requestOperation } from '#src/endpoints/control/operations.js';
-import type { ErrorEvent, EventSink } from '#src/party/events.js';
-import type { OperationName, ParamsOf } from '#src/party/operations/table.js';
-import { AUDIT_FILE } from '#src/storage/audit/log.js';
-import type { AuditRecord } from '#src/storage/audit/record.js';
-import { type AuditVerification, verifyLogs } from '#src/storage/audit/verify.js';
+} from '#src/signer/api/schemas.js';
+import { CONTROL_SOCKET, SETTINGS_FILE } from '#src/signer/config/settings.js';
+import type { ErrorEvent, EventSink } from '#src/signer/party/events.js';
+import type { OperationName, ParamsOf } from '#src/signer/party/operations/table.js';
+import { AUDIT_FILE } from '#src/signer/storage/audit/log.js';
+import type { AuditRecord } from '#src/signer/storage/audit/record.js';
+import { type AuditVerification, verifyLogs } from '#src/signer/storage/audit/verify.js';
 import { eventsIn, type PrintedResult } from '../processes/cluster-folder.js';
 import { type CommandOptions, type Ended, type Running, startCommand } from '../processes/command.js';
 import { runReused } from '../processes/reused-processes.js';

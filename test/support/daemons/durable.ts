@@ -5,20 +5,20 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Permission } from '#src/api/client-schemas.js';
-import type { CommandResult } from '#src/api/schemas.js';
+import type { AssembledService } from '#src/apps/serve/assemble-service.js';
 import { type Clock, systemClock } from '#src/core/clock.js';
 import { Condition } from '#src/core/condition.js';
-import type { Decision } from '#src/daemon/approvals/approval-request.js';
-import type { OperationName } from '#src/party/operations/table.js';
-import { printId } from '#src/protocol/key-share.js';
-import type { AssembledService } from '#src/serve/assemble-service.js';
-import type { CallParams, Client } from '#src/service/clients/clients.js';
-import { ClientSession } from '#src/service/clients/session.js';
-import type { SubmittedRequest } from '#src/service/parts.js';
-import type { Service } from '#src/service/service.js';
-import { AUDIT_FILE } from '#src/storage/audit/log.js';
-import type { AuditRecord } from '#src/storage/audit/record.js';
+import { printId } from '#src/mpc/protocol/key-share.js';
+import type { Permission } from '#src/signer/api/client-schemas.js';
+import type { CommandResult } from '#src/signer/api/schemas.js';
+import type { Decision } from '#src/signer/daemon/approvals/approval-request.js';
+import type { OperationName } from '#src/signer/party/operations/table.js';
+import type { CallParams, Client } from '#src/signer/service/clients/clients.js';
+import { ClientSession } from '#src/signer/service/clients/session.js';
+import type { SubmittedRequest } from '#src/signer/service/parts.js';
+import type { Service } from '#src/signer/service/service.js';
+import { AUDIT_FILE } from '#src/signer/storage/audit/log.js';
+import type { AuditRecord } from '#src/signer/storage/audit/record.js';
 import {
   type DaemonSettings,
   type Daemons,

@@ -1,8 +1,8 @@
 /** Hooks that let a test intervene at a daemon's gate. */
 
 import { randomUUID } from 'node:crypto';
-import type { CountedSpend } from '#src/approvals/spending/spending.js';
-import type { SigningSession } from '#src/daemon/limits/cluster-limits.js';
+import type { CountedSpend } from '#src/signer/approvals/spending/spending.js';
+import type { SigningSession } from '#src/signer/daemon/limits/cluster-limits.js';
 import type { TestDaemon } from './daemons.js';
 
 export const NOTHING_COUNTED: CountedSpend = { recorded() {}, takeBack() {}, ended() {} };

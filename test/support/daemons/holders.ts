@@ -4,19 +4,19 @@
  */
 import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
-import { parsePolicy } from '#src/crypto/access/policy.js';
-import { curveByName } from '#src/crypto/curve/curve.js';
-import type { OperationOutcome } from '#src/party/operation.js';
+import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { makeSharing, type Sharing } from '#src/mpc/protocol/key-share.js';
+import { decodeFrame, type Frame } from '#src/mpc/protocol/session/frames.js';
+import type { OperationOutcome } from '#src/signer/party/operation.js';
 import {
   type OperationName,
   type OperationRequest,
   operationOf,
   type ParamsOf,
-} from '#src/party/operations/table.js';
-import { makeSharing, type Sharing } from '#src/protocol/key-share.js';
-import { decodeFrame, type Frame } from '#src/protocol/session/frames.js';
-import type { AuditRecord } from '#src/storage/audit/record.js';
-import type { StoredKey } from '#src/storage/keystore/keystore.js';
+} from '#src/signer/party/operations/table.js';
+import type { AuditRecord } from '#src/signer/storage/audit/record.js';
+import type { StoredKey } from '#src/signer/storage/keystore/keystore.js';
 import { valuesOf } from '../protocol/memory-network.js';
 import { settled } from '../settled.js';
 import { Homes } from '../storage/stores.js';

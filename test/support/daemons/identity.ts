@@ -1,8 +1,9 @@
 /** A cheap, deterministic stand-in for signatures with TLS keys. */
-import { gateDigest } from '#src/approvals/gate-records.js';
+
 import { toHex } from '#src/core/bytes.js';
 import { hash } from '#src/core/transcript.js';
-import type { PartyIdentity, PartySignature } from '#src/network/party-signature.js';
+import { gateDigest } from '#src/signer/approvals/gate-records.js';
+import type { PartyIdentity, PartySignature } from '#src/signer/network/party-signature.js';
 
 const signatureOf = (party: string, certificate: string, digest: Uint8Array): string =>
   toHex(hash('test party signature', [party, certificate, digest]));

@@ -3,15 +3,19 @@
  * test delivers each message, and advances each clock.
  */
 import { createHash } from 'node:crypto';
-import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import type { RequestSpendCount } from '#src/approvals/spending/spend-plan.js';
-import { decimal, MAX_DECIMALS } from '#src/content/amount.js';
-import { BusyError } from '#src/daemon/busy-error.js';
-import { ClusterLimits, type LimitsContext, type Reservation } from '#src/daemon/limits/cluster-limits.js';
-import { SILENT_MILLIS } from '#src/daemon/limits/limit-exchange.js';
-import type { HeldReports, LimitsMessage, SignedReport } from '#src/daemon/limits/limit-messages.js';
-import { folderInMemory } from '#src/storage/files/folder.js';
-import { Keystore } from '#src/storage/keystore/keystore.js';
+import { decimal, MAX_DECIMALS } from '#src/policy/content/amount.js';
+import { parseApprovalPolicy } from '#src/policy/parse.js';
+import type { RequestSpendCount } from '#src/signer/approvals/spending/spend-plan.js';
+import { BusyError } from '#src/signer/daemon/busy-error.js';
+import {
+  ClusterLimits,
+  type LimitsContext,
+  type Reservation,
+} from '#src/signer/daemon/limits/cluster-limits.js';
+import { SILENT_MILLIS } from '#src/signer/daemon/limits/limit-exchange.js';
+import type { HeldReports, LimitsMessage, SignedReport } from '#src/signer/daemon/limits/limit-messages.js';
+import { folderInMemory } from '#src/signer/storage/files/folder.js';
+import { Keystore } from '#src/signer/storage/keystore/keystore.js';
 import { policyWith } from '../approvals/people.js';
 import { TestClock } from './clock.js';
 import { testIdentity } from './identity.js';

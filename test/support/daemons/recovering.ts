@@ -4,12 +4,12 @@
  */
 import { rmSync } from 'node:fs';
 import type { PartyName } from '#src/core/errors.js';
-import { recoveryStateOf } from '#src/party/backups/losses.js';
-import { restoreManifest } from '#src/party/backups/restore.js';
-import { storeRecovered } from '#src/party/backups/stored-backup.js';
-import { NO_LOG } from '#src/party/key-log.js';
-import { KeyRing } from '#src/party/key-ring.js';
-import { inForce } from '#src/party/sharings.js';
+import { recoveryStateOf } from '#src/signer/party/backups/losses.js';
+import { restoreManifest } from '#src/signer/party/backups/restore.js';
+import { storeRecovered } from '#src/signer/party/backups/stored-backup.js';
+import { NO_LOG } from '#src/signer/party/key-log.js';
+import { KeyRing } from '#src/signer/party/key-ring.js';
+import { inForce } from '#src/signer/party/sharings.js';
 import type { Daemons } from './daemons.js';
 
 export interface Replacement {

@@ -16,9 +16,9 @@ import {
   serializeTransaction,
 } from 'viem';
 import { z } from 'zod';
-import { catalogProblems, catalogShape } from '#src/config/catalog.js';
-import { decodeMessage } from '#src/content/content.js';
-import type { DecodedMessage, DecoderContext } from '#src/content/message-type.js';
+import { catalogProblems, catalogShape } from '#src/policy/catalog/catalog.js';
+import { decodeMessage } from '#src/policy/content/content.js';
+import type { DecodedMessage, DecoderContext } from '#src/policy/content/message-type.js';
 import { keyOn } from './content.js';
 
 /** The address of `keyOn('secp256k1')`. */

@@ -5,9 +5,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after } from 'node:test';
-import type { DecoderContext } from '#src/content/message-type.js';
 import { bytesToBigint, toHex } from '#src/core/bytes.js';
 import { element, sequenceOf } from '#src/core/der.js';
+import type { DecoderContext } from '#src/policy/content/message-type.js';
 import { keyOn } from './content.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'certificates-'));

@@ -1,10 +1,10 @@
 /** Shared helpers for tests of decoders: keys, messages, and an assertion for rejected messages. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { decodeMessage, type MessageTypeName } from '#src/content/content.js';
-import type { DecoderContext, SigningKey } from '#src/content/message-type.js';
 import { MpcError } from '#src/core/errors.js';
-import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
+import { type CurveName, curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { decodeMessage, type MessageTypeName } from '#src/policy/content/content.js';
+import type { DecoderContext, SigningKey } from '#src/policy/content/message-type.js';
 
 /** Returns the signing key for the private key `secret`. It does not support derivation. */
 export const keyOn = (curve: CurveName, secret = 7n): SigningKey => ({

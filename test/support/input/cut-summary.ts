@@ -3,8 +3,8 @@
  * used up the size budget.
  */
 import assert from 'node:assert/strict';
-import type { DecodedMessage } from '#src/content/message-type.js';
-import { describeList, describeRequest, SUMMARY_BUDGET } from '#src/service/describe/describe.js';
+import type { DecodedMessage } from '#src/policy/content/message-type.js';
+import { describeList, describeRequest, SUMMARY_BUDGET } from '#src/signer/service/describe/describe.js';
 
 export function cutInList(decoded: DecodedMessage): string {
   const listed = {

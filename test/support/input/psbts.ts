@@ -3,13 +3,13 @@ import { schnorr, secp256k1 } from '@noble/curves/secp256k1.js';
 import { HDKey } from '@scure/bip32';
 import { taprootTweakPrivKey } from '@scure/btc-signer/utils.js';
 import { initEccLib, type Payment, Psbt, payments, Transaction } from 'bitcoinjs-lib';
-import { decodeMessage } from '#src/content/content.js';
-import type { DecoderContext, SigningKey } from '#src/content/message-type.js';
-import { assemblerOf } from '#src/content/signed.js';
-import { signingKeyOf } from '#src/content/signing-key.js';
-import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
-import { Signature } from '#src/crypto/curve/ecdsa.js';
-import { SchnorrSignature } from '#src/crypto/schnorr/signature.js';
+import { type CurveName, curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { Signature } from '#src/mpc/crypto/curve/ecdsa.js';
+import { SchnorrSignature } from '#src/mpc/crypto/schnorr/signature.js';
+import { decodeMessage } from '#src/policy/content/content.js';
+import type { DecoderContext, SigningKey } from '#src/policy/content/message-type.js';
+import { assemblerOf } from '#src/policy/content/signed.js';
+import { signingKeyOf } from '#src/policy/content/signing-key.js';
 
 export const rootOf = (seed: number): HDKey => HDKey.fromMasterSeed(new Uint8Array(32).fill(seed));
 

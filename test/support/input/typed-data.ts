@@ -1,8 +1,8 @@
 /** Shared helpers for tests of EIP-712 typed data. */
 import { TypedDataEncoder } from 'ethers';
 import { hashTypedData } from 'viem';
-import type { DecodedMessage } from '#src/content/message-type.js';
 import { toHex } from '#src/core/bytes.js';
+import type { DecodedMessage } from '#src/policy/content/message-type.js';
 import { utf8 } from './content.js';
 
 export const json = (data: unknown): Uint8Array =>

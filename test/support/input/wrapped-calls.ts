@@ -15,8 +15,8 @@ import {
 } from 'viem';
 import { getUserOperationTypedData, type UserOperation } from 'viem/account-abstraction';
 import { privateKeyToAccount } from 'viem/accounts';
-import { decodeMessage } from '#src/content/content.js';
-import type { DecodedMessage, DecoderContext } from '#src/content/message-type.js';
+import { decodeMessage } from '#src/policy/content/content.js';
+import type { DecodedMessage, DecoderContext } from '#src/policy/content/message-type.js';
 import { keyOn, utf8 } from './content.js';
 
 const at = (byte: string): Address => getAddress(`0x${byte.repeat(20)}`);

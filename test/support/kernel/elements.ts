@@ -1,5 +1,5 @@
-/** The elements of a field in memory, as the header of src/crypto/kernel/field.ts states them. */
-import { MAX_PRODUCT } from '#src/crypto/kernel/field.js';
+/** The elements of a field in memory, as the header of src/mpc/crypto/kernel/field.ts states them. */
+import { MAX_PRODUCT } from '#src/mpc/crypto/kernel/field.js';
 
 export const WORDS = 9;
 export const ELEMENT_BYTES = 4 * WORDS;

@@ -1,7 +1,7 @@
 /** A program that uses the library, for tests that run it in another process or in a browser. */
 import assert from 'node:assert/strict';
 import { toHex } from '#src/core/bytes.js';
-import type * as Library from '#src/library/protocol/protocol.js';
+import type * as Library from '#src/mpc/library/protocol.js';
 import { DIGEST, MESSAGE } from '../protocol/library.js';
 import { isSigned } from '../protocol/signatures.js';
 

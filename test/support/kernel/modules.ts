@@ -1,7 +1,7 @@
 /** The modules of the kernel, as the product builds them. */
 import { hash } from '#src/core/transcript.js';
-import { curveByName } from '#src/crypto/curve/curve.js';
-import { ENCODINGS } from '#src/crypto/curve/encodings.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { ENCODINGS } from '#src/mpc/crypto/curve/encodings.js';
 import { moduleOf, type Observed } from './observed.js';
 
 /** BIP-340 shares the modules of secp256k1. */

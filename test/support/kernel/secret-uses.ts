@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto';
 import { bytesToBigint, concatBytes } from '#src/core/bytes.js';
 import { hash, hashEach } from '#src/core/transcript.js';
-import { type CurveName, curveByName, groupOf, type Point } from '#src/crypto/curve/curve.js';
-import { ENCODINGS } from '#src/crypto/curve/encodings.js';
+import { type CurveName, curveByName, groupOf, type Point } from '#src/mpc/crypto/curve/curve.js';
+import { ENCODINGS } from '#src/mpc/crypto/curve/encodings.js';
 import { ECDSA_CURVES, KERNEL_CURVES } from './modules.js';
 
 /** Computes with a secret of 96 bytes, in one module. */

@@ -6,8 +6,8 @@ import { deflateRawSync } from 'node:zlib';
 import { getBytes, Interface } from 'ethers';
 import { Transaction } from 'micro-eth-signer';
 import { MpcError } from '#src/core/errors.js';
-import { hexOf, NodeRefusal, type SharedNode } from '#src/service/ethereum/chain-node.js';
-import { UNUSED_PREFIX } from '#src/service/ethereum/gas.js';
+import { hexOf, NodeRefusal, type SharedNode } from '#src/treasury/ethereum/chain-node.js';
+import { UNUSED_PREFIX } from '#src/treasury/ethereum/gas.js';
 
 export const TOKEN = `0x${'70'.repeat(20)}`;
 export const [ETHER, GWEI] = [10n ** 18n, 10n ** 9n];

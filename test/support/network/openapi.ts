@@ -4,8 +4,8 @@
  * responses are not checked here, because the AWS SDK parses them according to AWS's own model.
  */
 import { z } from 'zod';
+import { HttpServer } from '#src/apps/endpoints/http/http-server.js';
 import { memoized } from '#src/core/memoized.js';
-import { HttpServer } from '#src/endpoints/http/http-server.js';
 
 interface Described {
   readonly content?: Readonly<Record<string, { readonly schema: object }>>;
@@ -34,7 +34,7 @@ export async function mismatchOf(
   path: string,
   response: Response,
 ): Promise<string | undefined> {
-  const { openApi } = await import('#src/endpoints/http/openapi.js');
+  const { openApi } = await import('#src/apps/endpoints/http/openapi.js');
   description ??= openApi('0.0.0') as Description;
   const { paths } = description;
   const [, route] = Object.entries(paths).find(([template]) => fits(template, path)) ?? [];

@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { NodeAddress } from '#src/config/node-list.js';
-import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
+import type { NodeAddress } from '#src/signer/config/node-list.js';
+import { NodeRefusal } from '#src/treasury/ethereum/chain-node.js';
 import { ETHER, Ledger } from './ledger.js';
 
 /** The node mines each transaction as soon as its nonce is the next one. */

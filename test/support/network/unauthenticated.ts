@@ -4,10 +4,10 @@ import { connect as connectTcp, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import type { PartyName } from '#src/core/errors.js';
-import { APPLICATION_PROTOCOL } from '#src/network/certificate.js';
-import { encodeFrame, type Frame } from '#src/network/frame.js';
-import { encodeHello } from '#src/network/hello.js';
-import { HOST } from '../../network/node.js';
+import { APPLICATION_PROTOCOL } from '#src/signer/network/certificate.js';
+import { encodeFrame, type Frame } from '#src/signer/network/frame.js';
+import { encodeHello } from '#src/signer/network/hello.js';
+import { HOST } from '../../signer/network/node.js';
 import { type Credentials, daysFromNow, TestAuthority } from './certs.js';
 
 /** How long a client waits for the party to close the connection. */

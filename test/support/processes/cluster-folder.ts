@@ -3,13 +3,13 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after } from 'node:test';
-import type { OperationResult } from '#src/api/schemas.js';
-import { makeCertificates } from '#src/certificates/trial-ca.js';
-import type { DoneEvent } from '#src/cli/narrator.js';
-import { loadCluster } from '#src/config/cluster.js';
-import type { PartyEvent } from '#src/party/events.js';
-import type { describeSharing } from '#src/party/sharing-facts.js';
-import { freePort, HOST } from '../../network/node.js';
+import type { DoneEvent } from '#src/apps/cli/narrator.js';
+import type { OperationResult } from '#src/signer/api/schemas.js';
+import { makeCertificates } from '#src/signer/certificates/trial-ca.js';
+import { loadCluster } from '#src/signer/config/cluster.js';
+import type { PartyEvent } from '#src/signer/party/events.js';
+import type { describeSharing } from '#src/signer/party/sharing-facts.js';
+import { freePort, HOST } from '../../signer/network/node.js';
 
 export interface ClusterFolder {
   readonly cwd: string;

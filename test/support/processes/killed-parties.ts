@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { after } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { PartyName } from '#src/core/errors.js';
-import { isStateFolder, type StoredKey } from '#src/storage/keystore/keystore.js';
+import { isStateFolder, type StoredKey } from '#src/signer/storage/keystore/keystore.js';
 import { copyFolder } from '../storage/copy-folder.js';
 import { contents, openKeystore, PASSPHRASE } from '../storage/stored-keys.js';
 import { type Chance, either, TORTURE } from '../torture.js';

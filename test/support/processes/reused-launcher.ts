@@ -1,5 +1,5 @@
 /**
- * The main module of a reused process. It runs src/cli/main.ts again for each command that the test sends.
+ * The main module of a reused process. It runs src/apps/cli/main.ts again for each command that the test sends.
  * Each command has its own arguments, working directory, environment, input and output. All commands share
  * the loaded modules and one worker thread.
  */
@@ -28,7 +28,7 @@ export interface Outcome {
   readonly isClean: boolean;
 }
 
-const MAIN = import.meta.resolve('#src/cli/main.js');
+const MAIN = import.meta.resolve('#src/apps/cli/main.js');
 const exit = process.exit.bind(process);
 
 /** Makes all worker pools of this process share one thread, which keeps running when a pool is destroyed. */

@@ -5,9 +5,9 @@
 import { randomInt } from 'node:crypto';
 import { bigintToBytes } from '#src/core/bytes.js';
 import { invariant } from '#src/core/errors.js';
-import { securityLevel } from '#src/crypto/math/params.js';
-import { defineJob } from '#src/protocol/compute/job.js';
-import { paillierPrime } from '#src/protocol/multiplication/prime-jobs.js';
+import { securityLevel } from '#src/mpc/crypto/math/params.js';
+import { defineJob } from '#src/mpc/protocol/compute/job.js';
+import { paillierPrime } from '#src/mpc/protocol/multiplication/prime-jobs.js';
 import { testSafePrimes } from '../protocol/primes.js';
 
 /**

@@ -26,4 +26,4 @@ if (stuckIn !== undefined) {
   process.stdout.write = watched as typeof process.stdout.write;
 }
 
-await import('#src/cli/main.js');
+await import('#src/apps/cli/main.js');

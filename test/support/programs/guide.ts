@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePort } from '../../network/node.js';
+import { freePort } from '../../signer/network/node.js';
 import { Approver } from '../approvals/approvers.js';
 import { REPOSITORY } from '../processes/command.js';
 import { OPEN_TRANSFERS } from '../processes/open-transfers-env.js';

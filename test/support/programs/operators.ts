@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import type { CommandName, CommandParams, CommandResult } from '#src/api/schemas.js';
-import { CONTROL_SOCKET } from '#src/config/settings.js';
-import { runCommand } from '#src/endpoints/control/client.js';
+import { runCommand } from '#src/apps/endpoints/control/client.js';
+import type { CommandName, CommandParams, CommandResult } from '#src/signer/api/schemas.js';
+import { CONTROL_SOCKET } from '#src/signer/config/settings.js';
 import { command, type Running, startCommand } from '../processes/command.js';
 import { until } from '../until.js';
 import { blockIn, Terminal } from './terminal.js';

@@ -5,7 +5,7 @@
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { freePort } from '../../network/node.js';
+import { freePort } from '../../signer/network/node.js';
 import { decideAtProcess, policyWith } from '../approvals/people.js';
 import { DaemonProcesses } from '../daemons/daemon-processes.js';
 import { clusterFolders } from '../processes/cluster-folder.js';

@@ -1,20 +1,20 @@
-/** The rounds of all protocols. protocol/released-protocol.test.ts checks that none is missing. */
-import { parsePolicy } from '#src/crypto/access/policy.js';
-import { curveByName } from '#src/crypto/curve/curve.js';
-import { round as batchRound } from '#src/party/batch-operations/one-shot.js';
-import { round as freezesRound } from '#src/party/freezes/carry.js';
-import { numberRound, storedRound } from '#src/party/operations/attributes.js';
-import { agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
-import { dkgRounds } from '#src/protocol/dkg.js';
-import { importRounds } from '#src/protocol/import.js';
-import { pendingRounds } from '#src/protocol/pending.js';
-import { presignRounds } from '#src/protocol/presign.js';
-import { refreshRounds } from '#src/protocol/refresh.js';
-import { reshareRounds } from '#src/protocol/reshare.js';
-import { type AnyRound, confirmRound } from '#src/protocol/session/run.js';
-import { confirmedSetupRounds } from '#src/protocol/setup.js';
-import { signRounds } from '#src/protocol/sign.js';
-import { schnorrRounds } from '#src/protocol/sign-schnorr.js';
+/** The rounds of all protocols. signer/released-protocol.test.ts checks that none is missing. */
+import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { agreeOnSharingRounds } from '#src/mpc/protocol/agree-on-sharing.js';
+import { dkgRounds } from '#src/mpc/protocol/dkg.js';
+import { importRounds } from '#src/mpc/protocol/import.js';
+import { pendingRounds } from '#src/mpc/protocol/pending.js';
+import { presignRounds } from '#src/mpc/protocol/presign.js';
+import { refreshRounds } from '#src/mpc/protocol/refresh.js';
+import { reshareRounds } from '#src/mpc/protocol/reshare.js';
+import { type AnyRound, confirmRound } from '#src/mpc/protocol/session/run.js';
+import { confirmedSetupRounds } from '#src/mpc/protocol/setup.js';
+import { signRounds } from '#src/mpc/protocol/sign.js';
+import { schnorrRounds } from '#src/mpc/protocol/sign-schnorr.js';
+import { round as batchRound } from '#src/signer/party/batch-operations/one-shot.js';
+import { round as freezesRound } from '#src/signer/party/freezes/carry.js';
+import { numberRound, storedRound } from '#src/signer/party/operations/attributes.js';
 import { testMultiplication } from './protocols.js';
 
 const curve = curveByName('P-256');

@@ -10,9 +10,8 @@
 import assert from 'node:assert/strict';
 import { bytesToBigint, equalBytes, toHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
-import { POINT_BYTES } from '#src/crypto/curve/curve.js';
-import { statementOf } from '#src/protocol/backup/backup.js';
-import { type Backup, parseBackup } from '#src/protocol/backup/backup-file.js';
+import { statementOf } from '#src/mpc/backup/backup.js';
+import { type Backup, parseBackup } from '#src/mpc/backup/backup-file.js';
 import {
   type Ciphertext,
   challenge,
@@ -24,7 +23,8 @@ import {
   reopen,
   seedAt,
   verify,
-} from '#src/protocol/backup/pve.js';
+} from '#src/mpc/backup/pve.js';
+import { POINT_BYTES } from '#src/mpc/crypto/curve/curve.js';
 import { either } from '../torture.js';
 
 /** The number of instances in the proof. It is the same for every backup to a single recovery key. */

@@ -2,12 +2,9 @@
 
 import { type Random, randomBytes, Secret } from '#src/core/bytes.js';
 import { hash } from '#src/core/transcript.js';
-import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
-import { publicShares, share } from '#src/crypto/access/sharing.js';
-import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
-import { statementOf } from '#src/protocol/backup/backup.js';
-import { type BackupSubject, encodeBackup } from '#src/protocol/backup/backup-file.js';
-import { encrypt } from '#src/protocol/backup/pve.js';
+import { statementOf } from '#src/mpc/backup/backup.js';
+import { type BackupSubject, encodeBackup } from '#src/mpc/backup/backup-file.js';
+import { encrypt } from '#src/mpc/backup/pve.js';
 import {
   generateRecipientKey,
   privateKeyFromPem,
@@ -17,8 +14,11 @@ import {
   type RecoveryKeyRecipient,
   recipientFromPem,
   type Scheme,
-} from '#src/protocol/backup/recipient.js';
-import { makeSharing, type Sharing } from '#src/protocol/key-share.js';
+} from '#src/mpc/backup/recipient.js';
+import { type Policy, parsePolicy } from '#src/mpc/crypto/access/policy.js';
+import { publicShares, share } from '#src/mpc/crypto/access/sharing.js';
+import { type CurveName, curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { makeSharing, type Sharing } from '#src/mpc/protocol/key-share.js';
 import { testHistory } from './history.js';
 
 export const PARTIES = ['alice', 'bob', 'charlie', 'dave'];

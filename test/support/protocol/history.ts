@@ -1,5 +1,5 @@
 import { randomBytes } from '#src/core/bytes.js';
-import type { SharingHistory } from '#src/protocol/key-share.js';
+import type { SharingHistory } from '#src/mpc/protocol/key-share.js';
 
 /** Returns a plausible history for a sharing, with random values. */
 export const testHistory = (random = randomBytes): SharingHistory => ({

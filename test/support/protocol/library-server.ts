@@ -1,6 +1,6 @@
 /** A server of `ecdsa-mpc/protocol` with one party object, and its users, on links that a test controls. */
-import { createParty, type MpcError, type Party, type Transport } from '#src/library/protocol/protocol.js';
-import { decodeFrame, encodeFrame, type Frame, PROTOCOL_VERSION } from '#src/protocol/session/frames.js';
+import { createParty, type MpcError, type Party, type Transport } from '#src/mpc/library/protocol.js';
+import { decodeFrame, encodeFrame, type Frame, PROTOCOL_VERSION } from '#src/mpc/protocol/session/frames.js';
 import { DIGEST } from './library.js';
 
 export const SERVER = 'server';

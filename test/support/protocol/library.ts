@@ -17,9 +17,9 @@ import {
   type Signature,
   type SignOptions,
   type Transport,
-} from '#src/library/protocol/protocol.js';
-import { readShare } from '#src/library/protocol/share.js';
-import type { HeldSharing } from '#src/protocol/session/run.js';
+} from '#src/mpc/library/protocol.js';
+import { readShare } from '#src/mpc/library/share.js';
+import type { HeldSharing } from '#src/mpc/protocol/session/run.js';
 import type { Intercept } from './memory-network.js';
 import { decodeDer, isSigned, recoveredKey } from './signatures.js';
 

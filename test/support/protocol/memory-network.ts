@@ -1,12 +1,12 @@
 /** An in-memory network, and helpers that run all parties of a test over it. */
 import { type Random, randomBytes } from '#src/core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '#src/core/errors.js';
-import { inlineCompute } from '#src/protocol/compute/inline.js';
-import { encodeFrame, type RoundFrame } from '#src/protocol/session/frames.js';
-import type { Network, NetworkHandler } from '#src/protocol/session/network.js';
-import type { Compute, Run } from '#src/protocol/session/run.js';
-import { type SessionOptions, withSession } from '#src/protocol/session/session.js';
-import { SessionRouter, type SessionRouterOptions } from '#src/protocol/session/session-router.js';
+import { inlineCompute } from '#src/mpc/protocol/compute/inline.js';
+import { encodeFrame, type RoundFrame } from '#src/mpc/protocol/session/frames.js';
+import type { Network, NetworkHandler } from '#src/mpc/protocol/session/network.js';
+import type { Compute, Run } from '#src/mpc/protocol/session/run.js';
+import { type SessionOptions, withSession } from '#src/mpc/protocol/session/session.js';
+import { SessionRouter, type SessionRouterOptions } from '#src/mpc/protocol/session/session-router.js';
 
 /**
  * Returns the frames that `to` receives when `from` sends `bytes`, or undefined to deliver `bytes` unchanged.

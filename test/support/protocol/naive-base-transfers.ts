@@ -7,7 +7,7 @@ import { secp256k1, secp256k1_hasher } from '@noble/curves/secp256k1.js';
 import { bytesToNumberBE, numberToVarBytesBE } from '@noble/curves/utils.js';
 import { shake256 } from '@noble/hashes/sha3.js';
 import { concatBytes, utf8ToBytes } from '@noble/hashes/utils.js';
-import type { OtContext } from '#src/protocol/multiplication/ot-base.js';
+import type { OtContext } from '#src/mpc/protocol/multiplication/ot-base.js';
 
 type NoblePoint = typeof p256.Point.BASE;
 

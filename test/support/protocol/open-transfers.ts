@@ -5,8 +5,8 @@
  */
 import { concatBytes } from '#src/core/bytes.js';
 import { hashStream } from '#src/core/transcript.js';
-import { POINT_BYTES } from '#src/crypto/curve/curve.js';
-import { defineJob } from '#src/protocol/compute/job.js';
+import { POINT_BYTES } from '#src/mpc/crypto/curve/curve.js';
+import { defineJob } from '#src/mpc/protocol/compute/job.js';
 import {
   BASE_TRANSFERS,
   bitOf,
@@ -17,8 +17,8 @@ import {
   otFields,
   RECEIVER_BYTES,
   receiverParts,
-} from '#src/protocol/multiplication/ot-base.js';
-import * as jobs from '#src/protocol/multiplication/ot-jobs.js';
+} from '#src/mpc/protocol/multiplication/ot-base.js';
+import * as jobs from '#src/mpc/protocol/multiplication/ot-jobs.js';
 
 /**
  * Returns the keys that the receiver stores. They depend only on the messages, so the sender can derive them

@@ -10,12 +10,12 @@ import { sha256 } from '@noble/hashes/sha2.js';
 import { bigintToBytes, bytesToBigint, concatBytes, randomBytes, Secret } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { hash, hashStream } from '#src/core/transcript.js';
-import { type Curve, curveByName } from '#src/crypto/curve/curve.js';
-import type { ScalarPair } from '#src/protocol/multiplication/multiplication.js';
-import { OtSetup } from '#src/protocol/multiplication/ot.js';
-import type { OtContext } from '#src/protocol/multiplication/ot-base.js';
-import type { Extension } from '#src/protocol/multiplication/ot-extension.js';
-import type { Correction } from '#src/protocol/multiplication/ot-products.js';
+import { type Curve, curveByName } from '#src/mpc/crypto/curve/curve.js';
+import type { ScalarPair } from '#src/mpc/protocol/multiplication/multiplication.js';
+import { OtSetup } from '#src/mpc/protocol/multiplication/ot.js';
+import type { OtContext } from '#src/mpc/protocol/multiplication/ot-base.js';
+import type { Extension } from '#src/mpc/protocol/multiplication/ot-extension.js';
+import type { Correction } from '#src/mpc/protocol/multiplication/ot-products.js';
 
 const COLUMNS = 128;
 const TRANSFERS = 456;

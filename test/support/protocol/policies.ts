@@ -11,7 +11,7 @@ import {
   type Policy,
   type PolicyNode,
   parsePolicy,
-} from '#src/crypto/access/policy.js';
+} from '#src/mpc/crypto/access/policy.js';
 
 /** Names in the order in which random policies use them. */
 const NAMES: readonly PartyName[] = ['alice', 'bob', 'charlie', 'dave', 'erin', 'frank', 'grace', 'heidi'];

@@ -1,7 +1,7 @@
 import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
-import type { Curve, Point } from '#src/crypto/curve/curve.js';
-import { Presignature } from '#src/protocol/presign.js';
+import type { Curve, Point } from '#src/mpc/crypto/curve/curve.js';
+import { Presignature } from '#src/mpc/protocol/presign.js';
 
 /** A key and each party's part of one presignature, computed directly instead of by presigning. */
 export function presigned(

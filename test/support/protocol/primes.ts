@@ -3,8 +3,8 @@
  */
 import { readFileSync } from 'node:fs';
 import { randomBytes } from '#src/core/bytes.js';
-import { PrivateKey } from '#src/crypto/paillier/keys.js';
-import { RingPedersenOwner } from '#src/crypto/paillier/ring-pedersen.js';
+import { PrivateKey } from '#src/mpc/crypto/paillier/keys.js';
+import { RingPedersenOwner } from '#src/mpc/crypto/paillier/ring-pedersen.js';
 
 interface Fixture {
   readonly bits1024: readonly string[];

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import type { Curve } from '#src/crypto/curve/curve.js';
-import type { ScalarPair } from '#src/protocol/multiplication/multiplication.js';
+import type { Curve } from '#src/mpc/crypto/curve/curve.js';
+import type { ScalarPair } from '#src/mpc/protocol/multiplication/multiplication.js';
 
 /** Checks that c_l + d_l = a_l·χ for the inputs a of every χ. */
 export function assertProducts(

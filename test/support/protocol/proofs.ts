@@ -6,21 +6,21 @@ import assert from 'node:assert/strict';
 import type { z } from 'zod';
 import { bigintToBytes, type Random } from '#src/core/bytes.js';
 import { encodeAs } from '#src/core/codec.js';
-import { Point } from '#src/crypto/curve/curve.js';
-import { securityLevel } from '#src/crypto/math/params.js';
+import { Point } from '#src/mpc/crypto/curve/curve.js';
+import { securityLevel } from '#src/mpc/crypto/math/params.js';
 import {
   type PrivateKey,
   PublicKey,
   type VerifiedPublicKey,
   verifiedPublicKey,
-} from '#src/crypto/paillier/keys.js';
+} from '#src/mpc/crypto/paillier/keys.js';
 import {
   type RingPedersenOwner,
   RingPedersenPublic,
   type VerifiedRingPedersen,
   verifiedRingPedersen,
-} from '#src/crypto/paillier/ring-pedersen.js';
-import type { ProofContext } from '#src/crypto/zk/context.js';
+} from '#src/mpc/crypto/paillier/ring-pedersen.js';
+import type { ProofContext } from '#src/mpc/crypto/zk/context.js';
 import { testRingPedersen } from './primes.js';
 
 export const LEVEL = securityLevel(112);

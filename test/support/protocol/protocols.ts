@@ -6,30 +6,30 @@
 
 import { bigintToBytes, randomBytes, Secret } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
-import type { Policy } from '#src/crypto/access/policy.js';
-import type { Curve } from '#src/crypto/curve/curve.js';
-import { messageDigest } from '#src/crypto/curve/digest.js';
-import type { Signature } from '#src/crypto/curve/ecdsa.js';
-import { securityLevel } from '#src/crypto/math/params.js';
-import type { Delivery } from '#src/protocol/deliver-partials.js';
-import { dkg, dkgRounds } from '#src/protocol/dkg.js';
-import { type KeyShare, makeKeyShare } from '#src/protocol/key-share.js';
+import type { Policy } from '#src/mpc/crypto/access/policy.js';
+import type { Curve } from '#src/mpc/crypto/curve/curve.js';
+import { messageDigest } from '#src/mpc/crypto/curve/digest.js';
+import type { Signature } from '#src/mpc/crypto/curve/ecdsa.js';
+import { securityLevel } from '#src/mpc/crypto/math/params.js';
+import type { Delivery } from '#src/mpc/protocol/deliver-partials.js';
+import { dkg, dkgRounds } from '#src/mpc/protocol/dkg.js';
+import { type KeyShare, makeKeyShare } from '#src/mpc/protocol/key-share.js';
 import type {
   Multiplication,
   MultiplicationSetup,
   OnFailedCheck,
-} from '#src/protocol/multiplication/multiplication.js';
-import { otMultiplication } from '#src/protocol/multiplication/ot.js';
+} from '#src/mpc/protocol/multiplication/multiplication.js';
+import { otMultiplication } from '#src/mpc/protocol/multiplication/ot.js';
 import {
   PaillierSetup,
   type PrimeSource,
   paillierMultiplication,
-} from '#src/protocol/multiplication/paillier.js';
-import { type Presignature, presign, presignRounds } from '#src/protocol/presign.js';
-import { presignAndSign, presignAndSignRounds } from '#src/protocol/presign-and-sign.js';
-import type { SharingState } from '#src/protocol/refresh.js';
-import { sharingState } from '#src/protocol/refresh.js';
-import { type PairwiseSetup, setup, setupRounds } from '#src/protocol/setup.js';
+} from '#src/mpc/protocol/multiplication/paillier.js';
+import { type Presignature, presign, presignRounds } from '#src/mpc/protocol/presign.js';
+import { presignAndSign, presignAndSignRounds } from '#src/mpc/protocol/presign-and-sign.js';
+import type { SharingState } from '#src/mpc/protocol/refresh.js';
+import { sharingState } from '#src/mpc/protocol/refresh.js';
+import { type PairwiseSetup, setup, setupRounds } from '#src/mpc/protocol/setup.js';
 import {
   type DigestItem,
   digestsDescriptor,
@@ -39,7 +39,7 @@ import {
   type SigningItem,
   sign,
   signRounds,
-} from '#src/protocol/sign.js';
+} from '#src/mpc/protocol/sign.js';
 import { runParties, type TestOptions, type TestParty, valuesOf } from './memory-network.js';
 import { otSetups } from './ot.js';
 import { testRingPedersen, testSafePrimes } from './primes.js';

@@ -1,18 +1,18 @@
 /** Sessions that make Schnorr signatures, for parties in memory. */
 import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
-import { messageDigest } from '#src/crypto/curve/digest.js';
-import type { Signature } from '#src/crypto/curve/ecdsa.js';
-import { targetOf } from '#src/crypto/schnorr/target.js';
-import type { Delivery } from '#src/protocol/deliver-partials.js';
-import type { KeyShare, Sharing } from '#src/protocol/key-share.js';
+import { messageDigest } from '#src/mpc/crypto/curve/digest.js';
+import type { Signature } from '#src/mpc/crypto/curve/ecdsa.js';
+import { targetOf } from '#src/mpc/crypto/schnorr/target.js';
+import type { Delivery } from '#src/mpc/protocol/deliver-partials.js';
+import type { KeyShare, Sharing } from '#src/mpc/protocol/key-share.js';
 import {
   type SchnorrItem,
   type SchnorrPartial,
   schnorrDescriptor,
   schnorrRounds,
   signSchnorr,
-} from '#src/protocol/sign-schnorr.js';
+} from '#src/mpc/protocol/sign-schnorr.js';
 import type { TestParty } from './memory-network.js';
 
 /** A random message for the key X + offset·G. */

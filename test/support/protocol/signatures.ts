@@ -7,8 +7,8 @@ import { createHash, createPublicKey, verify as opensslVerify } from 'node:crypt
 import { p256 } from '@noble/curves/nist.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { toHex } from '#src/core/bytes.js';
-import type { Curve, Point } from '#src/crypto/curve/curve.js';
-import type { Sharing } from '#src/protocol/key-share.js';
+import type { Curve, Point } from '#src/mpc/crypto/curve/curve.js';
+import type { Sharing } from '#src/mpc/protocol/key-share.js';
 
 export const NOBLE = { 'P-256': p256, secp256k1 } as const;
 

@@ -13,14 +13,14 @@ import { request } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
-import { SETTINGS_FILE } from '#src/config/settings.js';
 import { systemClock } from '#src/core/clock.js';
-import { migrateKeyStore } from '#src/migrations/migrate.js';
-import { recoveryStateOf } from '#src/party/backups/losses.js';
-import { UnfinishedBatchOperation } from '#src/party/batch-operations/unfinished.js';
-import { growingFolderOnDisk } from '#src/storage/files/growing-folder.js';
-import { Journal } from '#src/storage/journal/journal.js';
-import { freePort } from '../../network/node.js';
+import { SETTINGS_FILE } from '#src/signer/config/settings.js';
+import { migrateKeyStore } from '#src/signer/migrations/migrate.js';
+import { recoveryStateOf } from '#src/signer/party/backups/losses.js';
+import { UnfinishedBatchOperation } from '#src/signer/party/batch-operations/unfinished.js';
+import { growingFolderOnDisk } from '#src/signer/storage/files/growing-folder.js';
+import { Journal } from '#src/signer/storage/journal/journal.js';
+import { freePort } from '../../signer/network/node.js';
 import {
   type Authenticator,
   CONSOLES,

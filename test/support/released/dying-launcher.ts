@@ -3,7 +3,7 @@
  * party's name, the daemon dies just before it would record a request as done.
  */
 import { existsSync } from 'node:fs';
-import { AuditLog } from '#src/storage/audit/log.js';
+import { AuditLog } from '#src/signer/storage/audit/log.js';
 
 const [, self] = /--self=(\S+)/.exec(process.argv.join(' '))!;
 const { append } = AuditLog.prototype;
@@ -12,4 +12,4 @@ AuditLog.prototype.append = function (this: AuditLog, ...args) {
   return append.apply(this, args);
 };
 
-await import('#src/cli/main.js');
+await import('#src/apps/cli/main.js');

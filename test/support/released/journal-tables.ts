@@ -1,29 +1,29 @@
 /** All tables of the journal, with the schemas of their values. */
 
 import { z } from 'zod';
-import { earlierRejectionSchema } from '#src/api/history-schemas.js';
-import { storedGroupSchema } from '#src/approvals/spending/replacements.js';
+import { reportedEndSchema } from '#src/apps/endpoints/console/reported-ends.js';
+import { storedNotification } from '#src/apps/endpoints/notifications/notifications.js';
+import { reportedRequestSchema } from '#src/apps/endpoints/notifications/reported-requests.js';
+import { undeliveredSchema } from '#src/apps/endpoints/webhooks/webhooks.js';
 import { byteString } from '#src/core/codec.js';
-import { formerPayeeSchema } from '#src/daemon/approvals/former-payees.js';
-import { storedRowSchema } from '#src/daemon/approvals/payment-rows.js';
-import { nonceGroupSchema, storedClaimSchema } from '#src/daemon/claims/claim-store.js';
-import { basisSchema, cursorSchema } from '#src/daemon/claims/copies.js';
-import { keptSchema } from '#src/daemon/history/kept-requests.js';
-import { namedSignersSchema } from '#src/daemon/history/row-states.js';
-import { endedSchema, openSchema } from '#src/daemon/requests/durable/store.js';
-import { entrySchema, givenUpSchema } from '#src/daemon/requests/stored-partials.js';
-import { relayedRejection } from '#src/daemon/statements/decisions.js';
-import { reportedEndSchema } from '#src/endpoints/console/reported-ends.js';
-import { storedNotification } from '#src/endpoints/notifications/notifications.js';
-import { reportedRequestSchema } from '#src/endpoints/notifications/reported-requests.js';
-import { undeliveredSchema } from '#src/endpoints/webhooks/webhooks.js';
-import { prohibitionEntrySchema as prohibitionEntry } from '#src/party/freezes/prohibition-entry.js';
-import { jobSchema } from '#src/payments/jobs.js';
-import { replacementSchema } from '#src/payments/replacements.js';
-import { proposedEditsSchema } from '#src/service/approvals/overtaken-edits.js';
-import { labelsSchema } from '#src/service/clients/key-labels.js';
-import { storedSchema } from '#src/service/ethereum/transaction-store.js';
-import { transactionField } from '#src/storage/audit/fields.js';
+import { earlierRejectionSchema } from '#src/signer/api/history-schemas.js';
+import { storedGroupSchema } from '#src/signer/approvals/spending/replacements.js';
+import { formerPayeeSchema } from '#src/signer/daemon/approvals/former-payees.js';
+import { storedRowSchema } from '#src/signer/daemon/approvals/payment-rows.js';
+import { keptSchema } from '#src/signer/daemon/history/kept-requests.js';
+import { namedSignersSchema } from '#src/signer/daemon/history/row-states.js';
+import { endedSchema, openSchema } from '#src/signer/daemon/requests/durable/store.js';
+import { entrySchema, givenUpSchema } from '#src/signer/daemon/requests/stored-partials.js';
+import { relayedRejection } from '#src/signer/daemon/statements/decisions.js';
+import { prohibitionEntrySchema as prohibitionEntry } from '#src/signer/party/freezes/prohibition-entry.js';
+import { proposedEditsSchema } from '#src/signer/service/approvals/overtaken-edits.js';
+import { labelsSchema } from '#src/signer/service/clients/key-labels.js';
+import { transactionField } from '#src/signer/storage/audit/fields.js';
+import { nonceGroupSchema, storedClaimSchema } from '#src/treasury/claims/claim-store.js';
+import { basisSchema, cursorSchema } from '#src/treasury/claims/copies.js';
+import { storedSchema } from '#src/treasury/ethereum/transaction-store.js';
+import { jobSchema } from '#src/treasury/payments/jobs.js';
+import { replacementSchema } from '#src/treasury/payments/replacements.js';
 
 export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'attempts given up': givenUpSchema,

@@ -1,5 +1,5 @@
 /**
- * Drives a cluster through its public interfaces only. test/cli/upgraded-cluster.test.ts and
+ * Drives a cluster through its public interfaces only. test/apps/cli/upgraded-cluster.test.ts and
  * upgraded-busy-cluster.test.ts start it from test/fixtures/cluster-COMMIT, which an earlier commit has left.
  * rolling-upgrade.test.ts runs two versions.
  */

@@ -4,8 +4,8 @@
  */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { SETTINGS_FILE } from '#src/config/settings.js';
-import type { Payment } from '#src/core/payment.js';
+import { SETTINGS_FILE } from '#src/signer/config/settings.js';
+import type { Payment } from '#src/signer/public-types/payment.js';
 import { PAYEE, PEOPLE, policyFile, type SavedPasskey } from '../approvals/approvals.js';
 import type { DaemonProcesses } from '../daemons/daemon-processes.js';
 import type { Ledger } from '../network/ledger.js';

@@ -1,5 +1,5 @@
 /**
- * Records test/fixtures/paillier-VERSION with the program of a release, for test/cli/released-paillier.test.ts:
+ * Records test/fixtures/paillier-VERSION with the program of a release, for test/apps/cli/released-paillier.test.ts:
  *
  *     node dist/test/support/released/record-paillier-key.js VERSION
  */

@@ -5,14 +5,14 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { PartyName } from '#src/core/errors.js';
-import { AUDIT_FILE, AuditLog } from '#src/storage/audit/log.js';
+import { AUDIT_FILE, AuditLog } from '#src/signer/storage/audit/log.js';
 import {
   type AuditEvent,
   type AuditEventOf,
   FORMAT_VERSION,
   recordLine,
   startOf,
-} from '#src/storage/audit/record.js';
+} from '#src/signer/storage/audit/record.js';
 
 export const KEY = '00112233445566778899aabbccddeeff';
 export const QUORUM = ['alice', 'bob'];

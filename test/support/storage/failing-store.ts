@@ -1,6 +1,6 @@
 /** Keystores that simulate a machine failure at a chosen moment of a test party's command. */
 import { MpcError, type PartyName } from '#src/core/errors.js';
-import type { Keystore } from '#src/storage/keystore/keystore.js';
+import type { Keystore } from '#src/signer/storage/keystore/keystore.js';
 import type { CommandOptions } from './stores.js';
 
 /**

@@ -1,6 +1,6 @@
 /** An in-memory folder for a journal, on a simulated machine whose power can be cut. */
 import assert from 'node:assert/strict';
-import type { GrowingFile, GrowingFolder } from '#src/storage/files/growing-folder.js';
+import type { GrowingFile, GrowingFolder } from '#src/signer/storage/files/growing-folder.js';
 
 export interface MachineOfFolder {
   /**

@@ -4,19 +4,19 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after } from 'node:test';
 import { systemClock } from '#src/core/clock.js';
-import { type HistoryOptions, HistoryWriter } from '#src/daemon/history/history-writer.js';
-import { AUDIT_FILE } from '#src/storage/audit/log.js';
+import { type HistoryOptions, HistoryWriter } from '#src/signer/daemon/history/history-writer.js';
+import { AUDIT_FILE } from '#src/signer/storage/audit/log.js';
 import {
   type AuditEvent,
   type AuditEventOf,
   type LogHead,
   recordLine,
   startOf,
-} from '#src/storage/audit/record.js';
-import type { StoredHistoryEntry } from '#src/storage/history/entry.js';
-import { filterOf, type RawHistoryFilter } from '#src/storage/history/filter.js';
-import { historyFolder } from '#src/storage/history/months.js';
-import { search } from '#src/storage/history/search.js';
+} from '#src/signer/storage/audit/record.js';
+import type { StoredHistoryEntry } from '#src/signer/storage/history/entry.js';
+import { filterOf, type RawHistoryFilter } from '#src/signer/storage/history/filter.js';
+import { historyFolder } from '#src/signer/storage/history/months.js';
+import { search } from '#src/signer/storage/history/search.js';
 import { approved, asksToSign, opened, requestId, signed, signing } from './audit-logs.js';
 
 export const PAYEE = '0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed';

@@ -1,9 +1,9 @@
 /** Lets a test store rows as an earlier version did, and convert them. */
 import { z } from 'zod';
-import type { DaemonContext } from '#src/daemon/context.js';
-import type { JournalContext } from '#src/migrations/context.js';
-import { JOURNAL_STEPS } from '#src/migrations/journal/steps.js';
-import type { Journal, JournalTable } from '#src/storage/journal/journal.js';
+import type { DaemonContext } from '#src/signer/daemon/context.js';
+import type { JournalContext } from '#src/signer/migrations/context.js';
+import { JOURNAL_STEPS } from '#src/signer/migrations/journal/steps.js';
+import type { Journal, JournalTable } from '#src/signer/storage/journal/journal.js';
 
 const anyValue = z.custom<object>(() => true);
 

@@ -7,17 +7,17 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { randomBytes, Secret } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
-import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
-import { publicShares, share } from '#src/crypto/access/sharing.js';
-import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
-import { type KeyShare, makeKeyShare, makeSharing } from '#src/protocol/key-share.js';
+import { type Policy, parsePolicy } from '#src/mpc/crypto/access/policy.js';
+import { publicShares, share } from '#src/mpc/crypto/access/sharing.js';
+import { type CurveName, curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { type KeyShare, makeKeyShare, makeSharing } from '#src/mpc/protocol/key-share.js';
 import {
   type BackupRecord,
   Keystore,
   type KeystoreOptions,
   type NewSetup,
   type StoredKey,
-} from '#src/storage/keystore/keystore.js';
+} from '#src/signer/storage/keystore/keystore.js';
 import { testHistory } from '../protocol/history.js';
 
 /** The parties, deliberately in a different order than in the signing policy. */

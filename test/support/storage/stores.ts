@@ -5,28 +5,28 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ClusterConfig } from '#src/config/cluster.js';
 import { randomBytes, Secret } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import type { PartyName } from '#src/core/errors.js';
-import type { Policy } from '#src/crypto/access/policy.js';
-import type { Curve } from '#src/crypto/curve/curve.js';
-import { isEcdsa } from '#src/crypto/curve/names.js';
-import { type KeyLog, NO_LOG } from '#src/party/key-log.js';
-import { KeyRing, type KeyUse, type PrecomputingSetup } from '#src/party/key-ring.js';
-import type { RunContext } from '#src/party/operation.js';
-import { type KeygenRequest, keygen } from '#src/party/operations/keygen.js';
-import { refresh } from '#src/party/operations/refresh.js';
-import { type RequestItem, type SignRequest, sign } from '#src/party/operations/sign.js';
-import { newNonce } from '#src/party/request-fields.js';
-import type { SessionContext } from '#src/party/session.js';
-import { newestOf } from '#src/party/sharings.js';
-import { makePresignatures } from '#src/party/signing/presign.js';
-import type { Sharing } from '#src/protocol/key-share.js';
-import { noMultiplication } from '#src/protocol/multiplication/none.js';
-import type { Presignature } from '#src/protocol/presign.js';
-import { withSession } from '#src/protocol/session/session.js';
-import { Keystore } from '#src/storage/keystore/keystore.js';
+import type { Policy } from '#src/mpc/crypto/access/policy.js';
+import type { Curve } from '#src/mpc/crypto/curve/curve.js';
+import { isEcdsa } from '#src/mpc/crypto/curve/names.js';
+import type { Sharing } from '#src/mpc/protocol/key-share.js';
+import { noMultiplication } from '#src/mpc/protocol/multiplication/none.js';
+import type { Presignature } from '#src/mpc/protocol/presign.js';
+import { withSession } from '#src/mpc/protocol/session/session.js';
+import type { ClusterConfig } from '#src/signer/config/cluster.js';
+import { type KeyLog, NO_LOG } from '#src/signer/party/key-log.js';
+import { KeyRing, type KeyUse, type PrecomputingSetup } from '#src/signer/party/key-ring.js';
+import type { RunContext } from '#src/signer/party/operation.js';
+import { type KeygenRequest, keygen } from '#src/signer/party/operations/keygen.js';
+import { refresh } from '#src/signer/party/operations/refresh.js';
+import { type RequestItem, type SignRequest, sign } from '#src/signer/party/operations/sign.js';
+import { newNonce } from '#src/signer/party/request-fields.js';
+import type { SessionContext } from '#src/signer/party/session.js';
+import { newestOf } from '#src/signer/party/sharings.js';
+import { makePresignatures } from '#src/signer/party/signing/presign.js';
+import { Keystore } from '#src/signer/storage/keystore/keystore.js';
 import {
   MemoryCluster,
   type Outcome,

@@ -1,6 +1,6 @@
 /** Executes the plan steps that involve the JSON-RPC endpoint, the node and the chain. */
 import { memoized } from '#src/core/memoized.js';
-import type { SentTransaction } from '#src/core/sent-transaction.js';
+import type { SentTransaction } from '#src/signer/public-types/sent-transaction.js';
 import type { Cluster } from '../cluster.js';
 import { OWN } from '../model/payment-trace.js';
 import { SECOND, type Step } from '../plan.js';

@@ -2,7 +2,7 @@
  * Simulates applications that pay with `eth_sendTransaction`. They retry after every error except a
  * rejection, and follow the advice in error messages and in the manual.
  */
-import type { SentTransaction } from '#src/core/sent-transaction.js';
+import type { SentTransaction } from '#src/signer/public-types/sent-transaction.js';
 import type { Cluster } from '../cluster.js';
 import { PAYEES } from '../fixtures.js';
 import { isSigned, isUnderWay, requestsOf } from '../model/payment-state.js';

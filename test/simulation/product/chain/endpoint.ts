@@ -4,14 +4,14 @@
  */
 import { EventEmitter } from 'node:events';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
+import { EthereumEndpoint, type EthereumHttpRequest } from '#src/apps/endpoints/http/ethereum.js';
 import { asMpcError, type MpcError } from '#src/core/errors.js';
 import { preload } from '#src/core/on-demand.js';
-import type { SentTransaction } from '#src/core/sent-transaction.js';
-import { ENCODINGS } from '#src/crypto/curve/encodings.js';
-import type { Affine } from '#src/crypto/kernel/points.js';
-import { Nodes } from '#src/endpoints/http/ethereum/nodes.js';
-import { EthereumEndpoint, type EthereumHttpRequest } from '#src/endpoints/http/ethereum.js';
-import type { AuditEvent } from '#src/storage/audit/record.js';
+import { ENCODINGS } from '#src/mpc/crypto/curve/encodings.js';
+import type { Affine } from '#src/mpc/crypto/kernel/points.js';
+import type { SentTransaction } from '#src/signer/public-types/sent-transaction.js';
+import type { AuditEvent } from '#src/signer/storage/audit/record.js';
+import { Nodes } from '#src/treasury/nodes/nodes.js';
 import { approveByTwo } from '../approvers.js';
 import type { Cluster } from '../cluster.js';
 import type { Step } from '../plan.js';

@@ -1,6 +1,6 @@
 /** Reads the requests of the JSON-RPC endpoint as an operator sees them with `requests ID`. */
 import { asMpcError } from '#src/core/errors.js';
-import type { SentTransaction } from '#src/core/sent-transaction.js';
+import type { SentTransaction } from '#src/signer/public-types/sent-transaction.js';
 import type { Cluster } from '../cluster.js';
 
 export interface PaymentRecord {

@@ -2,9 +2,9 @@
 // that are deliberately injected into the outbox.
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
-import { NodeRateLimit } from '#src/endpoints/http/ethereum/rate-limit.js';
-import { NonceTable } from '#src/service/ethereum/nonce-table.js';
-import { RetryDetector } from '#src/service/ethereum/retries.js';
+import { NonceTable } from '#src/treasury/ethereum/nonce-table.js';
+import { RetryDetector } from '#src/treasury/ethereum/retries.js';
+import { NodeRateLimit } from '#src/treasury/nodes/rate-limit.js';
 import { either, TORTURE } from '../../../support/torture.js';
 import { describeFinding, findingsOf } from '../findings.js';
 import { type History, simulate } from '../history.js';

@@ -3,9 +3,9 @@
  * transactions, because the model judges what the honest signers release.
  */
 import { fromHex } from '#src/core/bytes.js';
-import type { ControlBody } from '#src/daemon/control-messages.js';
-import type { ValidRequest } from '#src/daemon/validate-request.js';
-import type { PaymentParts } from '#src/payments/parts.js';
+import type { ControlBody } from '#src/signer/daemon/control-messages.js';
+import type { ValidRequest } from '#src/signer/daemon/validate-request.js';
+import type { PaymentParts } from '#src/treasury/payments/parts.js';
 import {
   type Draft,
   type RequestFields,
@@ -14,8 +14,8 @@ import {
   signingsOf,
   submit,
   withdraw,
-} from '#src/payments/requests.js';
-import { signerOf, signersFor, tooFewSigners } from '#src/payments/signers.js';
+} from '#src/treasury/payments/requests.js';
+import { signerOf, signersFor, tooFewSigners } from '#src/treasury/payments/signers.js';
 import { GWEI } from '../../../support/network/ledger.js';
 import { succeeds } from '../approvers.js';
 import type { Cluster } from '../cluster.js';

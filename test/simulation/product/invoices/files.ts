@@ -1,9 +1,10 @@
 /** Plays the callers that submit files, and that repeat, correct, retry, speed up and withdraw them. */
+
+import { unanswered } from '#src/apps/endpoints/poll.js';
+import type { Endpoint } from '#src/apps/sdk/endpoint.js';
+import { FailoverEndpoint } from '#src/apps/sdk/failover.js';
 import { asMpcError } from '#src/core/errors.js';
-import { unanswered } from '#src/endpoints/poll.js';
-import type { Endpoint } from '#src/library/endpoint.js';
-import { FailoverEndpoint } from '#src/library/failover.js';
-import { type AccountCommands, moveToRetries } from '#src/service/payment-file/checks.js';
+import { type AccountCommands, moveToRetries } from '#src/treasury/payment-file/checks.js';
 import { succeeds } from '../approvers.js';
 import type { Cluster } from '../cluster.js';
 import { PAYEES, PETTY_PAYEE } from '../fixtures.js';

@@ -1,15 +1,15 @@
 /** Runs the payment service of every party, and plays the callers that pay invoices. */
 
 import { Transaction } from 'micro-eth-signer';
-import type { PaymentResult } from '#src/api/payment-schemas.js';
 import { asMpcError, type MpcError } from '#src/core/errors.js';
-import { hasEnded, type Payment } from '#src/core/payment.js';
-import { claimsOf } from '#src/daemon/claims/claims.js';
-import { Nodes } from '#src/endpoints/http/ethereum/nodes.js';
-import { STOPPED_TEXT } from '#src/payments/describe.js';
-import type { Payments } from '#src/payments/payments.js';
-import type { TransactionParams } from '#src/service/ethereum/fill.js';
-import type { AuditEvent } from '#src/storage/audit/record.js';
+import type { PaymentResult } from '#src/signer/api/payment-schemas.js';
+import { hasEnded, type Payment } from '#src/signer/public-types/payment.js';
+import type { AuditEvent } from '#src/signer/storage/audit/record.js';
+import { claimsOf } from '#src/treasury/claims/claims.js';
+import type { TransactionParams } from '#src/treasury/ethereum/fill.js';
+import { Nodes } from '#src/treasury/nodes/nodes.js';
+import { STOPPED_TEXT } from '#src/treasury/payments/describe.js';
+import type { Payments } from '#src/treasury/payments/payments.js';
 import { GWEI } from '../../../support/network/ledger.js';
 import { approveByTwo, rejectByOne, succeeds } from '../approvers.js';
 import { urlOf } from '../chain/http.js';

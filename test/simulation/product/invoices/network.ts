@@ -1,8 +1,8 @@
 /** The chain of a run with invoices, and the node through which each party reaches it. */
 import { addr, Transaction } from 'micro-eth-signer';
 import { bytesToBigint } from '#src/core/bytes.js';
-import { curveByName } from '#src/crypto/curve/curve.js';
-import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { NodeRefusal } from '#src/treasury/ethereum/chain-node.js';
 import { ETHER, GWEI, Ledger } from '../../../support/network/ledger.js';
 import { FINAL_DEPTH } from '../chain/chain.js';
 import type { Reply, Server } from '../chain/http.js';

@@ -1,6 +1,7 @@
 /** Keeps what the callers want paid, and finds the order to which a transaction belongs. */
-import type { OrderParams } from '#src/api/payment-schemas.js';
-import { decimal } from '#src/content/amount.js';
+
+import { decimal } from '#src/policy/content/amount.js';
+import type { OrderParams } from '#src/signer/api/payment-schemas.js';
 import { PAYEES } from '../fixtures.js';
 import type { Message } from '../model/trace.js';
 

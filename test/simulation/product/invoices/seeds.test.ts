@@ -1,17 +1,17 @@
 // Runs seeds with payments that have ids, and checks that the simulation finds a bug that is injected.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
-import { PaymentRows } from '#src/daemon/approvals/payment-rows.js';
-import { Calls } from '#src/daemon/claims/calls.js';
-import { ClaimStore } from '#src/daemon/claims/claim-store.js';
-import { claimsOf } from '#src/daemon/claims/claims.js';
-import { OtherNonces } from '#src/daemon/claims/other-nonces.js';
-import { Signer } from '#src/payments/signing.js';
-import { Tracker } from '#src/payments/tracker.js';
-import { UndatedPayments } from '#src/payments/undated.js';
-import { TransactionStore } from '#src/service/ethereum/transaction-store.js';
-import { Service } from '#src/service/service.js';
+import type { ApprovalRequest } from '#src/signer/daemon/approvals/approval-request.js';
+import { PaymentRows } from '#src/signer/daemon/approvals/payment-rows.js';
+import { Service } from '#src/signer/service/service.js';
+import { Calls } from '#src/treasury/claims/calls.js';
+import { ClaimStore } from '#src/treasury/claims/claim-store.js';
+import { claimsOf } from '#src/treasury/claims/claims.js';
+import { OtherNonces } from '#src/treasury/claims/other-nonces.js';
+import { TransactionStore } from '#src/treasury/ethereum/transaction-store.js';
+import { Signer } from '#src/treasury/payments/signing.js';
+import { Tracker } from '#src/treasury/payments/tracker.js';
+import { UndatedPayments } from '#src/treasury/payments/undated.js';
 import { TORTURE } from '../../../support/torture.js';
 import { assertNothingNew } from '../findings.js';
 import { simulate } from '../history.js';

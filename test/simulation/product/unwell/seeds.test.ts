@@ -1,11 +1,11 @@
 // Runs histories with a party that is unwell, and checks that the simulation finds a bug that is injected.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ApprovalExchange } from '#src/daemon/approvals/exchange.js';
-import { DiskWatch } from '#src/daemon/disk-watch.js';
-import { Chooser } from '#src/daemon/requests/chooser.js';
-import { Initiator } from '#src/daemon/requests/initiator.js';
-import { QuorumTracker } from '#src/daemon/requests/quorum-tracker.js';
+import { ApprovalExchange } from '#src/signer/daemon/approvals/exchange.js';
+import { DiskWatch } from '#src/signer/daemon/disk-watch.js';
+import { Chooser } from '#src/signer/daemon/requests/chooser.js';
+import { Initiator } from '#src/signer/daemon/requests/initiator.js';
+import { QuorumTracker } from '#src/signer/daemon/requests/quorum-tracker.js';
 import { TORTURE } from '../../../support/torture.js';
 import { assertNothingNew } from '../findings.js';
 import { simulate } from '../history.js';

@@ -1,0 +1,296 @@
+/** `ecdsa-mpc backup recover FOLDER`: recovers all shares of a party, and its configuration. */
+
+import { resolve } from 'node:path';
+import { MpcError, type PartyName } from '../../../core/errors.js';
+import { terminalSafe } from '../../../core/untrusted.js';
+import { withHint } from '../../../core/with-hint.js';
+import { type ClusterConfig, clusterParty, loadCluster } from '../../../signer/config/cluster.js';
+import { migrateJournal } from '../../../signer/migrations/migrate.js';
+import { CommandLog } from '../../../signer/party/key-log.js';
+import {
+  type ConfigurationFacts,
+  findConfiguration,
+  type UnusableConfiguration,
+  whyUnusable,
+} from '../../../signer/party/recovery/configuration.js';
+import { openJournal } from '../../../signer/party/recovery/configuration-prohibitions.js';
+import { withEpochs } from '../../../signer/party/recovery/epochs.js';
+import {
+  type BackupFolder,
+  epochOf,
+  manifestFacts,
+  noBackups,
+  readBackupFolder,
+} from '../../../signer/party/recovery/folder.js';
+import { FileRestorer } from '../../../signer/party/recovery/restore-files.js';
+import {
+  checkEpochsUsable,
+  checkRecovery,
+  checkTrusted,
+  type RecoveryJob,
+  type RecoveryOutcome,
+  recoverInto,
+  recoveryKeysUsed,
+} from '../../../signer/party/recovery/shares.js';
+import { displayPath, exists } from '../../../signer/storage/files/files.js';
+import type { Keystore } from '../../../signer/storage/keystore/keystore.js';
+import { Answers } from '../answers.js';
+import { warn } from '../backup-warnings.js';
+import { findDaemon } from '../daemon.js';
+import { type CommandContext, stateFolder } from '../options.js';
+import { requireSelf } from '../party-command.js';
+import { hasStateFolder } from '../party-files.js';
+import { replacedKeyOfSettings } from '../replaced-key.js';
+import { withStore } from '../store.js';
+import { printJson, printLine } from '../ui.js';
+import { programVersion } from '../version.js';
+import { describeManifest, firstOf, type RecoverOptions, readRecoveryKey } from './backup-files.js';
+import { onlyParty, openAllWithTrustees } from './backup-trustees.js';
+
+export async function recoverFolder(
+  folder: string,
+  options: RecoverOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { check = false, json, recoveryKey, decryptWith } = options;
+  if (options.out !== undefined)
+    throw new MpcError('USAGE', '--out is for a single backup, and this is a folder', {
+      hint: 'name one file',
+    });
+  const hasCluster = exists(options.config);
+  const isNamedByFolder = check || (!hasCluster && options.selfDoubt === undefined);
+  const party = isNamedByFolder ? (options.self ?? onlyParty(folder, '--self')) : requireSelf(options);
+  const whole = readBackupFolder(folder, party);
+  // Choose the epochs first. That can add a key, which must then vouch for the configuration, too.
+  const chosen = options.epoch ? withEpochs(folder, party, whole, options.epoch) : whole;
+  const saved = findConfiguration(folder, party, chosen);
+  const found = saved.state === 'valid' ? saved.found : chosen;
+  if (found.keys.length === 0) throw noBackups(folder, party, found);
+  const key = recoveryKey === undefined ? undefined : readRecoveryKey(recoveryKey, decryptWith);
+  // If no backup can be opened, fail now, before the command asks for a passphrase and creates a state
+  // folder.
+  const used = recoveryKeysUsed(party, found, key);
+  const report: RecoveryJob['tell'] = ({ keyId, manifest }, opened, done, total) => {
+    const [epoch, { file }] = [epochOf(opened), opened];
+    if (json)
+      return printJson({
+        event: 'backup-opened',
+        party,
+        keyId,
+        epoch,
+        file,
+        done,
+        total,
+        manifest: manifestFacts(manifest),
+      });
+    const about = manifest
+      ? describeManifest(manifest)
+      : 'no manifest: its attributes must come from its other holders';
+    printLine(
+      `✓ ${done}/${total} key ${keyId.slice(0, 8)}${options.verbose ? `, epoch ${epoch}` : ''}, ${about}`,
+    );
+  };
+  const askTrustees: RecoveryJob['askTrustees'] = async (backups, take) => {
+    using answers = new Answers(context.signal);
+    await openAllWithTrustees(folder, backups, answers, take);
+  };
+  const job = { found, key, askTrustees, signal: context.signal, tell: report };
+  if (saved.state !== 'valid') reportUnusable(saved, options, hasCluster || check);
+  else if (saved.warning !== undefined) warn(saved.warning);
+  if (check) {
+    const configuration = saved.state === 'valid' ? saved.facts : undefined;
+    if (configuration !== undefined) showConfiguration(configuration, used);
+    return finish(party, await checkRecovery(job), found, options, { configuration });
+  }
+  const files =
+    saved.state === 'valid' ? new FileRestorer(saved, stateFolder(options, party), options) : undefined;
+  const cluster = files?.cluster ?? loadCluster(options.config, options);
+  clusterParty(cluster, party);
+  checkTrusted(cluster, party, options.trust);
+  // Without a cluster file or a state folder there is no daemon, and the search for one would fail.
+  if ((hasCluster || hasStateFolder(options, party)) && (await findDaemon(options, party)) !== undefined)
+    throw new MpcError('FILE', `the daemon of ${party} is running, and has locked the state folder`, {
+      hint: 'stop the daemon, recover, and start it again',
+    });
+  if (files !== undefined) await confirmConfiguration(files, used, options, context.signal);
+  const beforeOpen = async (): Promise<void> => files?.restoreCluster();
+  await withStore(options, { self: party, create: true, cluster, beforeOpen, ...context }, async (store) => {
+    checkEpochsUsable(store, found, options.epoch);
+    using log = new CommandLog(store, programVersion(), () => {});
+    if (files !== undefined) {
+      using journal = openJournal(store);
+      await migrateJournal(store, journal);
+      files.restoreState(store, journal, log);
+    }
+    const outcome = await recoverInto(store, cluster, job, options.trust, log);
+    finish(party, outcome, found, options, {
+      state: displayPath(store.folder),
+      request: await requestCertificate(cluster, party),
+      warning: warnOfReplacedKey(store, options, party),
+      configuration: files?.facts,
+      restored: files?.restored,
+      toSetAgain: files?.toSetAgain,
+    });
+  });
+}
+
+/**
+ * Warns that the folder has no configuration that counts. Throws instead if the recovery cannot go on without
+ * one.
+ */
+function reportUnusable(saved: UnusableConfiguration, { config }: RecoverOptions, canGoOn: boolean): void {
+  const files = 'cluster.json, settings.json and approvals.json';
+  if (!canGoOn)
+    throw new MpcError(
+      saved.state === 'missing' ? 'FILE' : 'BACKUP',
+      `${displayPath(config)} does not exist, and ${whyUnusable(saved)}`,
+      {
+        hint: `use a current copy of the folder, or provide ${files} yourself; see docs/operate/recovery.md`,
+      },
+    );
+  warn(
+    `${whyUnusable(saved)}; so it restores no freeze and no suspension, and ${files} must come from elsewhere`,
+  );
+}
+
+/**
+ * Warns if the newest recovered backups are encrypted to a different recovery key than the one in the
+ * settings. Returns the warning, if there is one.
+ */
+export function warnOfReplacedKey(
+  store: Keystore,
+  options: RecoverOptions,
+  self: PartyName,
+): string | undefined {
+  const replaced = replacedKeyOfSettings(store, options, self);
+  const warning = replaced && withHint(replaced.error);
+  if (warning !== undefined) warn(warning);
+  return warning;
+}
+
+/**
+ * Creates a TLS key and a certificate signing request (CSR), because a new machine has no TLS certificate
+ * yet. Returns the path of the CSR, or undefined if the party already has a TLS key.
+ */
+async function requestCertificate(cluster: ClusterConfig, self: PartyName): Promise<string | undefined> {
+  if (exists(clusterParty(cluster, self).keyPath)) return undefined;
+  const { createCsr } = await import('../../../signer/certificates/csr.js');
+  return displayPath((await createCsr(cluster, self)).request);
+}
+
+/** The maximum number of skipped files to print. */
+const MAX_SKIPPED = 20;
+
+/** What a recovery has done besides storing shares. */
+interface RecoveryNotes {
+  readonly state?: string;
+  readonly request?: string | undefined;
+  readonly warning?: string | undefined;
+  readonly configuration?: ConfigurationFacts | undefined;
+  /** The files that were restored from the configuration. */
+  readonly restored?: readonly string[] | undefined;
+  readonly toSetAgain?: readonly string[] | undefined;
+}
+
+/** Prints the summary of the recovery. Throws `BACKUP` if any file that may be needed was not recovered. */
+function finish(
+  party: PartyName,
+  { recovered, present, left, skipped }: RecoveryOutcome,
+  { keys, ignored }: BackupFolder,
+  { json }: RecoverOptions,
+  notes: RecoveryNotes,
+): void {
+  const { state, request, restored = [], toSetAgain = [] } = notes;
+  const count = `${recovered.length} of ${keys.length} ${keys.length === 1 ? 'key' : 'keys'}`;
+  const lines = [
+    ...skipped.slice(0, MAX_SKIPPED).map(({ file, reason }) => `- ${file} is skipped: ${reason}`),
+    ...left.map(({ file, reason }) => `✗ ${file}: ${reason}`),
+    (state === undefined
+      ? `Opened ${count} of ${party}, and wrote nothing`
+      : `Recovered ${count} of ${party} into ${state}`) +
+      (present.length === 0 ? '' : `; ${present.length} there already`) +
+      (ignored === 0 ? '' : `; ${ignored} older or other ${ignored === 1 ? 'file' : 'files'} ignored`),
+    ...restored.map((file) => `restored ${file}`),
+    ...(toSetAgain.length === 0 ? [] : ['The backup folder has no secrets. Set these again:']),
+    ...toSetAgain.map((what) => `  ${what}`),
+    ...(request === undefined
+      ? []
+      : [
+          `made ${request}: have it signed with \`certs sign\` where the CA's key is`,
+          'then every party, including this one, installs its new bundle with `certs install`; add --reload where a daemon runs',
+        ]),
+    ...(state === undefined || recovered.length === 0
+      ? []
+      : [
+          'next: start the daemon, and see `ecdsa-mpc status`; when all holders have shares, run `ecdsa-mpc refresh --all`',
+        ]),
+  ];
+  if (json)
+    printJson({
+      event: 'result',
+      command: 'backup recover',
+      party,
+      recovered,
+      present,
+      left,
+      skipped,
+      ignored,
+      ...notes,
+    });
+  else for (const line of lines) printLine(line);
+  if (left.length === 0) return;
+  const files = left.map(({ file }) => file);
+  throw new MpcError(
+    'BACKUP',
+    `${left.length === 1 ? '1 file is' : `${left.length} files are`} left: ${firstOf(files, 10)}`,
+    {
+      hint: 'put intact copies into the folder, and repeat the command; `ecdsa-mpc reshare --lost PARTY` at another party gives a new share without a backup',
+    },
+  );
+}
+
+/**
+ * Shows the configuration, and asks for a confirmation if a file would be restored. Throws `USAGE` unless it
+ * is confirmed. `used` are the fingerprints of the recovery keys that open the backups.
+ */
+async function confirmConfiguration(
+  files: FileRestorer,
+  used: readonly string[],
+  options: RecoverOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const path of files.differingFiles())
+    warn(
+      `${displayPath(path)} stays, and differs from its backup: to restore that instead, move the file away and repeat the command`,
+    );
+  if (!files.lacksFiles) return;
+  showConfiguration(files.facts, used);
+  // A script that provides the cluster file itself expects no question.
+  if (options.yes || (exists(resolve(options.config)) && !process.stdin.isTTY)) return;
+  using answers = new Answers(signal);
+  if ((await answers.ask('Compare these with another party. Type "yes" to restore them: ')) === 'yes') return;
+  throw new MpcError('USAGE', 'the configuration is not confirmed; nothing was written', {
+    hint: 'type "yes", or add --yes in a script',
+  });
+}
+
+/** Prints the facts on standard error. `used` are the recovery keys that open the backups. */
+function showConfiguration(facts: ConfigurationFacts, used: readonly string[]): void {
+  const { approval, policyHash, clusterHash, recoveryKey, frozen, suspended, knownHostsHash, settings } =
+    facts;
+  const lines = [
+    ['Approval mode', approval],
+    ['Approval policy', policyHash ?? 'none'],
+    ['Cluster', `SHA-256 ${clusterHash}`],
+    ['Recovery key', recoveryKey === undefined ? 'none' : `SHA-256 ${recoveryKey}`],
+    ['Frozen keys', frozen.map((key) => key.slice(0, 8)).join(', ') || 'none'],
+    ['Suspended', suspended.join(', ') || 'nobody'],
+    ['Known hosts', knownHostsHash === undefined ? 'none' : `SHA-256 ${knownHostsHash}`],
+    ['Settings', JSON.stringify({ ...settings, approval: undefined })],
+  ].map(([label, value]) => `  ${`${label}:`.padEnd(16)} ${terminalSafe(value!)}\n`);
+  process.stderr.write(`The backup folder has this configuration:\n${lines.join('')}`);
+  if (recoveryKey !== undefined && !used.includes(recoveryKey))
+    warn(
+      `that is not the recovery key that you have just used (SHA-256 ${used.join(', ')}): whoever has it can open all new backups`,
+    );
+}

@@ -1,0 +1,153 @@
+/**
+ * Validates and writes the `backup` setting, for `backup setup` and `init --backup-to`.
+ *
+ * The public recovery key is copied into the folder of the settings file, and the setting refers to the copy.
+ * The original may be on a removable disk, and the daemon would not start without that disk.
+ */
+import { realpathSync, statSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { MpcError, type PartyName } from '../../../core/errors.js';
+import { fingerprint } from '../../../mpc/backup/recipient.js';
+import { isTrusteesText, recipientFromText } from '../../../mpc/backup/trustees-file.js';
+import { setAt } from '../../../policy/authoring/json-edits.js';
+import type { ClusterConfig } from '../../../signer/config/cluster.js';
+import { loadSettings, SETTINGS_FILE } from '../../../signer/config/settings.js';
+import { defaultBackupFolder } from '../../../signer/party/backups/auto-backup.js';
+import { copyRecoveryKey } from '../../../signer/party/backups/recipient-copy.js';
+import { readRecipientText } from '../../../signer/party/backups/recipient-text.js';
+import { inFile } from '../../../signer/party/recovery/files.js';
+import {
+  checkWritable,
+  displayPath,
+  exists,
+  makeFolder,
+  removeFile,
+} from '../../../signer/storage/files/files.js';
+import { warn } from '../backup-warnings.js';
+import { type SharedOptions, stateFolder } from '../options.js';
+import { editSettings } from '../settings-file.js';
+
+export interface BackupSetupOptions extends SharedOptions {
+  readonly folder?: string;
+}
+
+interface RecoveryKey {
+  /**
+   * The public key as PEM. If several people (trustees) must open a backup together, this text lists them
+   * with their PEM keys.
+   */
+  readonly text: string;
+  /** The fingerprint of the recovery key. */
+  readonly recipient: string;
+}
+
+/** A change of the `backup` setting that has been validated, but not written yet. */
+export interface BackupPlan extends RecoveryKey {
+  readonly state: string;
+  readonly settingsFile: string;
+  readonly control: string;
+  readonly folder: string;
+  readonly setsFolder: boolean;
+  /**
+   * True if the settings file cannot be written. `planBackups` allows this only if the file already has the
+   * planned recovery key and backup folder.
+   */
+  readonly isReadOnly: boolean;
+}
+
+/** Validates the recovery key in `file`, the settings and the folder. Writes nothing. */
+export async function planBackups(
+  file: string,
+  options: BackupSetupOptions,
+  cluster: ClusterConfig,
+  self: PartyName,
+): Promise<BackupPlan> {
+  if (options.folder === '') throw new MpcError('USAGE', '--folder is empty', { hint: 'name a folder' });
+  const key = await readPublicKey(file);
+  const state = stateFolder(options, self);
+  const { path, control, backup } = loadSettings({
+    stateFolder: state,
+    file: options.settings,
+    replacesRecoveryKey: true,
+  });
+  const named = options.folder && resolve(options.folder);
+  const folder = named ?? backup?.folder ?? defaultBackupFolder(cluster, self);
+  const setsFolder = named !== undefined && named !== backup?.folder;
+  const isReadOnly = path !== undefined && ![path, realpathSync(path)].map(dirname).every(isWritable);
+  if (isReadOnly && (setsFolder || !backup || (await readPublicKey(backup.to)).recipient !== key.recipient))
+    throw new MpcError('FILE', `${displayPath(path)} is in a read-only folder`, {
+      hint: `add "backup": ${JSON.stringify({ to: resolve(file), folder })} where that file is managed, and repeat the command`,
+    });
+  if (named !== undefined) checkFolder(exists(named) ? named : dirname(named));
+  else if (backup?.folder === undefined || exists(folder)) checkFolder(nearestExisting(folder));
+  else
+    throw new MpcError('FILE', `the backup folder ${displayPath(folder)} does not exist`, {
+      hint: 'mount it, or name a folder to create with --folder',
+    });
+  const settingsFile = path ?? resolve(state, SETTINGS_FILE);
+  return { ...key, state, settingsFile, control, folder, setsFolder, isReadOnly };
+}
+
+/**
+ * Creates the backup folder, copies the public recovery key, and writes the `backup` setting. Returns a
+ * function that restores the previous settings.
+ */
+export function writeBackupSettings(plan: BackupPlan, created: (path: string) => void): () => void {
+  const { folder, settingsFile } = plan;
+  if (!exists(folder)) {
+    makeFolder(folder);
+    created(folder);
+  }
+  if (plan.isReadOnly) return () => {};
+  const { to, added } = copyRecoveryKey(plan.text, dirname(settingsFile));
+  const undo = editSettings(settingsFile, (text) => {
+    const withKey = setAt(text, ['backup', 'to'], to);
+    return plan.setsFolder ? setAt(withKey, ['backup', 'folder'], folder) : withKey;
+  });
+  for (const path of added) created(path);
+  return () => {
+    undo();
+    added.forEach(removeFile);
+  };
+}
+
+/**
+ * Warns if the backup folder and the state folder are on the same file system, where one disk failure would
+ * destroy both. Returns whether it warned.
+ */
+export function warnOfSameFileSystem({ folder, state }: BackupPlan): boolean {
+  const isSame = statSync(folder, { throwIfNoEntry: false })?.dev === statSync(state).dev;
+  if (isSame)
+    warn(
+      `${displayPath(folder)} is on the same file system as the shares: copy it off this machine after every change, or use \`backup setup\` with --folder on a remote mount`,
+    );
+  return isSame;
+}
+
+async function readPublicKey(file: string): Promise<RecoveryKey> {
+  const text = readRecipientText(file);
+  if (text.includes('PRIVATE KEY-----'))
+    throw new MpcError('FILE', `${file} ${isTrusteesText(text) ? 'names' : 'contains'} a private key`, {
+      hint: 'give the public recovery key, PREFIX.pub.pem of `backup keygen`, and keep the private key off this machine',
+    });
+  return { text, recipient: fingerprint(await inFile(file, () => recipientFromText(text))) };
+}
+
+export const nearestExisting = (path: string): string =>
+  exists(path) ? path : nearestExisting(dirname(path));
+
+/** Throws `FILE` unless `path` is a writable folder. */
+export function checkFolder(path: string): void {
+  if (exists(path) && !statSync(path).isDirectory())
+    throw new MpcError('FILE', `${displayPath(path)} is not a folder`, { hint: 'name another folder' });
+  checkWritable(path);
+}
+
+function isWritable(folder: string): boolean {
+  try {
+    checkWritable(folder);
+    return true;
+  } catch {
+    return false;
+  }
+}

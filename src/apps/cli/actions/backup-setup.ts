@@ -1,0 +1,159 @@
+/**
+ * `ecdsa-mpc backup setup`: turns on automatic backups, and backs up every share. The command works whether
+ * or not the daemon is running.
+ */
+
+import { systemClock } from '../../../core/clock.js';
+import { asMpcError, MpcError, type PartyName } from '../../../core/errors.js';
+import { WorkerPool } from '../../../mpc/protocol/compute/pool.js';
+import type { CommandResult } from '../../../signer/api/schemas.js';
+import { clusterParty, loadCluster } from '../../../signer/config/cluster.js';
+import { AutoBackup } from '../../../signer/party/backups/auto-backup.js';
+import type { PartyEvent } from '../../../signer/party/events.js';
+import { backUpAll } from '../../../signer/service/backups/backup-all.js';
+import { displayPath } from '../../../signer/storage/files/files.js';
+import { isDaemonRunning, runCommand } from '../../endpoints/control/client.js';
+import { warn } from '../backup-warnings.js';
+import { keyLabel } from '../brief.js';
+import type { CommandContext } from '../options.js';
+import { asParty, requireSelf } from '../party-command.js';
+import { readFiles } from '../party-files.js';
+import { withStore } from '../store.js';
+import { printJson, printLine } from '../ui.js';
+import { firstOf } from './backup-files.js';
+import {
+  type BackupPlan,
+  type BackupSetupOptions,
+  planBackups,
+  warnOfSameFileSystem,
+  writeBackupSettings,
+} from './backup-settings.js';
+
+type BackupAllResult = CommandResult<'backup-all'>;
+
+/** Writes the new settings, and returns a function that restores the previous settings. */
+type SettingsWriter = () => () => void;
+
+/** The maximum number of keys that are listed in the error message about failed backups. */
+const MAX_NAMED = 20;
+
+export async function setup(
+  file: string,
+  options: BackupSetupOptions,
+  context: CommandContext,
+): Promise<void> {
+  const self = requireSelf(options);
+  const say = (line: string): void => (options.json ? undefined : printLine(line));
+  await asParty(self, options, async () => {
+    const cluster = loadCluster(options.config, options);
+    clusterParty(cluster, self);
+    const plan = await planBackups(file, options, cluster, self);
+    const { folder, recipient } = plan;
+    const created: string[] = [];
+    const write: SettingsWriter = () => {
+      const undo = writeBackupSettings(plan, (path) => created.push(path));
+      for (const path of created) say(`created ${path === folder ? 'the folder ' : ''}${displayPath(path)}`);
+      say(`Backing up to the recovery key SHA-256 ${recipient}`);
+      return undo;
+    };
+    const { backedUp, left } = (await isDaemonRunning(plan.control))
+      ? await atDaemon(plan, write, context)
+      : await inStateFolder(self, write, options, context);
+    const names = left.map(({ keyId, name }) => (keyId ? keyLabel({ keyId, name }) : 'a damaged key'));
+    for (const key of backedUp) say(`✓ ${keyLabel(key)}: ${displayPath(key.file)}`);
+    for (const [at, { reason }] of left.entries()) say(`✗ ${names[at]}: ${reason}`);
+    const total = backedUp.length + left.length;
+    if (total > 0)
+      say(`${backedUp.length} of ${total} ${total === 1 ? 'key has' : 'keys have'} a verified backup`);
+    say(`Every new share of ${self} will be backed up in ${displayPath(folder)}`);
+    const sameFileSystem = warnOfSameFileSystem(plan);
+    if (options.json)
+      printJson({
+        event: 'result',
+        party: self,
+        command: 'backup setup',
+        recipient,
+        folder,
+        sameFileSystem,
+        created,
+        backedUp,
+        left,
+      });
+    if (left.length > 0)
+      throw new MpcError('BACKUP', `the backup failed for ${firstOf(names, MAX_NAMED)}`, {
+        hint: 'the new settings are saved: fix the causes above, and repeat the command',
+      });
+  });
+}
+
+function warnIfOverruled(event: PartyEvent): void {
+  if (event.event !== 'recovery-key-overruled') return;
+  warn(
+    `the newest recovered backups of ${event.party} are for the recovery key SHA-256 ${event.noted}, and you have chosen SHA-256 ${event.recipient}: if that one was replaced, repeat the command with the right key, and refresh all keys`,
+  );
+}
+
+/**
+ * Writes the settings, reloads the running daemon, and asks the daemon to back up all shares. Restores the
+ * old settings in these cases:
+ *
+ * - The daemon refuses the new settings.
+ * - The daemon reads a different settings file.
+ * - The daemon cannot write to the backup folder.
+ */
+async function atDaemon(
+  { control: socket, recipient, folder }: BackupPlan,
+  write: SettingsWriter,
+  { signal }: CommandContext,
+): Promise<BackupAllResult> {
+  const undo = write();
+  let isReloaded = false;
+  try {
+    await runCommand({ socket }, 'reload', {});
+    isReloaded = true;
+    return await runCommand({ socket, signal, emit: warnIfOverruled }, 'backup-all', { recipient, folder });
+  } catch (cause) {
+    const { code, message, hint } = asMpcError(cause);
+    if (isReloaded && code !== 'CONFIG') throw cause;
+    undo();
+    // Make the daemon load the old settings again. That can fail, because the old settings may name a
+    // recovery key whose file is gone. Ignore the error: the daemon logs it.
+    if (isReloaded) await runCommand({ socket }, 'reload', {}).catch(() => {});
+    throw new MpcError(code, `the settings were not changed: ${message}`, { hint, cause });
+  }
+}
+
+/**
+ * Writes the settings and backs up all shares without a daemon. Checks the passphrase and locks the state
+ * folder before it writes anything.
+ */
+function inStateFolder(
+  self: PartyName,
+  write: SettingsWriter,
+  options: BackupSetupOptions,
+  context: CommandContext,
+): Promise<BackupAllResult> {
+  const { signal } = context;
+  return withStore(options, { self, ...context }, async (store, cluster) => {
+    const undo = write();
+    let auto: AutoBackup;
+    try {
+      auto = new AutoBackup(readFiles(options, self).settings.backup!, cluster, self);
+    } catch (error) {
+      undo();
+      throw error;
+    }
+    const pool = new WorkerPool();
+    try {
+      const result = await backUpAll(
+        auto,
+        { store, compute: pool.compute, signal, emit() {}, clock: systemClock },
+        warnIfOverruled,
+      );
+      (await import('../save-configuration.js')).saveConfiguration(store, options);
+      return result;
+    } finally {
+      await pool.close();
+    }
+  });
+}

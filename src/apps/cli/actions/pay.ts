@@ -1,0 +1,231 @@
+/** `ecdsa-mpc pay`: submits one payment or a file of them, and follows them to their end. */
+
+import { basename } from 'node:path';
+import { groupBy } from '../../../core/collections.js';
+import { MpcError } from '../../../core/errors.js';
+import { quotedText, terminalSafe } from '../../../core/untrusted.js';
+import { decimal, MAX_DECIMALS, roundedUp, unitsOf } from '../../../policy/content/amount.js';
+import { evmChainNamed } from '../../../policy/content/ethereum/assets.js';
+import { duplicateText, quotedId } from '../../../signer/api/payment-error.js';
+import { MAX_PAYMENT_FILE_BYTES, MAX_PAYMENTS, orderSchema } from '../../../signer/api/payment-schemas.js';
+import { hasEnded, type Payment } from '../../../signer/public-types/payment.js';
+import { displayPath, READ_HINT, readBytes } from '../../../signer/storage/files/files.js';
+import { tallyOf, totalsOf } from '../../../treasury/ledger/totals.js';
+import {
+  type AccountCommands,
+  checkFile,
+  checkNotPaidElsewhere,
+  checkVerdicts,
+  type DryRun,
+  fileNameOf,
+  isDenied,
+  moveToRetries,
+  problemOf,
+  type Refusal,
+  type Retry,
+} from '../../../treasury/payment-file/checks.js';
+import type { RowProblem } from '../../../treasury/payment-file/reader.js';
+import { warn } from '../backup-warnings.js';
+import { denialLines, dryRunLines } from '../dry-run.js';
+import { isChainName } from '../listed-chains.js';
+import type { CommandContext } from '../options.js';
+import {
+  type AccountOptions,
+  feesOf,
+  type PaymentRun,
+  parseFlags,
+  withPayments,
+} from '../payments/follow.js';
+import { contentOf, countOf, paymentLines, skippedLines, totalLines } from '../payments/text.js';
+import { printJson, printLine } from '../ui.js';
+
+export interface PayOptions extends AccountOptions {
+  readonly id?: string;
+  readonly to?: string;
+  readonly chain?: string;
+  readonly file?: string;
+  readonly dryRun?: boolean;
+  readonly sender?: string;
+  readonly retry?: boolean;
+}
+
+const commandsOf = (run: PaymentRun, { sender }: PayOptions): AccountCommands => ({
+  dryRun: (payments) => run.ask('pay-dry-run', { payments, sender }),
+  payment: (id) => run.ask('payment', { id }),
+  signal: run.signal,
+});
+
+const retryLines = (retries: readonly Retry[]): string[] => retries.map(([, , text]) => text);
+
+const chainOf = async (run: PaymentRun, { chain }: PayOptions): Promise<number | undefined> =>
+  chain === undefined ? undefined : evmChainNamed(chain, isChainName(chain) ? await run.chains() : {});
+
+export const payOne = (
+  amount: string,
+  asset: string,
+  options: PayOptions,
+  context: CommandContext,
+): Promise<void> =>
+  withPayments(options, context, async (run) => {
+    const { id, to, note, maxFee, tip } = options;
+    const chain = await chainOf(run, options);
+    const orders = [
+      parseFlags(orderSchema, { id, amount, asset, to, chain, note: note || undefined, maxFee, tip }),
+    ];
+    const commands = commandsOf(run, options);
+    if (options.retry) {
+      const retries = await moveToRetries(commands, orders, 'all');
+      checkNotPaidElsewhere(await commands.dryRun(orders));
+      run.say(retryLines(retries));
+    }
+    if (options.dryRun) return showDryRun(run, await commands.dryRun(orders));
+    const began = Date.now();
+    let payments = await run.submit({ payments: orders });
+    const payment = payments[0]!;
+    const earlier = `Already submitted at ${payment.party}, ${payment.since}: it is not paid twice`;
+    run.say([`Payment of ${contentOf(payment)}`, ...(Date.parse(payment.since) < began ? [earlier] : [])]);
+    warnOfDuplicates(payments);
+    // The error below gives the reason of a failure.
+    const show = (each: Payment): void =>
+      run.showState(each.state === 'failed' && !options.json ? { ...each, reason: undefined } : each);
+    show(payment);
+    if (!options.detach) payments = await run.follow(payments, { payments: orders }, show);
+    else if (!hasEnded(payment.state)) run.say([followHint(run, ` --id ${shellWord(payment.id)} --wait`)]);
+    await run.checkPaid(payments);
+  });
+
+/** Up to this many payments that repeat those of one day get a warning each. */
+const FEW_REPEATS = 3;
+
+/** The unchanged salaries of a payroll get one warning, so that they do not bury any other duplicate. */
+function warnOfDuplicates(payments: readonly Pick<Payment, 'id' | 'duplicateOf'>[]): void {
+  const own = new Set(payments.map(({ id }) => id));
+  const marked = payments.flatMap(({ id, duplicateOf: other }) => (other ? { id, other } : []));
+  const groups = groupBy(marked, ({ id, other }) =>
+    other.same === 'content' && !own.has(other.id) ? `day ${other.since.slice(0, 10)}` : `row ${id}`,
+  );
+  for (const group of groups.values()) {
+    const texts = group.map(({ id, other }) => duplicateText(id, other));
+    if (texts.length <= FEW_REPEATS) for (const text of texts) warn(text);
+    else warn(`${texts[0]}; ${texts.length - 1} more payments repeat payments of that day`);
+  }
+}
+
+const shellWord = (text: string): string =>
+  /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+
+function followHint({ self, options: { key, path } }: PaymentRun, flags: string): string {
+  const account = `${key ? ` --key ${shellWord(key)}` : ''}${path ? ` --path ${shellWord(path)}` : ''}`;
+  return `To follow: ecdsa-mpc payments${flags}${account} --self ${self}`;
+}
+
+export const payFile = (path: string, options: PayOptions, context: CommandContext): Promise<void> =>
+  withPayments(options, context, async (run) => {
+    const { readPaymentFile } = await import('../../../treasury/payment-file/reader.js');
+    const hint = `${READ_HINT}; it may have 4 MiB, and ${MAX_PAYMENTS} payments`;
+    const name = displayPath(path);
+    const fees = feesOf(options);
+    const bytes = readBytes(path, { hint }, MAX_PAYMENT_FILE_BYTES);
+    const defaults = { chain: await chainOf(run, options), note: options.note };
+    let file = readPaymentFile(bytes, name, defaults);
+    if (file.namesChains) file = readPaymentFile(bytes, name, defaults, await run.chains());
+    const orders = file.rows.map(({ order }) => Object.assign(order, fees));
+    if (file.encodingWarning !== undefined) warn(file.encodingWarning);
+    if (file.ignored.length > 0)
+      run.say([`Ignored columns: ${file.ignored.map((title) => quotedText(title, 40)).join(', ')}`]);
+    const checked = await checkFile(commandsOf(run, options), file, options.retry);
+    if ('problems' in checked) throw wrongRows(run, name, checked.problems, checked.refusal);
+    const { dryRun, retries } = checked;
+    run.say(retryLines(retries));
+    if (options.dryRun) return showDryRun(run, dryRun);
+    checkVerdicts(dryRun);
+    run.say(planLines(dryRun));
+    warnOfDuplicates(dryRun.requests.flatMap(({ payments }) => payments));
+
+    const call = { payments: orders, file: fileNameOf(basename(path)) };
+    let payments = await run.submit(call).catch((error: unknown) => {
+      const problem = problemOf(error, file.rows);
+      throw problem === undefined ? error : wrongRows(run, name, [problem], error as MpcError);
+    });
+    const known = new Set(dryRun.known.map(({ id }) => id));
+    for (const payment of payments)
+      if (hasEnded(payment.state) && !(payment.state === 'paid' && !payment.reason && known.has(payment.id)))
+        run.showState(payment);
+    if (!options.detach) payments = await run.follow(payments, call);
+    if (options.json)
+      printJson({
+        event: 'payments',
+        party: run.self,
+        payments,
+        known: [...known],
+        totals: totalsOf(payments),
+      });
+    run.say([`${countOf(payments.length)}: ${tallyOf(payments)}`]);
+    if (!payments.every(({ state }) => hasEnded(state))) run.say([followHint(run, '')]);
+    await run.checkPaid(payments);
+  });
+
+/** Prints the problems of several rows, and returns an error with the code of the daemon's `refusal`. */
+function wrongRows(
+  run: PaymentRun,
+  name: string,
+  problems: readonly RowProblem[],
+  refusal?: Refusal,
+): MpcError {
+  const lines = problems.map(({ row, message }) => `${name}, row ${row}: ${message}`);
+  if (run.options.json) for (const problem of problems) printJson({ event: 'wrong-row', ...problem });
+  if (lines.length > 1) process.stderr.write(lines.map((line) => `${terminalSafe(line)}\n`).join(''));
+  const count = new Set(problems.map(({ row }) => row)).size;
+  const what = lines.length === 1 ? lines[0] : `${name} has ${count} wrong ${count === 1 ? 'row' : 'rows'}`;
+  const hint = (lines.length === 1 && refusal?.hint) || 'correct the file, and repeat the command';
+  return new MpcError(refusal?.code ?? 'USAGE', `${what}; nothing was sent`, { hint });
+}
+
+/** Says which payments are new, with their totals, and what has become of the others. */
+function planLines({ known, requests }: DryRun): string[] {
+  const planned = requests.flatMap(({ payments }) => payments);
+  const waiting = requests.filter(({ verdict }) => verdict.decision === 'waiting').length;
+  const continued = known.filter(({ state }) => state === 'waiting');
+  const approvals =
+    waiting === 0 ? '' : `, for which approvers get ${waiting} request${waiting === 1 ? '' : 's'}`;
+  return [
+    ...(known.length === 0
+      ? []
+      : [`Already submitted, and not paid twice: ${countOf(known.length)} (${tallyOf(known)})`]),
+    ...skippedLines(known),
+    ...(planned.length === 0 ? ['Nothing is new'] : []),
+    ...(planned.length === 0 ? [] : [`New: ${countOf(planned.length)}${approvals}`]),
+    ...totalLines(totalsOf(planned)),
+    ...(continued.length === 0 ? [] : [`Continued: ${countOf(continued.length)}, which still waited`]),
+    ...totalLines(totalsOf(continued)),
+  ];
+}
+
+function showDryRun(run: PaymentRun, dryRun: DryRun): void {
+  const planned = dryRun.requests.flatMap(({ payments }) => payments);
+  if (run.options.json) printJson({ ...dryRun, totals: totalsOf(planned) });
+  else {
+    const isSingle = planned.length + dryRun.known.length === 1;
+    if (isSingle) run.say(dryRun.known.flatMap(paymentLines));
+    const denied = dryRun.requests.filter(isDenied);
+    for (const { payments, verdict } of new Set([...denied, ...dryRun.requests])) {
+      run.say(denialLines(verdict));
+      for (const payment of payments) {
+        const { id, from, nonce, gas, fee, maxFee, feeAsset, transaction } = payment;
+        run.say([
+          `${quotedId(id)} would pay ${contentOf(payment)}`,
+          `  fee about ${fee} ${feeAsset}, at most ${decimal(roundedUp(unitsOf(maxFee)), MAX_DECIMALS)} ${feeAsset}`,
+        ]);
+        if (!isSingle && !run.options.verbose) continue;
+        run.say([
+          `  from ${from}, nonce ${nonce}, gas ${gas}; nonce and gas are chosen again at the signing`,
+        ]);
+        printLine(`  unsigned transaction ${transaction}`);
+      }
+      run.say([...dryRunLines({ ...verdict, messages: [] })]);
+    }
+    run.say([...(isSingle && planned.length === 1 ? [] : planLines(dryRun)), 'Nothing was sent']);
+  }
+  warnOfDuplicates(planned);
+  checkVerdicts(dryRun);
+}

@@ -1,0 +1,23 @@
+/** Rewrites a settings file that still has `api.nodes`. Like every edit of the settings, it takes no lock. */
+import { accessSync, constants } from 'node:fs';
+import type { ApiNodesError } from '../../signer/config/node-list.js';
+import { withApiNodesMoved } from '../../signer/migrations/files/settings.js';
+import { readText, unlessFileFails, withFile } from '../../signer/storage/files/files.js';
+import { editSettings } from './settings-file.js';
+
+/**
+ * Returns a function that undoes the change. If the file is read-only or invalid, throws `error`, which tells
+ * the operator what to do.
+ */
+export function migrateSettings(error: ApiNodesError): () => void {
+  const { path } = error;
+  const text = withApiNodesMoved(readText(path));
+  if (text === undefined) throw error;
+  const undo = unlessFileFails(() => {
+    // A read-only file could still be replaced, but its owner does not want that.
+    withFile(path, '', () => accessSync(path, constants.W_OK));
+    return editSettings(path, () => text);
+  });
+  if (undo === undefined) throw error;
+  return () => unlessFileFails(undo);
+}

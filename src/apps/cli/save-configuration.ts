@@ -1,0 +1,63 @@
+/** Keeps the configuration file of the backup folder up to date, for commands that run without a daemon. */
+import { dirname, join } from 'node:path';
+import { MpcError } from '../../core/errors.js';
+import { withHint } from '../../core/with-hint.js';
+import { APPROVALS_FILE } from '../../policy/policy.js';
+import { loadCluster } from '../../signer/config/cluster.js';
+import { loadSettings } from '../../signer/config/settings.js';
+import { defaultBackupFolder } from '../../signer/party/backups/auto-backup.js';
+import { readConfigurationText } from '../../signer/party/backups/configuration-copies.js';
+import { recoveryStateOf } from '../../signer/party/backups/losses.js';
+import { manifestsOf } from '../../signer/party/backups/manifests.js';
+import { policyHashOf } from '../../signer/party/recovery/configuration.js';
+import {
+  configurationText,
+  parseConfiguration,
+  readOperatorFiles,
+} from '../../signer/party/recovery/configuration-file.js';
+import { openJournal, savedProhibitions } from '../../signer/party/recovery/configuration-prohibitions.js';
+import { exists } from '../../signer/storage/files/files.js';
+import type { Keystore } from '../../signer/storage/keystore/keystore.js';
+import { warn } from './backup-warnings.js';
+import type { SharedOptions } from './options.js';
+
+/**
+ * Writes the party's configuration beside its backups. A failure is only a warning, because
+ * the command itself has succeeded.
+ */
+export function saveConfiguration(store: Keystore, options: SharedOptions): void {
+  const manifests = manifestsOf(store);
+  try {
+    const cluster = loadCluster(options.config);
+    const settings = loadSettings({ stateFolder: store.folder, file: options.settings }, 'backup');
+    const policyFile = join(store.folder, APPROVALS_FILE);
+    const policy = exists(policyFile) ? readConfigurationText(policyFile) : null;
+    using journal = openJournal(store);
+    const files = readOperatorFiles(cluster, settings);
+    // A freeze works with invalid or missing files. These must not replace a configuration that counts.
+    if (policy !== null) policyHashOf(policy);
+    if (files.recoveryKey === null) checkWithoutSetup(store);
+    manifests.configuration.use(
+      configurationText(store.party, files, policy, savedProhibitions(store, journal)),
+    );
+    const folder = settings.backup && (settings.backup.folder ?? defaultBackupFolder(cluster, store.party));
+    if (folder !== undefined) recoveryStateOf(store).setSource(folder, false);
+    Array.from(manifests.saveConfiguration(folder));
+    if (manifests.configurationProblem !== undefined) warn(manifests.configurationProblem);
+  } catch (error) {
+    if (!(error instanceof MpcError)) throw error;
+    warn(`the configuration was not backed up: ${withHint(error)}`);
+  }
+}
+
+/** Throws `CONFIG` if a saved configuration names a recovery key, which the settings at hand do not. */
+function checkWithoutSetup(store: Keystore): void {
+  const folders = new Set(store.list().flatMap(({ backups }) => backups.map(({ file }) => dirname(file))));
+  for (const folder of folders) {
+    const file = manifestsOf(store).configuration.fileIn(folder);
+    if (exists(file) && parseConfiguration(readConfigurationText(file), file).recoveryKey !== null)
+      throw new MpcError('CONFIG', 'the settings lack the backups that this party has set up', {
+        hint: 'name its settings with --settings, or start its daemon',
+      });
+  }
+}

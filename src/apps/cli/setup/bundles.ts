@@ -1,0 +1,76 @@
+/** The part of `setup` that receives a bundle, has it compared, and installs it. */
+import { join } from 'node:path';
+import type { PartyName } from '../../../core/errors.js';
+import { installBundle, previewBundle } from '../../../signer/certificates/bundle.js';
+import { createCsr } from '../../../signer/certificates/csr.js';
+import { exists, PUBLIC, putInPlace, readText } from '../../../signer/storage/files/files.js';
+import { warn } from '../backup-warnings.js';
+import { isPacked, unpack } from '../pasted-text.js';
+import { printFolded, printLine } from '../ui.js';
+import { type Dialog, wrongAnswer } from './dialog.js';
+import type { Machine } from './machine.js';
+
+export async function requestCertificate(machine: Machine, dialog: Dialog): Promise<void> {
+  const { self } = machine;
+  const { request, publicKey } = await createCsr(machine.cluster(), self);
+  dialog.hand('Send this certificate signing request (CSR) to the operator who has invited you:', {
+    kind: 'CSR',
+    party: self,
+    content: readText(request),
+  });
+  dialog.explain('They compare this fingerprint with you, and answer with a bundle.');
+  printLine(`  Public key: SHA-256 ${publicKey}`);
+  await receiveBundle(machine, dialog);
+}
+
+export function receiveBundle(machine: Machine, dialog: Dialog): Promise<void> {
+  const { self, options } = machine;
+  return dialog.paste(`the bundle for ${self}`, async ({ text }) => {
+    const content =
+      !isPacked(text) && text.trimStart().startsWith('{') ? text : unpack(text, 'bundle', self)[0].content;
+    const { clusterHash, changes, removed } = previewBundle(options.config, content, self);
+    for (const change of changes) printFolded(`  It changes ${change}`);
+    await checkLeavers(machine, dialog, removed);
+    await dialog.compare(
+      'Cluster',
+      clusterHash,
+      'Ask by telephone: do all other operators see the same?',
+      'nothing was installed; the bundle may be an old one, or may have been replaced in transit',
+    );
+    const file = join(machine.folder, `${self}.bundle`);
+    if (!exists(file) || readText(file) !== content) putInPlace(file, content, PUBLIC);
+    installOwnBundle(machine, file);
+  });
+}
+
+/**
+ * Keeps a party in the cluster while this one still needs it: until the payment ids are copied from it, and
+ * while it holds a key of this party.
+ */
+export async function checkLeavers(
+  machine: Machine,
+  dialog: Dialog,
+  leavers: readonly PartyName[],
+): Promise<void> {
+  if (leavers.length === 0 || (await machine.status()) === undefined) return;
+  await dialog.waitFor(
+    machine.awaiting(({ paymentIdProblems }) => {
+      const problem = paymentIdProblems?.find(({ kind }) => kind === 'awaited');
+      return problem && `payment ids: ${problem.message}`;
+    }),
+  );
+  for (const { keyId, name = keyId, parties } of await machine.keys()) {
+    const holder = leavers.find((leaver) => parties.includes(leaver));
+    if (holder !== undefined)
+      throw wrongAnswer(
+        `${holder} still holds the key ${name}`,
+        `first run here: ecdsa-mpc reshare --all --remove ${holder}`,
+      );
+  }
+}
+
+export function installOwnBundle(machine: Machine, file: string): void {
+  const { warnings } = installBundle(machine.options.config, file, machine.self);
+  warnings.forEach(warn);
+  printLine(`✓ Installed the bundle of ${machine.self}`);
+}

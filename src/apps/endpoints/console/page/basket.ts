@@ -1,0 +1,57 @@
+/** The changes of payees that a user collects, in order to propose them together. */
+import type { OneEdit } from '../../../../signer/service/approvers/proposals.js';
+import type { PayeeView } from '../sections/payees.js';
+import type { BudgetView } from '../sections/policy-view.js';
+
+export interface PayeeChange {
+  readonly kind: 'add' | 'address' | 'cap' | 'remove' | 'import';
+  /** The payee's address, or the name of an imported file. */
+  readonly subject: string;
+  readonly text: string;
+  /** What to check before proposing an import. */
+  readonly warning?: string | undefined;
+  readonly edits: readonly OneEdit[];
+  /** The payee, if the change removes it from all its lists. */
+  readonly removed?: Pick<PayeeView, 'exactName' | 'namesakes'> | undefined;
+}
+
+/** The basket outlasts a reload, but another user who signs in at this window does not get it. */
+const storageKeyOf = (person: string | undefined): string => `payee changes of ${person}`;
+
+export const basketOf = (person: string | undefined): PayeeChange[] =>
+  JSON.parse(sessionStorage.getItem(storageKeyOf(person)) ?? '[]');
+
+export const saveBasket = (person: string | undefined, changes: readonly PayeeChange[]): void =>
+  sessionStorage.setItem(storageKeyOf(person), JSON.stringify(changes));
+
+/** A change replaces an earlier one of its kind for the same payee, and a removal replaces all of them. */
+export const withChange = (changes: readonly PayeeChange[], change: PayeeChange): PayeeChange[] => [
+  ...changes.filter(
+    ({ kind, subject }) => subject !== change.subject || (kind !== change.kind && change.kind !== 'remove'),
+  ),
+  change,
+];
+
+/** Returns the edits that take the removed payees out of budgets, which may not name an unknown payee. */
+export function budgetEditsOf(
+  changes: readonly PayeeChange[],
+  budgets: readonly Pick<BudgetView, 'exactName' | 'fields'>[],
+): OneEdit[] {
+  const addressesLeft = new Map<string | undefined, number>();
+  for (const { exactName, namesakes } of changes.flatMap(({ removed }) => removed ?? []))
+    addressesLeft.set(exactName, (addressesLeft.get(exactName) ?? namesakes) - 1);
+  return budgets.flatMap(({ exactName: name, fields: { to: before = [] } }): OneEdit | [] => {
+    const to = before.filter((text) => addressesLeft.get(text) !== 0);
+    if (to.length === before.length) return [];
+    return to.length === 0 ? { edit: 'remove-budget', name } : { edit: 'change-budget', name, to };
+  });
+}
+
+/** A cap may name its payee by the present address, so it goes before a change of that address. */
+export function editsOf(
+  changes: readonly PayeeChange[],
+  budgets: readonly Pick<BudgetView, 'exactName' | 'fields'>[],
+): OneEdit[] {
+  const capsFirst = changes.toSorted((a, b) => Number(b.kind === 'cap') - Number(a.kind === 'cap'));
+  return [...budgetEditsOf(changes, budgets), ...capsFirst.flatMap(({ edits }) => edits)];
+}

@@ -1,0 +1,278 @@
+/** The forms of the Payees page. Each puts a change into the basket, once the daemon has checked it. */
+import type { OneEdit, PayeeUpload } from '../../../../signer/service/approvers/proposals.js';
+import type { PayeesView, PayeeView } from '../sections/payees.js';
+import { basketOf, budgetEditsOf, editsOf, type PayeeChange, saveBasket, withChange } from './basket.js';
+import { assetFields, assetsIn, changeOf, limitFields, limitsIn } from './budget-forms.js';
+import { bullets, grouped } from './changes.js';
+import { ask } from './client.js';
+import { address, field, notice } from './components.js';
+import { type DomContent, element } from './elements.js';
+import { askFor, checkbox, type FormValues, help, input, OPTIONAL, select } from './forms.js';
+import type { PageContext } from './page.js';
+import { askToPropose, type Previewed, previewOf, together } from './proposals.js';
+import { warningNotice } from './send.js';
+import { amount } from './text.js';
+import { base64Of } from './upload.js';
+import { capital, count } from './words.js';
+
+const MAX_FILE_BYTES = 4 * 1024 * 1024;
+const MAX_PROBLEMS = 50;
+
+export const labelOf = ({ name, address }: Pick<PayeeView, 'name' | 'address'>): string => name ?? address;
+
+const previewAll = (changes: readonly PayeeChange[], { budgets }: PayeesView): Promise<Previewed> =>
+  previewOf(together(editsOf(changes, budgets)));
+
+export async function reviewBasket(
+  pageContext: PageContext,
+  view: PayeesView,
+  previewed?: Previewed,
+): Promise<void> {
+  const changes = basketOf(pageContext.person);
+  const shown = previewed ?? (await previewAll(changes, view));
+  // A second tap during a slow preview must not lead to a second proposal.
+  if (document.querySelector('dialog[open]') !== null) return;
+  await askToPropose(shown, pageContext, {
+    intro: changes
+      .filter(({ kind }) => kind === 'import')
+      .map(({ text, warning }) => [notice('plain', `${text}.`), warning && warningNotice(warning)]),
+    dismissal: 'Add more changes',
+    done: () => saveBasket(pageContext.person, []),
+  });
+}
+
+/** Adds the change if the daemon accepts the whole basket with it. Returns the preview of a first change. */
+async function collect(
+  change: PayeeChange,
+  { person, refresh, tell }: PageContext,
+  view: PayeesView,
+): Promise<Previewed | undefined> {
+  const changes = withChange(basketOf(person), change);
+  if (!view.mayChangeBudgets && budgetEditsOf(changes, view.budgets).length > 0)
+    throw new Error('a budget names this payee, so only an approver can propose to remove it');
+  const previewed = await previewAll(changes, view);
+  // The user may have made another change during the preview.
+  const earlier = basketOf(person);
+  saveBasket(person, withChange(earlier, change));
+  refresh();
+  if (earlier.length === 0 && changes.length === 1) return previewed;
+  tell(`Added to the changes: ${change.text}.`);
+  return undefined;
+}
+
+/** The first change is shown for review at once, because it is often the only one. */
+async function askForChange(
+  title: string,
+  fields: DomContent,
+  changeIn: (values: FormValues) => PayeeChange | Promise<PayeeChange>,
+  pageContext: PageContext,
+  view: PayeesView,
+): Promise<void> {
+  const verb = basketOf(pageContext.person).length === 0 ? 'Preview change' : 'Add to the changes';
+  const first = await askFor({ title, fields, verb }, async (values) =>
+    collect(await changeIn(values), pageContext, view),
+  );
+  if (first) await reviewBasket(pageContext, view, first);
+}
+
+function listField({ lists }: PayeesView, { query }: PageContext): DomContent {
+  const shownFirst = lists.toSorted(
+    (a, b) => Number(b === query.get('list')) - Number(a === query.get('list')),
+  );
+  const options = shownFirst.map((list) => [list, list] as const);
+  return lists.length < 2 ? undefined : select('List', 'list', options);
+}
+
+const holdNotice = ({ hold }: PayeesView): DomContent =>
+  hold && notice('plain', `The policy puts each new address on hold for ${hold}.`);
+
+const holdFields = (view: PayeesView): DomContent => [
+  holdNotice(view),
+  input(`${view.hold ? 'Longer hold' : 'Hold'}, in hours from now (optional)`, 'hold', {
+    ...OPTIONAL,
+    type: 'number',
+    min: '1',
+    max: '8760',
+  }),
+];
+
+function holdIn(values: FormValues): string | undefined {
+  const hours = Number(values.text('hold'));
+  return hours > 0
+    ? new Date(Date.now() + hours * 3_600_000).toISOString().replace(/\.\d+Z$/, 'Z')
+    : undefined;
+}
+
+export const addPayee = (pageContext: PageContext, view: PayeesView): Promise<void> =>
+  askForChange(
+    'Add a payee',
+    [
+      input('Address', 'address'),
+      input('Name shown to approvers', 'name', { ...OPTIONAL, maxlength: '60' }),
+      listField(view, pageContext),
+      holdFields(view),
+    ],
+    (values) => {
+      const payee = { address: values.address(), name: values.text('name') || undefined };
+      const list = values.text('list') || undefined;
+      return {
+        kind: 'add',
+        subject: `${payee.address} ${list}`,
+        text: `Add ${labelOf(payee)}`,
+        edits: [{ edit: 'add-payee', ...payee, list, notBefore: holdIn(values) }],
+      };
+    },
+    pageContext,
+    view,
+  );
+
+export const changeAddress = (payee: PayeeView, pageContext: PageContext, view: PayeesView): Promise<void> =>
+  askForChange(
+    `Change the address of ${payee.name ?? 'this payee'}`,
+    [
+      element('p', {}, 'Now: ', address(payee.address)),
+      input('New address', 'address'),
+      help('Confirm it with the payee, by a phone number that you already have. Caps and their totals stay.'),
+      holdFields(view),
+    ],
+    (values) => ({
+      kind: 'address',
+      subject: payee.address,
+      text: `Change the address of ${labelOf(payee)}`,
+      edits: [
+        { edit: 'replace-payee', payee: payee.address, address: values.address(), notBefore: holdIn(values) },
+      ],
+    }),
+    pageContext,
+    view,
+  );
+
+export async function removePayee(
+  payee: PayeeView,
+  pageContext: PageContext,
+  view: PayeesView,
+): Promise<void> {
+  const { address: subject, exactName, namesakes, lists } = payee;
+  const removalFrom = (list: string | undefined): PayeeChange => ({
+    kind: 'remove',
+    subject,
+    text: `Remove ${labelOf(payee)}${list === undefined ? '' : ` from ${list}`}`,
+    edits: [{ edit: 'remove-payee', payee: subject, list }],
+    removed: list === undefined ? { exactName, namesakes } : undefined,
+  });
+  if (lists.length > 1) {
+    const options = lists.map(({ list }) => [list, `The list ${list}`] as const);
+    return askForChange(
+      `Remove ${labelOf(payee)}`,
+      select('Remove from', 'list', [['', 'All lists'], ...options], OPTIONAL),
+      (values) => removalFrom(values.text('list') || undefined),
+      pageContext,
+      view,
+    );
+  }
+  const first = await collect(removalFrom(undefined), pageContext, view);
+  if (first) await reviewBasket(pageContext, view, first);
+}
+
+/** Returns the budget that counts this payee alone. A shared one is changed under "Approvers and rules". */
+export const ownCapOf = (
+  { caps }: PayeeView,
+  { budgets }: PayeesView,
+): PayeesView['budgets'][0] | undefined =>
+  budgets.find(({ exactName, fields }) => caps.includes(exactName) && fields.to?.length === 1);
+
+export function setCap(payee: PayeeView, pageContext: PageContext, view: PayeesView): Promise<void> {
+  const cap = ownCapOf(payee, view);
+  const recipient = payee.exactName ?? payee.address;
+  const editIn = (values: FormValues): OneEdit => {
+    if (cap === undefined)
+      return {
+        edit: 'add-budget',
+        name: `Cap of ${recipient}`,
+        to: [recipient],
+        ...assetsIn(values, view.assets),
+        ...limitsIn(values),
+      };
+    return values.has('remove')
+      ? { edit: 'remove-budget', name: cap.exactName }
+      : changeOf(cap, limitsIn(values));
+  };
+  const title = `the cap of ${labelOf(payee)}`;
+  return askForChange(
+    `${cap ? 'Change' : 'Set'} ${title}`,
+    cap
+      ? [help(cap.sentence), limitFields(cap.fields), checkbox('Remove the cap', 'remove')]
+      : [help('A cap is a budget for one payee, under all rules.'), assetFields(view.assets), limitFields()],
+    (values) => ({
+      kind: 'cap',
+      subject: payee.address,
+      text: `${values.has('remove') ? 'Remove' : cap ? 'Change' : 'Set'} ${title}`,
+      edits: [editIn(values)],
+    }),
+    pageContext,
+    view,
+  );
+}
+
+function summaryOf({ edits, unchanged }: PayeeUpload): string {
+  const added = edits.filter(({ edit }) => edit === 'add-payee').length;
+  const parts = { new: added, changed: edits.length - added, 'already listed': unchanged };
+  return Object.entries(parts)
+    .flatMap(([what, number]) => (number === 0 ? [] : `${amount(String(number))} ${what}`))
+    .join(', ');
+}
+
+export function importPayees(pageContext: PageContext, view: PayeesView): Promise<void> {
+  const chooser = element('input', {
+    name: 'file',
+    type: 'file',
+    accept: '.csv,.tsv,.txt,text/csv,text/plain',
+  });
+  // Without this, choosing the corrected file of the same name would not count as a change.
+  chooser.addEventListener('click', () => {
+    chooser.value = '';
+  });
+  const found = element('div', {});
+  async function changeIn(values: FormValues): Promise<PayeeChange> {
+    found.replaceChildren();
+    const file = values.get('file') as File;
+    if (file.name === '') throw new Error('choose a file');
+    if (file.size > MAX_FILE_BYTES) throw new Error('the file has more than 4 MiB: split it');
+    const read = await ask<PayeeUpload>('/proposals/payee-file', {
+      name: file.name,
+      content: await base64Of(file),
+      list: values.text('list') || undefined,
+      replace: values.has('replace'),
+    });
+    const { edits, problems, encodingWarning: warning } = read;
+    if (warning !== undefined) found.append(warningNotice(warning));
+    if (problems.length > 0) {
+      const shown = problems.slice(0, MAX_PROBLEMS).map((text) => grouped(capital(text)));
+      const more = problems.length - shown.length;
+      found.append(element('div', {}, bullets(more > 0 ? [...shown, `And ${more} more.`] : shown)));
+      throw new Error(`the file has ${count(problems.length, 'problem')}, so nothing was imported`);
+    }
+    if (edits.length === 0) throw new Error('all payees of the file are listed already');
+    return {
+      kind: 'import',
+      subject: file.name,
+      text: `Import “${file.name}”: ${summaryOf(read)}`,
+      warning,
+      edits,
+    };
+  }
+  return askForChange(
+    'Import payees',
+    [
+      element('p', {}, 'A CSV file with the columns name and address. Payees that it lacks stay listed.'),
+      field('File', chooser),
+      listField(view, pageContext),
+      checkbox('Replace the address of a name that is already listed', 'replace'),
+      holdNotice(view),
+      found,
+    ],
+    changeIn,
+    pageContext,
+    view,
+  );
+}

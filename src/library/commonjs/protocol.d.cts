@@ -1,2 +1,0 @@
-// @ts-ignore Node.js can require an ES module, which TypeScript's "module": "node16" does not know.
-export * from '../protocol/protocol.js';

@@ -1,0 +1,161 @@
+/** Warns about what a policy change does to limits, budgets and the payees that they name. */
+
+import { memoized } from '../../core/memoized.js';
+import { decimal, MAX_DECIMALS, unitsOf } from '../content/amount.js';
+import { seenAs } from '../lists.js';
+import type { TotalKind } from '../parts.js';
+import type { ApprovalPolicy, Budget } from '../policy.js';
+import { distinct, isSubset } from '../rules/comparisons.js';
+import type { Period } from '../spending/limits.js';
+import {
+  accountOf,
+  accountsOf,
+  assetIdOf,
+  limitOf,
+  type TotalKey,
+  totalKeysOf,
+} from '../spending/spend-entries.js';
+import { joined, joinedAbridged, titled, withThousandsSeparators } from '../wording.js';
+import { textOfAsset } from './sentences.js';
+import { addressesOf } from './warnings/overlaps.js';
+import type { Surroundings } from './warnings/surroundings.js';
+
+const fieldOf = (sum: TotalKind, period: Period): string =>
+  sum === 'fee' ? 'feesPerDay' : period === 'day' ? 'perDay' : 'perMonth';
+
+const ownerOf = ({ rule, sum }: TotalKey): string =>
+  `${sum === 'budget' ? 'the budget ' : ''}${titled(rule)}`;
+
+const byTotals = memoized(
+  (policy: ApprovalPolicy, sum: TotalKind) =>
+    new Map(Array.from(accountsOf(policy, sum), ([name, { totals }]) => [totals, name])),
+);
+
+/** Returns the total of `before` that has the name and period of a total of `after`, whatever its assets. */
+function formerKeyOf(
+  before: ApprovalPolicy,
+  after: ApprovalPolicy,
+  { rule, sum, period }: TotalKey,
+): TotalKey | undefined {
+  const name = byTotals(before, sum).get(accountOf(after, rule, sum).totals);
+  const isLimited = name && accountOf(before, name, sum).limits.some((each) => each.period === period);
+  return isLimited ? { rule: name, sum, period } : undefined;
+}
+
+const assetsOf = (policy: ApprovalPolicy, { rule, sum }: TotalKey): readonly string[] =>
+  accountOf(policy, rule, sum).assets;
+
+/** A daemon reports its totals only for the policy in force. This finds them in a draft. */
+export const carriedOver =
+  (inForce: ApprovalPolicy, usedInForce: (key: TotalKey) => bigint): Surroundings['used'] =>
+  (policy, key) => {
+    const old = formerKeyOf(inForce, policy, key);
+    return old && isSubset(assetsOf(inForce, old), assetsOf(policy, key)) ? usedInForce(old) : 0n;
+  };
+
+/** Returns advice if the totals that `key` starts seem to continue others under a new name. */
+function renamingHint(before: ApprovalPolicy, after: ApprovalPolicy, key: TotalKey): string {
+  const { totals, assets } = accountOf(after, key.rule, key.sum);
+  const gone = [...accountsOf(before, key.sum)].filter(
+    ([, old]) => !byTotals(after, key.sum).has(old.totals) && old.assets.some((id) => assets.includes(id)),
+  );
+  const [name, old] = gone.find(([each]) => each === key.rule) ?? gone[0] ?? [];
+  if (old === undefined || byTotals(before, key.sum).has(totals)) return '';
+  return `. To keep what ${titled(name!)} has used, write "totals": ${titled(old.totals)}`;
+}
+
+/** Warns about each limit that starts at zero, or that is set below what is used. */
+export function* totalsWarnings(
+  before: ApprovalPolicy,
+  after: ApprovalPolicy,
+  { used: usedOf }: Surroundings,
+): Generator<string> {
+  const fresh = new Map<string, TotalKey[]>();
+  for (const key of totalKeysOf(after)) {
+    const [old, limit, assets] = [formerKeyOf(before, after, key), limitOf(after, key), assetsOf(after, key)];
+    const added = assets.filter((id) => !(old && assetsOf(before, old).includes(id)));
+    if (old && old.rule !== key.rule && accountsOf(before, key.sum).has(key.rule))
+      yield `${ownerOf(key)} drops what it has used, and takes the totals of ${titled(old.rule)}`;
+    if (old && added.length === 0 && limit === limitOf(before, old)) continue;
+    const [used, field] = [usedOf?.(after, key) ?? 0n, fieldOf(key.sum, key.period)];
+    const text = (units: bigint): string => withThousandsSeparators(decimal(units, MAX_DECIMALS));
+    if (used > limit)
+      yield `${field} of ${ownerOf(key)} is ${text(limit)}, and ${text(used)} is used already: it allows nothing until enough of that has expired`;
+    if (added.length === 0) continue;
+    if (added.length < assets.length) {
+      const { assets: all } = after.budgets.find(({ name }) => name === key.rule)!;
+      const names = all.flatMap((each, at) => (added.includes(assets[at]!) ? textOfAsset(each, after) : []));
+      yield `${ownerOf(key)} starts at zero for ${joinedAbridged(names)}`;
+    } else if (used === 0n) fresh.set(ownerOf(key), [...(fresh.get(ownerOf(key)) ?? []), key]);
+    else if (used <= limit)
+      yield `${field} of ${ownerOf(key)} starts at ${text(used)}, which was signed under an earlier policy`;
+  }
+  for (const [owner, keys] of fresh) {
+    const fields = joined(keys.map(({ sum, period }) => fieldOf(sum, period)));
+    yield `${owner} starts at zero: earlier payments do not count for its ${fields}${renamingHint(before, after, keys[0]!)}`;
+  }
+}
+
+/** Says what the budget `next` of `after` no longer counts. */
+function* lossesOf(
+  old: Budget,
+  before: ApprovalPolicy,
+  next: Budget,
+  after: ApprovalPolicy,
+): Generator<string> {
+  const kept = new Set(next.assets.map((each) => assetIdOf(after, each, 'budget')));
+  for (const each of old.assets)
+    if (!kept.has(assetIdOf(before, each, 'budget'))) yield textOfAsset(each, before);
+  if (!isSubset(old.key, next.key)) yield 'some keys';
+  const paid = ({ to }: Budget, policy: ApprovalPolicy) => to?.flatMap((text) => addressesOf(policy, text));
+  // A payee that has moved to another address is still counted.
+  const counted = paid(next, after);
+  const names = new Set(counted?.map((address) => after.names.get(address)?.name));
+  const hasMoved = (address: string): boolean => {
+    const name = before.names.get(address)?.name;
+    return name !== undefined && names.has(name) && !after.names.has(address);
+  };
+  if (
+    !isSubset(
+      paid(old, before)?.filter((address) => !hasMoved(address)),
+      counted,
+    )
+  )
+    yield 'some recipients';
+}
+
+/** Warns about each budget that is removed, raised or narrowed. */
+export function* loosenedBudgetWarnings(before: ApprovalPolicy, after: ApprovalPolicy): Generator<string> {
+  for (const old of before.budgets) {
+    const name = byTotals(after, 'budget').get(old.totals ?? old.name) ?? old.name;
+    const next = after.budgets.find((each) => each.name === name);
+    const title = `the budget ${titled(name)}`;
+    if (next === undefined) {
+      yield `${title} is removed, so it no longer limits what the rules allow`;
+      continue;
+    }
+    for (const field of ['perDay', 'perMonth'] as const) {
+      const [was, is] = [old[field], next[field]];
+      if (was !== undefined && (is === undefined || unitsOf(is) > unitsOf(was)))
+        yield `${title} is raised: ${field} goes from ${withThousandsSeparators(was)} to ${withThousandsSeparators(is ?? 'no limit')}`;
+    }
+    const losses = [...lossesOf(old, before, next, after)];
+    if (losses.length > 0) yield `${title} is narrowed: it no longer counts ${joinedAbridged(losses)}`;
+  }
+}
+
+/** Warns if a known name gets a new address. Approvers know a payee by its name, and so do rules. */
+export function* payeeWarnings(before: ApprovalPolicy, after: ApprovalPolicy): Generator<string> {
+  const alike = new Map(Array.from(before.lists.payees ?? [], ([name, all]) => [seenAs(name), all]));
+  const named = new Set(after.rules.flatMap(({ to = [] }) => to));
+  // Thousands of names can look like one that has thousands of addresses.
+  const goneOf = memoized((old: ReadonlySet<string>) => [...old].filter((each) => !after.names.has(each)));
+  for (const [name, addresses] of after.lists.payees ?? []) {
+    const old = distinct(before.lists.payees?.get(name) ?? alike.get(seenAs(name)) ?? addresses);
+    const added = [...new Set(addresses)].filter((address) => !old.has(address));
+    const gone = goneOf(old);
+    const instead = gone.length === 0 ? '' : `, in place of ${joinedAbridged(gone)}`;
+    if (added.length > 0)
+      yield `the payee ${titled(name)} gets another address, ${joinedAbridged(added)}${instead}${named.has(name) ? ', and the rules that name the payee then pay it' : ''}: confirm it with the payee, by a channel that you already trust`;
+  }
+}

@@ -1,0 +1,146 @@
+/**
+ * The conditions of an approval rule that set limits per request, day or month. They limit amounts, fees and
+ * the *attached coin*, which is the native coin (such as ETH) that is sent along with a contract call.
+ */
+import { decimal, MAX_DECIMALS, unitsOf } from '../content/amount.js';
+import type { Catalog } from '../content/catalog.js';
+import { coinName } from '../content/ethereum/assets.js';
+import { amount, timeZone } from '../fields.js';
+import { feeOf, hasCoin, isForCoin, type RuleViewFields, type SummedField } from '../parts.js';
+import type { Period } from '../spending/limits.js';
+import { word } from '../wording.js';
+import { type ConditionContext, condition, ofEach, type TotalName } from './condition.js';
+
+const TITLES: Readonly<Record<SummedField, string>> = {
+  amount: 'amount',
+  fee: 'fee',
+  value: 'attached coin',
+};
+
+/** Returns the unit in which the amounts, the fees or the attached coin of a rule are given. */
+export const unitOf = (rule: RuleViewFields, catalog: Pick<Catalog, 'chains'>, sum: SummedField): string =>
+  sum !== 'amount' && rule.chain !== undefined ? coinName(rule.chain, catalog) : word(rule.asset ?? 'coins');
+
+export const periodText = (
+  period: Period,
+  { monthZone = 'UTC' }: { monthZone?: string | undefined },
+): string => (period === 'day' ? 'in 24 hours' : `in this month (${monthZone})`);
+
+export function withUnit(units: bigint, sum: SummedField, judged: ConditionContext): string {
+  const { asset, chain = judged.parts[0]?.facts.chain } = judged.rule;
+  return `${decimal(units, MAX_DECIMALS)} ${unitOf({ asset, chain }, judged, sum)}`;
+}
+
+const coversAmount = (wide: string | undefined, narrow: string | undefined): boolean =>
+  wide === undefined || (narrow !== undefined && unitsOf(narrow) <= unitsOf(wide));
+
+function* mustNotExceed(
+  fact: SummedField,
+  limit: string | undefined,
+  judged: ConditionContext,
+  measure = (): bigint | undefined => judged.totals()[fact],
+): Generator<string> {
+  if (limit === undefined) return;
+  const sum = measure();
+  if (sum === undefined) yield `the ${TITLES[fact]} is not known`;
+  else if (sum > unitsOf(limit))
+    yield `the ${TITLES[fact]} ${withUnit(sum, fact, judged)} exceeds the limit of ${withUnit(unitsOf(limit), fact, judged)}`;
+}
+
+export const maxAmount = {
+  fact: 'amount' as const,
+  example: amount.optional(),
+  ...condition({
+    schema: amount.optional().describe('maximum amount per request, across all its messages'),
+    refusals: (limit, judged) => mustNotExceed('amount', limit, judged),
+    covers: coversAmount,
+  }),
+};
+
+const hasFileLimit = ({ rule, request }: ConditionContext): boolean =>
+  rule.feesPerFile !== undefined && request.paymentRequest !== undefined;
+
+/** `fee` judges the sum of a request. Where `feesPerFile` does that, `fee` judges each row. */
+export const maxFee = {
+  fact: 'fee' as const,
+  example: amount.optional(),
+  ...condition({
+    schema: amount.optional().describe("maximum fee per request, in the chain's native coin"),
+    refusals: (limit, judged) =>
+      hasFileLimit(judged)
+        ? ofEach(judged, (part) => mustNotExceed('fee', limit, judged, () => feeOf(part)))
+        : mustNotExceed('fee', limit, judged),
+    covers: coversAmount,
+  }),
+};
+
+export const feesPerFile = condition({
+  schema: amount
+    .optional()
+    .describe(
+      'maximum total of the [fee ceilings](payments.md#fees) in one payment request. `fee` then limits each row and each signing. Default: `fee`',
+    ),
+  refusals: (limit, judged) => (hasFileLimit(judged) ? mustNotExceed('fee', limit, judged) : []),
+  covers: (wide, narrow, rules) => coversAmount(wide ?? rules.wide.fee, narrow ?? rules.narrow.fee),
+});
+
+/** Defines a condition that limits the total amount or fee over a period. */
+export const periodSum = (fact: TotalName, period: Period, description: string) =>
+  condition({
+    schema: amount.optional().describe(description),
+    *refusals(limit, judged) {
+      if (limit === undefined) return;
+      const { rule, totals, spent } = judged;
+      const { [fact]: sum, counted } = totals();
+      if (sum === undefined) return yield `the ${fact} is not known`;
+      // `spent` already includes the transactions that this request replaces, so only the increase counts. A
+      // request without an increase passes, even if the total is above a limit that has been lowered.
+      const raise = sum - counted[fact];
+      const total = raise + unitsOf(spent(rule.name, fact, period));
+      if (raise > 0n && total > unitsOf(limit))
+        yield `the ${fact} ${withUnit(sum, fact, judged)} would make ${withUnit(total, fact, judged)} ${periodText(period, rule)}, above the limit of ${withUnit(unitsOf(limit), fact, judged)}`;
+    },
+    // A rule with such a limit never allows everything that another rule allows. The other rule has its own
+    // totals, and can still allow requests after this limit is used up.
+    covers: (wide) => wide === undefined,
+  });
+
+/** `monthZone` refuses nothing by itself. It says when the months of `perMonth` begin. */
+export const monthZone = condition({
+  schema: timeZone
+    .optional()
+    .describe('time zone of the months of `perMonth`, such as `Europe/Zurich`. Default: UTC'),
+  refusals: () => [],
+  covers: () => true,
+});
+
+/**
+ * The `value` condition, which limits the attached coin. In a rule for a token, `amount` and `perDay` count
+ * only that token, so they would not limit the attached coin. Such a rule therefore allows no attached coin
+ * unless `value` sets a maximum.
+ */
+export const attachedCoin = {
+  fact: 'value' as const,
+  example: amount.optional(),
+  ...condition({
+    schema: amount
+      .optional()
+      .describe(
+        'maximum amount of native coin that one request may attach to its calls. Default in a rule for a token: none',
+      ),
+    *refusals(limit, judged) {
+      const { rule } = judged;
+      yield* mustNotExceed('value', limit, judged);
+      if (limit === undefined && rule.asset !== undefined && !isForCoin(rule, judged))
+        yield* ofEach(judged, ({ facts }) =>
+          facts.asset === rule.asset && hasCoin(facts)
+            ? [`the call has coin attached beside ${rule.asset}, and the rule has no value`]
+            : [],
+        );
+    },
+    covers: (wide, narrow, rules) =>
+      wide === undefined
+        ? narrow === undefined || rules.wide.asset === undefined
+        : coversAmount(wide, narrow),
+  }),
+};

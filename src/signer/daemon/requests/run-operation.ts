@@ -1,0 +1,169 @@
+/**
+ * Runs one attempt to execute a group of requests. The attempt runs the operation's protocol in one session
+ * among the participants, and records the result in the audit log. The initiator and all other participants
+ * use this code.
+ */
+
+import { toHex } from '../../../core/bytes.js';
+import { asMpcError, invariant } from '../../../core/errors.js';
+import { printId } from '../../../mpc/protocol/key-share.js';
+import type { Presignature } from '../../../mpc/protocol/presign.js';
+import type { EventSink, PartyEvent } from '../../party/events.js';
+import type { OperationOutcome, RunContext } from '../../party/operation.js';
+import { reportsNewShares } from '../../party/operations/table.js';
+import type { AuditEvent } from '../../storage/audit/record.js';
+import { majorityInputs } from '../approvals/majority-inputs.js';
+import type { DaemonContext } from '../context.js';
+import { partsOf, type ValidRequest } from '../validate-request.js';
+import type { AttemptGate } from './gate.js';
+
+/**
+ * Whether the event is about new shares or their backups. Every participant reports such events to its own
+ * operator, whichever party made the request.
+ */
+const isForEveryOperator = (event: PartyEvent): boolean =>
+  reportsNewShares(event) || event.event === 'backup' || event.event === 'backup-verified';
+
+export interface OperationAttempt {
+  /** The attempt number of the first request in the group. */
+  readonly number: number;
+  readonly exclusive: boolean;
+  readonly gate: AttemptGate;
+  /** The presignatures to use. {@link runOperation} disposes them. */
+  readonly presignatures?: readonly Presignature[] | undefined;
+  readonly signal: AbortSignal;
+  /** Reports progress to the users or clients that have submitted the requests. Only set at the initiator. */
+  readonly tellCallers?: EventSink | undefined;
+  /**
+   * Set for an attempt that begins before all parties have approved. It is called once the parties have
+   * exchanged the session's first messages and found that they agree. The session pauses until the returned
+   * promise resolves. It then checks the key again, and lists the operation as running.
+   */
+  readonly opened?: ((signal: AbortSignal) => Promise<void> | undefined) | undefined;
+  readonly presigned?: (() => void) | undefined;
+  /** Called for each request, with its index in the list, just before it is recorded as done. */
+  readonly done: (index: number, outcome: OperationOutcome) => void;
+  /**
+   * The destination that the caller has chosen for the backup of a new share. Defaults to the one in the
+   * settings.
+   */
+  readonly backupTarget?: RunContext['backupTarget'];
+  /** The key that the caller wants to import. */
+  readonly privateKey?: RunContext['privateKey'];
+  readonly maker?: RunContext['maker'];
+}
+
+/**
+ * Runs this party's part of `requests` in one session, and returns their outcomes. If the session succeeds,
+ * each request is recorded as done.
+ *
+ * Exception: a peer's request stays open if this party has stored its partial signature on disk. The peer may
+ * crash, and then need that partial signature again.
+ */
+export async function runOperation(
+  context: Pick<
+    DaemonContext,
+    | ('record' | 'synced' | 'running' | 'self' | 'during' | 'keys' | 'backups' | 'policyApprovals')
+    | ('handOver' | 'identity' | 'cluster' | 'store' | 'clock' | 'emit' | 'partials' | 'statements' | 'sync')
+  >,
+  requests: readonly ValidRequest[],
+  {
+    number,
+    exclusive,
+    gate,
+    presignatures = [],
+    signal,
+    tellCallers,
+    opened,
+    presigned,
+    done,
+    backupTarget,
+    privateKey,
+    maker,
+  }: OperationAttempt,
+): Promise<readonly OperationOutcome[]> {
+  const { record, running, self, keys } = context;
+  const [first] = requests;
+  invariant(first !== undefined, 'there is nothing to run');
+  const { id, operation, participants, facts } = first;
+  const { name: step } = operation;
+  // The presignatures are wiped even if the operation does not begin.
+  using _presignatures = disposableAll(presignatures);
+  const entries: ReturnType<typeof running.enter>[] = [];
+  using _entries = disposableAll(entries);
+  const enter = (): void => {
+    for (const request of requests.slice(entries.length))
+      entries.push(running.enter({ id: request.id, operation: step, key: facts.key }));
+  };
+  if (opened === undefined) enter();
+  const emit: EventSink = (event) => {
+    tellCallers?.(event);
+    if (isForEveryOperator(event)) context.emit(event);
+  };
+  return await context.during(participants, signal, async (session) => {
+    const progress = (stage: string, count: number, total: number): void => {
+      for (const entry of entries) entry.progress(stage, count, total);
+      emit({ event: 'progress', party: self, step, stage, done: count, total });
+    };
+    const whenOpened: typeof session.withSession = (options, body) =>
+      session.withSession(options, async (run) => {
+        await opened?.(run.signal);
+        gate.checkKeys();
+        enter();
+        return await body(run);
+      });
+
+    const ran = operation.run(
+      {
+        keys,
+        session: Object.assign({ progress }, session, opened && { withSession: whenOpened }),
+        // The session name must be unique. A request never reuses an attempt number.
+        name: `${id} ${number}`,
+        shared: !exclusive,
+        messages: requests.flatMap(({ messages }) => messages),
+        presignatures: presignatures.length > 0 ? presignatures : undefined,
+        presigned,
+        gate: (signing, sessionSignal) => gate.pass(signing, sessionSignal),
+        keeperOf: (partials) => gate.partials.keeperOf(partials, signal),
+        stored: gate.partials.stored,
+        emit,
+        clock: context.clock,
+        backupTarget,
+        privateKey,
+        maker,
+        autoBackup: context.backups.auto,
+        handOver: context.handOver,
+        beforeBackup: context.backups.before,
+        majority: () => majorityInputs(context, first),
+      },
+      requests.length === 1 ? first.content : operation.together!(requests.map(({ content }) => content)),
+    );
+    const outcome = await ran.catch((cause: unknown) => {
+      gate.failed(asMpcError(cause));
+      throw cause;
+    });
+    const signatures = outcome.signatures && partsOf(requests, outcome.signatures);
+    gate.succeeded(signatures);
+    return requests.map((request, i) => {
+      const own = { ...outcome, signatures: signatures?.[i] };
+      if (request.from !== self && gate.partials.canResend(request.id)) return own;
+      done(i, own);
+      record(doneRecord(request.id, own));
+      return own;
+    });
+  });
+}
+
+const disposableAll = (all: readonly Disposable[]): Disposable => ({
+  [Symbol.dispose]: () => {
+    for (const each of all) each[Symbol.dispose]();
+  },
+});
+
+const doneRecord = (id: string, { sharing, signatures }: OperationOutcome): AuditEvent => ({
+  event: 'done',
+  id,
+  key: sharing && printId(sharing.keyId),
+  epoch: sharing?.epoch,
+  signatures: signatures?.map(({ bytes }) => toHex(bytes)),
+});

@@ -1,0 +1,58 @@
+/**
+ * Gives the orders of versions 0.5 and 0.6 their `asked` and `call`. Claims and jobs both have an order.
+ *
+ * Parties can reach different values of `asked`, because each reads its own approval policy. They merge their
+ * claims so that `asked` wins.
+ */
+import { z } from 'zod';
+import { allows, asAddress } from '../../../policy/rules/comparisons.js';
+import { storedName } from '../../party/choose-key.js';
+import type { JournalContext } from '../context.js';
+
+export const orderSchema = z.looseObject({
+  key: z.string(),
+  chain: z.int(),
+  asset: z.string(),
+  to: z.string(),
+  /** Set if the order has been in a payment request. */
+  sum: z.string().optional(),
+  asked: z.literal(true).optional(),
+  /** Set in every order that version 0.7 has taken. */
+  call: z.string().optional(),
+  file: z.looseObject({ id: z.string() }).optional(),
+});
+type Order = z.output<typeof orderSchema>;
+
+export type OrderContext = Pick<JournalContext, 'store' | 'policy' | 'approvalMode'>;
+
+/** `isAsked` overrides the rules, if the caller knows better. */
+export function convertOrder(context: OrderContext, order: Order, isAsked: boolean | undefined): Order {
+  if (order.call !== undefined) return order;
+  const converted = { ...order };
+  if (isAsked ?? (order.sum !== undefined && mayNeedPeople(context, order))) converted.asked = true;
+  if (order.file !== undefined) converted.call = order.file.id;
+  return converted;
+}
+
+/**
+ * Whether people may decide on an order that is in a payment request. Version 0.6 also put rows there that
+ * only an automatic rule fits, and `asked` would make those fail. In any doubt the answer is yes: without
+ * rules of its own, a party has made a payment request only for the operators or approvers of its peers.
+ */
+function mayNeedPeople(context: OrderContext, order: Order): boolean {
+  const policy = context.policy();
+  if (policy === undefined || context.approvalMode() !== 'policy') return true;
+  const name = storedName(context.store, order.key);
+  // A damaged key has no name, but a rule may name it.
+  const isKey = (each: string): boolean => name === undefined || each === name || each === order.key;
+  return policy.rules.some(
+    ({ operation, approvals, kind, key, chain = order.chain, asset = order.asset, to }) =>
+      operation === 'sign' &&
+      approvals > 0 &&
+      chain === order.chain &&
+      asset === order.asset &&
+      (kind === undefined || kind.includes('ethereum')) &&
+      (key === undefined || key.some(isKey)) &&
+      (to === undefined || allows(to, order.to, policy.lists, asAddress)),
+  );
+}

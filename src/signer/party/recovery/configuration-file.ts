@@ -1,0 +1,91 @@
+/**
+ * The format of the configuration file in a backup folder (docs/security/protocol.md §10). With it, a
+ * recovery needs no other file than the folder and the recovery key.
+ *
+ * The file is not encrypted, and has no secret. It has no date either, so that the same configuration always
+ * gives the same text. The manifests vouch for that text (see signer/party/backups/configuration-copies.ts).
+ */
+import { z } from 'zod';
+import { MpcError, type PartyName } from '../../../core/errors.js';
+import { parseJson } from '../../../core/json-file.js';
+import { quoted } from '../../../core/untrusted.js';
+import type { ClusterConfig } from '../../config/cluster.js';
+import { savedSettings } from '../../config/saved-settings.js';
+import type { Settings } from '../../config/settings.js';
+import { displayPath, jsonIn, newerVersion, readText } from '../../storage/files/files.js';
+import { readRecipientText } from '../backups/recipient-text.js';
+import { type SavedProhibitions, savedProhibitionsSchema } from './configuration-prohibitions.js';
+
+const FORMAT = 'ecdsa-mpc backup configuration';
+const VERSION = 1;
+
+export const configurationSchema = z.strictObject({
+  format: z.literal(FORMAT),
+  version: z.literal(VERSION),
+  party: z.string(),
+  /** The texts of the cluster file, and of the `known_hosts` file that it names. */
+  cluster: z.string(),
+  knownHosts: z.string().nullable(),
+  /** See `SavedSettings`. */
+  settings: z.record(z.string(), z.unknown()),
+  omitted: z.record(z.string(), z.unknown()),
+  /** The public recovery key, or the trustees with their keys. Null if the settings name none. */
+  recoveryKey: z.string().nullable(),
+  /** The text of the approval policy, which includes the approvers' passkeys. */
+  approvalPolicy: z.string().nullable(),
+  prohibitions: savedProhibitionsSchema,
+});
+export type Configuration = Readonly<z.output<typeof configurationSchema>>;
+
+export type OperatorFiles = Pick<
+  Configuration,
+  'cluster' | 'knownHosts' | 'settings' | 'omitted' | 'recoveryKey'
+>;
+
+/**
+ * Reads the files from which `cluster` and `settings` were loaded. Call it right after loading them, because
+ * a later edit is not in force until the next reload.
+ */
+export function readOperatorFiles(
+  { path, knownHostsPath }: ClusterConfig,
+  settings: Pick<Settings, 'path' | 'backup'>,
+): OperatorFiles {
+  const json =
+    settings.path === undefined ? {} : parseJson(readText(settings.path), displayPath(settings.path));
+  return {
+    cluster: readText(path),
+    knownHosts: knownHostsPath === undefined ? null : readText(knownHostsPath),
+    ...savedSettings(Object(json)),
+    recoveryKey: settings.backup === undefined ? null : publicKeysIn(readRecipientText(settings.backup.to)),
+  };
+}
+
+/** Removes private keys from the text, because the public key's file may contain both halves. */
+const publicKeysIn = (text: string): string =>
+  text.replace(/-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?PRIVATE KEY-----/g, '');
+
+export function configurationText(
+  party: PartyName,
+  files: OperatorFiles,
+  approvalPolicy: string | null,
+  prohibitions: SavedProhibitions,
+): string {
+  const fields = { format: FORMAT, version: VERSION, party, ...files, approvalPolicy, prohibitions };
+  return `${JSON.stringify(configurationSchema.parse(fields), null, 2)}\n`;
+}
+
+/** Parses the text of the configuration file `file`. Throws `BACKUP` or `FILE`. */
+export function parseConfiguration(text: string, file: string): Configuration {
+  const json = jsonIn(text, file);
+  const { format, version } = Object(json) as Record<string, unknown>;
+  if (format === FORMAT && typeof version === 'number' && version > VERSION)
+    throw newerVersion(file, 'BACKUP');
+  const { data } = configurationSchema.safeParse(json);
+  // A forger can make manifests that vouch for the file, and a setting such as `notify` would run a program.
+  const [foreign] = Object.keys(savedSettings(data?.settings ?? {}).omitted);
+  if (data !== undefined && foreign === undefined) return data;
+  const why = foreign === undefined ? 'damaged' : `forged: no backup has the setting ${quoted(foreign)}`;
+  throw new MpcError('BACKUP', `${displayPath(file)} is ${why}`, {
+    hint: 'use an intact copy of the folder',
+  });
+}

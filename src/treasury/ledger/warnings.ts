@@ -1,0 +1,133 @@
+/** Warns approvers of payments that may be paid twice, of repeated ids, new addresses and rejections. */
+import { isDeepStrictEqual } from 'node:util';
+import { groupsOf } from '../../core/collections.js';
+import { legible } from '../../core/untrusted.js';
+import { joined } from '../../policy/wording.js';
+import { duplicateText, quotedId } from '../../signer/api/payment-error.js';
+import type { PublicContext } from '../../signer/daemon/context.js';
+import type { Daemon } from '../../signer/daemon/daemon.js';
+import { chosenOf, closingOf, nameOf, type PaymentRef } from '../../signer/daemon/extension/claim.js';
+import type { ShownRequest } from '../../signer/daemon/extension/extension.js';
+import { asksToPay, paymentsOf } from '../../signer/daemon/history/earlier-requests.js';
+import { paymentTagsOf } from '../../signer/daemon/validate-request.js';
+import { earlierRejectionsOf } from '../../signer/service/open-requests.js';
+import { unlessEmpty } from '../../signer/service/unless-empty.js';
+import { unlessFileFails } from '../../signer/storage/files/files.js';
+import { claimsOf } from '../claims/claims.js';
+import { attemptBefore } from '../ids/payment-attempts.js';
+import { addressWarningsOf } from './address-changes.js';
+import { budgetWarningsOf } from './budget-warnings.js';
+import { indexesOf } from './indexes.js';
+import { compareWithEarlier } from './payroll.js';
+
+/** The maximum number of warnings of one kind that a request shows. */
+const MAX_SHOWN = 5;
+
+/** The requester chooses the number of an attempt, so only this many earlier ones are read. */
+const MAX_ATTEMPTS_READ = 10;
+
+const shown = (lines: readonly string[], what: string): string[] => [
+  ...lines.slice(0, MAX_SHOWN),
+  ...(lines.length > MAX_SHOWN ? [`there are ${lines.length - MAX_SHOWN} more ${what}`] : []),
+];
+
+/** Warns of the payments of the request `id` that `other` has too, unless that certainly cannot pay them. */
+function repeatedIdWarning(
+  { self, rowStates }: PublicContext,
+  id: string,
+  other: string,
+  payments: readonly PaymentRef[],
+): string | [] {
+  const states = rowStates.of(other, payments);
+  const [first, ...more] = payments.filter((_, at) => states[at]!.is !== 'dropped');
+  if (first === undefined) return [];
+  const name = quotedId(first.id);
+  const ids = more.length === 0 ? `id ${name} is` : `ids ${name} and ${more.length} more are`;
+  const fact = `the payment ${ids} also in the request ${other.slice(0, 16)}`;
+  if (states.some(({ is }) => is === 'signed'))
+    return `${fact}: ${more.length === 0 ? 'it' : 'at least one'} was signed there, so this request can pay again. Call an operator`;
+  // A signer that has lost its state folder shows no warning either. But it cannot sign a request that names
+  // the lost folder.
+  const [earlier, own] = [rowStates.signersOf(other), rowStates.signersOf(id)];
+  const signersKnow =
+    earlier?.signers.includes(self) === false &&
+    isDeepStrictEqual([earlier.signers, earlier.folders], [own?.signers, own?.folders]);
+  const advice = signersKnow
+    ? `Approve only if the consoles of ${joined(earlier.signers)} show this request without a warning`
+    : 'Ask an operator before you approve';
+  return `${fact}: ${self} cannot rule out that both pay. ${advice}`;
+}
+
+interface RejectedAttempt {
+  readonly id: string;
+  readonly request: string | undefined;
+  /** Says who has rejected it, and why. */
+  readonly reason: string;
+}
+
+/** Looks past other failures, because a cancelled retry must not hide the rejection before it. */
+function rejectedAttemptOf(daemon: Daemon, { key, path, id: retry }: PaymentRef): RejectedAttempt | [] {
+  let id = attemptBefore(retry);
+  for (let read = 0; id !== undefined && read < MAX_ATTEMPTS_READ; read += 1) {
+    const name = nameOf({ key, path, id });
+    const binding = chosenOf(unlessFileFails(() => claimsOf(daemon).store.get(name)));
+    if (binding === undefined || !('closed' in binding)) break;
+    const { cause, reason } = closingOf(binding)!;
+    if (cause === 'rejected' || cause === 'file-rejected') return { id, request: binding.request, reason };
+    id = attemptBefore(id);
+  }
+  return [];
+}
+
+/** Warns of the rejections that {@link earlierRejectionsOf} misses, as it does for a corrected retry. */
+function retryWarningsOf(daemon: Daemon, context: PublicContext, listed: ShownRequest): string[] {
+  const { facts, content } = listed.request;
+  const payments = paymentsOf({ ...facts, payments: paymentTagsOf(content) });
+  const rejected = payments.flatMap((payment) => rejectedAttemptOf(daemon, payment));
+  if (rejected.length === 0) return [];
+  const known = earlierRejectionsOf(context, listed) ?? [];
+  const further = rejected.filter(({ request }) => !known.some(({ id }) => id === request));
+  return groupsOf(further, ({ request = '' }) => request).map(([first, ...more]) => {
+    const ids = `${quotedId(first!.id)}${more.length === 0 ? '' : ` and ${more.length} more`}`;
+    return `this is a retry of ${ids}, after a rejection: ${legible(first!.reason, 1_000)}`;
+  });
+}
+
+/** Returns the warnings for the approvers of a request. Its content is what this party has decoded. */
+export function paymentWarningsOf(
+  daemon: Daemon,
+  context: PublicContext,
+  listed: ShownRequest,
+): string[] | undefined {
+  const { request, valid, since } = listed;
+  const { id, content, facts } = request;
+  const payments = content.operation === 'sign' ? content.items.map(({ payment }) => payment) : [];
+  const rows = (valid?.messages ?? []).flatMap(
+    ({ signer: from, facts: { chain, asset, amount, to } }, at) => {
+      const tag = payments[at];
+      return asksToPay(tag) && from && typeof chain === 'number' && asset && amount && to?.[0]
+        ? { from, id: tag.id, chain, asset, amount, to: to[0], since: since.toISOString() }
+        : [];
+    },
+  );
+  const { shared, isComplete } = context.earlierRequests.of(id, { ...facts, payments });
+  const repeated = [...shared].flatMap(([other, both]) => repeatedIdWarning(context, id, other, [...both]));
+  const { scan } = indexesOf(daemon, context);
+  const comparison = compareWithEarlier({ daemon, context }, rows);
+  const likely = comparison.duplicates.flatMap((other, at) =>
+    other ? duplicateText(rows[at]!.id, other) : [],
+  );
+  const isUnsure = !isComplete || (rows.length > 0 && !scan.isComplete);
+  const warnings = [
+    ...shown(repeated, 'such requests'),
+    ...shown(retryWarningsOf(daemon, context, listed), 'such rejections'),
+    ...comparison.warnings,
+    ...shown(addressWarningsOf({ daemon, context }, rows, 'approver'), 'new addresses'),
+    ...shown(budgetWarningsOf({ daemon, context }, [id]), 'such budgets'),
+    ...shown(likely, 'likely duplicates'),
+    ...(isUnsure
+      ? [`${context.self} has not read all earlier payments yet, so it may miss a duplicate`]
+      : []),
+  ];
+  return unlessEmpty(warnings);
+}

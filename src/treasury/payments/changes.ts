@@ -1,0 +1,226 @@
+/** Changes a payment after its submission: a caller cancels it or speeds it up. */
+
+import { asMpcError, MpcError } from '../../core/errors.js';
+import type { PaymentParams } from '../../signer/api/payment-schemas.js';
+import { boundOf } from '../../signer/daemon/extension/claim.js';
+import { isCalledOff, type Payment } from '../../signer/public-types/payment.js';
+import type { User } from '../../signer/service/parts.js';
+import { isPending, transactionsOf } from '../ethereum/transaction-store.js';
+import { type FeeWishes, wishesOf } from './fees.js';
+import type { Job, Jobs } from './jobs.js';
+import { ANSWER_MILLIS, type Lookup } from './lookup.js';
+import { idText, type PaymentParts, waitsForText } from './parts.js';
+import { Payer } from './payer.js';
+import type { Queues } from './queues.js';
+import type { ReplacementKind } from './replacement-drafts.js';
+import type { Replacements } from './replacements.js';
+import { grantOf, requestOf } from './state.js';
+import { nameOfHead } from './tracker.js';
+
+/** How long a speed-up or a cancellation waits for its request, in case no approver is needed. */
+const SIGNING_MILLIS = 2_000;
+
+export class Changes {
+  readonly #parts: PaymentParts;
+  readonly #jobs: Jobs;
+  readonly #queues: Queues;
+  readonly #lookup: Lookup;
+  readonly #replacements: Replacements;
+
+  constructor(parts: PaymentParts, jobs: Jobs, queues: Queues, lookup: Lookup, replacements: Replacements) {
+    this.#parts = parts;
+    this.#jobs = jobs;
+    this.#queues = queues;
+    this.#lookup = lookup;
+    this.#replacements = replacements;
+  }
+
+  /** Speeds up or cancels a payment, and returns its new state. */
+  async change(
+    kind: ReplacementKind,
+    params: PaymentParams<'speed-up-payment'>,
+    payer: Payer,
+    { signal }: User,
+  ): Promise<Payment> {
+    const { claims } = this.#parts;
+    const name = await this.#lookup.find(params, payer);
+    let payment = await this.#lookup.current(name);
+    payer.checkMayChange(payment);
+    if (kind === 'cancel' && payment.state === 'waiting') {
+      payment = (await this.#close([name], payer, signal, 'it'))[0]!;
+      if (payment.state === 'waiting') return payment;
+    }
+    if (kind === 'cancel' && isCalledOff(payment)) return payment;
+    const job = this.#jobs.get(name);
+    if (kind === 'speed-up' && job !== undefined && job.state.is !== 'watching')
+      return await this.#askAgain(job, wishesOf(params), signal);
+    const claim = claims.store.get(name);
+    if (payment.state !== 'sent' || payment.block !== undefined || boundOf(claim) === undefined) {
+      const isEarly = payment.state === 'waiting';
+      const state = isEarly
+        ? `has not been sent: it ${payment.reason}`
+        : `is not waiting to be mined: ${payment.state === 'sent' ? payment.reason : `it is ${payment.state}`}`;
+      if (kind === 'cancel' && payment.state === 'sent') return payment;
+      throw new MpcError('USAGE', `the payment ${idText(payment.id)} ${state}`, {
+        hint: isEarly
+          ? `speed it up at ${claim?.promised.party ?? payment.party}, or repeat it here if that party is down`
+          : 'it is too late to change it',
+      });
+    }
+    await this.#replace(kind, name, payer, wishesOf(params));
+    return await this.#lookup.until(
+      name,
+      ({ replacement }) => replacement?.state !== 'waiting',
+      SIGNING_MILLIS,
+      signal,
+    );
+  }
+
+  async #replace(
+    kind: ReplacementKind,
+    name: string,
+    payer: Payer,
+    wishes: FeeWishes,
+    file?: readonly string[],
+  ): Promise<void> {
+    const { claims } = this.#parts;
+    const { id } = claims.store.get(name)!.order;
+    claims.store.setProgress(name, { owner: claims.store.progressOf(name)?.owner ?? payer.owner });
+    const missing = kind === 'cancel' ? await this.#replacements.stop(name) : [];
+    if (missing.length > 0)
+      throw new MpcError('UNREACHABLE', stoppedText([id], missing), {
+        hint: 'cancel it again when they are back',
+        culprits: missing,
+      });
+    await this.#replacements.ask(name, kind, payer, wishes, file).catch((cause: unknown) => {
+      const { code, message } = asMpcError(cause);
+      if (kind !== 'cancel' || !boundOf(claims.store.get(name))?.stops || code === 'BUG') throw cause;
+      const text = `${stoppedText([id], [])}, and it cannot be cancelled on the chain for now: ${message}`;
+      throw new MpcError(code, text, {
+        hint: 'cancel it again when that has changed; until then it holds up later payments',
+      });
+    });
+  }
+
+  /** Asks again for the unsigned rows of a job's payment request, with the present fees and signers. */
+  async #askAgain(job: Job, wishes: FeeWishes, signal: AbortSignal): Promise<Payment> {
+    const { name, state } = job;
+    // A speed-up without `maxFee` clears the earlier one, which may be what holds the payment up.
+    const given = { maxFee: wishes.maxFee, ...(wishes.tip && { tip: wishes.tip }) };
+    const request = grantOf(state)?.asked?.request;
+    if (state.is === 'new') this.#jobs.change(job, given);
+    else if (state.is === 'unsigned' && request === undefined)
+      this.#jobs.move(job, { is: 'void' }, '', given);
+    else if (state.is === 'unsigned') this.#queues.requests.askAgain(request!, 'it is being sped up', given);
+    for (const each of this.#jobs.ofCall(job).filter((other) => other.state.is === 'new')) {
+      this.#jobs.change(each, { refusedBy: undefined });
+      [each.pausedUntil, each.isPlaced] = [0, false];
+      this.#jobs.wake(each);
+    }
+    await this.#lookup.news(() => job.isPlaced, ANSWER_MILLIS, signal);
+    return await this.#lookup.current(name);
+  }
+
+  /** Withdraws the waiting rows of a file, and cancels its sent ones. Returns all its rows. */
+  async cancelFile(params: PaymentParams<'cancel-file'>, payer: Payer, { signal }: User): Promise<Payment[]> {
+    const { claims } = this.#parts;
+    const rows = await this.#lookup.findFile(params, payer);
+    for (const row of rows.values()) payer.checkMayChange(row);
+    const names = [...rows.keys()];
+    await this.#close(
+      names.filter((name) => !claims.store.get(name)?.isChosen),
+      payer,
+      signal,
+      'its file',
+    );
+    const states = await this.#lookup.describeAll(names, signal);
+    const sent = names.filter((_, at) => states[at]!.state === 'sent' && states[at]!.block === undefined);
+    const nonceOf = (name: string): number => boundOf(claims.store.get(name))?.nonce ?? 0;
+    await Promise.all(sent.map((name) => this.#replacements.stop(name, true)));
+    // The highest nonce is cancelled first. Once a lower cancellation is mined, the rows behind it can be
+    // mined too.
+    for (const name of sent.sort((a, b) => nonceOf(b) - nonceOf(a)))
+      if (!claims.store.progressOf(name)?.mined) await this.#replace('cancel', name, payer, {}, sent);
+    const isSigned = (name: string): boolean =>
+      claims.store.progressOf(name)?.replacement?.state !== 'waiting';
+    await this.#lookup.news(() => sent.every(isSigned), SIGNING_MILLIS, signal);
+    return await this.#lookup.describeAll(names, signal);
+  }
+
+  /** Makes waiting payments fail, unless they turn out to be sent. Returns their new states. */
+  async #close(
+    names: readonly string[],
+    payer: Payer,
+    signal: AbortSignal,
+    what: 'it' | 'its request' | 'its file',
+  ): Promise<Payment[]> {
+    const { claims, service } = this.#parts;
+    const who =
+      payer.by ??
+      (payer.client ? `the client ${payer.client.name}` : `the operator of ${service.context.self}`);
+    for (const name of names) {
+      const order = this.#jobs.get(name)?.order ?? claims.store.get(name)!.order;
+      const job = this.#queues.submit({ order }, payer, name);
+      this.#jobs.move(job, {
+        is: 'cancelled',
+        cause: what === 'it' ? 'cancelled' : 'withdrawn',
+        reason: `${who} has cancelled ${what}`,
+      });
+    }
+    await this.#lookup.news(
+      () => names.every((name) => claims.store.get(name)?.isChosen),
+      ANSWER_MILLIS,
+      signal,
+    );
+    return await this.#lookup.describeAll(names, signal);
+  }
+
+  /** See {@link PaymentCommands.cancelFor}. */
+  async cancelFor(request: string, user: User): Promise<boolean> {
+    const parts = this.#parts;
+    if (!parts.service.daemon.durable.find(request)?.facts.isPayment) return false;
+    const payer = new Payer(parts.service, user);
+    const jobs = this.#jobs.all.filter(
+      ({ stored: { state, predecessors } }) =>
+        predecessors?.includes(request) || requestOf(state) === request,
+    );
+    const closed = await this.#close(
+      jobs.map(({ name }) => name),
+      payer,
+      user.signal,
+      'its request',
+    );
+    const sent = transactionsOf(parts.service.context).all.filter(
+      ({ head }) =>
+        head.paymentId !== undefined && (head.request === request || head.predecessors?.includes(request)),
+    );
+    const unmined = sent.filter(isPending);
+    const stops = unmined.map(({ head }) => this.#replacements.stop(nameOfHead(head)));
+    const missing = [...new Set((await Promise.all(stops)).flat())];
+    const stopped = unmined.filter(({ head }) => boundOf(parts.claims.store.get(nameOfHead(head)))?.stops);
+    if (stopped.length > 0)
+      throw new MpcError(
+        'USAGE',
+        `the cancellation is too late: ${stoppedText(
+          stopped.map(({ head }) => head.paymentId!),
+          missing,
+        )}`,
+        {
+          hint: 'to keep a payment from being mined: ecdsa-mpc payments cancel ID',
+        },
+      );
+    const other = sent[0]?.head.paymentId ?? closed.find((each) => !isCalledOff(each))?.id;
+    if (other !== undefined)
+      throw new MpcError('USAGE', `the cancellation has not ended the payment ${idText(other)}`, {
+        hint: 'look at it before you pay again: ecdsa-mpc payments ID',
+      });
+    return closed.length > 0;
+  }
+}
+
+function stoppedText(ids: readonly string[], missing: readonly string[]): string {
+  const what = ids.length === 1 ? `the payment ${idText(ids[0]!)}` : `${ids.length} payments`;
+  const who = missing.length === 0 ? 'no party sends' : `this party no longer sends`;
+  const more = missing.length === 0 ? ' any more' : ` (the stop ${waitsForText(missing)})`;
+  return `${who} ${what}${more}, but a node may have ${ids.length === 1 ? 'it' : 'them'}`;
+}

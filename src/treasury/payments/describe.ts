@@ -1,0 +1,431 @@
+/** Describes a payment to callers, from what this party knows. It asks neither a node nor a peer. */
+
+import { getOrInsert } from '../../core/collections.js';
+import { memoized } from '../../core/memoized.js';
+import { decimal } from '../../policy/content/amount.js';
+import { COIN_DECIMALS, tokenAt } from '../../policy/content/ethereum/assets.js';
+import type { Listing } from '../../policy/content/message-type.js';
+import { loadEthSigner } from '../../policy/content/packages.js';
+import type { ClusterConfig } from '../../signer/config/cluster.js';
+import type { FormerPayees } from '../../signer/daemon/approvals/former-payees.js';
+import {
+  type Binding,
+  bindsOrder,
+  type Claim,
+  chosenOf,
+  type NonceBinding,
+  nameOf,
+  type Order,
+} from '../../signer/daemon/extension/claim.js';
+import { paymentRequestOf } from '../../signer/daemon/validate-request.js';
+import { storedName } from '../../signer/party/choose-key.js';
+import { type Explanation, hasEnded, type Payment } from '../../signer/public-types/payment.js';
+import { isCertain, type Mined, type Progress as StoredProgress } from '../claims/progress.js';
+import {
+  accountOf,
+  holdsNonce,
+  type TrackedTransaction,
+  transactionsOf,
+} from '../ethereum/transaction-store.js';
+import type { FinalPayment, Outcome } from '../ledger/archive.js';
+import { coinOfChain } from './funds.js';
+import type { Job } from './jobs.js';
+import { closedOutcomeOf, hashesOf, UNLISTED } from './outcome.js';
+import { idText, type PaymentParts } from './parts.js';
+import { absenceOf, freezeAmong, hasHook } from './signers.js';
+import { grantOf, requestOf } from './state.js';
+
+type Progress = Omit<Payment, keyof ReturnType<typeof fieldsOf>>;
+
+export const waitBehind = (
+  parts: PaymentParts,
+  order: Order,
+  behind: Payment['behind'],
+): Explanation | undefined => behind && { cause: 'nonce', reason: behindText(parts, order, behind) };
+
+function behindText(
+  { claims, service: { context } }: PaymentParts,
+  order: Order,
+  { nonce, payment }: NonNullable<Payment['behind']>,
+): string {
+  if (payment !== undefined)
+    return `waits behind the payment ${idText(payment)}, which has the nonce ${nonce}`;
+  const isOwn = transactionsOf(context).withNonce(accountOf(order), BigInt(nonce)).some(holdsNonce);
+  const peer = isOwn ? context.self : claims.otherNonces.userOf(order, nonce);
+  return peer === undefined
+    ? `waits until the nonce ${nonce} is used: if a node has a transaction with it, replace that with higher fees; otherwise the next payment takes it`
+    : `waits behind a transaction of JSON-RPC at ${peer}, which has the nonce ${nonce}: if that is stuck, send it again there with that nonce and higher fees, or cancel its request if it is not signed`;
+}
+
+export const ORPHAN_TEXT = 'waits, and no connected party works on it: repeat the payment, or cancel it';
+
+export const STOPPED_TEXT =
+  'is stopped: no party sends its transaction, but a node may have it. Cancel it on the chain, or speed it up to pay after all';
+
+const APPROVAL: Explanation = { cause: 'approval', reason: 'waits for approval' };
+
+const inProgress = (reason: string): Explanation => ({ cause: 'in-progress', reason });
+
+/** Returns the outbox's newest transaction of a payment. */
+export const trackedOf = (
+  { service }: PaymentParts,
+  order: Order,
+  nonce: number,
+): TrackedTransaction | undefined =>
+  transactionsOf(service.context)
+    .withNonce(accountOf(order), BigInt(nonce))
+    .findLast(({ head }) => head.paymentId === order.id);
+
+/**
+ * The present names of keys, tokens and payees. A list looks each up once, which saves a fifth of its time.
+ */
+export interface Names {
+  readonly tokens: ClusterConfig['tokens'];
+  readonly addresses: ReadonlyMap<string, Listing> | undefined;
+  readonly former: Pick<FormerPayees, 'nameOf'>;
+  key(id: string): string | undefined;
+  coin(chain: number): string;
+}
+
+export function namesOf(parts: PaymentParts): Names {
+  const { store, cluster, policyApprovals, formerPayees } = parts.service.context;
+  const [keys, coins] = [new Map<string, string | undefined>(), new Map<number, string>()];
+  return {
+    tokens: cluster.tokens,
+    addresses: policyApprovals.file.policy?.names,
+    former: formerPayees,
+    key: (id) => getOrInsert(keys, id, () => storedName(store, id)),
+    coin: (chain) => getOrInsert(coins, chain, () => coinOfChain(parts, chain).asset),
+  };
+}
+
+/** The asset and the payee are looked up here, because the names in a peer's order are only its word. */
+function fieldsOf(names: Names, order: Order, from: string, to: string) {
+  const { id, key, chain, note, party, client, by } = order;
+  const token = order.token === undefined ? undefined : tokenAt(names.tokens, chain, order.token);
+  const decimals = order.token === undefined ? COIN_DECIMALS : (token?.decimals ?? order.decimals);
+  return {
+    id,
+    key,
+    keyName: names.key(key),
+    path: order.path || undefined,
+    from,
+    chain,
+    asset: token?.symbol ?? order.asset,
+    amount: decimal(BigInt(order.units), decimals),
+    to,
+    payee: names.addresses?.get(order.to)?.name ?? order.payee ?? names.former.nameOf(order.to, order.since),
+    note,
+    party,
+    client,
+    by,
+    since: new Date(order.since).toISOString(),
+    file: order.file && {
+      id: order.file.id,
+      name: order.file.name,
+      earlier: order.file.earlier || undefined,
+    },
+  };
+}
+
+export const checksummed = async (address: string): Promise<string> =>
+  (await loadEthSigner()).addr.addChecksum(address);
+
+/** A payment is described several times on its way, and each checksum costs a hash. */
+const checksumIn = memoized((_: Order, address: string) => checksummed(address));
+
+export async function describeOrder(parts: PaymentParts, order: Order): Promise<ReturnType<typeof fieldsOf>> {
+  return fieldsOf(
+    namesOf(parts),
+    order,
+    await checksumIn(order, order.from),
+    await checksumIn(order, order.to),
+  );
+}
+
+export function describeFinal(
+  parts: PaymentParts,
+  { order, from, to, outcome }: FinalPayment,
+  names = namesOf(parts),
+): Payment {
+  return Object.assign(
+    { id: order.id, state: outcome.state },
+    fieldsOf(names, order, from, to),
+    inWords(parts, order, outcome, names),
+  );
+}
+
+/** Copies a payment to the archive, if its outcome is final. */
+export async function archive({ claims: { store }, indexes }: PaymentParts, name: string): Promise<void> {
+  await indexes.scan.done;
+  if (indexes.archive.get(name)) return;
+  const [claim, progress, version] = [store.get(name), store.progressOf(name), store.versionOf(name)];
+  const binding = chosenOf(claim);
+  const isComplete = isCertain(progress?.mined) && progress?.mined?.time !== undefined;
+  if (binding === undefined || !('closed' in binding || isComplete)) return;
+  const { order } = claim!;
+  const outcome = await endOf(binding, progress);
+  const [from, to] = [await checksumIn(order, order.from), await checksumIn(order, order.to)];
+  indexes.archive.add({ name, version, order, from, to, outcome });
+}
+
+/**
+ * Describes a payment quickly, for a filter or a total. The addresses have no checksum, and an open payment
+ * has neither a reason nor a hash. Returns undefined for an id that is free.
+ */
+export function briefOf(parts: PaymentParts, name: string, job: Job | undefined): Payment | undefined {
+  const { store } = parts.claims;
+  const copy = parts.indexes.archive.get(name);
+  if (copy !== undefined) return describeFinal(parts, copy);
+  const claim = store.get(name);
+  const binding = chosenOf(claim);
+  const order = (binding ? undefined : job?.order) ?? (claim && bindsOrder(claim) ? claim.order : undefined);
+  if (order === undefined) return undefined;
+  const fields = fieldsOf(namesOf(parts), order, order.from, order.to);
+  if (binding === undefined) return { ...fields, state: 'waiting' };
+  if ('closed' in binding) return { ...fields, ...closedOutcomeOf(binding) };
+  const { mined } = store.progressOf(name) ?? {};
+  const { state = 'sent', hash, time, final } = mined ?? {};
+  const { reason, cause } = mined ? whyMined(binding, mined) : {};
+  return {
+    ...fields,
+    state,
+    reason,
+    cause,
+    hash,
+    minedAt: timeText(time),
+    final,
+    approvers: binding.approvers,
+  };
+}
+
+/**
+ * Returns why a mined payment has its outcome. A row that was cancelled with its file counts as `withdrawn`.
+ * That is decided here, because a holder may store the outcome before it learns about the file.
+ */
+function whyMined({ isWithFile }: NonceBinding, { cause, reason }: Mined): Pick<Mined, 'cause' | 'reason'> {
+  return { cause: cause === 'cancelled' && isWithFile ? 'withdrawn' : cause, reason };
+}
+
+const timeText = (time: number | undefined): string | undefined =>
+  time === undefined ? undefined : new Date(time).toISOString();
+
+export interface Known {
+  readonly claim: Claim | undefined;
+  readonly job: Job | undefined;
+  /** What a peer or the node has just said or failed to say, if that explains the state. */
+  readonly remark?: Explanation | undefined;
+  /** Returns the id of a peer's open request for the payment. */
+  readonly peerRequestOf: (order: Order) => string | undefined;
+}
+
+export async function describePayment(parts: PaymentParts, known: Known): Promise<Payment> {
+  const { claim, job } = known;
+  const binding = chosenOf(claim);
+  const order = binding === undefined ? (job?.order ?? claim!.order) : claim!.order;
+  const stored = binding && parts.claims.store.progressOf(nameOf(order));
+  const progress: Progress =
+    binding === undefined
+      ? waiting(parts, order, known)
+      : 'closed' in binding || stored?.mined
+        ? inWords(parts, order, await endOf(binding, stored))
+        : { ...(await unmined(parts, order, binding, known.remark)), replacement: stored?.replacement };
+  const isDown = !hasEnded(progress.state) && parts.answers.get(accountOf(order)) === 'down';
+  return Object.assign(
+    { id: order.id, state: progress.state },
+    await describeOrder(parts, order),
+    progress,
+    isDown ? ({ nodeIsDown: true } as const) : {},
+  );
+}
+
+/** Returns what holds a job of this party up, unless that is an approval or a signing. */
+export function obstacleOf(parts: PaymentParts, job: Job): Explanation | undefined {
+  const { state } = job;
+  const asked = grantOf(state)?.asked;
+  const trouble = state.is === 'signing' && parts.service.daemon.initiator.troubleOf(state.signing.request);
+  return (
+    job.obstacle ??
+    waitBehind(parts, job.order, job.behind) ??
+    (asked && absenceOf(parts, asked)) ??
+    (trouble ? { cause: 'signer', reason: `waits, because ${trouble}` } : undefined)
+  );
+}
+
+function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRequestOf }: Known): Progress {
+  const { context, daemon } = parts.service;
+  const { self, isUp } = context;
+  const own = job?.state.is === 'watching' ? undefined : job;
+  const request = (own && requestOf(own.state)) ?? peerRequestOf(order);
+  const leader = own ? self : (claim?.promised.party ?? self);
+  const { content, facts } = daemon.participant.find(request ?? '')?.request ?? {};
+  const signers = own
+    ? grantOf(own.state)?.asked?.signers
+    : content && paymentRequestOf(content) && facts?.quorum;
+  const atLeader = (): Explanation => {
+    const cause = 'leader';
+    if (parts.claims.copies.holdersOf(order.key).length === 0)
+      return {
+        cause,
+        reason: `may have gone on at the key's holders, of which ${self} is not one any more: repeat the payment there`,
+      };
+    if (leader !== self && !isUp(leader))
+      return {
+        cause,
+        reason: `waits for ${leader}, which is not connected: repeat the payment here to continue it, or cancel it`,
+      };
+    const absence = signers && absenceOf(parts, { request: request!, signers: [...signers] }, leader);
+    const isUndecided = request !== undefined && !daemon.participant.find(request)?.isApproved;
+    if (absence || isUndecided) return absence || APPROVAL;
+    const reason = `waits until ${leader} has had it signed`;
+    // Only the leader knows what holds up a payment that has no nonce yet.
+    return claim?.reserved === undefined
+      ? { cause, reason: `${reason}: ask there for the cause` }
+      : inProgress(reason);
+  };
+  const here = ({ state }: Job): Explanation => {
+    if (state.is === 'closing') return { cause: state.cause, reason: `is about to end: ${state.reason}` };
+    const asked = grantOf(state)?.asked?.request;
+    if (state.is === 'new' || (asked !== undefined && !daemon.durable.isOpen(asked)))
+      return inProgress('is being prepared');
+    const isUndecided =
+      asked === undefined
+        ? state.is === 'signing' && hasHook(parts, order.key)
+        : !daemon.initiator.holdOf(asked);
+    return isUndecided ? APPROVAL : inProgress('is being signed');
+  };
+  const frozen =
+    own?.state.is === 'closing' ? undefined : freezeAmong(parts, order.key, [leader, ...(signers ?? [])]);
+  const { reason, cause } =
+    frozen ?? (own ? (obstacleOf(parts, own) ?? here(own)) : (job?.obstacle ?? remark ?? atLeader()));
+  return {
+    state: 'waiting',
+    reason,
+    cause,
+    request,
+    nonce: own?.state.is === 'signing' ? own.state.nonce : claim?.reserved,
+    behind: own?.behind,
+  };
+}
+
+/** Returns the outcome of a payment that is closed or mined. */
+async function endOf(binding: Binding, { mined, replacement }: StoredProgress = {}): Promise<Outcome> {
+  if ('closed' in binding) return { ...closedOutcomeOf(binding), request: binding.request };
+  const { nonce, approvers, firstRequest: request = binding.request } = binding;
+  const { state, hash, block, time, fee: wei, final } = mined!;
+  // If a payment is `paid` by a transaction that is not on record, its reason says so. Version 0.5 stored
+  // `paid` for any transaction with equal content.
+  const isListed = (await hashesOf(binding)).includes(hash);
+  const { reason, cause } =
+    (state !== 'paid' ? whyMined(binding, mined!) : isListed ? undefined : UNLISTED) ?? {};
+  const fee = wei === undefined ? undefined : decimal(BigInt(wei), COIN_DECIMALS);
+  return {
+    state,
+    reason,
+    cause,
+    approvers,
+    request,
+    nonce,
+    hash,
+    block,
+    minedAt: timeText(time),
+    fee,
+    final,
+    replacement,
+  };
+}
+
+/** Adds to an outcome what depends on the approval policy. */
+function inWords(parts: PaymentParts, order: Order, outcome: Outcome, names = namesOf(parts)): Progress {
+  const { state, reason, nonce, fee } = outcome;
+  const isCounted = state === 'failed' && nonce !== undefined && isLimited(parts, order);
+  const feeAsset = fee && names.coin(order.chain);
+  return Object.assign({}, outcome, {
+    reason: isCounted ? `${reason}; ${COUNTED_TEXT}` : reason,
+    feeAsset,
+  });
+}
+
+async function unmined(
+  parts: PaymentParts,
+  order: Order,
+  binding: NonceBinding,
+  remark: Explanation | undefined,
+): Promise<Progress> {
+  const { claims } = parts;
+  const { nonce, approvers, firstRequest: request = binding.request } = binding;
+  const hashes = await hashesOf(binding);
+  const tracked = trackedOf(parts, order, nonce);
+  const next = parts.answers.get(accountOf(order));
+  const lower = tracked ? tracked.behind?.nonce : typeof next === 'number' && next < nonce ? next : undefined;
+  const behind =
+    lower === undefined ? undefined : { nonce: lower, payment: claims.holderOf(order, lower)?.order.id };
+  const held = waitBehind(parts, order, behind);
+  const trouble = tracked ? troubleOf(tracked, held) : held;
+  const lowFees = parts.remarks.get(nameOf(order));
+  const stop: Explanation | undefined = binding.stops
+    ? { cause: 'stopped', reason: STOPPED_TEXT }
+    : undefined;
+  const fees: Explanation | undefined = lowFees ? { cause: 'fees', reason: lowFees } : undefined;
+  const { reason, cause } = stop ?? fees ?? trouble ?? remark ?? {};
+  return {
+    state: 'sent',
+    reason,
+    cause,
+    approvers,
+    request,
+    nonce,
+    hash: hashes[0],
+    behind,
+  };
+}
+
+function troubleOf(
+  { head, nodeError, delay }: TrackedTransaction,
+  held: Explanation | undefined,
+): Explanation | undefined {
+  if (head.stopped && head.block === undefined)
+    return {
+      cause: 'stopped',
+      reason:
+        "this party has stopped sending its transaction, which may still be mined: ask one of the key's holders",
+    };
+  if (held !== undefined) return held;
+  if (nodeError !== undefined)
+    return { cause: 'node', reason: `the node refuses its transaction for now: ${nodeError}` };
+  return head.state === 'queued' && delay !== undefined ? { cause: 'queued', reason: delay } : undefined;
+}
+
+/** Returns a function that finds the open requests of peers. It lists them at most once. */
+export function peerRequests({ service }: PaymentParts): Known['peerRequestOf'] {
+  let byName: Map<string, string> | undefined;
+  return (order) => {
+    byName ??= new Map(
+      service.daemon.participant
+        .list()
+        .flatMap(({ request: { id, content, facts } }) =>
+          (content.operation === 'sign' ? content.items : []).flatMap(({ payment, path }) =>
+            payment === undefined || payment.request !== undefined
+              ? []
+              : [[`${facts.key} ${path.join('/')} ${payment.id}`, id] as const],
+          ),
+        ),
+    );
+    return byName.get(`${order.key} ${order.path} ${order.id}`);
+  };
+}
+
+/**
+ * Explains why a payment that has failed on the chain still uses up limits. The gate counts an amount when it
+ * is signed, and never asks a node what became of it.
+ */
+const COUNTED_TEXT = 'it was signed, so its amount stays counted against limits and budgets';
+
+function isLimited({ service }: PaymentParts, { chain, asset }: Order): boolean {
+  const { isInForce, file } = service.context.policyApprovals;
+  const { rules = [], budgets = [] } = (isInForce && file.policy) || {};
+  const limited = rules.filter(({ perDay, perMonth }) => perDay ?? perMonth);
+  return [...limited, ...budgets.flatMap(({ assets }) => assets)].some(
+    (each) => each.chain === chain && each.asset === asset,
+  );
+}

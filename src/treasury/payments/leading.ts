@@ -1,0 +1,205 @@
+/**
+ * Decides which jobs this party leads, and reserves their nonces at the holders. It leaves a job to a peer
+ * that works on it, and takes over when that peer has been silent for a while.
+ */
+
+import { bytesToBigint } from '../../core/bytes.js';
+import type { PartyName } from '../../core/errors.js';
+import {
+  type Binding,
+  bindsOrder,
+  type Claim,
+  compareBallots,
+  isSameOrder,
+  type Order,
+  withDecisionsOf,
+} from '../../signer/daemon/extension/claim.js';
+import { type Job, type Jobs, pause } from './jobs.js';
+import { otherOrderError } from './orders.js';
+import { type PaymentParts, TAKEOVER_MILLIS, TICK_MILLIS, waitForHolders } from './parts.js';
+import { requestOf } from './state.js';
+
+/** The longest random pause after a peer has won a nonce or a ballot. */
+const BACKOFF_MILLIS = 250;
+
+/** What this party does about a job that the holders know of. */
+type Role =
+  | { readonly is: 'other order'; readonly order: Order }
+  | { readonly is: 'watch' | 'wait'; readonly leader: PartyName }
+  | { readonly is: 'lead'; readonly ousts: boolean };
+
+/** `leader` is a peer that says that it works on the payment. */
+function roleOf(
+  job: Job,
+  claim: Claim | undefined,
+  leader: PartyName | undefined,
+  { self, clock, isUp }: Pick<PaymentParts['service']['context'], 'self' | 'clock' | 'isUp'>,
+): Role {
+  const { state } = job;
+  const last = claim?.promised.party;
+  // If this party has a signed transaction, it keeps the payment even if a peer works on it. If the peer has
+  // then taken it back, both have one, and the party whose name sorts first keeps it.
+  const isOutranked = job.hasOusted && leader !== undefined && leader < self;
+  const isOwn =
+    (job.signed !== undefined && !isOutranked) || (requestOf(state) !== undefined && last === self);
+  const isFollowing = leader !== undefined && !isOwn && !(state.is === 'closing' && state.isCancelled);
+  const isOther = claim !== undefined && bindsOrder(claim) && !isSameOrder(claim.order, job.order);
+  // The other order keeps the id also if no peer works on it, because this party's own vote would refuse.
+  if (isOther && (isFollowing || requestOf(state) === undefined))
+    return { is: 'other order', order: claim.order };
+  if (isFollowing) return { is: 'watch', leader };
+  const isRecent = clock.millis() < (job.followedAt ?? Number.NEGATIVE_INFINITY) + TAKEOVER_MILLIS;
+  const isAbsent = last !== undefined && last !== self && !isUp(last);
+  return isRecent && isAbsent && state.is === 'watching'
+    ? { is: 'wait', leader: last }
+    : { is: 'lead', ousts: leader !== undefined };
+}
+
+export class Leading {
+  readonly #parts: PaymentParts;
+  readonly #jobs: Jobs;
+
+  constructor(parts: PaymentParts, jobs: Jobs) {
+    this.#parts = parts;
+    this.#jobs = jobs;
+  }
+
+  /** Finds out which of these jobs of one key this party leads or may try to lead, and sets `isClear`. */
+  async clear(jobs: readonly Job[]): Promise<void> {
+    const { claims, service } = this.#parts;
+    const { clock } = service.context;
+    const known: Job[] = [];
+    // The watched rows of a call are read together, so that a file is taken over as a whole.
+    const watched = jobs.filter(({ state }) => state.is === 'watching');
+    const due = new Set(watched.flatMap((job) => (job.pausedUntil <= clock.millis() ? job.stored.call : [])));
+    for (const job of watched) if (due.has(job.stored.call)) job.pausedUntil = 0;
+    for (const job of jobs) {
+      job.isClear = job.pausedUntil <= clock.millis();
+      if (job.isClear && !claims.hasBallot(job.name) && claims.store.get(job.name)) known.push(job);
+      else if (job.isClear) this.#jobs.move(job, { is: 'taken over' });
+    }
+    for (const job of known) job.isClear = false;
+    // A read normally waits only for the party with the highest ballot. If that party has failed to take the
+    // payment over, another one is the real leader, so all holders must be heard.
+    const ofAll = known.some(
+      ({ state, name }) => state.is === 'watching' && state.leader !== claims.store.get(name)!.promised.party,
+    );
+    const { missing, each: leaders } = await claims.read(
+      known.map(({ order }) => order),
+      ofAll,
+    );
+    for (const [at, job] of known.entries()) {
+      const claim = claims.store.get(job.name);
+      if (claim?.isChosen) continue;
+      this.#jobs.learn(job);
+      if (missing.length > 0) this.retry(job, missing);
+      else this.#take(job, claim, roleOf(job, claim, leaders[at]![0], service.context));
+    }
+  }
+
+  #take(job: Job, claim: Claim | undefined, role: Role): void {
+    const { claims, service } = this.#parts;
+    const now = service.context.clock.millis();
+    switch (role.is) {
+      case 'other order':
+        this.disagree(job, role.order);
+        break;
+      case 'watch':
+        this.#jobs.move(
+          job,
+          { is: 'followed', leader: role.leader },
+          `${role.leader} has taken the payment over`,
+        );
+        job.followedAt = now;
+        claims.led.delete(job.name);
+        pause(job, undefined, now + TICK_MILLIS);
+        break;
+      case 'wait':
+        pause(
+          job,
+          { cause: 'leader', reason: `waits for ${role.leader}, which is not connected` },
+          now + TICK_MILLIS,
+        );
+        break;
+      case 'lead':
+        this.#jobs.move(job, { is: 'taken over' });
+        [job.followedAt, job.seen, job.isClear] = [undefined, claim?.promised, true];
+        job.hasOusted ||= role.ousts;
+    }
+  }
+
+  /**
+   * Asks the holders for their promises, with the nonces that `nonceOf` gives. This party's own reservations
+   * take effect before the first `await`. Resolves to whether it leads all the jobs, and their plan still
+   * holds.
+   */
+  async lead(
+    wanted: readonly Job[],
+    nonceOf: (job: Job) => number | undefined = () => undefined,
+  ): Promise<boolean> {
+    const { claims, service } = this.#parts;
+    // A peer may have got the same payment meanwhile. The next round then follows that peer.
+    const isContested = (job: Job): boolean => {
+      const promised = claims.store.get(job.name)?.promised;
+      const isOfPeer = promised !== undefined && promised.party !== service.context.self;
+      return isOfPeer && (job.seen === undefined || compareBallots(promised, job.seen) !== 0);
+    };
+    const jobs = wanted.filter((job) => this.#jobs.has(job) && !isContested(job));
+    for (const job of wanted.filter(isContested)) this.#jobs.wake(job);
+    for (const { name } of jobs) if (!claims.led.has(name)) claims.led.set(name, Infinity);
+    const { missing, each } = await claims.lead(
+      jobs.map((job) => ({ order: job.order, reserved: nonceOf(job) })),
+    );
+    const outdated = jobs.filter((job) => this.#jobs.learn(job));
+    for (const [at, job] of jobs.entries()) {
+      const leadership = each[at]!;
+      if (leadership === 'leading' || leadership === 'bound') continue;
+      const hasRequest = requestOf(job.state) !== undefined;
+      if (!hasRequest) claims.led.delete(job.name);
+      if (leadership === 'refused' || hasRequest) this.retry(job, missing);
+      else {
+        claims.abandon(job.order);
+        this.disagree(job, leadership);
+      }
+    }
+    // If a holder has accepted a binding from an earlier leader, that binding may be chosen, and must be
+    // proposed again. `decide` does so, and ignores the `closed` given here.
+    const bound = jobs.filter((job, at) => each[at] === 'bound' && claims.hasBallot(job.name));
+    await this.decide(
+      new Map(bound.map((job) => [job, { closed: 'it has not been signed', cause: 'error' }])),
+    );
+    return (
+      outdated.length === 0 && each.filter((leadership) => leadership === 'leading').length === wanted.length
+    );
+  }
+
+  /** Tries to have these bindings chosen. */
+  async decide(wishes: ReadonlyMap<Job, Binding>): Promise<void> {
+    const { claims } = this.#parts;
+    // The person who submitted the payment here is added to its senders, so that `excludeSender` also applies
+    // to them when it is replaced.
+    const orderOf = ({ order, stored: { by } }: Job): Order => withDecisionsOf(order, { ...order, by });
+    const missing = await claims.decide(
+      Array.from(wishes, ([job, binding]) => ({ order: orderOf(job), binding })),
+    );
+    for (const job of wishes.keys()) if (!claims.store.get(job.name)?.isChosen) this.retry(job, missing);
+  }
+
+  /** Lets the job wait before its next ballot. `missing` are the holders that a majority has lacked. */
+  retry(job: Job, missing: readonly string[]): void {
+    const { clock, random } = this.#parts.service.context;
+    job.isClear = false;
+    if (missing.length > 0) pause(job, waitForHolders(missing), clock.millis() + TICK_MILLIS);
+    else job.pausedUntil = clock.millis() + 1 + (Number(bytesToBigint(random(2))) % BACKOFF_MILLIS);
+    this.#jobs.wake(job);
+  }
+
+  /** Ends a job whose id belongs to another `order`. */
+  disagree(job: Job, order: Order): void {
+    job.error = otherOrderError(order);
+    // The job ends with a warning, and not as `failed`. A caller that saw `failed` would pay again under a
+    // new id, although the other order may pay the same invoice.
+    if (job.isPlaced) this.#parts.warn(job.error);
+    this.#jobs.remove(job, 'the id belongs to another payment');
+  }
+}

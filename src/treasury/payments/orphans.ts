@@ -1,0 +1,114 @@
+/**
+ * Looks after waiting payments on which no party works, as after the loss of a state folder. `status` names
+ * them, because they need a person.
+ */
+
+import { groupsOf } from '../../core/collections.js';
+import { bindsOrder, type Claim, nameOf, type Order } from '../../signer/daemon/extension/claim.js';
+import { transactionsOf } from '../ethereum/transaction-store.js';
+import { ORPHAN_TEXT } from './describe.js';
+import type { Jobs } from './jobs.js';
+import { idText, type PaymentParts } from './parts.js';
+
+const PERIOD_MILLIS = 60_000;
+
+/** At its start, a daemon looks for waiting payments in this many of the latest claims. */
+const RESUMED_CLAIMS = 1_000;
+
+export class Orphans {
+  readonly #parts: PaymentParts;
+  readonly #jobs: Jobs;
+  readonly #waiting = new Set<string>();
+  #isScheduled = false;
+
+  constructor(parts: PaymentParts, jobs: Jobs) {
+    this.#jobs = jobs;
+    this.#parts = parts;
+  }
+
+  /** The names of the payments whose binding is not chosen. */
+  get waiting(): ReadonlySet<string> {
+    return this.#waiting;
+  }
+
+  resume(): void {
+    const { service, claims, warn } = this.#parts;
+    claims.store.watchers.add((name, claim) => this.#note(name, claim));
+    // The claims are read after the start, so that a failed read cannot prevent it.
+    service.context.clock.after(0, () => {
+      try {
+        for (const name of claims.store.names().slice(-RESUMED_CLAIMS))
+          this.#note(name, claims.store.get(name));
+      } catch (cause) {
+        warn(cause);
+      }
+    });
+  }
+
+  #note(name: string, claim: Claim | undefined): void {
+    if (claim !== undefined && !claim.isChosen) this.#waiting.add(name);
+    else this.#waiting.delete(name);
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    const { clock, signal } = this.#parts.service.context;
+    if (this.#isScheduled || this.#waiting.size === 0) return;
+    this.#isScheduled = true;
+    clock.after(PERIOD_MILLIS, () => {
+      if (signal.aborted) return;
+      void this.#check()
+        .catch(this.#parts.warn)
+        .then(() => {
+          this.#isScheduled = false;
+          this.#schedule();
+        });
+    });
+  }
+
+  async #check(): Promise<void> {
+    const { claims, service } = this.#parts;
+    const { self, isUp } = service.context;
+    const open: Order[] = [];
+    for (const name of this.#waiting) {
+      const claim = claims.store.get(name);
+      const isOpen = claim !== undefined && !claim.isChosen && bindsOrder(claim);
+      const holders = isOpen ? claims.copies.holdersOf(claim.order.key) : [];
+      if (holders.length === 0) this.#waiting.delete(name);
+      if (holders.length === 0 || this.#jobs.get(name) !== undefined) continue;
+      const {
+        order,
+        promised: { party },
+      } = claim!;
+      // A holder that is down continues its payments when it is back.
+      if (party !== self && !isUp(party) && holders.includes(party)) continue;
+      open.push(order);
+    }
+    const orphans = await Promise.all(
+      groupsOf(open, ({ key }) => key).map((orders) => this.#orphansOf(orders)),
+    );
+    showProblem(this.#parts, 'orphaned payments', orphans.flat()[0], ORPHAN_TEXT);
+  }
+
+  /** Returns those of these payments of one key on which no peer works. */
+  async #orphansOf(orders: readonly Order[]): Promise<Order[]> {
+    const { claims } = this.#parts;
+    const { missing, each } = await claims.read(orders);
+    const isOrphan = (order: Order, at: number): boolean =>
+      each[at]!.length === 0 && !claims.store.get(nameOf(order))?.accepted && !this.#jobs.get(nameOf(order));
+    return missing.length > 0 ? [] : orders.filter(isOrphan);
+  }
+}
+
+/** Has `status` say `text` of a payment. Without `order`, the problem `name` is over. */
+export function showProblem(
+  { service }: PaymentParts,
+  name: string,
+  order: Order | undefined,
+  text: string,
+): void {
+  const { problems } = transactionsOf(service.context);
+  if (order === undefined) return void problems.delete(name);
+  const { from, chain, id } = order;
+  problems.set(name, `${from} on chain ${chain}: the payment ${idText(id)} ${text}`);
+}

@@ -1,0 +1,337 @@
+/**
+ * This folder makes payments on Ethereum and its chains: each id is paid at most once, at whichever parties
+ * it is submitted (docs/develop/payments.md). A payment is checked, approved without a nonce, and signed by
+ * an ordinary durable request. The holders of the key then record its transaction (treasury/claims), the
+ * outbox sends it (treasury/ethereum), and every holder follows it to a final block.
+ *
+ * Terms of this folder and of treasury/claims:
+ *
+ * - An *order* is what a caller has asked to pay: id, account, chain, asset, recipient and amount.
+ * - A *row* is one payment of a call or request. A *piece* has the rows of one asset that one rule allows.
+ * - *Leader*, *ballot* and *chosen* are as in Paxos: the party that proposes a binding, the number of its
+ *   attempt, and accepted by a majority.
+ * - A nonce is *contested* if two ids may be bound to it, so that the chain decides. They are *twins* if
+ *   their content is equal.
+ * - *Job*, *turn* and *orphan* are defined in jobs.ts, signing.ts and orphans.ts; *claim*, *binding*,
+ *   *standing* and *handover* in claim.ts and standing.ts of treasury/claims.
+ */
+
+import { toHex } from '../../core/bytes.js';
+import { asMpcError, MpcError } from '../../core/errors.js';
+import type { PaymentCommand, PaymentParams, PaymentResult } from '../../signer/api/payment-schemas.js';
+import { nameOf, noncesOf, type Order } from '../../signer/daemon/extension/claim.js';
+import { storedName } from '../../signer/party/choose-key.js';
+import { hasEnded, isSettled, type Payment } from '../../signer/public-types/payment.js';
+import type { ClientsContext } from '../../signer/service/clients/session.js';
+import type { User } from '../../signer/service/parts.js';
+import { unlessEmpty } from '../../signer/service/unless-empty.js';
+import { unlessFileFails } from '../../signer/storage/files/files.js';
+import { claimsOf } from '../claims/claims.js';
+import { accountOf } from '../ethereum/transaction-store.js';
+import { Transactions } from '../ethereum/transactions.js';
+import { addressWarningsOf } from '../ledger/address-changes.js';
+import { budgetWarningsOf } from '../ledger/budget-warnings.js';
+import { indexesOf } from '../ledger/indexes.js';
+import { endRepeated } from './call-ends.js';
+import { Changes } from './changes.js';
+import { checksummed } from './describe.js';
+import { balancesOf } from './funds.js';
+import { Jobs } from './jobs.js';
+import { ANSWER_MILLIS, Lookup } from './lookup.js';
+import { lossWarningsOf, prepareConfirmation } from './lost-ids.js';
+import type { OpenRequests } from './open-requests.js';
+import { Orphans } from './orphans.js';
+import type { ChainNodes, PaymentParts } from './parts.js';
+import { Payer } from './payer.js';
+import { Queues } from './queues.js';
+import { Rejections } from './rejections.js';
+import { Replacements } from './replacements.js';
+import { withdraw } from './requests.js';
+import { Statements } from './statements.js';
+import { Submission } from './submission.js';
+import { type EndListener, Tracker } from './tracker.js';
+import { AccountWatch, type Finding, type NodeChecks } from './watch.js';
+
+export type { ChainNodes };
+
+/** The maximum number of payments of one client, or of the operator, that have not been sent. */
+export const MAX_WAITING = 5_000;
+
+export interface PaymentsOptions {
+  readonly context: ClientsContext;
+  readonly nodes: ChainNodes;
+  /** The maximum number of open transactions of one client and account, for JSON-RPC. */
+  readonly most?: number | undefined;
+  readonly warn: (error: MpcError) => void;
+}
+
+type Handlers = {
+  readonly [N in PaymentCommand]: (
+    params: PaymentParams<N>,
+    payer: Payer,
+    user: User,
+  ) => Promise<PaymentResult<N>>;
+};
+
+export class Payments {
+  readonly transactions: Transactions;
+  readonly #parts: PaymentParts;
+  readonly #jobs: Jobs;
+  readonly #tracker: Tracker;
+  readonly #replacements: Replacements;
+  readonly #lookup: Lookup;
+  readonly #queues: Queues;
+  readonly #changes: Changes;
+  readonly #orphans: Orphans;
+  readonly #statements: Statements;
+  /** The accounts whose JSON-RPC transactions are about to be checked for a gap. */
+  readonly #closingGaps = new Set<string>();
+  #watch: AccountWatch | undefined;
+
+  constructor({ context, nodes, most = 1_000, warn: log }: PaymentsOptions) {
+    const { service } = context;
+    const claims = claimsOf(service.daemon);
+    const warn = (cause: unknown): void => void (service.context.signal.aborted || log(asMpcError(cause)));
+    this.transactions = new Transactions({
+      ...{ context, most, warn: log },
+      nodeOf: (chain) => nodes.of(chain),
+      blocked: (account, nonce) => void this.#tracker.continueAt(account, nonce).catch(warn),
+      obstacleTo: (tracked) => this.#tracker.obstacleTo(tracked),
+    });
+    this.#parts = {
+      service,
+      claims,
+      nodes,
+      warn,
+      transactions: this.transactions,
+      indexes: indexesOf(service.daemon, service.context),
+      answers: new Map(),
+      remarks: new Map(),
+    };
+    this.#jobs = new Jobs(this.#parts);
+    this.#tracker = new Tracker(this.#parts, this.#jobs);
+    this.#replacements = new Replacements(this.#parts, this.#tracker, this.#jobs.news);
+    this.#lookup = new Lookup(this.#parts, this.#jobs, this.#tracker);
+    this.#queues = new Queues(this.#parts, this.#jobs, this.#tracker);
+    this.#changes = new Changes(this.#parts, this.#jobs, this.#queues, this.#lookup, this.#replacements);
+    this.#statements = new Statements(this.#parts, this.#lookup);
+    this.#orphans = new Orphans(this.#parts, this.#jobs);
+    const rejections = new Rejections(this.#parts, this.#jobs, this.#queues, this.#orphans);
+    claims.rejected = (payments, from, reason) => rejections.rejected(payments.map(nameOf), from, reason);
+    claims.confirming = (keys) => prepareConfirmation(this.#parts, this.#jobs, keys);
+    service.usePayments({
+      run: (name, params, user) => this.#handlers[name](params, new Payer(service, user), user),
+      cancelFor: (request, user) => this.#changes.cancelFor(request, user),
+    });
+  }
+
+  /**
+   * Registers a listener for each payment that was submitted at this party and has ended. `owner` is the
+   * access key id of its client. After a crash, a listener may be called again for the same end.
+   */
+  onEnd(listener: EndListener): void {
+    this.#tracker.listeners.push(listener);
+  }
+
+  /** Registers the listener for an approved payment request that has been held up for a while. */
+  onHeld(listener: OpenRequests['held']): void {
+    this.#queues.requests.held = listener;
+  }
+
+  /** Begins to check the nodes and the balances. `found` gets the result of each check. */
+  watch(checks: NodeChecks, found: (finding: Finding) => void): AccountWatch {
+    const watch = new AccountWatch(this.#parts, this.#jobs, checks, found);
+    this.onEnd((payment) => payment.hash !== undefined && watch.paid(payment));
+    this.#watch = watch;
+    return watch;
+  }
+
+  /** Continues the stored transactions and payments. Call it after the durable requests are resumed. */
+  resume(): void {
+    const { claims, service, warn } = this.#parts;
+    this.#tracker.resume();
+    this.#queues.resume();
+    this.transactions.resume();
+    this.#replacements.resume();
+    this.#orphans.resume();
+    claims.store.watchers.add((_, claim) => {
+      // If a claim holds no nonce, it may just have given one up. A JSON-RPC transaction may be waiting
+      // behind that gap.
+      const account = accountOf(claim.order);
+      if (noncesOf(claim).length > 0 || this.#closingGaps.has(account)) return;
+      this.#closingGaps.add(account);
+      void service.context
+        .synced()
+        .finally(() => this.#closingGaps.delete(account))
+        .then(() => this.transactions.closeGap(claim.order))
+        .catch(warn);
+    });
+    // If a request has no job or replacement left, the daemon has crashed before it could withdraw it.
+    const { durable } = service.daemon;
+    for (const { id } of [...durable.after()].filter(({ until }) => until === undefined))
+      if (
+        this.#jobs.ofRequest(id).length === 0 &&
+        !this.#replacements.has(id) &&
+        unlessFileFails(() => durable.find(id))?.facts.isPayment
+      )
+        withdraw(this.#parts, id, 'none of its payments is left').catch(warn);
+  }
+
+  readonly #handlers: Handlers = {
+    pay: async (params, payer, user) => {
+      const { indexes, service } = this.#parts;
+      const submission = await this.#submissionOf(params, payer);
+      const payments = indexes.duplicates.mark(await this.#pay(submission, payer, user), payer.filter({}));
+      const requests = payments.flatMap(({ state, request }) => (state === 'waiting' && request) || []);
+      return {
+        ...this.#head('payments'),
+        payments,
+        warnings: unlessEmpty([
+          ...this.#addressWarningsOf(
+            payments.filter(({ state }) => !hasEnded(state)),
+            user,
+          ),
+          ...submission.warnings,
+          ...budgetWarningsOf(service, requests),
+          ...lossWarningsOf(this.#parts, payments),
+        ]),
+      };
+    },
+    'pay-dry-run': async ({ sender, ...params }, caller, user) => {
+      const payer = sender === undefined ? caller : caller.asSender(sender);
+      const submission = await this.#submissionOf(params, payer);
+      await submission.check(() => {}, true);
+      const known = await this.#lookup.describeAll(submission.known.map(nameOf), user.signal);
+      const requests = await submission.describeRequests(user);
+      const planned = this.#parts.indexes.duplicates.mark(
+        requests.flatMap(({ payments }) => payments),
+        payer.filter({}),
+      );
+      for (const request of requests) {
+        const { payments, verdict } = request;
+        request.payments = planned.splice(0, payments.length);
+        verdict.warnings = unlessEmpty([
+          ...this.#addressWarningsOf(payments, user),
+          ...(verdict.warnings ?? []),
+        ]);
+      }
+      return { ...this.#head('pay-dry-run'), known, requests };
+    },
+    payment: async ({ wait = 0, while: state, final, ...params }, payer, { signal }) => {
+      const name = await this.#lookup.find(params, payer);
+      const isAwaited = (payment: Payment): boolean =>
+        state === undefined ? isSettled(payment, final) : payment.state !== state;
+      return { ...this.#head('payment'), payment: await this.#lookup.until(name, isAwaited, wait, signal) };
+    },
+    payments: async (params, payer) => ({
+      ...this.#head('payments'),
+      ...(await this.#lookup.list(params, payer)),
+    }),
+    'speed-up-payment': async (params, payer, user) => ({
+      ...this.#head('payment'),
+      payment: await this.#changes.change('speed-up', params, payer, user),
+    }),
+    'cancel-payment': async (params, payer, user) => ({
+      ...this.#head('payment'),
+      payment: await this.#changes.change('cancel', params, payer, user),
+    }),
+    'cancel-file': async (params, payer, user) => ({
+      ...this.#head('payments'),
+      payments: await this.#changes.cancelFile(params, payer, user),
+    }),
+    statement: async (params, payer, { signal }) => ({
+      ...this.#head('statement'),
+      ...(await this.#statements.poll(params, payer, signal)),
+    }),
+    balances: async (params, payer) => {
+      const account = await payer.account(params);
+      const { key, path, from } = account;
+      const names = {
+        key,
+        keyName: storedName(this.#parts.service.context.store, key),
+        path: path || undefined,
+      };
+      const balances = await balancesOf(this.#parts, account);
+      this.#watch?.sawBalances(account, balances);
+      return {
+        ...this.#head('balances'),
+        ...names,
+        address: await checksummed(from),
+        balances,
+      };
+    },
+  };
+
+  /** A client must not learn the addresses of the policy. */
+  #addressWarningsOf(payments: readonly Pick<Payment, 'to'>[], { client }: User): string[] {
+    return client === undefined ? addressWarningsOf(this.#parts.service, payments, 'sender') : [];
+  }
+
+  #head<E extends string>(event: E): { readonly event: E; readonly party: string } {
+    return { event, party: this.#parts.service.context.self };
+  }
+
+  async #submissionOf(params: PaymentParams<'pay'>, payer: Payer): Promise<Submission> {
+    return new Submission(this.#parts, this.#jobs, payer, await payer.account(params), params);
+  }
+
+  async #pay(submission: Submission, payer: Payer, { signal }: User): Promise<Payment[]> {
+    const { claims, service } = this.#parts;
+    const call = toHex(service.context.random(8));
+    const jobs = await submission.check(() => {
+      const [fresh, { open, failed }] = [submission.toSubmit(), submission];
+      if (
+        fresh.length > 0 &&
+        this.#jobs.all.filter(({ stored }) => stored.owner === payer.owner).length + fresh.length >
+          MAX_WAITING
+      )
+        throw new MpcError(
+          'UNREACHABLE',
+          `the caller would have more than ${MAX_WAITING} payments that wait`,
+          {
+            hint: 'repeat the call when some have been sent, or cancel some',
+          },
+        );
+      // If the call repeats a row that this caller may not change, that row gets a separate call. Otherwise
+      // it would wait for this caller's rows, and end when those are cancelled.
+      const callFor = (order: Order): string => (payer.mayChange(order) ? call : `${call} others`);
+      const rows = [
+        ...fresh.map((each) => this.#queues.submit(each, payer, call)),
+        ...open.map((order) =>
+          this.#queues.submit({ order, ...submission.wishesFor(order) }, payer, callFor(order)),
+        ),
+      ];
+      const own = rows.filter(({ order }) => order.asked || payer.mayChange(order));
+      this.#jobs.join(own, call);
+      endRepeated(this.#jobs, failed, own);
+      if (own.length < rows.length)
+        endRepeated(
+          this.#jobs,
+          failed.filter(({ order }) => !payer.mayChange(order)),
+          rows,
+        );
+      return rows;
+    });
+    await this.#lookup.news(() => jobs.every(({ isPlaced }) => isPlaced), ANSWER_MILLIS, signal);
+    const refused = jobs.find(({ error }) => error !== undefined);
+    if (refused !== undefined && submission.names.length === 1) throw refused.error;
+    const payments = await this.#lookup.describeAll(submission.names, signal);
+    for (const [at, name] of submission.names.entries()) {
+      const claim = claims.store.get(name);
+      if (payments[at]!.state !== 'sent' || claim === undefined || jobs.some((job) => job.name === name))
+        continue;
+      // If the call repeats a payment that is already sent, this party sends it too, because the first sender
+      // may be gone. The owner is stored so that this caller is told when it ends.
+      claims.store.setProgress(name, { owner: claims.store.progressOf(name)?.owner ?? payer.owner });
+      await this.#tracker.send(claim, payer.owner);
+    }
+    // Another call has taken this id for another order since the checks. The other payments go on.
+    if (refused !== undefined)
+      throw new MpcError(
+        'DISAGREEMENT',
+        `the other payments of the call go on, but ${refused.error!.message}`,
+        refused.error,
+      );
+    return payments;
+  }
+}

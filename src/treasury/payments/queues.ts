@@ -1,0 +1,79 @@
+/** Keeps a queue for each account and chain that has jobs, and wakes it when something concerns it. */
+
+import { type KeyAccount, nameOf } from '../../signer/daemon/extension/claim.js';
+import { accountOf } from '../ethereum/transaction-store.js';
+import { Asking } from './asking.js';
+import type { Job, Jobs } from './jobs.js';
+import { Leading } from './leading.js';
+import { OpenRequests } from './open-requests.js';
+import type { PaymentParts } from './parts.js';
+import type { Payer } from './payer.js';
+import { Queue, type QueueParts } from './queue.js';
+import { requestOf } from './state.js';
+import type { NewOrder } from './submission.js';
+import type { Tracker } from './tracker.js';
+
+const queueNameOf = (account: KeyAccount): string => `${account.key} ${accountOf(account)}`;
+
+export class Queues {
+  readonly requests: OpenRequests;
+  readonly #with: QueueParts;
+  readonly #queues = new Map<string, Queue>();
+
+  constructor(parts: PaymentParts, jobs: Jobs, tracker: Tracker) {
+    const leading = new Leading(parts, jobs);
+    const asking = new Asking(parts, jobs, leading);
+    this.requests = new OpenRequests(parts, jobs);
+    this.#with = { parts, jobs, tracker, leading, asking, requests: this.requests };
+    jobs.wake = ({ order }) => this.#queues.get(queueNameOf(order))?.wake();
+  }
+
+  /** Queues the stored jobs. */
+  resume(): void {
+    const { parts, jobs } = this.#with;
+    const { service, claims } = parts;
+    for (const job of jobs.all) {
+      job.isPlaced = true;
+      if (requestOf(job.state) !== undefined) claims.led.set(job.name, Infinity);
+      this.add(job);
+    }
+    this.requests.resume();
+    service.daemon.durable.onEnd(({ id }) => {
+      for (const job of jobs.ofRequest(id)) jobs.wake(job);
+    });
+    claims.store.watchers.add((_, { order, promised, isChosen }) => {
+      if (isChosen || promised.party !== service.context.self) this.#queues.get(queueNameOf(order))?.wake();
+    });
+  }
+
+  /** Queues the job for a caller's order, and creates it if there is none. */
+  submit(
+    { order, gas, quote, maxFee, tip }: Partial<NewOrder> & Pick<NewOrder, 'order'>,
+    { owner, by }: Payer,
+    call: string,
+  ): Job {
+    const { parts, jobs } = this.#with;
+    const since = parts.service.context.clock.now().getTime();
+    const job =
+      jobs.get(nameOf(order)) ??
+      jobs.add({ order, owner, by, since, call, gas: gas?.toString(), maxFee, tip });
+    if (job.stored.isForPeer) jobs.change(job, { owner, isForPeer: undefined });
+    // If this party takes the payment over, it does so for this caller.
+    if (by !== undefined && job.state.is === 'watching') jobs.change(job, { by });
+
+    // A caller that repeats a payment does not wait for an absent peer to come back.
+    [job.pausedUntil, job.followedAt, job.quote] = [0, undefined, quote];
+    this.add(job);
+    return job;
+  }
+
+  add(job: Job): void {
+    const name = queueNameOf(job.order);
+    const { key, path, from, chain } = job.order;
+    const queue =
+      this.#queues.get(name) ??
+      new Queue(this.#with, { key, path, from, chain }, () => this.#queues.delete(name));
+    this.#queues.set(name, queue);
+    queue.add(job);
+  }
+}

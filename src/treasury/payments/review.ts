@@ -1,0 +1,269 @@
+/** Describes payments as people decide on them: by payee, amount and note, and by what is unusual. */
+
+import { groupsOf } from '../../core/collections.js';
+import { legibleLines } from '../../core/untrusted.js';
+import { listingsAt } from '../../policy/authoring/holds.js';
+import { decimal, larger, MAX_DECIMALS, unitsOf } from '../../policy/content/amount.js';
+import { COIN_DECIMALS, chainName } from '../../policy/content/ethereum/assets.js';
+import { contentOf } from '../../policy/content/ethereum/transfer.js';
+import type { Listing } from '../../policy/content/message-type.js';
+import { listingText } from '../../policy/content/names.js';
+import { riskFlagWords } from '../../policy/content/risk-flag-words.js';
+import { withThousandsSeparators } from '../../policy/wording.js';
+import { nameOf } from '../../signer/daemon/extension/claim.js';
+import type { ValidRequest } from '../../signer/daemon/validate-request.js';
+import type { DecodedItem } from '../../signer/party/operation.js';
+import { termsOf } from '../../signer/party/payment-fields.js';
+import type { Duplicate } from '../../signer/public-types/payment.js';
+import { rowStatesOf } from '../../signer/service/request-rows.js';
+import type { Service } from '../../signer/service/service.js';
+import { unlessFileFails } from '../../signer/storage/files/files.js';
+import { claimsOf } from '../claims/claims.js';
+import { type Reader, unpaidChangeTo } from '../ledger/address-changes.js';
+import { indexesOf } from '../ledger/indexes.js';
+import { compareWithEarlier, paidPaymentOf, recentTo } from '../ledger/payroll.js';
+import { checksummed } from './describe.js';
+import { assetsOf } from './orders.js';
+
+export interface Transfer {
+  readonly id: string;
+  readonly from: string;
+  /** The path of a derived key, or ''. */
+  readonly path: string;
+  readonly chain: number;
+  readonly asset: string;
+  readonly amount: string;
+  readonly to: string;
+  readonly note: string | undefined;
+  /** The most that it may pay in fees, in the chain's coin `feeAsset`, or '' if that is not known. */
+  readonly maxFee: string;
+  readonly feeAsset: string;
+  /** What the decoder warns of. */
+  readonly warnings: readonly string[];
+}
+
+/** What can be new or unusual about a payment, the gravest first. */
+const REMARKS = [
+  'warning',
+  'address',
+  'unlisted',
+  'hold',
+  'amount',
+  'duplicate',
+  'new',
+  'changed',
+  'several',
+] as const;
+
+export interface Remark {
+  readonly is: (typeof REMARKS)[number] | keyof typeof ENDS;
+  readonly text: string;
+}
+
+export interface PaymentRow extends Omit<Transfer, 'warnings'> {
+  /** The label in this party's approval policy. Undefined for an address that is not listed. */
+  readonly payee: string | undefined;
+  readonly chainName: string;
+  /** The gravest first. */
+  readonly remarks: readonly Remark[];
+  /** Set for the first payment to a payee's new address. */
+  readonly oldAddress: string | undefined;
+  /** The time of the last payroll, if that had this payment too, and nothing else is unusual about it. */
+  readonly unchangedSince: string | undefined;
+}
+
+/** What the heading of a request of payments says. `by` and `file` are the requester's word. */
+export interface PaymentHeading {
+  readonly count: number;
+  readonly first: Pick<PaymentRow, 'amount' | 'asset' | 'payee'>;
+  readonly by: string | undefined;
+  /** `others` counts the payments that were submitted with these, and are not in this request. */
+  readonly file: { readonly name: string; readonly others: number } | undefined;
+}
+
+/** An amount is unusual above this many times the payee's latest payments, or else the median of its file. */
+const [TIMES_EARLIER, TIMES_MEDIAN] = [2n, 5n];
+
+/**
+ * Returns undefined unless the transaction is exactly the transfer that the result describes. Its fields are
+ * put together again and compared, so that a row hides nothing that the decoder would show.
+ */
+function transferIn(
+  { context }: Service,
+  message: DecodedItem,
+  note: string | undefined,
+): Transfer | undefined {
+  const { payment, signer: from, path, facts, fields, riskFlags = [] } = message;
+  const { chain, asset, amount, to: [to] = [] } = facts;
+  if (!payment?.terms?.content || payment.replaces || !from || typeof chain !== 'number') return undefined;
+  const assets = assetsOf(chain, context.cluster);
+  const [listed, coin] = [assets.find((each) => each.asset === asset), assets.find(({ token }) => !token)];
+  if (!listed || !coin || !to || !/^\d+(\.\d+)?$/.test(amount ?? '')) return undefined;
+  const units = String(unitsOf(amount!) / 10n ** BigInt(MAX_DECIMALS - listed.decimals));
+  const content = contentOf({ token: listed.token, to: to.toLowerCase(), units });
+  if (termsOf({ chain, from }, content, 0n).content !== payment.terms.content) return undefined;
+  return {
+    id: payment.id,
+    from,
+    path: path.join('/'),
+    chain,
+    asset: listed.asset,
+    amount: amount!,
+    to,
+    note: payment.note ?? note,
+    maxFee: decimal(BigInt(payment.terms.fee), COIN_DECIMALS),
+    feeAsset: coin.asset,
+    warnings: [
+      ...riskFlagWords(riskFlags),
+      ...fields.flatMap(({ name, value }) => (name === 'warning' ? value : [])),
+    ],
+  };
+}
+
+const DESCRIBED = new WeakMap<ValidRequest['messages'], readonly (Transfer | undefined)[]>();
+
+/** Returns the messages of a request as transfers, or undefined if one of them is anything else. */
+function transfersOf(service: Service, valid: ValidRequest | undefined): readonly Transfer[] | undefined {
+  if (valid?.messages[0]?.payment === undefined) return undefined;
+  const { messages, facts } = valid;
+  const all = DESCRIBED.get(messages) ?? messages.map((each) => transferIn(service, each, facts.note));
+  DESCRIBED.set(messages, all);
+  return all.every((each) => each !== undefined) ? all : undefined;
+}
+
+const listingOf = ({ context: { policyApprovals, clock } }: Service, to: string): Listing | undefined =>
+  policyApprovals.file.policy && listingsAt(policyApprovals.file.policy, clock.now()).get(to.toLowerCase());
+
+/** Returns undefined for a request that is shown as the decoder describes it. */
+export function headingOf(service: Service, valid: ValidRequest | undefined): PaymentHeading | undefined {
+  const transfers = transfersOf(service, valid);
+  if (transfers === undefined) return undefined;
+  const [{ amount, asset, to, id, path }] = transfers as [Transfer];
+  const name = nameOf({ key: valid!.facts.key!, path, id });
+  const { file } = unlessFileFails(() => claimsOf(service.daemon).store.get(name))?.order ?? {};
+  const senders = new Set(valid!.messages.map(({ payment }) => payment!.by));
+  return {
+    count: transfers.length,
+    first: { amount, asset, payee: listingText(listingOf(service, to)) },
+    by: [...senders].filter(Boolean).join(', ') || undefined,
+    file: file && {
+      name: legibleLines(file.name),
+      others: Math.max(0, file.rows - file.earlier - transfers.length),
+    },
+  };
+}
+
+/** Adds up the most that the payments of a request may pay in fees, for each coin. */
+export function feeCeilingsOf(
+  { context }: Service,
+  valid: ValidRequest | undefined,
+): Pick<Transfer, 'maxFee' | 'feeAsset'>[] {
+  const rows = (valid?.messages ?? []).filter(({ payment }) => payment?.terms !== undefined);
+  const sums = new Map<string, bigint>();
+  for (const alike of groupsOf(rows, ({ facts }) => String(facts.chain))) {
+    const chain = Number(alike[0]!.facts.chain);
+    const coin =
+      assetsOf(chain, context.cluster).find(({ token }) => !token)?.asset ?? `coins of chain ${chain}`;
+    for (const { payment } of alike) sums.set(coin, (sums.get(coin) ?? 0n) + BigInt(payment!.terms!.fee));
+  }
+  return Array.from(sums, ([feeAsset, wei]) => ({ maxFee: decimal(wei, COIN_DECIMALS), feeAsset }));
+}
+
+/** Returns the sent payments that a request would speed up. The terms of a cancellation have no content. */
+export const spedUpBy = (valid: ValidRequest | undefined): Pick<Transfer, 'id' | 'path'>[] =>
+  (valid?.messages ?? []).flatMap(({ payment, path }) =>
+    payment?.replaces && payment.terms?.content ? { id: payment.id, path: path.join('/') } : [],
+  );
+
+const ENDS = { signed: 'Already signed', failed: 'Failed or cancelled' } as const;
+
+export async function rowsOfRequest(
+  service: Service,
+  valid: ValidRequest | undefined,
+): Promise<PaymentRow[] | undefined> {
+  const transfers = transfersOf(service, valid);
+  if (transfers === undefined) return undefined;
+  const ends = rowStatesOf(service.context, valid!.id).map(({ is, isCertain }): Remark | undefined =>
+    is === 'signed' || is === 'failed'
+      ? { is, text: ENDS[is] + (isCertain ? '' : `, according to ${valid!.from}`) }
+      : undefined,
+  );
+  return await rowsOf(service, transfers, 'approver', ends);
+}
+
+/** Returns the rows with the gravest remarks first, and otherwise in their order. */
+export async function rowsOf(
+  service: Service,
+  transfers: readonly Transfer[],
+  reader: Reader,
+  ends: readonly (Remark | undefined)[] = [],
+): Promise<PaymentRow[]> {
+  await indexesOf(service.daemon, service.context).scan.finish();
+  const { isPayroll, last, duplicates: likely } = compareWithEarlier(service, transfers);
+  const medians = mediansOf(transfers);
+  const seen = new Map<string, number>();
+  for (const { to } of transfers) seen.set(to.toLowerCase(), (seen.get(to.toLowerCase()) ?? 0) + 1);
+  const rows: PaymentRow[] = [];
+  for (const [at, { warnings, ...transfer }] of transfers.entries()) {
+    const { to, note, chain } = transfer;
+    const [listing, times] = [listingOf(service, to), seen.get(to.toLowerCase())!];
+    const [change, before] = [unpaidChangeTo(service, to, reader), last[at]];
+    const usual = amountRemarks(service, transfer, medians.get(`${chain} ${transfer.asset}`)!);
+    const texts: Readonly<Record<(typeof REMARKS)[number], readonly string[] | string | false | undefined>> =
+      {
+        warning: warnings,
+        address: change && 'New address',
+        unlisted: listing === undefined && 'Not in any list',
+        hold: listing?.heldUntil !== undefined && 'On hold',
+        amount: usual.amount,
+        new: !change && (usual.new || (isPayroll && !before && 'New: not paid last time')),
+        changed: before && before.amount !== transfer.amount && `Was ${amountText(before.amount)}`,
+        duplicate: likely[at] && duplicateRemark(likely[at]),
+        several: times > 1 && !likely[at] && `${times} payments to this address`,
+      };
+    const remarks = REMARKS.flatMap((is) => [texts[is] || []].flat().map((text) => ({ is, text })));
+    rows.push({
+      ...transfer,
+      to: await checksummed(to.toLowerCase()),
+      note: note && legibleLines(note),
+      payee: listingText(listing),
+      chainName: chainName(chain, service.context.cluster),
+      remarks: ends[at] ? [...remarks, ends[at]] : remarks,
+      oldAddress: change && (await checksummed(change.old)),
+      unchangedSince: before && remarks.length === 0 ? new Date(before.since).toISOString() : undefined,
+    });
+  }
+  const ranks = new Map<string | undefined, number>(REMARKS.map((is, at) => [is, at]));
+  const rankOf = ({ remarks: [first] }: PaymentRow): number => ranks.get(first?.is) ?? ranks.size;
+  return rows.sort((a, b) => rankOf(a) - rankOf(b));
+}
+
+/** Writes an amount as the page does, such as `3,000.50`. */
+const amountText = (amount: string): string => withThousandsSeparators(amount).replace(/\.\d$/, '$&0');
+
+const duplicateRemark = ({ id, since }: Duplicate): string => `May repeat ${id} of ${since.slice(0, 10)}`;
+
+function mediansOf(transfers: readonly Transfer[]): ReadonlyMap<string, bigint> {
+  const groups = groupsOf(transfers, ({ chain, asset }) => `${chain} ${asset}`);
+  return new Map(
+    groups.map((alike) => {
+      const units = alike.map(({ amount }) => unitsOf(amount)).sort((a, b) => Number(a > b) - Number(a < b));
+      return [`${alike[0]!.chain} ${alike[0]!.asset}`, units[units.length >> 1]!];
+    }),
+  );
+}
+
+/** Only a payment that this party has seen paid makes a payee known, so a peer's claim alone does not. */
+function amountRemarks(
+  service: Service,
+  transfer: Omit<Transfer, 'warnings'>,
+  median: bigint,
+): Record<'amount' | 'new', string | false> {
+  const earlier = recentTo(service, transfer).flatMap((entry) => paidPaymentOf(service, entry));
+  const amount = unitsOf(transfer.amount);
+  if (earlier.length === 0)
+    return { amount: amount > TIMES_MEDIAN * median && 'Much larger than the others', new: 'New payee' };
+  const most = earlier.map((each) => unitsOf(each.amount)).reduce(larger);
+  const usual = amountText(decimal(most, MAX_DECIMALS));
+  return { amount: amount > TIMES_EARLIER * most && `More than twice the usual ${usual}`, new: false };
+}

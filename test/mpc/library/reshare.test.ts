@@ -1,0 +1,232 @@
+// `reshare` gives a new device the place of a lost one.
+import '../../support/protocol/shortcuts.js';
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { randomBytes, Secret, toHex } from '#src/core/bytes.js';
+import type { Point } from '#src/mpc/crypto/curve/curve.js';
+import { Calls } from '#src/mpc/library/calls.js';
+import {
+  createParty,
+  isSettled,
+  type MpcError,
+  memoryTransports,
+  type ReshareOptions,
+  xpub,
+} from '#src/mpc/library/protocol.js';
+import { chooseSharingRounds } from '#src/mpc/library/replacement.js';
+import { readShare } from '#src/mpc/library/share.js';
+import type { Sharing } from '#src/mpc/protocol/key-share.js';
+import type { Round } from '#src/mpc/protocol/session/run.js';
+import { assertValid, errorOf, fitTogether, idle, sharingsIn, Team } from '../../support/protocol/library.js';
+
+const NAMES = ['backup', 'phone', 'server'];
+const lost = ['phone'];
+
+/** A `save` that writes, and then fails unless its party is one of `succeeding`. */
+const failingSave =
+  (team: Team, name: string, ...succeeding: readonly string[]) =>
+  async (share: Uint8Array): Promise<void> => {
+    team.disks.set(name, share);
+    await idle();
+    if (!succeeding.includes(name)) throw new Error('the disk has failed');
+  };
+
+test('a new phone signs with each survivor under the same keys, and the lost one with none', async () => {
+  const before = Secret.live;
+  {
+    using team = new Team(NAMES);
+    const publicKey = await team.keygen('secp256k1', 2);
+    await team.sign(['phone', 'server']);
+    const stolen = team.lose('phone');
+    assert.deepEqual(await team.reshare(lost, publicKey), publicKey);
+    assert.equal(xpub(team.saved('phone')), xpub(stolen));
+    for (const survivor of ['backup', 'server']) {
+      const signers = ['phone', survivor];
+      assertValid('secp256k1', publicKey, await team.sign(signers));
+      const shareOf = (name: string): Uint8Array => (name === 'phone' ? stolen : team.saved(name));
+      const calls = team.each(
+        (name, call) => errorOf(team.signAt(name, { ...call, signers, share: shareOf(name) })),
+        signers,
+      );
+      for (const { code } of await Promise.all(calls)) assert.equal(code, 'DISAGREEMENT');
+    }
+    await team.refresh();
+  }
+  assert.equal(Secret.live, before);
+});
+
+test('two of five devices are replaced at once, and the threshold stays', async () => {
+  using team = new Team(['a', 'b', 'c', 'd', 'e']);
+  const publicKey = await team.keygen('P-256', 2);
+  for (const name of ['a', 'd']) team.lose(name);
+  await team.reshare(['d', 'a'], publicKey);
+  assertValid('P-256', publicKey, await team.sign(['a', 'd']));
+});
+
+test('a bad argument is named at once, and changes no share', async () => {
+  using team = new Team(NAMES);
+  const otherKey = await team.keygen('P-256');
+  const allNeeded = team.saved('server');
+  const publicKey = await team.keygen('P-256', 2);
+  const saved = new Map(team.disks);
+  const cases: readonly (readonly [Partial<ReshareOptions>, RegExp])[] = [
+    ...[undefined, [], 'phone', ['tablet'], ['phone', 'phone']].map(
+      (names) => [{ lost: names as never }, /lost is not a list of some of parties/] as const,
+    ),
+    [{ parties: ['phone', 'server'] }, /fewer than two holders are left/],
+    [{ share: allNeeded, publicKey: otherKey }, /fewer than 3 holders are left/],
+    [{ parties: [...NAMES, 'tablet'] }, /parties does not name exactly the key's holders/],
+    [{ share: undefined }, /share is missing, and server is not in lost/],
+    [{ share: saved.get('backup') }, /belongs to backup, not to server/],
+    [{ publicKey: otherKey }, /share belongs to another key/],
+    [{ lost: ['server'], share: allNeeded }, /share belongs to another key/],
+    [{ publicKey: undefined as never }, /publicKey is not a public key/],
+  ];
+  for (const [options, message] of cases) {
+    const call = { session: team.newSession(), lost, publicKey, timeout: 1000, ...options };
+    await assert.rejects(team.reshareAt('server', call), { code: 'USAGE', message });
+  }
+  assert.deepEqual(team.disks, saved);
+});
+
+test('a share that is out of date is refused, and so is a second call on the key', async () => {
+  using team = new Team(NAMES);
+  const publicKey = await team.keygen('P-256', 2);
+  const old = team.saved('server');
+  team.lose('phone');
+  await team.reshare(lost, publicKey);
+  const call = { lost, publicKey, timeout: 1000 };
+  await assert.rejects(team.reshareAt('server', { ...call, session: 'stale', share: old }), /out of date/);
+
+  team.restart('server');
+  const saved = new Map(team.disks);
+  const stale = team.each((name, { session }) =>
+    errorOf(team.reshareAt(name, { lost, publicKey, session, ...(name === 'server' && { share: old }) })),
+  );
+  assert.equal(
+    (await errorOf(team.refreshAt('backup', { session: 'second', timeout: 1000 }))).code,
+    'NOT_ALONE',
+  );
+  for (const { message } of await Promise.all(stale))
+    assert.match(message, /no sharing is held by all of backup, server/);
+  assert.deepEqual(team.disks, saved);
+});
+
+test('a new device refreshes nothing while its first save runs', async () => {
+  using team = new Team(NAMES);
+  const publicKey = await team.keygen('P-256', 2);
+  team.lose('phone');
+  const codes: string[] = [];
+  const save = async (share: Uint8Array): Promise<void> => {
+    codes.push(
+      (await errorOf(team.refreshAt('phone', { session: team.newSession(), share, timeout: 1000 }))).code,
+    );
+  };
+  await Promise.all(
+    team.each((name, call) =>
+      team.reshareAt(name, { ...call, lost, publicKey, ...(name === 'phone' && { save }) }),
+    ),
+  );
+  assert.deepEqual(codes, ['NOT_ALONE', 'NOT_ALONE']);
+});
+
+/**
+ * Returns the error of a new phone that expects `publicKey`. Both survivors claim that key, and list
+ * `listed`. The server shows that sharing, and the backup shows `shown`.
+ */
+async function errorAtNewPhone(publicKey: Point, listed: Sharing, shown: Sharing | null): Promise<MpcError> {
+  const transports = memoryTransports(NAMES);
+  const descriptor = { call: 'reshare', publicKey: toHex(publicKey.toBytes()), lost: 'phone' };
+  const [held, record] = chooseSharingRounds as Round<unknown, never>[];
+  const options = { session: 'one', timeout: 5000, parties: NAMES };
+  const work = { random: randomBytes, compute: () => assert.fail('nothing is computed') };
+  const survivors = ['backup', 'server'].map((self) =>
+    new Calls(self, transports[self]!, work).run(options, (call) =>
+      call.session({ parties: NAMES, descriptor, rounds: chooseSharingRounds }, async (run) => {
+        await run.broadcast(held!, { shids: [listed.shid] });
+        await run.broadcast(record!, { sharing: self === 'backup' ? shown : listed });
+      }),
+    ),
+  );
+  const phone = createParty({ self: 'phone', transport: transports.phone! });
+  const save = (): never => assert.fail('a share was saved');
+  const failing = errorOf(phone.reshare({ ...options, lost, publicKey: publicKey.toBytes(), save }));
+  await Promise.allSettled(survivors);
+  return await failing;
+}
+
+test('a new device takes no share of another key, and names a survivor that shows another record', async () => {
+  using team = new Team(NAMES);
+  const newSharing = async (): Promise<Sharing> => {
+    await team.keygen('P-256', 2);
+    using held = readShare(team.saved('backup'));
+    return held.sharing;
+  };
+  const [sharing, other] = [await newSharing(), await newSharing()];
+  assert.match(
+    (await errorAtNewPhone(sharing.publicKey, other, other)).message,
+    /another key than publicKey/,
+  );
+  for (const shown of [null, other, { ...sharing, history: undefined }]) {
+    const { code, culprits } = await errorAtNewPhone(sharing.publicKey, sharing, shown);
+    assert.deepEqual([code, culprits], ['PROTOCOL', ['backup']]);
+  }
+});
+
+test('the parties must agree on the key and on who is lost', async () => {
+  using team = new Team(NAMES);
+  const other = await team.keygen('P-256', 2);
+  const publicKey = await team.keygen('P-256', 2);
+  for (const [atPhone, field] of [
+    [{ publicKey: other, share: undefined }, 'publicKey'],
+    [{ lost: ['backup'] }, 'lost'],
+  ] as const) {
+    const calls = team.each((name, call) =>
+      errorOf(team.reshareAt(name, { ...call, lost, publicKey, ...(name === 'phone' && atPhone) })),
+    );
+    assert.match((await Promise.all(calls))[1]!.message, new RegExp(`disagree: ${field}: `));
+  }
+});
+
+test('a second device is replaced although nobody has seen the first replacement confirmed', async () => {
+  using team = new Team(NAMES);
+  const publicKey = await team.keygen('P-256', 2);
+  team.lose('phone');
+  const cut = team.each((name, call) =>
+    errorOf(team.reshareAt(name, { ...call, lost, publicKey, save: failingSave(team, name, 'phone') })),
+  );
+  const { code, hint } = (await Promise.all(cut))[1]!;
+  assert.equal(code, 'UNDECIDED');
+  assert.match(hint!, /repeat the reshare/);
+  assert.throws(() => team.at('phone').publicKey(team.saved('phone')), { code: 'UNDECIDED' });
+  assert.deepEqual(
+    NAMES.map((name) => isSettled(team.saved(name))),
+    [false, false, false],
+  );
+  team.lose('backup');
+  await team.reshare(['backup'], publicKey);
+  assertValid('P-256', publicKey, await team.sign(['backup', 'phone']));
+});
+
+test('resharings that fail again and again fill no share, and keep the sharing that the survivors have in common', async () => {
+  using team = new Team(NAMES);
+  const publicKey = await team.keygen('P-256', 2);
+  // Only the server's last save of this refresh is lost, so the common sharing is not its oldest.
+  let saves = 0;
+  const save = (share: Uint8Array) => (saves++ === 0 ? team.disks.set('server', share) : assert.fail('full'));
+  await Promise.allSettled(
+    team.each((name, call) => team.refreshAt(name, { ...call, ...(name === 'server' && { save }) })),
+  );
+  team.lose('phone');
+  const fail = (): Promise<never> => idle().then(() => assert.fail('the disk is full'));
+  for (let k = 0; k < 64; k += 1)
+    await Promise.all(
+      team.each((name, call) =>
+        errorOf(team.reshareAt(name, { ...call, lost, publicKey, ...(name !== 'server' && { save: fail }) })),
+      ),
+    );
+  const epochs = sharingsIn(team.saved('server')).map(({ epoch }) => epoch);
+  assert.deepEqual([epochs.length, epochs[0], ...epochs.slice(-2)], [64, 65, 1, 0]);
+  assert.ok(fitTogether([team.saved('server'), team.saved('backup')]));
+  assert.deepEqual(await team.reshare(lost, publicKey), publicKey);
+});

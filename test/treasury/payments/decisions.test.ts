@@ -1,0 +1,744 @@
+// Tests that what people have decided about a call lasts: a no (G5), and a yes.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { fromHex } from '#src/core/bytes.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import type { OrderParams } from '#src/signer/api/payment-schemas.js';
+import { type Claim, MAX_CONTINUED, nameOf } from '#src/signer/daemon/extension/claim.js';
+import type { Payment, PaymentCause } from '#src/signer/public-types/payment.js';
+import { claimsOf } from '#src/treasury/claims/claims.js';
+import { assertAgreement, DaemonsWithKey } from '../../support/daemons/daemons.js';
+import {
+  ACME,
+  PayingDaemons,
+  paymentsPolicy,
+  RESHARING_POLICY,
+  RULES,
+} from '../../support/daemons/payments.js';
+import type { Sent } from '../../support/daemons/stored-partials.js';
+import { ETHER, GWEI } from '../../support/network/ledger.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));
+after(() => shared[Symbol.dispose]());
+
+const DAY = 86_400_000;
+const OTHER = `0x${'36'.repeat(20)}`;
+/** Up to 1 ETH needs nobody, and up to 10 ETH two approvers. Only an automatic rule allows the token. */
+const [SMALL, TOKEN, LARGE] = RULES as [object, object, object];
+
+const start = (rules = RULES, budgets?: readonly object[]): Promise<PayingDaemons> =>
+  PayingDaemons.start(shared, {
+    policy: paymentsPolicy(rules, budgets),
+    facts: true,
+    paymentTimeoutMillis: 7 * DAY,
+  });
+
+const row = (id: string, amount: string, asset = 'ETH', to = ACME): OrderParams => ({
+  id,
+  amount,
+  asset,
+  to,
+});
+
+const rowsOf = (count: number, amount: string, prefix = 'row'): OrderParams[] =>
+  Array.from({ length: count }, (_, at) => row(`${prefix}-${at}`, amount));
+
+const submit = async (
+  cluster: PayingDaemons,
+  self: string,
+  payments: OrderParams[],
+  file?: string,
+): Promise<Payment[]> => (await cluster.run(self, 'pay', { payments, file })).payments;
+
+const claimOf = (cluster: PayingDaemons, self: string, id: string): Claim =>
+  claimsOf(cluster.daemons.at(self).daemon).store.get(nameOf({ key: cluster.key, path: '', id }))!;
+
+const causesOf = (payments: readonly Payment[]): string => payments.map(({ cause }) => cause).join();
+
+async function has(
+  cluster: PayingDaemons,
+  self: string,
+  id: string,
+  cause: PaymentCause,
+  state = 'waiting',
+): Promise<Payment> {
+  let payment: Payment | undefined;
+  const isReached = async (): Promise<boolean> => {
+    payment = await cluster.get(self, id);
+    return payment.cause === cause && payment.state === state;
+  };
+  await cluster.passUntil(isReached, () => `${state} ${cause}: ${JSON.stringify(payment)}`, 5_000);
+  return payment!;
+}
+
+async function reject(cluster: PayingDaemons, payments: OrderParams[]): Promise<void> {
+  cluster.reject((await submit(cluster, 'alice', payments))[0]!.request!);
+  for (const { id } of payments) await has(cluster, 'alice', id, 'rejected', 'failed');
+}
+
+function install(cluster: PayingDaemons, rules = RULES, more: object = {}): void {
+  const text = JSON.stringify({ ...JSON.parse(paymentsPolicy(rules)), ...more });
+  for (const self of PARTIES) cluster.daemons.at(self).context.policyApprovals.install(text);
+}
+
+/** Starts charlie, which gets no copies of the claims that it has missed. */
+async function upWithoutCopies(cluster: PayingDaemons): Promise<void> {
+  cluster.dropsFrom('charlie', 'claims-wanted');
+  await cluster.up('charlie');
+}
+
+/** No rule allows the first two together. */
+const FILE = [row('large', '9.5'), row('small', '0.8'), row('token', '5', 'USDC')];
+
+test('all rows of a call go before people, and a rejection of any request fails them all for good', async () => {
+  const cluster = await start();
+  const payments = await submit(cluster, 'alice', FILE);
+  assert.equal(causesOf(payments), 'approval,approval,rest-of-file');
+  cluster.reject(payments[1]!.request!, 'bob');
+  for (const { id } of FILE)
+    await has(cluster, 'charlie', id, id === 'small' ? 'rejected' : 'file-rejected', 'failed');
+  for (const self of PARTIES) await submit(cluster, self, FILE);
+  await cluster.pass(20_000);
+  assert.deepEqual(cluster.ledger.offered, []);
+  const retries = await submit(
+    cluster,
+    'bob',
+    FILE.map((each) => ({ ...each, id: `${each.id}#2` })),
+  );
+  assert.equal(causesOf(retries), 'approval,approval,rest-of-file');
+  for (const { request } of retries.slice(0, 2)) cluster.approve(request!);
+  for (const { id } of retries) await cluster.reaches('bob', id, 'paid');
+  await assertAgreement(cluster.daemons, true);
+});
+
+test('small rows take no room in a limit from those that need approvers', async () => {
+  const cluster = await start([SMALL, { ...LARGE, perDay: '10' }]);
+  assert.equal(causesOf(await submit(cluster, 'alice', [FILE[1]!, FILE[0]!])), 'rest-of-file,approval');
+});
+
+test('a repeat at another party ends the rows that a lost leader has left, and pays no added row', async () => {
+  const cluster = await start();
+  const [large] = await submit(cluster, 'alice', FILE);
+  await cluster.kill('alice');
+  cluster.reject(large!.request!, 'bob');
+  await cluster.reaches('bob', 'large', 'failed');
+  const payments = [...FILE, row('added', '0.1'), row('added token', '1', 'USDC')];
+  const { requests } = await cluster.run('charlie', 'pay-dry-run', { payments });
+  assert.deepEqual(
+    requests.map(({ verdict }) => verdict.decision),
+    ['waiting', 'rejected'],
+  );
+  for (const _ of [1, 2]) {
+    await submit(cluster, 'charlie', payments);
+    for (const id of ['small', 'token', 'added token'])
+      await has(cluster, 'charlie', id, 'file-rejected', 'failed');
+    await cluster.pass(10_000);
+    await has(cluster, 'charlie', 'added', 'approval');
+  }
+  assert.deepEqual(cluster.ledger.offered, []);
+});
+
+test('rows that are added to a waiting file share its fate, also after a restart', async () => {
+  const cluster = await start();
+  const [large] = await submit(cluster, 'alice', [FILE[0]!]);
+  assert.equal(causesOf(await submit(cluster, 'alice', FILE)), 'approval,approval,rest-of-file');
+  await cluster.kill('alice');
+  cluster.reject(large!.request!, 'bob');
+  await cluster.reaches('bob', 'large', 'failed');
+  await cluster.up('alice');
+  for (const { id } of FILE.slice(1)) await has(cluster, 'alice', id, 'file-rejected', 'failed');
+});
+
+test('a row that needs nobody fails when no approval is coming, and not when one of several rows is cancelled', async () => {
+  const cluster = await start();
+  await submit(cluster, 'alice', [row('a', '2'), row('b', '2'), FILE[2]!]);
+  assert.equal((await cluster.run('bob', 'cancel-payment', { id: 'a' })).payment.cause, 'cancelled');
+  await cluster.pass(10_000);
+  await has(cluster, 'alice', 'token', 'rest-of-file');
+  await cluster.run('bob', 'cancel-payment', { id: 'b' });
+  await has(cluster, 'alice', 'token', 'withdrawn', 'failed');
+});
+
+/** It needs nobody, and waits for lower fees until it is sped up. */
+const slow = (id: string): OrderParams => ({ ...row(id, '5', 'USDC'), maxFee: '0.00001' });
+
+test('a repeat ties rows of earlier calls together, and no others', async () => {
+  const cluster = await start();
+  await submit(cluster, 'alice', [slow('alone'), slow('tied')]);
+  const [large] = await submit(cluster, 'alice', [FILE[0]!]);
+  await submit(cluster, 'alice', [slow('tied'), FILE[0]!]);
+  await cluster.run('alice', 'speed-up-payment', { id: 'tied' });
+  await has(cluster, 'alice', 'tied', 'rest-of-file');
+  cluster.reject(large!.request!);
+  await has(cluster, 'alice', 'tied', 'file-rejected', 'failed');
+  await has(cluster, 'alice', 'alone', 'fees');
+});
+
+test("a client ends no other caller's payment by repeating it beside its own", async () => {
+  const cluster = await start();
+  await submit(cluster, 'alice', [slow('other')]);
+  for (const self of ['alice', 'bob']) {
+    cluster.daemons.at(self).clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
+    await cluster.run(self, 'pay', { payments: [slow('other'), row(self, '5')] }, { client: 'shop' });
+    await cluster.run(self, 'cancel-payment', { id: self }, { client: 'shop' });
+  }
+  await cluster.pass(10_000);
+  await has(cluster, 'alice', 'other', 'fees');
+});
+
+test('cancelling the last open row of an approved request ends no other row, nor does a repeat', async () => {
+  const cluster = await start();
+  const payments = [row('a', '2'), { ...row('b', '2'), maxFee: '0.00001' }, slow('token')];
+  cluster.approve((await submit(cluster, 'alice', payments))[0]!.request!);
+  await cluster.reaches('alice', 'a', 'paid');
+  await cluster.run('alice', 'cancel-payment', { id: 'b' });
+  await submit(cluster, 'alice', payments);
+  await cluster.run('alice', 'speed-up-payment', { id: 'token' });
+  await cluster.reaches('alice', 'token', 'paid');
+});
+
+for (const second of ['alice', 'bob'])
+  test(`rejecting a corrected file at ${second} does not release the row that it has replaced`, async () => {
+    const cluster = await start();
+    const [kept, wrong, right] = [row('kept', '3'), row('wrong', '2'), row('right', '2')];
+    const [first] = await submit(cluster, 'alice', [kept, wrong], 'june.csv');
+    await cluster.pass(5_000);
+    const [, corrected] = await submit(cluster, second, [kept, right], 'june.csv');
+    cluster.ledger.funds.coin = 4n * ETHER;
+    cluster.approve(first!.request!);
+    await has(cluster, 'alice', 'wrong', 'funds');
+    const { request = corrected!.request } = await has(cluster, second, 'right', 'approval');
+    cluster.reject(request!);
+    for (const id of ['kept', 'wrong']) await has(cluster, 'alice', id, 'file-rejected', 'failed');
+    assert.deepEqual(cluster.ledger.offered, []);
+  });
+
+for (const file of ['june.csv', 'june (2).csv', undefined])
+  test(`a rejected correction ends the first version although its party is down: ${file ?? 'no file'}`, async () => {
+    const cluster = await start();
+    const [kept, wrong, right] = [row('kept', '3'), row('wrong', '2'), row('right', '2')];
+    const [first] = await submit(cluster, 'alice', [kept, wrong], file && 'june.csv');
+    await submit(cluster, 'alice', [row('other', '2')]);
+    await cluster.pass(5_000);
+    await submit(cluster, 'charlie', [kept, right], file);
+    cluster.ledger.funds.coin = 4n * ETHER;
+    cluster.approve(first!.request!);
+    await has(cluster, 'alice', 'wrong', 'funds');
+    const { request } = await has(cluster, 'charlie', 'right', 'approval');
+    await cluster.kill('charlie');
+    cluster.reject(request!, 'bob');
+    for (const id of ['kept', 'wrong']) await has(cluster, 'alice', id, 'file-rejected', 'failed');
+    await has(cluster, 'alice', 'other', 'approval');
+    assert.deepEqual(cluster.ledger.offered, []);
+  });
+
+test('a repeat that completes a partly known call does not name that call as an earlier one', async () => {
+  const cluster = await start();
+  const payments = [row('known', '3'), row('missing', '2')];
+  await submit(cluster, 'alice', payments);
+  await cluster.pass(5_000);
+  await cluster.kill('alice');
+  for (const self of ['bob', 'charlie'])
+    claimsOf(cluster.daemons.at(self).daemon).store.delete(claimOf(cluster, self, 'missing'));
+  await submit(cluster, 'bob', payments);
+  const { order } = claimOf(cluster, 'bob', 'missing');
+  assert.equal(order.call, claimOf(cluster, 'bob', 'known').order.call);
+  assert.equal(order.repeats, undefined);
+});
+
+test('a rejected call spares the rest of an earlier one, if it has repeated no open asked row of it', async () => {
+  const cluster = await start();
+  await submit(cluster, 'alice', [slow('alone'), slow('tied')]);
+  await submit(cluster, 'alice', [row('cancelled', '2'), row('open', '2')]);
+  await cluster.run('alice', 'cancel-payment', { id: 'cancelled' });
+  const [large] = await submit(cluster, 'alice', [FILE[0]!, slow('tied'), row('cancelled', '2')]);
+  cluster.reject(large!.request!);
+  await has(cluster, 'alice', 'large', 'rejected', 'failed');
+  await cluster.pass(40_000);
+  await has(cluster, 'alice', 'alone', 'fees');
+  await has(cluster, 'alice', 'open', 'approval');
+});
+
+test('a rejected call ends the earlier ones at another party, also more calls than its order can name', async () => {
+  const cluster = await start();
+  const kept = rowsOf(MAX_CONTINUED + 1, '2');
+  await submit(cluster, 'alice', [kept[0]!, row('wrong', '2')]);
+  for (const each of kept.slice(1)) await submit(cluster, 'alice', [each]);
+  const [right] = await submit(cluster, 'bob', [row('right', '2'), ...kept]);
+  cluster.reject(right!.request!, 'bob');
+  await has(cluster, 'alice', 'wrong', 'file-rejected', 'failed');
+});
+
+/** Approves the request, and rejects it at `self` just after the first frame for which `isDue` holds. */
+function rejectLate(
+  cluster: PayingDaemons,
+  request: string,
+  self: string,
+  isDue: (sent: Sent) => boolean,
+): void {
+  cluster.drops = (sent) => {
+    if (!isDue(sent)) return false;
+    cluster.drops = () => false;
+    queueMicrotask(() => cluster.reject(request, self));
+    return false;
+  };
+  cluster.approve(request);
+}
+
+test('a rejection during the last signing of its request ends a row that needs nobody', async () => {
+  const cluster = await start();
+  const [large] = await submit(cluster, 'alice', [FILE[0]!, FILE[2]!]);
+  const isPartial = ({ from, frame }: Sent): boolean =>
+    from === 'bob' && frame.kind === 'round' && frame.round === 'partial signature';
+  rejectLate(cluster, large!.request!, 'bob', isPartial);
+  await has(cluster, 'alice', 'token', 'file-rejected', 'failed');
+});
+
+test('the rejection of a request ends a row that was added later, also while its last row is being claimed', async () => {
+  const cluster = await start();
+  const [large] = await submit(cluster, 'alice', [FILE[0]!]);
+  await submit(cluster, 'alice', [FILE[0]!, FILE[2]!]);
+  const { store } = claimsOf(cluster.daemons.at('alice').daemon);
+  const name = nameOf({ key: cluster.key, path: '', id: 'large' });
+  rejectLate(cluster, large!.request!, 'alice', () => store.get(name)?.accepted !== undefined);
+  await cluster.reaches('alice', 'large', 'paid');
+  await has(cluster, 'alice', 'token', 'file-rejected', 'failed');
+});
+
+test('a party that knows of a rejection pays no row that is added to that file, although its row was cancelled first', async () => {
+  const cluster = await start();
+  const [large] = await submit(cluster, 'alice', [FILE[0]!]);
+  // Only bob's votes reach the leader, and not the rejection.
+  cluster.drops = (sent) =>
+    sent.from === 'bob' && 'subject' in sent.frame && !sent.frame.subject.startsWith('claim');
+  cluster.reject(large!.request!, 'bob');
+  await cluster.run('alice', 'cancel-payment', { id: 'large' });
+  await has(cluster, 'bob', 'large', 'cancelled', 'failed');
+  cluster.drops = () => false;
+  await submit(cluster, 'bob', [FILE[0]!, FILE[2]!]);
+  await has(cluster, 'bob', 'token', 'file-rejected', 'failed');
+});
+
+test("a shop's numbered orders are no retries, and a retry that skips a number is one", async () => {
+  const cluster = await start();
+  await reject(cluster, [row('order#41', '5'), row('invoice', '5')]);
+  await cluster.pay('bob', 'order#42', '0.5');
+  await cluster.reaches('bob', 'order#42', 'paid');
+  for (const id of ['Invoice #2', 'Invoice #1002', '#7']) {
+    await cluster.pay('bob', id, '0.1');
+    await cluster.reaches('bob', id, 'paid');
+  }
+  for (const id of ['order#41#2', 'invoice#3'])
+    assert.equal((await cluster.pay('bob', id, '0.5')).cause, 'approval');
+});
+
+test('a payment that only an absent operator can approve waits for that party', async () => {
+  const cluster = await PayingDaemons.start(shared, { policy: undefined as never, isManual: true });
+  const withRules = { policy: paymentsPolicy([SMALL]), isManual: false };
+  for (const self of ['alice', 'charlie']) await cluster.kill(self);
+  await cluster.up('alice', withRules);
+  await cluster.pass(60_000);
+  assert.equal((await cluster.pay('alice', 'rent')).cause, 'approval');
+  await cluster.up('charlie', withRules);
+  await cluster.kill('bob');
+  await cluster.run('alice', 'speed-up-payment', { id: 'rent' });
+  await cluster.pass(20_000);
+  await cluster.up('bob');
+  await has(cluster, 'alice', 'rent', 'approval');
+});
+
+test('a file that was sent again with more rows is withdrawn with all of them, at any party', async () => {
+  const cluster = await start();
+  const send = async (rows: OrderParams[], file?: string): Promise<Payment[]> => {
+    const payments = await submit(cluster, 'alice', rows, file);
+    await cluster.pass(5_000);
+    return payments;
+  };
+  const withdrawn = async (self: string, file: string): Promise<string[]> => {
+    const { payments } = await cluster.run(self, 'cancel-file', { file });
+    assert.deepEqual(new Set(payments.map(({ cause }) => cause)), new Set(['withdrawn']));
+    return payments.map(({ id }) => id).sort();
+  };
+  // The second version has the same name, and lacks a row. The third has another name.
+  await send(rowsOf(2, '2'), 'run.csv');
+  await send(rowsOf(3, '2').slice(1), 'run.csv');
+  assert.deepEqual(await withdrawn('charlie', 'run.csv'), ['row-0', 'row-1', 'row-2']);
+  await send(rowsOf(2, '2', 'b'), 'b.csv');
+  const added = (await send(rowsOf(3, '2', 'b'), 'b2.csv'))[2]!;
+  assert.deepEqual(await withdrawn('charlie', added.file!.id), ['b-0', 'b-1', 'b-2']);
+
+  // A file that only shares a row with another does not take all of that one with it.
+  await send(rowsOf(2, '2', 'c'), 'c.csv');
+  await send(rowsOf(3, '2', 'c').slice(1), 'd.csv');
+  assert.deepEqual(await withdrawn('alice', 'd.csv'), ['c-1', 'c-2']);
+});
+
+test('sent rows end as withdrawn with their file, unless they were cancelled before, and one request cancels them', async () => {
+  const cluster = await start();
+  const { ledger } = cluster;
+  ledger.isAutomatic = false;
+  const rows = rowsOf(4, '2');
+  cluster.approve((await submit(cluster, 'alice', rows, 'run.csv'))[0]!.request!);
+  for (const { id } of rows) await cluster.reaches('alice', id, 'sent');
+  await cluster.run('alice', 'cancel-payment', { id: 'row-3' });
+  await cluster.passUntil(() => ledger.pool.some(({ to }) => to !== ACME), 'the first cancellation');
+  // Without the signer bob, cancellations need approvers.
+  await cluster.kill('bob');
+  await cluster.pass(5_000);
+  const withdrawing = cluster.run('alice', 'cancel-file', { file: 'run.csv' });
+  await cluster.pass(30_000);
+  const cancellations = (await withdrawing).payments.slice(0, 3).map(({ replacement }) => replacement!);
+  assert.deepEqual(cancellations, Array(3).fill({ ...cancellations[0], kind: 'cancel', state: 'waiting' }));
+  cluster.approve(cancellations[0]!.request!, 'charlie');
+  await cluster.passUntil(() => ledger.pool.every(({ to }) => to !== ACME), 'the cancellations');
+  ledger.mine();
+  ledger.finalise();
+  for (const self of ['alice', 'charlie'])
+    for (const { id } of rows)
+      await has(cluster, self, id, id === 'row-3' ? 'cancelled' : 'withdrawn', 'failed');
+});
+
+test('a party that does not lead a payment points to the one that knows why it waits', async () => {
+  const cluster = await start();
+  cluster.ledger.baseFee *= 1_000n;
+  await cluster.run('alice', 'pay', { payments: [{ ...row('small', '0.5'), maxFee: '0.0001' }] });
+  await has(cluster, 'alice', 'small', 'fees');
+  assert.match((await has(cluster, 'charlie', 'small', 'leader')).reason!, /alice .*: ask there/);
+});
+
+test('a retry needs people at a party that was down, if it is corrected, and after a cancelled retry', async () => {
+  const cluster = await start();
+  await cluster.kill('charlie');
+  await reject(cluster, rowsOf(3, '0.9'));
+  await upWithoutCopies(cluster);
+  assert.equal((await cluster.pay('charlie', 'row-0#2', '0.9')).cause, 'approval');
+  assert.equal((await cluster.pay('alice', 'row-1#2', '0.1')).cause, 'approval');
+  await cluster.run('alice', 'cancel-payment', { id: 'row-1#2' });
+  const third = await cluster.pay('bob', 'row-1#3', '0.1');
+  assert.equal(third.cause, 'approval');
+  cluster.approve(third.request!);
+  await cluster.reaches('bob', 'row-1#3', 'paid');
+  await cluster.pay('bob', 'row-1#4', '0.2');
+  await cluster.reaches('bob', 'row-1#4', 'paid');
+});
+
+test('a retry keeps the approvers of its sum, unless a row of its call has changed', async () => {
+  const cluster = await start([
+    { ...LARGE, name: 'routine', amount: '3' },
+    { ...LARGE, including: 'cleo' },
+  ]);
+  await reject(cluster, [row('a', '1'), row('b', '9')]);
+  const rulesFor = async (...payments: OrderParams[]): Promise<string[]> =>
+    (await cluster.run('bob', 'pay-dry-run', { payments })).requests.flatMap(({ verdict }) =>
+      verdict.rules.flatMap(({ rule, state }) => (state === 'waits' ? rule : [])),
+    );
+  assert.deepEqual(await rulesFor(row('a#2', '1')), ['large']);
+  assert.deepEqual(await rulesFor(row('a#2', '1'), row('b#2', '0.9')), ['routine', 'large']);
+});
+
+test('a party that has missed the request learns from the holders that people were asked', async () => {
+  const cluster = await start();
+  await cluster.kill('charlie');
+  await submit(cluster, 'alice', rowsOf(2, '0.9'));
+  await cluster.kill('alice');
+  await upWithoutCopies(cluster);
+  await cluster.pay('charlie', 'row-0', '0.9');
+  await cluster.pass(45_000);
+  await has(cluster, 'charlie', 'row-0', 'approval');
+});
+
+test('a payment that comes to need people keeps them at a holder that knows only its first claim', async () => {
+  const cluster = await start([{ ...SMALL, perDay: '1' }, LARGE]);
+  await cluster.pay('alice', 'late', '0.6', { maxFee: '0.00001' });
+  await cluster.pay('alice', 'first', '0.6');
+  await cluster.reaches('alice', 'first', 'paid');
+  await cluster.kill('charlie');
+  assert.equal((await cluster.run('alice', 'speed-up-payment', { id: 'late' })).payment.cause, 'approval');
+  await cluster.kill('alice');
+  await upWithoutCopies(cluster);
+  cluster.clock.pass(2 * DAY);
+  await cluster.pay('charlie', 'late', '0.6');
+  await cluster.pass(45_000);
+  await has(cluster, 'charlie', 'late', 'approval');
+});
+
+test('a promise tells its leader of a sum and of people that the leader does not know of', async () => {
+  const cluster = await start();
+  await cluster.kill('charlie');
+  await submit(cluster, 'alice', rowsOf(2, '0.9'));
+  await upWithoutCopies(cluster);
+  const name = nameOf({ key: cluster.key, path: '', id: 'row-0' });
+  const known = claimsOf(cluster.daemons.at('bob').daemon).store.get(name)!;
+  const claims = claimsOf(cluster.daemons.at('charlie').daemon);
+  const order = { ...known.order, sum: undefined, asked: undefined };
+  claims.store.put({ ...known, order }, 'alice');
+  await claims.lead([{ order }]);
+  const { asked, sum } = claims.store.get(name)!.order;
+  assert.deepEqual([asked, sum], [true, known.order.sum]);
+});
+
+test('no later automatic rule pays an asked row or its retry, and a new id is advised', async () => {
+  const cluster = await start([{ ...SMALL, to: '@payees' }, LARGE]);
+  const { request } = await cluster.pay('alice', 'a', '0.5', { to: OTHER });
+  install(cluster, [{ ...SMALL, to: '@payees' }, LARGE], { lists: { payees: [ACME, OTHER] } });
+  await cluster.pass(10_000);
+  assert.equal((await has(cluster, 'alice', 'a', 'approval')).request, request);
+  install(cluster, [SMALL], { lists: { payees: [ACME, OTHER] } });
+  assert.match((await has(cluster, 'alice', 'a', 'denied', 'failed')).reason!, /under a new id$/);
+  const payments = [row('a#2', '0.5', 'ETH', OTHER), row('b', '0.1')];
+  await assert.rejects(submit(cluster, 'bob', payments), { code: 'REJECTED', hint: /under a new id$/ });
+  const { verdict } = (await cluster.run('bob', 'pay-dry-run', { payments })).requests[0]!;
+  assert.match(`${verdict.decision} ${verdict.hint}`, /^rejected .*under a new id$/);
+  assert.equal(causesOf(await submit(cluster, 'bob', [payments[0]!])), 'denied');
+  assert.deepEqual(cluster.ledger.offered, []);
+});
+
+test('what an operator has rejected is not paid by a quorum that asks nobody', async () => {
+  const cluster = await PayingDaemons.start(shared, { policy: undefined as never, isManual: true });
+  const { waiting } = cluster.daemons.at('bob');
+  await cluster.kill('charlie');
+  await cluster.pay('alice', 'rent');
+  await cluster.up('charlie', { isManual: false });
+  waiting.reject(waiting.waiting[0]!);
+  await has(cluster, 'alice', 'rent', 'rejected', 'failed');
+  assert.equal((await cluster.pay('alice', 'rent#2')).cause, 'approval');
+  assert.equal(waiting.waiting.length, 1);
+  await cluster.kill('bob');
+  await cluster.up('bob', { isManual: false });
+  await has(cluster, 'alice', 'rent#2', 'denied', 'failed');
+});
+
+test('one command withdraws a file at any party, by its name or its id, and cancels its sent rows', async () => {
+  const cluster = await start();
+  const { ledger } = cluster;
+  ledger.isAutomatic = false;
+  const [large] = await submit(cluster, 'alice', FILE, 'run.csv');
+  cluster.approve(large!.request!);
+  await cluster.reaches('alice', 'large', 'sent');
+  const [later] = await submit(cluster, 'alice', rowsOf(2, '2'), 'run.csv');
+  const withdraw = async (file: string, client?: string): Promise<Payment[]> =>
+    (await cluster.run('bob', 'cancel-file', { file }, { client })).payments;
+  await assert.rejects(withdraw('ran.csv'), { code: 'USAGE', message: /^no payments/ });
+  await assert.rejects(withdraw('run.csv'), { code: 'USAGE', hint: new RegExp(later!.file!.id) });
+  cluster.daemons.at('bob').clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
+  await assert.rejects(withdraw(later!.file!.id, 'shop'), { code: 'FORBIDDEN' });
+  assert.equal(causesOf(await withdraw(later!.file!.id)), 'withdrawn,withdrawn');
+  assert.equal(causesOf((await withdraw('run.csv')).slice(1)), 'withdrawn,withdrawn');
+  await cluster.passUntil(() => ledger.pool.every(({ to }) => to !== ACME), 'the cancellation');
+  ledger.mine();
+  ledger.finalise();
+  await has(cluster, 'charlie', 'large', 'withdrawn', 'failed');
+});
+
+test('with feesPerFile, fees cut a call only if 125% of the base fee does not fit, and a cut names the field', async () => {
+  const payments = rowsOf(6, '1');
+  const rule = { ...LARGE, fee: '0.001', feesPerDay: '0.0018' };
+  const cluster = await start([rule]);
+  const tried = async (): Promise<string[]> =>
+    (await cluster.run('alice', 'pay-dry-run', { payments })).requests.map(({ verdict }) =>
+      String(verdict.warnings),
+    );
+  assert.match((await tried())[1]!, /set `feesPerFile` in the rule "large"/);
+  install(cluster, [{ ...rule, feesPerDay: '1', feesPerFile: '0.0016' }]);
+  await cluster.pass(5_000);
+  assert.match((await tried())[1]!, /raise `feesPerFile`/);
+  install(cluster, [{ ...rule, feesPerDay: '1', feesPerFile: '0.0018' }]);
+  await cluster.pass(5_000);
+  assert.deepEqual(await tried(), ['undefined']);
+  // The ceilings are now far above the day's limit, which the first rows must not use up.
+  install(cluster, [{ ...rule, feesPerFile: '1' }]);
+  await cluster.pass(5_000);
+  cluster.approve((await submit(cluster, 'alice', payments))[0]!.request!);
+  for (const { id } of payments) await cluster.reaches('alice', id, 'paid');
+  await assertAgreement(cluster.daemons, true);
+});
+
+test("a payment leaves room for its cancellation within the rule's fee, and within its ceiling", async () => {
+  for (const [rule, count] of [
+    [SMALL, 1],
+    [LARGE, 2],
+  ] as const) {
+    const cluster = await start([{ ...rule, fee: `0.00${count}` }]);
+    const { ledger } = cluster;
+    [ledger.isAutomatic, ledger.baseFee] = [false, 24n * GWEI];
+    const [first] = await submit(cluster, 'alice', rowsOf(count, '1'), 'run.csv');
+    if (rule === LARGE) cluster.approve(first!.request!);
+    await cluster.passUntil(() => ledger.pool.length === count, 'the payments');
+    await cluster.run('alice', 'cancel-file', { file: 'run.csv' });
+    await cluster.passUntil(() => ledger.pool.every(({ to }) => to !== ACME), 'the cancellations');
+  }
+});
+
+test('an approved file waits as a whole for funds, a budget or a limit, and goes once a row is cancelled', async () => {
+  const budgets = [{ name: 'month', assets: [{ chain: 1, asset: 'ETH' }], perMonth: '9' }];
+  const cases: [() => Promise<PayingDaemons>, PaymentCause, RegExp][] = [
+    [() => start([LARGE]), 'funds', /these payments need 6\.000\d+ ETH/],
+    [
+      () => start([LARGE], budgets),
+      'limit',
+      /budget "month" has 5 ETH left, and the 3 payments .* need 6 ETH$/,
+    ],
+    [() => start([{ ...LARGE, perDay: '9' }]), 'limit', /limit of the rule "large" has 5 ETH left/],
+    [() => start([{ ...LARGE, feesPerDay: '0.0011' }]), 'limit', /limit for fees/],
+  ];
+  for (const [begin, cause, reason] of cases) {
+    const cluster = await begin();
+    const held: string[] = [];
+    cluster.at('alice').payments.onHeld((_, text) => held.push(text));
+    const [first] = await submit(cluster, 'alice', rowsOf(3, '2'));
+    cluster.approve((await cluster.pay('alice', 'invoice', '4')).request!);
+    await cluster.reaches('alice', 'invoice', 'paid');
+    if (cause === 'funds') cluster.ledger.funds.coin = 9n * ETHER;
+    cluster.approve(first!.request!);
+    await cluster.pass(60_000);
+    await has(cluster, 'alice', 'row-0', cause);
+    assert.match(held.join(), reason);
+    assert.equal(cluster.ledger.paid.length, 1);
+    await cluster.run('bob', 'cancel-payment', { id: 'row-1' });
+    for (const id of ['row-0', 'row-2'])
+      assert.equal((await cluster.reaches('alice', id, 'paid')).request, first!.request);
+  }
+});
+
+test('a file does not wait as a whole for a limit that is smaller than it', async () => {
+  const cluster = await start([{ ...LARGE, feesPerDay: '0.002' }]);
+  const [first] = await submit(cluster, 'alice', rowsOf(3, '2'));
+  cluster.ledger.baseFee = 30n * GWEI;
+  cluster.approve(first!.request!);
+  await cluster.reaches('alice', 'row-0', 'paid');
+  await has(cluster, 'alice', 'row-2', 'limit');
+});
+
+test('a new payee keeps the approvals, and undoing a change of the rules does not revive them', async () => {
+  for (const isUndone of [false, true]) {
+    const cluster = await start();
+    const { request } = await cluster.pay('alice', 'large', '5');
+    cluster.ledger.baseFee *= 1_000n;
+    cluster.approve(request!);
+    await has(cluster, 'alice', 'large', 'fees');
+    cluster.ledger.baseFee /= 1_000n;
+    if (isUndone) install(cluster, [TOKEN, LARGE]);
+    install(cluster, RULES, { lists: { payees: [ACME, OTHER] } });
+    await cluster.pass(20_000);
+    const payment = await cluster.get('alice', 'large');
+    assert.deepEqual(
+      [payment.state, payment.request === request],
+      isUndone ? ['waiting', false] : ['paid', true],
+    );
+  }
+});
+
+test('removing an address fails its rows under any rule, and the rest are asked again', async () => {
+  for (const rule of [LARGE, { ...LARGE, to: '@payees' }]) {
+    const cluster = await start([rule]);
+    install(cluster, [rule], { lists: { payees: [ACME, OTHER] } });
+    await cluster.pass(5_000);
+    const [first] = await submit(cluster, 'alice', [row('kept', '2'), row('gone', '2', 'ETH', OTHER)]);
+    install(cluster, [rule]);
+    await has(cluster, 'bob', 'gone', 'payee-removed', 'failed');
+    const { request } = await has(cluster, 'alice', 'kept', 'approval');
+    assert.notEqual(request, first!.request);
+    cluster.approve(request!);
+    await cluster.reaches('alice', 'kept', 'paid');
+  }
+});
+
+test('a higher threshold asks again, and fails nothing', async () => {
+  const cluster = await PayingDaemons.start(shared, { policy: RESHARING_POLICY });
+  const { request } = await cluster.pay('alice', 'approved', '5');
+  await cluster.pay('bob', 'open', '4');
+  cluster.ledger.baseFee *= 1_000n;
+  cluster.approve(request!);
+  await has(cluster, 'alice', 'approved', 'fees');
+  await cluster.reshare('alice', PARTIES, 3);
+  cluster.ledger.baseFee /= 1_000n;
+  for (const id of ['approved', 'open']) {
+    cluster.approve((await has(cluster, 'alice', id, 'approval')).request!);
+    await cluster.reaches('alice', id, 'paid');
+  }
+});
+
+test('every party names a signer that is away', async () => {
+  const cluster = await start();
+  await cluster.pay('alice', 'large', '5');
+  await cluster.kill('bob');
+  for (const self of ['alice', 'charlie'])
+    assert.match((await has(cluster, self, 'large', 'signer')).reason!, /^waits for bob/);
+});
+
+test('a payment that has expired unsigned says so, also if all daemons were down', async () => {
+  for (const days of [8, 60]) {
+    const cluster = await start();
+    const { request } = await cluster.pay('alice', 'approved', '5');
+    await submit(cluster, 'alice', FILE);
+    cluster.ledger.baseFee *= 1_000n;
+    cluster.approve(request!);
+    await has(cluster, 'alice', 'approved', 'fees');
+    await cluster.run('alice', 'pay', { payments: [{ ...row('automatic', '0.5'), maxFee: '0.0001' }] });
+    await has(cluster, 'alice', 'automatic', 'fees');
+    for (const self of PARTIES) await cluster.kill(self);
+    cluster.clock.pass(days * DAY);
+    cluster.ledger.baseFee /= 1_000n;
+    for (const self of PARTIES.toReversed()) await cluster.up(self);
+    for (const id of ['approved', 'large'])
+      assert.match(
+        (await has(cluster, 'bob', id, 'expired', 'failed')).reason!,
+        /has expired before all its payments could be paid$/,
+      );
+    assert.match((await cluster.reaches('bob', 'token', 'failed')).reason!, /has expired/);
+    assert.match((await has(cluster, 'bob', 'automatic', 'expired', 'failed')).reason!, /not signed in time/);
+    assert.deepEqual(cluster.ledger.offered, []);
+    for (const self of PARTIES) {
+      const { requests } = await cluster.run(self, 'history', {});
+      assert.deepEqual(
+        requests.map(({ state }) => state),
+        ['expired', 'expired', 'expired'],
+      );
+      assert.doesNotMatch(JSON.stringify(requests), /no connection|did not approve/);
+    }
+  }
+});
+
+test('a request that has expired at its signer first is not taken for a denial', async () => {
+  const cluster = await start();
+  const { request } = await cluster.pay('alice', 'invoice', '5');
+  await cluster.pass(1_000);
+  for (const peer of ['bob', 'charlie'])
+    cluster.daemons.at(peer).context.post('alice', 'withdrawn', {
+      id: fromHex(request!)!,
+      end: 'expired',
+      reason: 'it had expired',
+    });
+  await has(cluster, 'alice', 'invoice', 'expired', 'failed');
+});
+
+/** Stores at all holders that an asked order of `ether` has given up its id in a race. */
+async function abandoned(id: string, ether: bigint): Promise<PayingDaemons> {
+  const cluster = await start();
+  await cluster.pay('alice', 'large', '5');
+  const { store } = claimsOf(cluster.daemons.at('alice').daemon);
+  const { order, promised } = store.get([...store.names()][0]!)!;
+  assert.equal(order.asked, true);
+  const lost = { ...order, id, units: String(ether * ETHER), sum: undefined };
+  for (const party of PARTIES)
+    claimsOf(cluster.daemons.at(party).daemon).store.put(
+      { order: lost, promised, isAbandoned: true },
+      'alice',
+    );
+  return cluster;
+}
+
+test('an id that an asked order has given up is free for another that needs nobody', async () => {
+  const cluster = await abandoned('raced', 5n);
+  await cluster.pay('bob', 'raced', '1');
+  await cluster.pass(10_000);
+  assert.match((await cluster.get('bob', 'raced')).state, /sent|paid/);
+});
+
+test('an asked order that has given up its id still needs people', async () => {
+  const cluster = await abandoned('raced', 1n);
+  await cluster.pay('bob', 'raced', '1');
+  await has(cluster, 'bob', 'raced', 'approval');
+});

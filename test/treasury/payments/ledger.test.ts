@@ -1,0 +1,312 @@
+// Tests the ledger: its rows at each party, its filters and pages, and the entries of files.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { parse } from 'csv-parse/sync';
+import { MpcError } from '#src/core/errors.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { nameOf } from '#src/signer/daemon/extension/claim.js';
+import { ClaimStore } from '#src/treasury/claims/claim-store.js';
+import { claimsOf } from '#src/treasury/claims/claims.js';
+import { NodeRefusal } from '#src/treasury/ethereum/chain-node.js';
+import { ledgerCsv } from '#src/treasury/ledger/csv.js';
+import { PaymentConsoles } from '../../support/approvals/payment-consoles.js';
+import { DaemonsWithKey } from '../../support/daemons/daemons.js';
+import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
+import { Ledger } from '../../support/network/ledger.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const OTHER = `0x${'12'.repeat(20)}`;
+const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));
+after(() => shared[Symbol.dispose]());
+
+async function csvAt(cluster: PayingDaemons, self: string, filter = {}, most?: number): Promise<string> {
+  let text = '';
+  for await (const piece of ledgerCsv((page) => cluster.run(self, 'payments', { ...filter, ...page }), most))
+    text += piece;
+  return text;
+}
+
+const rowsOf = (csv: string): Record<string, string>[] => parse(csv, { columns: true });
+
+const rowsFor = (count: number, amount = '0.5') =>
+  Array.from({ length: count }, (_, at) => ({
+    id: `row-${count - at}`,
+    amount: `${amount}${at + 1}`,
+    asset: 'ETH',
+    to: ACME,
+  }));
+
+test('a final payment of version 0.5 gets its date, and no period is exported without it', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  await cluster.pay('alice', 'old');
+  await cluster.reaches('alice', 'old', 'paid');
+  cluster.ledger.finalise();
+  await cluster.pass(40_000);
+  const period = { since: '2000' };
+  const csv = await csvAt(cluster, 'bob', period);
+  assert.match(rowsOf(csv)[0]!.minedAt!, /^20/);
+  const { daemon, context } = cluster.daemons.at('alice');
+  const [{ store }, name] = [claimsOf(daemon), nameOf({ key: cluster.key, path: '', id: 'old' })];
+  store.setProgress(name, {
+    mined: { ...store.progressOf(name)!.mined!, time: undefined, blockHash: undefined },
+  });
+  await context.synced();
+  const restart = async (): Promise<void> => {
+    await cluster.kill('alice');
+    await cluster.up('alice');
+    await cluster.pass(80_000);
+  };
+  cluster.withoutNode.add('alice');
+  await restart();
+  cluster.withoutNode.clear();
+  cluster.ledger.fails = () => Ledger.DOWN;
+  await restart();
+  await assert.rejects(csvAt(cluster, 'alice', period), /has not yet given the dates/);
+  cluster.ledger.fails = () => new NodeRefusal(-32603, 'internal error', undefined);
+  await cluster.pass(60_000);
+  await assert.rejects(csvAt(cluster, 'alice', period), /has not yet given the dates/);
+  assert.deepEqual(
+    rowsOf(
+      await csvAt(cluster, 'alice', {
+        since: new Date(cluster.clock.now().getTime() + 40 * 86_400_000).toISOString(),
+      }),
+    ),
+    [],
+  );
+  cluster.ledger.fails = () => undefined;
+  await cluster.pass(130_000);
+  assert.equal(await csvAt(cluster, 'alice', period), csv);
+});
+
+test('all parties export the same rows before a block is final, also one that was down', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  await cluster.kill('charlie');
+  const note = '=HYPERLINK("http://x"), März';
+  const { request = '' } = await cluster.pay('alice', 'rent', '5', { note }, { by: 'ann' });
+  await cluster.pass(5_000);
+  cluster.approve(request);
+  const paid = await cluster.reaches('alice', 'rent', 'paid');
+  await cluster.pay('bob', '007', '0.25', { to: OTHER });
+  await cluster.pay('bob', 'denied', '11');
+  await cluster.pay('alice', 'open', '4');
+  await cluster.up('charlie');
+  await cluster.pass(40_000);
+  const [csv, ...others] = await Promise.all(PARTIES.map((self) => csvAt(cluster, self)));
+  assert.deepEqual(others, [csv, csv]);
+  const rows = rowsOf(csv!);
+  assert.deepEqual(
+    rows
+      .map(({ id, state, sender, approvers, party }) => [id, state, sender, approvers, party].join())
+      .sort(),
+    [
+      "'007,paid,operator,,bob",
+      'denied,failed,operator,,bob',
+      'open,waiting,operator,,alice',
+      'rent,paid,ann,ann, bea,alice',
+    ],
+  );
+  const { payee, address, amount, asset, chain, fee, hash, minedAt, ...rest } = rows.at(-1)!;
+  assert.deepEqual(
+    [payee, address, amount, asset, chain, fee, hash, minedAt, rest.note],
+    ['Acme Ltd', ACME, '5', 'ETH', '1', paid.fee, paid.hash, paid.minedAt, `'${note}`],
+  );
+  assert.match(minedAt!, /^\d{4}-/);
+  assert.equal((await cluster.get('charlie', 'rent')).final, undefined);
+});
+
+test('the filters select by the time of the block, the payee and words, and refuse what is not valid', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  await cluster.pay('alice', 'first', '0.5', { note: 'Miete März' });
+  await cluster.pay('alice', 'second', '0.25', { to: OTHER });
+  const { minedAt } = await cluster.reaches('alice', 'first', 'paid');
+  await cluster.reaches('alice', 'second', 'paid');
+  const idsOf = async (filter: object): Promise<string> =>
+    rowsOf(await csvAt(cluster, 'alice', filter))
+      .map(({ id }) => id)
+      .sort()
+      .join();
+  const shifted = (millis: number): string => new Date(Date.parse(minedAt!) + millis).toISOString();
+  for (const [filter, ids] of [
+    [{ to: 'acme ltd' }, 'first'],
+    [{ to: OTHER }, 'second'],
+    [{ to: 'Acme' }, ''],
+    [{ search: 'märz acme' }, 'first'],
+    [{ state: 'failed' }, ''],
+    [{ to: ACME, since: minedAt, until: minedAt }, 'first'],
+    [{ to: ACME, since: shifted(1) }, ''],
+    [{ to: ACME, until: shifted(-1) }, ''],
+  ] as const)
+    assert.equal(await idsOf(filter), ids, JSON.stringify(filter));
+  for (const filter of [{ since: '2026-02-30' }, { to: '0x1234' }, { after: '17' }])
+    await assert.rejects(cluster.run('alice', 'payments', filter), { code: 'USAGE' });
+});
+
+test('a list has the rows of a file in their order, and another party can continue it', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const payments = rowsFor(5);
+  await cluster.run('alice', 'pay', { payments, file: 'payroll.csv' });
+  await cluster.pass(5_000);
+  const ids: string[] = [];
+  let next: string | undefined;
+  for (const self of PARTIES) {
+    const page = await cluster.run(self, 'payments', { limit: 2, after: next });
+    ids.push(...page.payments.map(({ id }) => id));
+    next = page.next;
+  }
+  assert.deepEqual([ids, next], [payments.map(({ id }) => id), undefined]);
+  assert.equal(rowsOf(await csvAt(cluster, 'bob', {}, 3)).length, 3);
+});
+
+test('a party that was down exports only once it has caught up with a majority', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  await cluster.kill('charlie');
+  await cluster.pay('alice', 'missed', '0.333333333333333333');
+  await cluster.reaches('bob', 'missed', 'paid');
+  for (const self of ['alice', 'bob']) await cluster.kill(self);
+  await cluster.up('charlie');
+  await assert.rejects(csvAt(cluster, 'charlie'), { code: 'UNREACHABLE', culprits: ['alice', 'bob'] });
+  assert.deepEqual((await cluster.run('charlie', 'payments', {})).payments, []);
+  await cluster.up('bob');
+  assert.deepEqual(
+    rowsOf(await csvAt(cluster, 'charlie')).map(({ id, amount }) => [id, amount]),
+    [['missed', '0.333333333333333333']],
+  );
+});
+
+test('a list fails if a payment cannot be read, and does not leave it out', async ({ mock }) => {
+  const cluster = await PayingDaemons.start(shared);
+  await cluster.run('alice', 'pay', { payments: rowsFor(2, '0.1') });
+  await cluster.reaches('alice', 'row-1', 'paid');
+  await cluster.kill('bob');
+  const [{ get }, damaged] = [ClaimStore.prototype, nameOf({ key: cluster.key, path: '', id: 'row-1' })];
+  mock.method(ClaimStore.prototype, 'get', function (this: ClaimStore, name: string) {
+    if (name === damaged) throw new MpcError('FILE', 'the journal is damaged');
+    return get.call(this, name);
+  });
+  await cluster.up('bob');
+  await assert.rejects(cluster.run('bob', 'payments', {}), { code: 'FILE' });
+});
+
+/** Pays `count` rows, and waits until their blocks are final and their copies are stored. */
+async function withFinalRows(count: number): Promise<PayingDaemons> {
+  const cluster = await PayingDaemons.start(shared);
+  await cluster.run('alice', 'pay', { payments: rowsFor(count, '0.01') });
+  await cluster.reaches('alice', 'row-1', 'paid');
+  cluster.ledger.finalise();
+  await cluster.pass(180_000);
+  return cluster;
+}
+
+test('after a restart, final payments are exported as before, and their claims are not read', async (t) => {
+  const cluster = await withFinalRows(3);
+  await cluster.pay('alice', 'recent', '0.2');
+  await cluster.reaches('bob', 'recent', 'paid');
+  const csv = await csvAt(cluster, 'bob');
+  await cluster.kill('bob');
+  await cluster.up('bob');
+  await cluster.pass(1_000);
+  const reads = t.mock.method(ClaimStore.prototype, 'get');
+  assert.equal(await csvAt(cluster, 'bob'), csv);
+  assert.deepEqual(
+    [...new Set(reads.mock.calls.map((call) => call.arguments[0]))],
+    [nameOf({ key: cluster.key, path: '', id: 'recent' })],
+  );
+  assert.equal(rowsOf(csv).length, 4);
+});
+
+test('a copy of a final payment is not used once its claim has changed, also after a restart', async () => {
+  const cluster = await withFinalRows(1);
+  const replacement = { kind: 'cancel', state: 'failed', reason: 'too late' } as const;
+  const name = nameOf({ key: cluster.key, path: '', id: 'row-1' });
+  claimsOf(cluster.at('bob').context.service.daemon).store.setProgress(name, { replacement });
+  const listed = async (): Promise<unknown> =>
+    (await cluster.run('bob', 'payments', {})).payments[0]!.replacement;
+  assert.deepEqual(await listed(), replacement);
+  await cluster.pass(1_000);
+  await cluster.kill('bob');
+  await cluster.up('bob');
+  assert.deepEqual(await listed(), replacement);
+});
+
+test('a file is one entry with its total and progress, and its end is one message in the chat', async () => {
+  const consoles = await PaymentConsoles.start(shared);
+  const { cluster } = consoles;
+  const { payments } = await cluster.run(
+    'alice',
+    'pay',
+    { payments: rowsFor(4), file: 'payroll.csv' },
+    { by: 'ann' },
+  );
+  await cluster.pass(1_000);
+  await cluster.pay('bob', 'single', '0.1');
+  await cluster.run('alice', 'cancel-payment', { id: 'row-2' });
+  await cluster.pass(10_000);
+  const entriesAt = async (self: string): Promise<unknown[]> => {
+    const { payments, files = [] } = await cluster.run(self, 'payments', { byFile: true });
+    return [
+      payments.map(({ id }) => id),
+      files.map(({ name, totals, states }) => [name, totals[0]!.amount, states]),
+    ];
+  };
+  assert.deepEqual(await entriesAt('charlie'), [
+    ['single', 'row-4'],
+    [['payroll.csv', '2.1', { waiting: 3, failed: 1 }]],
+  ]);
+  assert.deepEqual(consoles.eventsAt('alice'), ['waiting']);
+  cluster.approve(payments[0]!.request!);
+  await cluster.reaches('alice', 'row-1', 'paid');
+  await consoles.restart('alice');
+  await cluster.pass(30_000);
+  assert.deepEqual(await entriesAt('charlie'), [
+    ['single', 'row-4'],
+    [['payroll.csv', '2.1', { paid: 3, failed: 1 }]],
+  ]);
+  const [end, ...more] = consoles.posts.filter(
+    ({ party, event }) => party === 'alice' && event.startsWith('pa'),
+  );
+  assert.deepEqual([end!.event, more], ['payment-failed', []]);
+  assert.match(
+    end!.text,
+    /^File not paid in full at `alice`\nFile: `payroll\[\.\]csv`\nPayments: `3 paid, 1 failed`\nTotal paid: `1\.57 ETH on Ethereum`\nFailed: `row-2`: .*cancelled.*`ann`/s,
+  );
+  assert.equal(cluster.ends.filter((each) => each.startsWith('alice row-')).length, 4);
+});
+
+test('the chat hears at once of an undecided row, although its file goes on', async () => {
+  const policy = paymentsPolicy(RULES.map((rule) => ({ ...rule, approvals: 2 })));
+  const consoles = await PaymentConsoles.start(shared, { policy });
+  const { cluster } = consoles;
+  cluster.ledger.token = 'silent';
+  const payments = [
+    ...['t1', 't2'].map((id) => ({ id, amount: '5', asset: 'USDC', to: ACME })),
+    ...['9', '8'].map((amount) => ({ id: `e${amount}`, amount, asset: 'ETH', to: ACME })),
+  ];
+  await cluster.run('alice', 'pay', { payments, file: 'a.csv' });
+  await cluster.pass(2_000);
+  cluster.approve((await cluster.get('alice', 't1')).request!);
+  await cluster.pass(20_000);
+  cluster.ledger.finalise();
+  await cluster.reaches('alice', 't2', 'undecided');
+  await cluster.pass(20_000);
+  assert.equal((await cluster.get('alice', 'e8')).state, 'waiting');
+  assert.deepEqual(
+    consoles.eventsAt('alice').filter((event) => event.startsWith('pa')),
+    ['payment-undecided'],
+  );
+});
+
+test('a file with rows from before is not announced as paid', async () => {
+  const consoles = await PaymentConsoles.start(shared);
+  const { cluster } = consoles;
+  await cluster.pay('alice', 'denied', '11');
+  await cluster.reaches('alice', 'denied', 'failed');
+  const payments = [{ id: 'denied', amount: '11', asset: 'ETH', to: ACME }, ...rowsFor(1)];
+  await cluster.run('alice', 'pay', { payments, file: 'a.csv' });
+  await cluster.reaches('alice', 'row-1', 'paid');
+  await cluster.pass(20_000);
+  assert.match(
+    consoles.posts.find(({ paymentFile }) => paymentFile)!.text,
+    /^New rows of a file paid .*1 paid.*submitted before, and are not counted here: `1`/s,
+  );
+});
