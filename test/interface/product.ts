@@ -21,7 +21,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { text as readAll } from 'node:stream/consumers';
 import { pathToFileURL } from 'node:url';
-import { REPOSITORY, SERVICE_FLAGS } from '../support/processes/command.js';
+import { SERVICE_FLAGS } from '../support/processes/command.js';
+import { REPOSITORY } from '../support/repository.js';
 import type { Json, Step, Transcript } from './transcript.js';
 
 // biome-ignore lint/suspicious/noExplicitAny: the script must not know the types of the product

@@ -3,7 +3,7 @@
  * recording would miss: `node dist/test/interface/record.js`.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { REPOSITORY } from '../support/processes/command.js';
+import { REPOSITORY } from '../support/repository.js';
 import { runScript } from './script.js';
 import { agreed, differences, steady, TRANSCRIPT, textOf, tokensOf, transcriptOf } from './transcript.js';
 

@@ -2,8 +2,8 @@
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { REPOSITORY } from '../support/processes/command.js';
 import { application, assertCompiles } from '../support/programs/typescript.js';
+import { REPOSITORY } from '../support/repository.js';
 import { TORTURE } from '../support/torture.js';
 
 test('the sample application compiles against the current types', async (context) => {

@@ -11,9 +11,9 @@ import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import { freePort } from '../signer/network/node.js';
 import { lacks } from '../support/input/content.js';
-import { REPOSITORY } from '../support/processes/command.js';
 import { assertShows } from '../support/programs/guide.js';
 import { commandsIn, follow, outputIn, startRecipe } from '../support/programs/recipe.js';
+import { REPOSITORY } from '../support/repository.js';
 import { TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';
 

@@ -15,8 +15,8 @@ import { decodeMessage } from '#src/policy/content/content.js';
 import type { DecoderContext } from '#src/policy/content/message-type.js';
 import { refused } from '../support/input/content.js';
 import { ann, ben, finalised, fingerprintOf, keyOf, own, signedBy } from '../support/input/psbts.js';
-import { REPOSITORY } from '../support/processes/command.js';
 import { lacksWallets, startWallets, type Wallets } from '../support/programs/bitcoin-wallets.js';
+import { REPOSITORY } from '../support/repository.js';
 
 const skip = lacksWallets();
 let started: Wallets | undefined;

@@ -19,15 +19,9 @@ import { freePort, HOST } from '../signer/network/node.js';
 import { PEOPLE } from '../support/approvals/approvals.js';
 import { signedFreeze } from '../support/approvals/freezes.js';
 import { assertSigned, resultIn } from '../support/daemons/daemon-processes.js';
-import {
-  command,
-  type Ended,
-  REPOSITORY,
-  type Running,
-  startCommand,
-  unfolded,
-} from '../support/processes/command.js';
+import { command, type Ended, type Running, startCommand, unfolded } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
+import { REPOSITORY } from '../support/repository.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
 import { TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';

@@ -15,10 +15,11 @@ import { freePort, HOST } from '../signer/network/node.js';
 import { PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 import { signedFreeze } from '../support/approvals/freezes.js';
 import { WEB_DOMAIN, writeWebCertificate } from '../support/network/web-certificate.js';
-import { command, REPOSITORY, type Running, startCommand, unfolded } from '../support/processes/command.js';
+import { command, type Running, startCommand, unfolded } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { startAnvil } from '../support/programs/anvil.js';
 import { assertShows } from '../support/programs/guide.js';
+import { REPOSITORY } from '../support/repository.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
 import { until } from '../support/until.js';
 

@@ -9,8 +9,8 @@ import { fileURLToPath } from 'node:url';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { writeWebCertificate } from '../support/network/web-certificate.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
-import { REPOSITORY } from '../support/processes/command.js';
 import { testOnCopy } from '../support/programs/machine.js';
+import { REPOSITORY } from '../support/repository.js';
 
 const HOST = 'sign.example.com';
 const CONSOLE_PORT = 9443;

@@ -21,8 +21,9 @@ import { lacks } from '../support/input/content.js';
 import { TestAuthority } from '../support/network/certs.js';
 import { MockProxy } from '../support/network/http-proxy.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
-import { type Ended, LAUNCHER, REPOSITORY, start } from '../support/processes/command.js';
+import { type Ended, LAUNCHER, start } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
+import { REPOSITORY } from '../support/repository.js';
 import { either } from '../support/torture.js';
 import { until } from '../support/until.js';
 

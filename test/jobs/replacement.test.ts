@@ -11,8 +11,9 @@ import { test } from 'node:test';
 import { freePort } from '../signer/network/node.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
-import { command, REPOSITORY, type Running, startCommand, unfolded } from '../support/processes/command.js';
+import { command, type Running, startCommand, unfolded } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
+import { REPOSITORY } from '../support/repository.js';
 import { until } from '../support/until.js';
 
 reuseProcesses();

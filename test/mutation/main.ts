@@ -5,7 +5,7 @@
  */
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
-import { REPOSITORY } from '../support/processes/command.js';
+import { REPOSITORY } from '../support/repository.js';
 import { allMutants } from './mutant.js';
 import { type Controls, Sandbox, type Verdict } from './sandbox.js';
 import { staleExplanations, staleMutants } from './stale.js';

@@ -1,7 +1,7 @@
 /** What a mutant is, where the lists of mutants are, and how a mutant changes its file. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { REPOSITORY } from '../support/processes/command.js';
+import { REPOSITORY } from '../support/repository.js';
 
 /**
  * `from` must occur exactly once in the compiled file. White space in `from` matches any white space, or

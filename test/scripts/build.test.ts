@@ -6,7 +6,8 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
-import { command, type Ended, LAUNCHER, REPOSITORY, start } from '../support/processes/command.js';
+import { command, type Ended, LAUNCHER, start } from '../support/processes/command.js';
+import { REPOSITORY } from '../support/repository.js';
 
 const folder = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'ecdsa-mpc-build-')));
 fs.chmodSync(folder, 0o755);

@@ -9,8 +9,9 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { allMutants } from '../mutation/mutant.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
-import { LAUNCHER, REPOSITORY } from '../support/processes/command.js';
+import { LAUNCHER } from '../support/processes/command.js';
 import { Transcript } from '../support/programs/transcript.js';
+import { REPOSITORY } from '../support/repository.js';
 import { either, TORTURE } from '../support/torture.js';
 import { outputOf, shell } from './make-shell.js';
 

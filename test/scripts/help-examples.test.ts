@@ -2,7 +2,7 @@
 // first-examples.test.ts has those of the ceremony.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { REPOSITORY } from '../support/processes/command.js';
+import { REPOSITORY } from '../support/repository.js';
 import { outputOf } from './make-shell.js';
 
 const make = (args: string): Promise<string> => outputOf(`make ${args}`, REPOSITORY);

@@ -11,8 +11,9 @@ import { basename, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { freePort } from '../signer/network/node.js';
 import { clusterJson, eventsIn } from '../support/processes/cluster-folder.js';
-import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
+import { type Ended, start } from '../support/processes/command.js';
 import { NPM_ENVIRONMENT } from '../support/programs/npm.js';
+import { REPOSITORY } from '../support/repository.js';
 import { either, TORTURE } from '../support/torture.js';
 import { takeFirstSteps } from './first-steps.js';
 

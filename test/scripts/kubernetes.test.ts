@@ -5,10 +5,11 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { LAUNCHER, REPOSITORY } from '../support/processes/command.js';
+import { LAUNCHER } from '../support/processes/command.js';
 import { installed } from '../support/programs/installed.js';
 import { NO_COPY, onCopy } from '../support/programs/machine.js';
 import { MANIFESTS, POD_FUNCTIONS } from '../support/programs/pod.js';
+import { REPOSITORY } from '../support/repository.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
 import { TORTURE } from '../support/torture.js';
 

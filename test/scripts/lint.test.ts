@@ -5,7 +5,7 @@ import { copyFileSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFile
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { REPOSITORY } from '../support/processes/command.js';
+import { REPOSITORY } from '../support/repository.js';
 
 const GATE = `
 export type Gate = (signing?: string) => Promise<void>;

@@ -5,8 +5,9 @@ import fs, { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { test } from 'node:test';
-import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
+import { type Ended, start } from '../support/processes/command.js';
 import { NPM_ENVIRONMENT } from '../support/programs/npm.js';
+import { REPOSITORY } from '../support/repository.js';
 import { TORTURE } from '../support/torture.js';
 import { assertAsInManual } from './demo-in-manual.js';
 

@@ -16,12 +16,13 @@ import {
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { after, before, test } from 'node:test';
-import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
+import { type Ended, start } from '../support/processes/command.js';
 import { NO_BROWSER } from '../support/programs/browser.js';
 import { NO_COPY, onCopy } from '../support/programs/machine.js';
 import { NPM_ENVIRONMENT } from '../support/programs/npm.js';
 import { Transcript } from '../support/programs/transcript.js';
 import { assertCompiles } from '../support/programs/typescript.js';
+import { REPOSITORY } from '../support/repository.js';
 import { TORTURE } from '../support/torture.js';
 import { assertAsInManual } from './demo-in-manual.js';
 import { takeFirstSteps } from './first-steps.js';

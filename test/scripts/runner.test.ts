@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
-import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
+import { type Ended, start } from '../support/processes/command.js';
+import { REPOSITORY } from '../support/repository.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
 
 const { folder, remove } = temporaryFolder();

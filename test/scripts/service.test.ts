@@ -4,8 +4,8 @@ import assert from 'node:assert/strict';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { REPOSITORY } from '../support/processes/command.js';
 import { NO_COPY, onCopy } from '../support/programs/machine.js';
+import { REPOSITORY } from '../support/repository.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
 
 const { folder, remove } = temporaryFolder();

@@ -3,7 +3,8 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { REPOSITORY, start } from '../support/processes/command.js';
+import { start } from '../support/processes/command.js';
+import { REPOSITORY } from '../support/repository.js';
 
 const cwd = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-setup-'));
 after(() => rmSync(cwd, { recursive: true }));

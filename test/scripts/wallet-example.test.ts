@@ -33,10 +33,10 @@ import {
 } from '#src/mpc/library/protocol.js';
 import { readShare, writeShare } from '#src/mpc/library/share.js';
 import { freePort } from '../support/network/ports.js';
-import { REPOSITORY } from '../support/processes/command.js';
 import { violations } from '../support/programs/axe.js';
 import { NO_BROWSER, newBrowser, newPage } from '../support/programs/browser.js';
 import { bundle } from '../support/programs/bundle.js';
+import { REPOSITORY } from '../support/repository.js';
 import { installPackages, press, startExample, statusOf } from './wallet-example.js';
 
 const LIBRARY = join(REPOSITORY, 'dist/mpc/library/protocol.js');

@@ -9,10 +9,10 @@ import { createInterface } from 'node:readline';
 import type { TestContext } from 'node:test';
 import type { Page } from 'playwright-core';
 import { freePort } from '../support/network/ports.js';
-import { REPOSITORY } from '../support/processes/command.js';
 import { newBrowser, newPage } from '../support/programs/browser.js';
 import { foundryProgram } from '../support/programs/installed.js';
 import { NPM_ENVIRONMENT } from '../support/programs/npm.js';
+import { REPOSITORY } from '../support/repository.js';
 import { TORTURE } from '../support/torture.js';
 
 function run(cwd: string, program: string, ...args: string[]): void {

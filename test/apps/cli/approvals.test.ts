@@ -9,8 +9,9 @@ import { freePort } from '../../signer/network/node.js';
 import { PAYEE, PEOPLE, policyFile } from '../../support/approvals/approvals.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
-import { command, REPOSITORY } from '../../support/processes/command.js';
+import { command } from '../../support/processes/command.js';
 import { reuseProcesses } from '../../support/processes/reused-processes.js';
+import { REPOSITORY } from '../../support/repository.js';
 import { until } from '../../support/until.js';
 import '../../support/shortcuts.js';
 

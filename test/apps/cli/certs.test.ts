@@ -3,8 +3,9 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writ
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { command, REPOSITORY } from '../../support/processes/command.js';
+import { command } from '../../support/processes/command.js';
 import { reuseProcesses } from '../../support/processes/reused-processes.js';
+import { REPOSITORY } from '../../support/repository.js';
 
 reuseProcesses();
 

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PERMISSIONS } from '#src/signer/api/client-schemas.js';
-import { command, REPOSITORY } from '../../support/processes/command.js';
+import { command } from '../../support/processes/command.js';
+import { REPOSITORY } from '../../support/repository.js';
 
 test('clients add rejects an unknown permission and lists the valid ones, before it looks for a daemon', async () => {
   const args = ['clients', 'add', 'shop', '--keys=treasury', '--may=sign,delete'];

@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
-import { REPOSITORY, startCommand } from '../../support/processes/command.js';
+import { startCommand } from '../../support/processes/command.js';
+import { REPOSITORY } from '../../support/repository.js';
 import { until } from '../../support/until.js';
 
 const makeFolder = clusterFolders();

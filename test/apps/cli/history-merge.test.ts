@@ -8,8 +8,9 @@ import type { AuditEvent } from '#src/signer/storage/audit/record.js';
 import { ExternalSorter } from '#src/signer/storage/files/sorter.js';
 import type { StoredHistoryEntry } from '#src/signer/storage/history/entry.js';
 import type { PartyComparison } from '#src/signer/storage/history/merged-entry.js';
-import { command, REPOSITORY, unfolded } from '../../support/processes/command.js';
+import { command, unfolded } from '../../support/processes/command.js';
 import { reuseProcesses } from '../../support/processes/reused-processes.js';
+import { REPOSITORY } from '../../support/repository.js';
 import {
   approved,
   asksToSign,

@@ -4,8 +4,9 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSy
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { loadCluster } from '#src/signer/config/cluster.js';
-import { command, type Ended, REPOSITORY } from '../../support/processes/command.js';
+import { command, type Ended } from '../../support/processes/command.js';
 import { reuseProcesses } from '../../support/processes/reused-processes.js';
+import { REPOSITORY } from '../../support/repository.js';
 import { PASSPHRASE, temporaryFolder } from '../../support/storage/stored-keys.js';
 import '../../support/shortcuts.js';
 

@@ -12,7 +12,6 @@ import { policyFile } from '../../support/approvals/approvals.js';
 import { decideAtProcess } from '../../support/approvals/people.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
-import { REPOSITORY } from '../../support/processes/command.js';
 import { reuseProcesses } from '../../support/processes/reused-processes.js';
 import { installed } from '../../support/programs/installed.js';
 import {
@@ -34,6 +33,7 @@ import {
   walletOf,
   web3,
 } from '../../support/programs/solana.js';
+import { REPOSITORY } from '../../support/repository.js';
 
 reuseProcesses();
 

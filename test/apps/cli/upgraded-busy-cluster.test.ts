@@ -9,7 +9,6 @@ import { after, before, describe, test } from 'node:test';
 import { keccak256, recoverAddress } from 'viem';
 import { type Answer, linesOf } from '../../interface/product.js';
 import { Authenticator } from '../../support/approvals/approvals.js';
-import { REPOSITORY } from '../../support/processes/command.js';
 import {
   BUSY_CLUSTER,
   type BusyOutside,
@@ -20,6 +19,7 @@ import {
 import { OldCluster, PARTIES, signing } from '../../support/released/old-cluster.js';
 import { fieldsOf } from '../../support/released/same-fields.js';
 import { restoreState } from '../../support/released/state-folders.js';
+import { REPOSITORY } from '../../support/repository.js';
 import { TORTURE } from '../../support/torture.js';
 
 const read = (...path: string[]): string => readFileSync(join(...path), 'utf8');

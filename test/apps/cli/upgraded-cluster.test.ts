@@ -8,7 +8,6 @@ import { after, before, test } from 'node:test';
 import { keccak256, recoverAddress } from 'viem';
 import { type Answer, linesOf } from '../../interface/product.js';
 import { Authenticator } from '../../support/approvals/approvals.js';
-import { REPOSITORY } from '../../support/processes/command.js';
 import {
   dollars,
   ether,
@@ -19,6 +18,7 @@ import {
   signing,
 } from '../../support/released/old-cluster.js';
 import { fieldsOf } from '../../support/released/same-fields.js';
+import { REPOSITORY } from '../../support/repository.js';
 
 const read = (...path: string[]): string => readFileSync(join(OLD_CLUSTER, ...path), 'utf8');
 const old: Outside = JSON.parse(read('outside.json'));

@@ -8,8 +8,9 @@ import { DaemonProcesses, resultIn } from '../../support/daemons/daemon-processe
 import { assertReport, programWith, type Report } from '../../support/kernel/library-program.js';
 import { TestNode } from '../../support/network/chain-node.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
-import { LAUNCHER, REPOSITORY, start, unfolded, withoutMachineCas } from '../../support/processes/command.js';
+import { LAUNCHER, start, unfolded, withoutMachineCas } from '../../support/processes/command.js';
 import { reuseProcesses } from '../../support/processes/reused-processes.js';
+import { REPOSITORY } from '../../support/repository.js';
 import { either } from '../../support/torture.js';
 
 reuseProcesses();

@@ -6,12 +6,13 @@ import { delimiter, dirname, join } from 'node:path';
 import { after, test } from 'node:test';
 import { Approver } from '../../support/approvals/approvers.js';
 import { TestNode } from '../../support/network/chain-node.js';
-import { LAUNCHER, REPOSITORY, type Running, start } from '../../support/processes/command.js';
+import { LAUNCHER, type Running, start } from '../../support/processes/command.js';
 import { startAnvil } from '../../support/programs/anvil.js';
 import { NO_BROWSER } from '../../support/programs/browser.js';
 import { Shell } from '../../support/programs/guide.js';
 import { foundryProgram } from '../../support/programs/installed.js';
 import { assertPrinted, type Step, Transcript } from '../../support/programs/transcript.js';
+import { REPOSITORY } from '../../support/repository.js';
 import { TORTURE } from '../../support/torture.js';
 import { until } from '../../support/until.js';
 

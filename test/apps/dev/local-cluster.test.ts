@@ -22,16 +22,11 @@ import { connect, type Service } from '#src/apps/sdk/connect.js';
 import { KeySigner } from '#src/apps/sdk/ethers.js';
 import { accountOf } from '#src/apps/sdk/viem.js';
 import { TestNode } from '../../support/network/chain-node.js';
-import {
-  LAUNCHER,
-  REPOSITORY,
-  type Running,
-  start,
-  withoutMachineCas,
-} from '../../support/processes/command.js';
+import { LAUNCHER, type Running, start, withoutMachineCas } from '../../support/processes/command.js';
 import { type Anvil, startAnvil } from '../../support/programs/anvil.js';
 import { builderFor, HASH, keyOf, PAYEE, web3 } from '../../support/programs/solana.js';
 import { assertPrinted, Transcript } from '../../support/programs/transcript.js';
+import { REPOSITORY } from '../../support/repository.js';
 import { TORTURE } from '../../support/torture.js';
 import { until } from '../../support/until.js';
 

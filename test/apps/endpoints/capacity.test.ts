@@ -12,8 +12,9 @@ import { consoleCertificateProblems, ServerCertificates } from '#src/apps/endpoi
 import { freePort, HOST } from '../../signer/network/node.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
-import { LAUNCHER, REPOSITORY } from '../../support/processes/command.js';
+import { LAUNCHER } from '../../support/processes/command.js';
 import { reuseProcesses } from '../../support/processes/reused-processes.js';
+import { REPOSITORY } from '../../support/repository.js';
 import { until } from '../../support/until.js';
 
 reuseProcesses();

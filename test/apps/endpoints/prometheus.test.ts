@@ -5,7 +5,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { REPOSITORY } from '../../support/processes/command.js';
+import { REPOSITORY } from '../../support/repository.js';
 
 /** Runs promtool in `cwd`, and asserts that it succeeds. Skips the test if promtool is not installed. */
 function promtool(context: TestContext, cwd: string, ...args: readonly string[]): void {

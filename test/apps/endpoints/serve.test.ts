@@ -8,8 +8,8 @@ import type { PartyName } from '#src/core/errors.js';
 import { dialRaw } from '../../signer/network/node.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
-import { REPOSITORY } from '../../support/processes/command.js';
 import { reuseProcesses } from '../../support/processes/reused-processes.js';
+import { REPOSITORY } from '../../support/repository.js';
 
 reuseProcesses();
 

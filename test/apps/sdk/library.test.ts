@@ -20,7 +20,8 @@ import type { ParamsOf } from '#src/signer/party/operations/table.js';
 import { freePort } from '../../signer/network/node.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
-import { LAUNCHER, REPOSITORY, start } from '../../support/processes/command.js';
+import { LAUNCHER, start } from '../../support/processes/command.js';
+import { REPOSITORY } from '../../support/repository.js';
 
 const PARTIES = ['alice', 'bob'];
 const KEYS: readonly (ParamsOf<'keygen'> & { readonly name: string })[] = [

@@ -9,8 +9,8 @@ import { runInNewContext } from 'node:vm';
 import { Secret } from '#src/core/bytes.js';
 import * as library from '#src/mpc/library/protocol.js';
 import { createParty, memoryTransports, type Transport } from '#src/mpc/library/protocol.js';
-import { REPOSITORY } from '../../support/processes/command.js';
 import { assertValid, DIGEST, errorOf, idle, sharingsIn, Team } from '../../support/protocol/library.js';
+import { REPOSITORY } from '../../support/repository.js';
 
 test('the entry point exports only what the manual describes', () => {
   const page = readFileSync(join(REPOSITORY, 'docs/develop/library.md'), 'utf8');

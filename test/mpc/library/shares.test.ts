@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { concatBytes, fromHex } from '#src/core/bytes.js';
 import { hash } from '#src/core/transcript.js';
-import { REPOSITORY } from '../../support/processes/command.js';
 import { assertValid, errorOf, idle, Team } from '../../support/protocol/library.js';
+import { REPOSITORY } from '../../support/repository.js';
 
 interface Fixture {
   readonly what: string;

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { REPOSITORY } from '../../support/processes/command.js';
+import { REPOSITORY } from '../../support/repository.js';
 import { Sandbox } from '../sandbox.js';
 import { EXPLAINED } from './explained.js';
 import { sample } from './generate.js';

@@ -1,7 +1,7 @@
 /** The sources that get generated mutants, and the tests that may kill them. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { REPOSITORY } from '../../support/processes/command.js';
+import { REPOSITORY } from '../../support/repository.js';
 import { type Generated, generate } from './generate.js';
 
 /** Both lists hold beginnings of paths: below src, and below test. */

@@ -38,8 +38,8 @@ import {
   sequence,
 } from '../../support/input/revocation.js';
 import { solanaTransfer } from '../../support/input/solana.js';
-import { REPOSITORY } from '../../support/processes/command.js';
 import { strings } from '../../support/programs/ssh.js';
+import { REPOSITORY } from '../../support/repository.js';
 
 const ALL = Object.keys(MESSAGE_TYPES) as MessageTypeName[];
 const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1');

@@ -12,7 +12,7 @@ import { evaluatePolicy } from '#src/policy/rules/rules.js';
 import { PAYEE, policyFile } from '../../support/approvals/approvals.js';
 import { keyOn, utf8 } from '../../support/input/content.js';
 import { json, membersOf } from '../../support/input/typed-data.js';
-import { REPOSITORY } from '../../support/processes/command.js';
+import { REPOSITORY } from '../../support/repository.js';
 
 const OWN = privateKeyToAddress(toHex(7, { size: 32 }));
 const STRANGER = `0x${'35'.repeat(20)}`;

@@ -7,7 +7,8 @@ import { before, test } from 'node:test';
 import type { PartyName } from '#src/core/errors.js';
 import { assertSigned, DaemonProcesses, resultIn } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
-import { REPOSITORY, start } from '../../support/processes/command.js';
+import { start } from '../../support/processes/command.js';
+import { REPOSITORY } from '../../support/repository.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const makeFolder = clusterFolders();

@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
-import { REPOSITORY, SERVICE_FLAGS } from '../../support/processes/command.js';
+import { SERVICE_FLAGS } from '../../support/processes/command.js';
+import { REPOSITORY } from '../../support/repository.js';
 import { freePort, HOST } from '../network/node.js';
 
 const makeFolder = clusterFolders();

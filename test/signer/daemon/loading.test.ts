@@ -9,8 +9,8 @@ import { PAYEE, safeTx, transaction } from '../../support/corpus/ethereum.js';
 import { OTHERS } from '../../support/corpus/others.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
-import { REPOSITORY } from '../../support/processes/command.js';
 import { packagesIn } from '../../support/processes/loaded-packages.js';
+import { REPOSITORY } from '../../support/repository.js';
 import { until } from '../../support/until.js';
 import { freePort, HOST } from '../network/node.js';
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { assertSigned, DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
-import { REPOSITORY } from '../../support/processes/command.js';
+import { REPOSITORY } from '../../support/repository.js';
 import { TORTURE } from '../../support/torture.js';
 import { until } from '../../support/until.js';
 

@@ -16,7 +16,7 @@ import { verifyLogs } from '#src/signer/storage/audit/verify.js';
 import { replacedBy } from '#src/signer/storage/keystore/replaced.js';
 import { assertAgreement, recordsOf } from '../../support/daemons/daemons.js';
 import { HOLDERS, type Holders, HoldersOfKey } from '../../support/daemons/holders.js';
-import { REPOSITORY } from '../../support/processes/command.js';
+import { REPOSITORY } from '../../support/repository.js';
 
 const key = new HoldersOfKey();
 after(() => key[Symbol.dispose]());

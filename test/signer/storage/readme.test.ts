@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { REPOSITORY } from '../../support/processes/command.js';
+import { REPOSITORY } from '../../support/repository.js';
 
 const SOURCES = join(REPOSITORY, 'src');
 const pathOf = (link: string): string => join(SOURCES, 'signer/storage', link);

@@ -29,10 +29,10 @@ import { HEADER_VERSION, headerSchema } from '#src/signer/storage/keystore/heade
 import { holderSchema, LOCK_VERSION } from '#src/signer/storage/keystore/lock.js';
 import { manifestSchema } from '#src/signer/storage/keystore/manifest.js';
 import { FILE_VERSION } from '#src/signer/storage/keystore/sealed.js';
-import { REPOSITORY } from '../../support/processes/command.js';
 import { JOURNAL_TABLES } from '../../support/released/journal-tables.js';
 import { checkFormat } from '../../support/released/released-formats.js';
 import { describeSchema } from '../../support/released/schema-description.js';
+import { REPOSITORY } from '../../support/repository.js';
 
 for (const [name, version, schema] of [
   ['keystore-header', HEADER_VERSION, headerSchema],

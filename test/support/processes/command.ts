@@ -5,8 +5,6 @@ import { KNOWN_IMPORTS, runReused } from './reused-processes.js';
 
 export { beginOf, STUCK_IN } from './stuck-in.js';
 
-/** The folder of the repository, and the launcher in it. */
-export const REPOSITORY = fileURLToPath(new URL('../../../../', import.meta.url));
 export const LAUNCHER = fileURLToPath(new URL('../../../../scripts/ecdsa-mpc.js', import.meta.url));
 const STORED_PRIMES_LAUNCHER = fileURLToPath(new URL('./stored-primes-launcher.js', import.meta.url));
 

@@ -2,7 +2,7 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { REPOSITORY } from '../processes/command.js';
+import { REPOSITORY } from '../repository.js';
 
 /** The Python for which Debian installs Electrum. */
 const PYTHON = '/usr/bin/python3';

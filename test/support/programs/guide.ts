@@ -5,8 +5,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePort } from '../../signer/network/node.js';
 import { Approver } from '../approvals/approvers.js';
-import { REPOSITORY } from '../processes/command.js';
 import { OPEN_TRANSFERS } from '../processes/open-transfers-env.js';
+import { REPOSITORY } from '../repository.js';
 import { until } from '../until.js';
 import { NPM_ENVIRONMENT } from './npm.js';
 

@@ -4,7 +4,7 @@
  */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { REPOSITORY } from '../processes/command.js';
+import { REPOSITORY } from '../repository.js';
 import { NPM_ENVIRONMENT } from './npm.js';
 
 /**

@@ -8,7 +8,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext, TestOptions } from 'node:test';
-import { REPOSITORY, type Running, start } from '../processes/command.js';
+import { type Running, start } from '../processes/command.js';
+import { REPOSITORY } from '../repository.js';
 
 /**
  * A shell script that runs a script on a copy. Its arguments are an empty folder, that script, and the

@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseAllDocuments } from 'yaml';
 import { z } from 'zod';
-import { REPOSITORY } from '../processes/command.js';
+import { REPOSITORY } from '../repository.js';
 
 export const MANIFESTS: readonly Record<string, unknown>[] = parseAllDocuments(
   readFileSync(join(REPOSITORY, 'examples/kubernetes/party.yaml'), 'utf8'),

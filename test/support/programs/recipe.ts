@@ -9,7 +9,7 @@ import { freePort } from '../../signer/network/node.js';
 import { decideAtProcess, policyWith } from '../approvals/people.js';
 import { DaemonProcesses } from '../daemons/daemon-processes.js';
 import { clusterFolders } from '../processes/cluster-folder.js';
-import { REPOSITORY } from '../processes/command.js';
+import { REPOSITORY } from '../repository.js';
 import { assertShows, blocksOf, Shell } from './guide.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];

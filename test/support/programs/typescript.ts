@@ -4,7 +4,8 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { REPOSITORY, start } from '../processes/command.js';
+import { start } from '../processes/command.js';
+import { REPOSITORY } from '../repository.js';
 import { installed } from './installed.js';
 
 /** Creates the folder of a new application. The folder is deleted after the test. */

@@ -4,7 +4,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { REPOSITORY } from '../processes/command.js';
+import { REPOSITORY } from '../repository.js';
 
 export const COMMITS = {
   '0.1.0': 'a8502e1',

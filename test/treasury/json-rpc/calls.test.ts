@@ -29,7 +29,7 @@ import { nobody } from '../../support/daemons/daemons.js';
 import { APPROVED } from '../../support/daemons/durable.js';
 import { BARE_CHAIN, CHAIN, JsonRpcEndpoint, PAYEE, REJECTED } from '../../support/daemons/json-rpc.js';
 import { API_KEY } from '../../support/network/chain-node.js';
-import { REPOSITORY } from '../../support/processes/command.js';
+import { REPOSITORY } from '../../support/repository.js';
 import { until } from '../../support/until.js';
 
 const endpoint = await JsonRpcEndpoint.open();

@@ -17,9 +17,9 @@ import { freePort } from '../../signer/network/node.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { TestNode } from '../../support/network/chain-node.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
-import { REPOSITORY } from '../../support/processes/command.js';
 import { reuseProcesses } from '../../support/processes/reused-processes.js';
 import { startAnvil } from '../../support/programs/anvil.js';
+import { REPOSITORY } from '../../support/repository.js';
 import { either } from '../../support/torture.js';
 import { until } from '../../support/until.js';
 

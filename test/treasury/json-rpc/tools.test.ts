@@ -12,9 +12,9 @@ import { getCreateAddress, hexlify, randomBytes, Transaction, Wallet } from 'eth
 import { freePort } from '../../signer/network/node.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
-import { REPOSITORY } from '../../support/processes/command.js';
 import { type Anvil, startAnvil } from '../../support/programs/anvil.js';
 import { foundryProgram, installed } from '../../support/programs/installed.js';
+import { REPOSITORY } from '../../support/repository.js';
 import { either, TORTURE } from '../../support/torture.js';
 import { until } from '../../support/until.js';
 

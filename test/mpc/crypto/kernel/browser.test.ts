@@ -9,9 +9,9 @@ import { join } from 'node:path';
 import { before, describe, type TestContext, test } from 'node:test';
 import { installPackages } from '../../../scripts/wallet-example.js';
 import { assertReport, programWith } from '../../../support/kernel/library-program.js';
-import { REPOSITORY } from '../../../support/processes/command.js';
 import { NO_BROWSER, newBrowser, newPage } from '../../../support/programs/browser.js';
 import { bundle } from '../../../support/programs/bundle.js';
+import { REPOSITORY } from '../../../support/repository.js';
 
 const POLICIES = [
   ["script-src 'self' 'wasm-unsafe-eval'", 'webassembly'],

@@ -3,32 +3,30 @@
  * first job.
  */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { start } from '../../../support/processes/command.js';
 import { packagesIn } from '../../../support/processes/loaded-packages.js';
 
 const HOOKS = import.meta.resolve('../../../support/processes/loaded-modules.js');
 
 /** The packages that a process loads with the module at `path`, relative to src. */
-async function packagesOf(path: string): Promise<string[]> {
+function packagesOf(path: string): string[] {
   const module = import.meta.resolve(`#src/${path}`);
-  const { status, stdout } = await start(process.execPath, ['--import', HOOKS, '--import', module, '-e', ''])
-    .ended;
-  assert.equal(status, 0);
-  return packagesIn(stdout);
+  const args = ['--import', HOOKS, '--import', module, '-e', ''];
+  return packagesIn(execFileSync(process.execPath, args, { encoding: 'utf8' }));
 }
 
 const CURVES = ['@noble/curves', '@noble/hashes'];
 
-test('a thread reads no messages or files, and loads nothing for that', async () => {
-  assert.deepEqual(await packagesOf('mpc/protocol/compute/worker.js'), []);
-  assert.deepEqual(await packagesOf('mpc/protocol/multiplication/prime-jobs.js'), ['bigint-crypto-utils']);
-  assert.deepEqual(await packagesOf('mpc/protocol/multiplication/ot-jobs.js'), CURVES);
-  assert.deepEqual(await packagesOf('mpc/backup/pve-jobs.js'), CURVES);
-  assert.deepEqual(await packagesOf('mpc/protocol/point-jobs.js'), CURVES);
+test('a thread reads no messages or files, and loads nothing for that', () => {
+  assert.deepEqual(packagesOf('mpc/protocol/compute/worker.js'), []);
+  assert.deepEqual(packagesOf('mpc/protocol/multiplication/prime-jobs.js'), ['bigint-crypto-utils']);
+  assert.deepEqual(packagesOf('mpc/protocol/multiplication/ot-jobs.js'), CURVES);
+  assert.deepEqual(packagesOf('mpc/backup/pve-jobs.js'), CURVES);
+  assert.deepEqual(packagesOf('mpc/protocol/point-jobs.js'), CURVES);
   // Positive control: the packages that it would load otherwise.
-  const files = await packagesOf('mpc/backup/backup-file.js');
+  const files = packagesOf('mpc/backup/backup-file.js');
   for (const name of ['zod', 'cborg']) assert.ok(files.includes(name), name);
 });
 

@@ -18,7 +18,7 @@ import { test } from 'node:test';
 import { AUDIT_FILE, AuditLog, auditFiles } from '#src/signer/storage/audit/log.js';
 import type { AuditEvent } from '#src/signer/storage/audit/record.js';
 import { historyFolder, monthFile } from '#src/signer/storage/history/months.js';
-import { REPOSITORY } from '../../../support/processes/command.js';
+import { REPOSITORY } from '../../../support/repository.js';
 import {
   approved,
   everything,
