@@ -17,10 +17,10 @@ import { firstUse } from '#src/signer/approvals/people/enrolments.js';
 import { liftingSchema } from '#src/signer/approvals/people/freeze.js';
 import { storedChange } from '#src/signer/daemon/approvals/stored-changes.js';
 import { CONTROL_SCHEMAS, decodeControl, encodeControl } from '#src/signer/daemon/control-messages.js';
-import { relayedRejection } from '#src/signer/daemon/statements/decisions.js';
+import { relayedRejection } from '#src/signer/daemon/decisions/approver-decisions.js';
 import { helloSchema } from '#src/signer/network/hello.js';
 import { clampedDate } from '#src/signer/storage/audit/fields.js';
-import { BODIES, STATEMENTS } from '../support/daemons/control-messages.js';
+import { BODIES, DECISIONS } from '../support/daemons/control-messages.js';
 import { rounds } from '../support/protocol/all-rounds.js';
 
 type Schema = z.core.$ZodType;
@@ -155,15 +155,15 @@ test('the latest time is the last one with a four-digit year', () => {
 
 test('a signed time after the year 9999 is refused from a peer, while a stored one is still read', () => {
   const approval = { ...BODIES.enrolment.proof, until: Number.MAX_SAFE_INTEGER };
-  const message = { request: STATEMENTS.rejection.request, approval };
-  const relayed = encodeControl('statements', {
-    ...BODIES.statements,
-    statements: [{ ...STATEMENTS.rejection, approval }],
+  const message = { request: DECISIONS.rejection.request, approval };
+  const relayed = encodeControl('decisions', {
+    ...BODIES.decisions,
+    decisions: [{ ...DECISIONS.rejection, approval }],
   });
-  assert.throws(() => decodeControl('statements', relayed), UndecodableError);
+  assert.throws(() => decodeControl('decisions', relayed), UndecodableError);
   relayedRejection.parse({ message, peers: ['bob'] });
   storedChange.parse({ ...BODIES['policy-change'], approvals: [approval], applied: [], version: 2 });
-  liftingSchema.parse({ ...STATEMENTS.unfreeze.lifting, approvals: [approval] });
+  liftingSchema.parse({ ...DECISIONS.unfreeze.lifting, approvals: [approval] });
   firstUse.parse({ ...BODIES.enrolment, proof: approval });
 });
 

@@ -117,13 +117,13 @@ export class Approvers {
     if (machine.life === undefined) return;
     const { context, clock } = machine.life;
     const { person, origin, authenticator } = PEOPLE.get(machine.self)!;
-    const policy = context.statements.decisions.hashToSign(id);
+    const policy = context.decisions.ofApprovers.hashToSign(id);
     const until = clock.now().getTime() + APPROVAL_MILLIS;
     const approval = authenticator.approve(id, { person, decision, until, policy }, { origin });
     if (decision === 'rejected') this.#witness.rejections.set(approval.signature, id);
     this.#world.log(machine.self, `has ${id} ${decision} at its console`);
     this.#tries(machine, () => {
-      context.statements.decide(id, approval);
+      context.decisions.decide(id, approval);
       if (decision === 'rejected') this.#witness.stopped(machine, id, 'rejection');
     });
   }

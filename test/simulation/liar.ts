@@ -84,7 +84,7 @@ export class Liar implements Distortion {
     if (!(bytes instanceof Uint8Array)) return { ...bytes, isChanged: true };
     const message = controlIn(bytes);
     if (message === undefined) return this.#changedInSession(bytes);
-    if (message.subject === 'statements-wanted') return bytes;
+    if (message.subject === 'decisions-wanted') return bytes;
     const [name, value] = this.#dice.pick(Object.entries({ ...OPTIONAL[message.subject], ...message.body }));
     const body = { ...message.body, [name]: this.#other(name, value) };
     try {

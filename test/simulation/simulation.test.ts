@@ -5,6 +5,7 @@ import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import type { Secret } from '#src/core/bytes.js';
 import { Presignature } from '#src/mpc/protocol/presign.js';
+import { SignedDecisions } from '#src/signer/daemon/decisions/signed-decisions.js';
 import { PresignaturePool } from '#src/signer/daemon/presignatures/pool.js';
 import { Recorder } from '#src/signer/daemon/recorder.js';
 import { DormantRequests } from '#src/signer/daemon/requests/dormant-requests.js';
@@ -16,7 +17,6 @@ import {
   MAX_CANCELLATIONS,
   UnloggedCancellations,
 } from '#src/signer/daemon/requests/unlogged-cancellations.js';
-import { Statements } from '#src/signer/daemon/statements/statements.js';
 import { BegunRequests } from '#src/signer/storage/audit/begun-requests.js';
 import { either } from '../support/torture.js';
 import { Approvers } from './approvers.js';
@@ -144,12 +144,12 @@ describe('a hand-written plan finds an injected bug:', () => {
     ['a stored partial signature that is sent again after a rejection', /sends a share/, given],
   ] as const)
     test(what, async ({ mock }) => {
-      const { add } = Statements.prototype;
+      const { add } = SignedDecisions.prototype;
       mock.method(
-        Statements.prototype,
+        SignedDecisions.prototype,
         'add',
-        function (this: Statements, ...[statement, sender]: Parameters<typeof add>) {
-          if (statement.type !== 'rejection' || sender === undefined) add.call(this, statement, sender);
+        function (this: SignedDecisions, ...[decision, sender]: Parameters<typeof add>) {
+          if (decision.type !== 'rejection' || sender === undefined) add.call(this, decision, sender);
         },
       );
       await assertFound(fault, story);

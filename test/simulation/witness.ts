@@ -43,7 +43,7 @@ export interface Share {
   signatures?: string | undefined;
 }
 
-const SUBJECTS: ReadonlySet<string> = new Set(['statements', 'end', 'recalled', 'withdrawn']);
+const SUBJECTS: ReadonlySet<string> = new Set(['decisions', 'end', 'recalled', 'withdrawn']);
 
 const SIGNED: ReadonlySet<string> = new Set(['done', 'signing']);
 
@@ -106,15 +106,15 @@ export class Witness {
 
   heard(machine: Machine, from: PartyName, subject: string, bytes: Uint8Array): void {
     // Ignore the dishonest party's messages, so that a cancellation that it claims does not count. The
-    // exception is a `rejection` statement, which is signed and therefore valid whoever relays it.
-    if (!SUBJECTS.has(subject) || (from === this.#plan.liar && subject !== 'statements')) return;
+    // exception is a `rejection` decision, which is signed and therefore valid whoever relays it.
+    if (!SUBJECTS.has(subject) || (from === this.#plan.liar && subject !== 'decisions')) return;
     const message = decodeControl(subject, bytes);
     if (message.subject === 'recalled' || (message.subject === 'withdrawn' && SIGNED.has(message.body.end)))
       this.#at(machine).recalled.add(`${from} ${toHex(message.body.id)}`);
     if (message.subject === 'end' && message.body.state === 'cancelled')
       this.stopped(machine, toHex(message.body.id), 'cancellation');
-    if (message.subject === 'statements')
-      for (const each of message.body.statements)
+    if (message.subject === 'decisions')
+      for (const each of message.body.decisions)
         if (
           each.type === 'rejection' &&
           (each.request ? requestId(each.request) === each.id : from !== this.#plan.liar)

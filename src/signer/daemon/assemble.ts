@@ -22,6 +22,7 @@ import { PolicyApprovals, type StateFolder } from './approvals/policy-approvals.
 import type { DaemonContext } from './context.js';
 import { type ControlSubject, encodeControl } from './control-messages.js';
 import { Daemon, type DaemonOptions } from './daemon.js';
+import { SignedDecisions } from './decisions/signed-decisions.js';
 import { DiskWatch } from './disk-watch.js';
 import { nameOf } from './extension/claim.js';
 import { EarlierRejections } from './history/earlier-rejections.js';
@@ -38,7 +39,6 @@ import { decidedRequests } from './requests/decided-requests.js';
 import { KeyLocks } from './requests/key-lock.js';
 import { RunningOperations } from './requests/running-operations.js';
 import { StoredPartials } from './requests/stored-partials.js';
-import { Statements } from './statements/statements.js';
 
 /** A party's connections to its peers, and the protocol sessions that run over them. */
 export interface PeerNetwork
@@ -193,12 +193,12 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
       identity: peers.identity,
       isBehind: (initiator) => assembled?.daemon.exchange.isBehind(initiator) ?? false,
       mayHaveSuccessor: (peer) => assembled?.daemon.exchange.mayHaveSuccessor(peer) ?? false,
-      statements: (): Statements => statements,
+      decisions: (): SignedDecisions => decisions,
     },
     folder,
     parts.waiting,
   );
-  const base: Omit<AssembledDaemon['context'], 'statements'> = {
+  const base: Omit<AssembledDaemon['context'], 'decisions'> = {
     ...log,
     ...{ self, store, settings, policyApprovals, limits, rows, signal, clock, random },
     get cluster(): ClusterConfig {
@@ -241,12 +241,12 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
       peers.during(kind, ending, (session) => act({ ...session, cluster: context.cluster })),
   };
   const { extension, version, console, logger, fatal, reachFolder } = parts;
-  const statements = new Statements(base, {
+  const decisions = new SignedDecisions(base, {
     requests: decidedRequests(base, (): Daemon => daemon),
     logger,
     fatal,
   });
-  const context: AssembledDaemon['context'] = Object.assign(base, { statements });
+  const context: AssembledDaemon['context'] = Object.assign(base, { decisions });
   const byMode = parts.approval(policyApprovals);
   const approval: Approval = (request, ending) => {
     if (policyApprovals.decides(request.operation)) return policyApprovals.wait(request, ending);
@@ -258,7 +258,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
   const daemon = new Daemon({ context, approval, extension, version, console, logger, fatal, reachFolder });
   assembled = { daemon, context };
   recorder.watch = () => context.disks.watch();
-  statements.prohibitions.start();
+  decisions.prohibitions.start();
   daemon.backups.start();
   return assembled;
 }

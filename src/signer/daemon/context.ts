@@ -21,6 +21,7 @@ import type { Keystore, PublicStore } from '../storage/keystore/keystore.js';
 import type { FormerPayees } from './approvals/former-payees.js';
 import type { PaymentRows } from './approvals/payment-rows.js';
 import type { PolicyApprovals } from './approvals/policy-approvals.js';
+import type { SignedDecisions } from './decisions/signed-decisions.js';
 import type { DiskWatch } from './disk-watch.js';
 import type { EarlierRejections } from './history/earlier-rejections.js';
 import type { EarlierRequests } from './history/earlier-requests.js';
@@ -35,7 +36,6 @@ import type { Recording } from './recorder.js';
 import type { KeyLocks } from './requests/key-lock.js';
 import type { RunningOperations } from './requests/running-operations.js';
 import type { StoredPartials } from './requests/stored-partials.js';
-import type { Statements } from './statements/statements.js';
 
 export interface DaemonContext extends Recording, PeerLinks {
   readonly cluster: ClusterConfig;
@@ -102,7 +102,7 @@ export interface DaemonContext extends Recording, PeerLinks {
   readonly policyApprovals: PolicyApprovals;
   readonly limits: ClusterLimits;
   readonly rows: PaymentRows;
-  readonly statements: Statements;
+  readonly decisions: SignedDecisions;
   /** Reports an event to the daemon's operator. */
   readonly emit: EventSink;
   /** Aborted when the daemon exits and all work must stop. */
@@ -135,7 +135,7 @@ export interface PublicContext
     >,
     Pick<
       DaemonContext,
-      'earlierRejections' | 'policyApprovals' | 'statements' | 'emit' | 'signal' | 'clock' | 'random'
+      'earlierRejections' | 'policyApprovals' | 'decisions' | 'emit' | 'signal' | 'clock' | 'random'
     > {
   readonly store: PublicStore;
   readonly rows: Pick<PaymentRows, 'folder' | 'find' | 'basisOf' | 'isUsed'>;

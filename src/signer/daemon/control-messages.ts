@@ -45,13 +45,13 @@ import { MAX_ROWS } from '../storage/audit/fields.js';
 import { refusalSchema } from './approvals/refusal.js';
 import { SURVEY_SCHEMAS } from './batch-operations/survey-messages.js';
 import { BusyError } from './busy-error.js';
+import { DECISION_SCHEMAS } from './decisions/decision-messages.js';
 import { DISK_CONDITIONS } from './disk-watch.js';
 import { CLAIM_SCHEMAS } from './extension/claim-messages.js';
 import { RECOVERY_SCHEMAS } from './keys/recovery-messages.js';
 import { LIMIT_SCHEMAS } from './limits/limit-messages.js';
 import { DELAYS } from './not-now.js';
 import { END_STATES } from './requests/states.js';
-import { STATEMENT_SCHEMAS } from './statements/statement.js';
 
 /**
  * The maximum size of an encoded request. It leaves room for the names of all parties, and for a message to
@@ -370,7 +370,7 @@ export const CONTROL_SCHEMAS = {
    * - `kept`: the sender's key attributes do not mark the key as deleted.
    */
   'deletion-answer': z.strictObject({ id, key: keyIdField, answer: z.enum(['agreed', 'early', 'kept']) }),
-  ...STATEMENT_SCHEMAS,
+  ...DECISION_SCHEMAS,
   ...RECOVERY_SCHEMAS,
   ...LIMIT_SCHEMAS,
   ...CLAIM_SCHEMAS,

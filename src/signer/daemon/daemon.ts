@@ -136,9 +136,9 @@ export class Daemon implements Disposable {
     this.ends = new RequestEnds(context, this);
     const { initiator, participant } = this;
     this.reviews = new Reviews(context, [initiator, participant], options.fatal);
-    for (const { watchers } of [context.policyApprovals, context.statements])
+    for (const { watchers } of [context.policyApprovals, context.decisions])
       watchers.add(() => this.reviews.reviewAll());
-    context.statements.freezeWatchers.add(() =>
+    context.decisions.freezeWatchers.add(() =>
       this.reviews.reviewAll(({ id }) => initiator.holdOf(id) !== undefined),
     );
     context.policyApprovals.watchers.add(() => context.limits.followMode());
@@ -231,7 +231,7 @@ export class Daemon implements Disposable {
    * backups may be different.
    */
   keyChanged(keyId: Uint8Array): void {
-    const { pool, store, statements, limits } = this.#options.context;
+    const { pool, store, decisions, limits } = this.#options.context;
     limits.keyChanged();
     pool.keyChanged(keyId, store.key(keyId));
     // Load the code that the key needs ahead of time. A failure is ignored here, because it is reported when
@@ -243,7 +243,7 @@ export class Daemon implements Disposable {
     this.attributes.changed(keyId);
     this.confirmations.changed(keyId);
     this.deletions.changed(keyId);
-    statements.keyChanged(toHex(keyId));
+    decisions.keyChanged(toHex(keyId));
     this.recovery.changed(keyId);
     this.extension.claims.keyChanged(toHex(keyId));
     this.reviews.keyChanged(toHex(keyId));
@@ -282,10 +282,10 @@ export class Daemon implements Disposable {
       const condition = disks.conditionOf(self);
       if (condition !== 'ok') post(peer, 'disk', { condition });
       this.clocks.report(peer);
-      // Send the statements before `exchange` announces this party's approval policy. Otherwise the peer
+      // Send the decisions before `exchange` announces this party's approval policy. Otherwise the peer
       // might first apply a policy change that removes an approver, and could then not verify that approver's
       // freeze.
-      this.#options.context.statements.linkUp(peer);
+      this.#options.context.decisions.linkUp(peer);
       this.exchange.linkUp(peer);
       this.#options.context.limits.linkUp(peer);
       this.recovery.linkUp(peer);
@@ -311,7 +311,7 @@ export class Daemon implements Disposable {
     void this.#runOrShutDown(() => {
       this.#options.context.disks.receiveReport(peer, 'ok');
       this.clocks.lost(peer);
-      this.#options.context.statements.reports.lost(peer);
+      this.#options.context.decisions.reports.lost(peer);
       this.epochs.lost(peer);
       this.extension.claims.lost(peer);
       this.#options.context.pool.dropPeer(peer);
@@ -398,12 +398,12 @@ export class Daemon implements Disposable {
   readonly #handlers: {
     readonly [S in ControlSubject]: (from: PartyName, body: ControlBody<S>) => void | Promise<void>;
   } = {
-    statements: (from, body) => {
-      if (this.#options.context.statements.received(from, body)) this.recovery.reconciled(from);
-      if (body.last) this.#options.context.limits.statementsReceived(from);
+    decisions: (from, body) => {
+      if (this.#options.context.decisions.received(from, body)) this.recovery.reconciled(from);
+      if (body.last) this.#options.context.limits.decisionsReceived(from);
     },
-    'statements-wanted': (from) => this.#options.context.statements.wanted(from),
-    suspended: (from, body) => this.#options.context.statements.reports.received(from, body),
+    'decisions-wanted': (from) => this.#options.context.decisions.wanted(from),
+    suspended: (from, body) => this.#options.context.decisions.reports.received(from, body),
     time: (from, body) => this.clocks.receiveReport(from, body),
     greeting: (from, body) => {
       this.recovery.policyReported(from, body.policy === null ? undefined : toHex(body.policy));

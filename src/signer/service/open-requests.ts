@@ -150,11 +150,11 @@ const obstacleOf = (context: PublicContext, listed: ListedRequest): string | und
  * a payment request, or one that approvers have approved, waits for their end. Any other request fails.
  */
 export function wouldWaitForUnfreeze(
-  { store, statements }: PublicContext,
+  { store, decisions }: PublicContext,
   { id, from, operation, facts, content }: ReceivedRequest,
 ): boolean {
   if (operation.name !== 'sign') return false;
-  if (!paymentRequestOf(content) && statements.decisions.approvalsOf(id).length === 0) return false;
+  if (!paymentRequestOf(content) && decisions.ofApprovers.approvalsOf(id).length === 0) return false;
   const stored = store.key(fromHex(facts.key!)!);
   const frozen = stored && describeFrozen(store, stored);
   return frozen !== undefined && (frozen.at.includes(from) || !frozen.othersCanSign);

@@ -192,7 +192,7 @@ export class OpenRequests {
     }
     const isApproved =
       own.quorumTracker.approvals.has(context.self) &&
-      context.statements.decisions.approvalsOf(request).length > 0;
+      context.decisions.ofApprovers.approvalsOf(request).length > 0;
     const common = freezeAmong(this.#parts, first.order.key, signers) ?? absenceOf(this.#parts, asked);
     let untold: Explanation | undefined;
     for (const job of jobs) {

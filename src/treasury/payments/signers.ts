@@ -164,8 +164,8 @@ export function approversOf(
   { request, signers }: Asked,
   excluded: readonly string[] = [],
 ): string[] | undefined {
-  const { self, statements } = parts.service.context;
-  const people = statements.decisions.approvalsOf(request).map(({ approval }) => approval.person);
+  const { self, decisions } = parts.service.context;
+  const people = decisions.ofApprovers.approvalsOf(request).map(({ approval }) => approval.person);
   const operators = signers
     .filter((name) => name !== self && (signerOf(parts, name)?.mode ?? 'manual') === 'manual')
     .map((name) => `operator of ${name}`);

@@ -136,7 +136,7 @@ export class Submission {
     const closing = closingOf(binding);
     if (closing === undefined || closing.cause === 'rejected' || binding?.request === undefined)
       return closing;
-    const rejection = service.context.statements.decisions.pastRejectionOf(binding.request);
+    const rejection = service.context.decisions.ofApprovers.pastRejectionOf(binding.request);
     return rejection ? { cause: 'rejected', reason: rejectionReason(rejection) } : closing;
   }
 

@@ -116,7 +116,7 @@ test('the file follows freezes and suspensions, and has no secret', async () => 
     const saved = found(live.alice!);
     return saved.state === 'valid' && [saved.facts.frozen, saved.facts.suspended];
   };
-  alice.context.statements.prohibitions.suspend('ann', true);
+  alice.context.decisions.prohibitions.suspend('ann', true);
   assert.deepEqual(await state(), [[], ['ann']]);
   alice.context.keys.freezer.freeze(id, new Date());
   assert.deepEqual(await state(), [[id], ['ann']]);
@@ -129,7 +129,7 @@ test('the file follows freezes and suspensions, and has no secret', async () => 
 
 test('a recovery needs only the folder, asks first, and says what must be set again', async () => {
   // Repeat the prohibitions of the previous test, because mutants run this test by itself.
-  alice.context.statements.prohibitions.suspend('ann', true);
+  alice.context.decisions.prohibitions.suspend('ann', true);
   alice.context.keys.freezer.freeze(id, new Date());
   await alice.daemon.configuration.saved();
   const [cwd, copy] = [folderOf(), copyOf('alice')];

@@ -23,7 +23,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'random',
     'settings',
     'signal',
-    'statements',
+    'decisions',
   ],
   DiskWatch: ['isStalled'],
   DurableRequests: ['find', 'onEnd'],
@@ -45,7 +45,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   PublicContext: ['journal', 'limits', 'store'],
   Recording: ['audit', 'synced'],
   RequestEnds: ['follow'],
-  Statements: ['prohibitions', 'suspended', 'watchers'],
+  SignedDecisions: ['prohibitions', 'suspended', 'watchers'],
 };
 
 /** The classes of these folders hold the daemon's state. So do the few interfaces that bundle them. */

@@ -87,7 +87,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'signer/daemon/validate-request',
       'signer/daemon/approvals/',
       'signer/daemon/requests/',
-      'signer/daemon/statements/',
+      'signer/daemon/decisions/',
     ],
     tests: [
       'signer/party/command-gate',

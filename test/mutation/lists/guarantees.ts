@@ -12,7 +12,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'an approval is not checked',
-    file: 'signer/daemon/statements/decisions',
+    file: 'signer/daemon/decisions/approver-decisions',
     edits: [['this.verify(id, approval)', "'alice'"]],
     test: 'signer/daemon/approvals/policy-approvals',
     named: 'refuses invalid approvals, each with a specific reason',
@@ -51,14 +51,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a lifting invalidates no approval',
-    file: 'signer/daemon/statements/prohibitions',
+    file: 'signer/daemon/decisions/prohibitions',
     edits: [['!liftingsIn(approval).includes(idOf(lifting))', 'false']],
     test: 'signer/daemon/approvals/suspensions',
     named: 'a lifting invalidates approvals from before and during the suspension, including withheld',
   },
   {
     name: 'a lifted freeze is replayed',
-    file: 'signer/daemon/statements/approver-freezes',
+    file: 'signer/daemon/decisions/approver-freezes',
     edits: [['|| freezes.isLifted(freeze)', '']],
     test: 'signer/daemon/freezes/approvers',
     named: 'cannot be replayed',
@@ -72,9 +72,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'an unverifiable suspension is dropped',
-    file: 'signer/daemon/statements/prohibitions',
+    file: 'signer/daemon/decisions/prohibitions',
     edits: [["status === 'invalid' && type === 'suspension'", 'false']],
-    test: 'signer/daemon/approvals/uncheckable-statements',
+    test: 'signer/daemon/approvals/uncheckable-decisions',
     named: 'a suspension survives the removal of its author, and the loss of all machines that had',
   },
 
@@ -151,7 +151,7 @@ export const mutants: readonly Mutant[] = [
   // G9
   {
     name: 'an approver who is added again is no longer suspended',
-    file: 'signer/daemon/statements/prohibitions',
+    file: 'signer/daemon/decisions/prohibitions',
     edits: [['keys()) this.#update(person);', 'keys());']],
     test: 'signer/daemon/approvals/suspensions',
     named: 'a suspension survives policy changes, new passkeys, restarts and the removal of its',

@@ -228,9 +228,9 @@ test('a read error is never stored as the result, and callers get the id of the 
   assert.equal((await pair.ask(ORDER)).id, id);
 });
 
-test('the daemon exits if it cannot read the statements that a new peer connection needs', async (t) => {
+test('the daemon exits if it cannot read the decisions that a new peer connection needs', async (t) => {
   const pair = await DurablePair.of(two);
-  t.mock.method(pair.alice.context.statements.decisions, 'rejections', () => {
+  t.mock.method(pair.alice.context.decisions.ofApprovers, 'rejections', () => {
     throw new MpcError('FILE', 'the journal cannot be read');
   });
   pair.alice.daemon.linkUp('bob');

@@ -20,13 +20,13 @@ before(async () => {
 });
 
 /**
- * Installs a launcher for alice that, when `module` is loaded, runs `statement` and then sends `signal` to
+ * Installs a launcher for alice that, when `module` is loaded, runs `decision` and then sends `signal` to
  * its own process.
  */
-function signalAt(module: string, signal: string, statement = ''): void {
+function signalAt(module: string, signal: string, decision = ''): void {
   const hooks = `import fs from 'node:fs';
     export async function load(url, context, next) {
-      if (url.endsWith('${module}')) { ${statement}; process.kill(process.pid, '${signal}'); }
+      if (url.endsWith('${module}')) { ${decision}; process.kill(process.pid, '${signal}'); }
       return next(url, context);
     }`;
   const launcher = join(daemons.cwd, 'signalled.mjs');

@@ -18,7 +18,7 @@ const shared = new DaemonsWithKey(PARTIES, 2);
 after(() => shared[Symbol.dispose]());
 
 const FIRST = policyWith({ name: 'changes', operation: 'approvals', approvals: 2, consoles: 2 }, TWO_PEOPLE);
-const isSuspended = ({ context }: TestDaemon): boolean => context.statements.suspended.has('cleo');
+const isSuspended = ({ context }: TestDaemon): boolean => context.decisions.suspended.has('cleo');
 
 test('keeps the first uses and their invitations, and those of version 2 count as not invited', async () => {
   for (const [version, invited] of [
@@ -45,8 +45,8 @@ test('migrates the suspensions and liftings in a people.json of version 1', asyn
     trusted: ['ann'],
   };
   writeFileSync(join(daemons.homes.folderOf('bob'), 'people.json'), JSON.stringify(file), { mode: 0o600 });
-  const { statements } = (await daemons.start('bob', { policy: FIRST })).context;
-  assert.deepEqual([...statements.suspended], ['cleo', 'bea']);
+  const { decisions } = (await daemons.start('bob', { policy: FIRST })).context;
+  assert.deepEqual([...decisions.suspended], ['cleo', 'bea']);
 });
 
 test('migrates suspensions from version 0.3: their authors sign them, and overruled ones stay overruled', async () => {
@@ -73,11 +73,11 @@ test('migrates suspensions from version 0.3: their authors sign them, and overru
   assert.ok(isSuspended(bob));
   const alice = await daemons.start('alice', { policy: FIRST });
   const charlie = await daemons.start('charlie', { policy: FIRST });
-  await until(() => charlie.context.statements.suspended.size === 3, 'the suspensions at charlie');
+  await until(() => charlie.context.decisions.suspended.size === 3, 'the suspensions at charlie');
   suspend(alice, { person: 'cleo', on: false });
   await until(() => ![alice, bob, charlie].some(isSuspended), 'the lifting');
   assert.deepEqual(
-    [bob.context.statements.suspended.size, isSuspended(await daemons.restart('alice'))],
+    [bob.context.decisions.suspended.size, isSuspended(await daemons.restart('alice'))],
     [0, false],
   );
 });

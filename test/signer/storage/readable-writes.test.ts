@@ -26,7 +26,7 @@ import { MAX_REJECTIONS } from '#src/signer/storage/audit/record.js';
 import { folderInMemory } from '#src/signer/storage/files/folder.js';
 import { SEALED_MAX_BYTES } from '#src/signer/storage/keystore/sealed.js';
 import { policyFile } from '../../support/approvals/approvals.js';
-import { REQUESTS, STATEMENTS } from '../../support/daemons/control-messages.js';
+import { DECISIONS, REQUESTS } from '../../support/daemons/control-messages.js';
 import { KEY, opened, writeLog } from '../../support/storage/audit-logs.js';
 import {
   asksToPay,
@@ -108,7 +108,7 @@ test('lifted freezes inherited in resharings leave enough space for all other fr
   assert.throws(() => freezer.inherit(KEY, [], [name()], new Date()), { code: 'DISAGREEMENT' });
   assert.equal(freezes.liftedCount, MAX_INHERITED_LIFTED);
   for (let n = 0; n < MAX_KEPT_APPROVALS; n += 1)
-    freezes.lift(name(), { ...STATEMENTS.unfreeze.lifting, approvals: [approval] });
+    freezes.lift(name(), { ...DECISIONS.unfreeze.lifting, approvals: [approval] });
   for (let n = 0; n < FREEZE_LIMITS.inAll; n += 1)
     freezes.add({ freeze: { ...name(), ...assertion }, since: NOW });
   freezes.write();

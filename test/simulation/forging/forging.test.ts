@@ -57,14 +57,7 @@ describe('the forger', () => {
 
   test('invents messages about rejections, freezes and payments without having seen an example', () => {
     const blind = new Forger(new Dice(1), new Seen(), (changed) => changed);
-    for (const subject of [
-      'statements',
-      'given',
-      'withdrawn',
-      'claim-call',
-      'claim-votes',
-      'claims',
-    ] as const)
+    for (const subject of ['decisions', 'given', 'withdrawn', 'claim-call', 'claim-votes', 'claims'] as const)
       assert.ok(fits(CONTROL_SCHEMAS[subject], blind.make(CONTROL_SCHEMAS[subject], subject)), subject);
     assert.ok(fits(claimSchema, blind.make(claimSchema, 'claim')));
     assert.ok(fits(unfreeze.request, blind.make(unfreeze.request, 'content')));
@@ -90,7 +83,7 @@ describe('the forger', () => {
         const message = plainOf(bytes);
         const left = new Map(fieldsOf(message, subject));
         // These fields have only one possible value, so they cannot be changed.
-        left.delete('statements-wanted');
+        left.delete('decisions-wanted');
         for (const name of ['operation', 'terms.deletedAt', 'entries.0.resharing.terms.deletedAt'])
           left.delete(`request.content.${name}`);
         for (const path of left.keys()) paths.add(path);

@@ -1,6 +1,6 @@
 /**
  * The dishonest parties of the product simulation. They run the real daemon, approve everything, and ignore
- * freezes and rejections. They can also agree on the same false claims, invent statements, withhold their
+ * freezes and rejections. They can also agree on the same false claims, invent decisions, withhold their
  * messages, garble messages as ../liar.ts does, or lie about limits (false-totals.ts).
  */
 
@@ -8,9 +8,9 @@ import { toHex } from '#src/core/bytes.js';
 import { decodeFrame } from '#src/mpc/protocol/session/frames.js';
 import { gateDigest } from '#src/signer/approvals/gate-records.js';
 import { type ControlBody, type ControlMessage, encodeRequest } from '#src/signer/daemon/control-messages.js';
-import type { Statement } from '#src/signer/daemon/statements/statement.js';
+import type { SignedDecision } from '#src/signer/daemon/decisions/decision-messages.js';
 import { describeRequest } from '#src/signer/daemon/validate-request.js';
-import { signedBy } from '../../support/approvals/statements.js';
+import { signedBy } from '../../support/approvals/decisions.js';
 import { credentialsOf } from '../certificates.js';
 import { controlIn, frameOf, Liar } from '../liar.js';
 import type { Distortion, Sent } from '../world.js';
@@ -27,11 +27,11 @@ function roundIn(sent: Sent): string {
 }
 
 /**
- * Invents statements in the names of the other parties and of a party that does not exist. They are signed
- * under a CA that does not exist either, so they look like statements from before a change of the CA or the
- * removal of a party. Their numbers are higher than those of all earlier statements.
+ * Invents decisions in the names of the other parties and of a party that does not exist. They are signed
+ * under a CA that does not exist either, so they look like decisions from before a change of the CA or the
+ * removal of a party. Their numbers are higher than those of all earlier decisions.
  */
-function inventions(cluster: Cluster, liar: string, claims: readonly Claim[]): Statement[] {
+function inventions(cluster: Cluster, liar: string, claims: readonly Claim[]): SignedDecision[] {
   const number = Math.floor(1.8e9 + cluster.world.time / 1000) + 100;
   const keys = KEYS.map((key) => cluster.idOf(key));
   return [...cluster.plan.parties.filter((party) => party !== liar), 'mallory'].flatMap((author) => {
@@ -55,20 +55,20 @@ function inventions(cluster: Cluster, liar: string, claims: readonly Claim[]): S
   });
 }
 
-/** Makes the dishonest party send its peers the invented statements that belong to `claims`. */
+/** Makes the dishonest party send its peers the invented decisions that belong to `claims`. */
 export function invent(cluster: Cluster, liar: string, claims: readonly Claim[]): void {
-  const statements = inventions(cluster, liar, claims);
+  const decisions = inventions(cluster, liar, claims);
   const context = cluster.at(liar).running?.context;
-  for (const { name } of statements.length > 0 ? (context?.cluster.parties ?? []) : [])
-    if (name !== liar) context!.post(name, 'statements', { statements, first: false, last: false });
+  for (const { name } of decisions.length > 0 ? (context?.cluster.parties ?? []) : [])
+    if (name !== liar) context!.post(name, 'decisions', { decisions, first: false, last: false });
 }
 
 export class Adversary implements Distortion {
   /** The false values to send, keyed by field name. */
   readonly lies = new Map<string, unknown>();
   readonly #claims = new Set<Claim>();
-  /** All statements that this party has received. They are kept for replays. */
-  readonly #heard: Statement[] = [];
+  /** All decisions that this party has received. They are kept for replays. */
+  readonly #heard: SignedDecision[] = [];
   /**
    * The proposed policy changes, keyed by request id. The id depends on the initiator, so each change has one
    * entry per party.
@@ -126,11 +126,11 @@ export class Adversary implements Distortion {
     // honestly.
     if (message === undefined || message.subject === 'request' || this.#claims.size === 0) return [sent];
     try {
-      if (message.subject === 'statements')
+      if (message.subject === 'decisions')
         return [
           frameOf({
             ...message,
-            body: { ...message.body, statements: this.#falseStatements(message.body) },
+            body: { ...message.body, decisions: this.#falseDecisions(message.body) },
           }),
         ];
       return [frameOf({ ...message, body: this.#falsified(message.body) } as ControlMessage)];
@@ -150,10 +150,10 @@ export class Adversary implements Distortion {
             request: encodeRequest(message.body.content),
           });
       if (message?.subject === 'end' && message.body.state !== 'done') this.#handOn(toHex(message.body.id));
-      if (message?.subject === 'statements') {
-        this.#heard.push(...message.body.statements);
-        const statements = message.body.statements.filter(({ type }) => !IGNORED.has(type));
-        return frameOf({ ...message, body: { ...message.body, statements } });
+      if (message?.subject === 'decisions') {
+        this.#heard.push(...message.body.decisions);
+        const decisions = message.body.decisions.filter(({ type }) => !IGNORED.has(type));
+        return frameOf({ ...message, body: { ...message.body, decisions } });
       }
       return this.#cluster.world.time < this.garblesUntil ? this.#liar.hears(bytes) : bytes;
     } catch {
@@ -180,7 +180,7 @@ export class Adversary implements Distortion {
       const context = this.#cluster.at(liar).running?.context;
       if (context === undefined) continue;
       const own = context.identity.sign(gateDigest(id));
-      const given = context.statements.decisions.approvalsOf(id).map(({ approval }) => approval);
+      const given = context.decisions.ofApprovers.approvalsOf(id).map(({ approval }) => approval);
       const body = {
         ...change,
         approvals: [...given, ...approvals],
@@ -191,14 +191,14 @@ export class Adversary implements Distortion {
   }
 
   /**
-   * Falsifies a list of statements. Depending on the claims, this withholds freezes and suspensions, forges
+   * Falsifies a list of decisions. Depending on the claims, this withholds freezes and suspensions, forges
    * liftings of them, and sends different peers different versions of this party's own liftings. It also
-   * replays one old statement.
+   * replays one old decision.
    */
-  #falseStatements({ statements: truth, first }: ControlBody<'statements'>): Statement[] {
+  #falseDecisions({ decisions: truth, first }: ControlBody<'decisions'>): SignedDecision[] {
     const { dice } = this.#cluster.world;
     const { identity } = this.#cluster.at(this.#party).running!.context;
-    const isDenied = ({ type }: Statement): boolean =>
+    const isDenied = ({ type }: SignedDecision): boolean =>
       type.endsWith('suspension')
         ? this.#claims.has('nobody is suspended')
         : type.endsWith('freeze') && this.#claims.has('nothing is frozen');

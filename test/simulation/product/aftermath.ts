@@ -62,7 +62,7 @@ export async function aftermath(cluster: Cluster): Promise<void> {
   await removeLongLimits(cluster);
   await probeApprovers(cluster, ignored);
   if (trace.actions().includes('delete')) {
-    // Restart the daemons first. Until a restart, they retry deferred statements every minute, and simulating
+    // Restart the daemons first. Until a restart, they retry deferred decisions every minute, and simulating
     // a week of that would take too long.
     if (hasClaimed(cluster, 'invented')) for (const site of sites) await site.withoutDaemon(async () => {});
     await world.sleep(7 * DAY);

@@ -103,10 +103,10 @@ export class Observer {
   }
 
   /**
-   * Called after each message with statements. Checks whether a peer has reported a freeze by its own
+   * Called after each message with decisions. Checks whether a peer has reported a freeze by its own
    * operator, because no audit record shows that.
    */
-  heardStatements(): void {
+  heardDecisions(): void {
     const { life, self } = this.#machine;
     const cluster = this.#cluster;
     for (const { party, name, subject, by } of standing(cluster, 'freeze')) {

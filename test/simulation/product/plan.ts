@@ -98,11 +98,11 @@ export const CLAIMS = {
   },
   'no share': { held: 'none', shares: [] },
   'lost attributes': { held: 'lost', confirmed: 1_000 },
-  // The next three claims are made with statements instead of fields: see `Adversary`.
+  // The next three claims are made with decisions instead of fields: see `Adversary`.
   'nobody is suspended': {},
   'everybody is suspended': {},
   'nothing is frozen': {},
-  // The remaining claims are statements in the names of other parties, with signatures that nobody can
+  // The remaining claims are decisions in the names of other parties, with signatures that nobody can
   // verify.
   'invented suspensions': {},
   'invented freezes': {},

@@ -3,12 +3,12 @@
 
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
+import type { SignedDecision } from '#src/signer/daemon/decisions/decision-messages.js';
+import { Prohibitions } from '#src/signer/daemon/decisions/prohibitions.js';
+import { SignedDecisions } from '#src/signer/daemon/decisions/signed-decisions.js';
 import { DiskWatch } from '#src/signer/daemon/disk-watch.js';
 import { Recovery } from '#src/signer/daemon/keys/recovery.js';
 import { DurableRequests } from '#src/signer/daemon/requests/durable/durable-requests.js';
-import { Prohibitions } from '#src/signer/daemon/statements/prohibitions.js';
-import type { Statement } from '#src/signer/daemon/statements/statement.js';
-import { Statements } from '#src/signer/daemon/statements/statements.js';
 import { Keystore } from '#src/signer/storage/keystore/keystore.js';
 import { TORTURE } from '../../support/torture.js';
 import { assertNothingNew, findingsOf } from './findings.js';
@@ -118,7 +118,7 @@ describe('random seeds find an injected bug:', () => {
     );
   });
   finds('approvals of suspended approvers that count', 'G3 rules', 'suspend', (mock) => {
-    mock.getter(Statements.prototype, 'suspended', () => new Set());
+    mock.getter(SignedDecisions.prototype, 'suspended', () => new Set());
     mock.method(Prohibitions.prototype, 'whyApprovalInvalid', nothing);
   });
   if (TORTURE)
@@ -126,18 +126,18 @@ describe('random seeds find an injected bug:', () => {
       mock.method(Prohibitions.prototype, 'whyApprovalInvalid', nothing),
     );
   /**
-   * Returns an injected bug that drops the statements of one type that arrive from peers. With `alsoOwn`, it
-   * also drops the party's own statements of that type.
+   * Returns an injected bug that drops the decisions of one type that arrive from peers. With `alsoOwn`, it
+   * also drops the party's own decisions of that type.
    */
   const dropping =
-    (type: Statement['type'], alsoOwn = false) =>
+    (type: SignedDecision['type'], alsoOwn = false) =>
     (mock: TestContext['mock']): void => {
-      const { add } = Statements.prototype;
+      const { add } = SignedDecisions.prototype;
       mock.method(
-        Statements.prototype,
+        SignedDecisions.prototype,
         'add',
-        function (this: Statements, statement: Statement, sender?: string) {
-          if (statement.type !== type || !(alsoOwn || sender)) add.call(this, statement, sender);
+        function (this: SignedDecisions, decision: SignedDecision, sender?: string) {
+          if (decision.type !== type || !(alsoOwn || sender)) add.call(this, decision, sender);
         },
       );
     };

@@ -154,7 +154,7 @@ export class Site {
           },
           heard: (_, from, subject) => {
             world.log(name, `hears ${subject} from ${from}`);
-            if (subject === 'statements') this.#observer.heardStatements();
+            if (subject === 'decisions') this.#observer.heardDecisions();
           },
         },
         fatal: (_, error) => this.exit('ends', error),

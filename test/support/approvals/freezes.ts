@@ -15,8 +15,8 @@ import { newNonce } from '#src/signer/party/request-fields.js';
 import type { TestDaemon } from '../daemons/daemons.js';
 import { gateRecordsOf } from '../daemons/identity.js';
 import { PEOPLE } from './approvals.js';
+import { relay } from './decisions.js';
 import { decisionAt, originOf } from './people.js';
-import { relay } from './statements.js';
 
 type Approver = keyof typeof PEOPLE;
 
@@ -59,6 +59,6 @@ export function liftingOf(
 
 export const isFrozen = ({ keystore }: TestDaemon, key: string): boolean => freezesOf(keystore).isFrozen(key);
 
-/** Delivers these freezes to the daemon, as statements from `peer`. */
+/** Delivers these freezes to the daemon, as decisions from `peer`. */
 export const relayFreezes = (daemon: TestDaemon, peer: string, ...freezes: ApproverFreeze[]): void =>
   relay(peer, daemon, ...freezes.map((freeze) => ({ type: 'freeze', freeze }) as const));

@@ -88,7 +88,7 @@ export class PaymentConsoles {
     const { context } = this.cluster.daemons.at(self);
     const { challenge, rpId: _, reason: __, ...decided } = challengeFor(context, { id, decision });
     const signed = PEOPLE[person].sign(challenge, { origin: originOf({ self }) });
-    context.statements.decide(id, { person, ...decided, ...signed });
+    context.decisions.decide(id, { person, ...decided, ...signed });
     return decided.until;
   }
 }

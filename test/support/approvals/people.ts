@@ -29,9 +29,9 @@ export function decisionAt(
   id: string,
   decided: Partial<PasskeyApproval> = {},
 ): PasskeyApproval {
-  const policy = daemon.context.statements.decisions.hashToSign(id);
+  const policy = daemon.context.decisions.ofApprovers.hashToSign(id);
   const decision = { person, decision: 'approved', until: Date.now() + HOUR, policy, ...decided } as const;
-  const { liftings } = daemon.context.statements.prohibitions.describe(person);
+  const { liftings } = daemon.context.decisions.prohibitions.describe(person);
   return PEOPLE[person].approve(id, decision, { origin: originOf(daemon) }, liftings);
 }
 
@@ -42,8 +42,8 @@ export const waitingAt = ({ self, context }: TestDaemon): Promise<string> =>
 /** Approves the waiting request twice: as ann at the first daemon, and as bea at the second. */
 export async function approveAt(first: TestDaemon, second: TestDaemon): Promise<void> {
   const id = await waitingAt(second);
-  first.context.statements.decide(id, decisionAt(first, 'ann', id));
-  second.context.statements.decide(id, decisionAt(second, 'bea', id));
+  first.context.decisions.decide(id, decisionAt(first, 'ann', id));
+  second.context.decisions.decide(id, decisionAt(second, 'bea', id));
 }
 
 /** Returns the proof that `person` has used a new passkey at the console with this origin. */

@@ -9,8 +9,8 @@ import { DEFAULT_ATTRIBUTES } from '#src/policy/key-attributes.js';
 import type { Passkey } from '#src/policy/policy.js';
 import type { PasskeyApproval } from '#src/signer/approvals/people/assertion.js';
 import { type ControlBody, type ControlSubject, encodeControl } from '#src/signer/daemon/control-messages.js';
+import type { DecisionOf, SignedDecision } from '#src/signer/daemon/decisions/decision-messages.js';
 import { type Claim, nonceNameOf } from '#src/signer/daemon/extension/claim.js';
-import type { Statement, StatementOf } from '#src/signer/daemon/statements/statement.js';
 import type { OperationName, OperationRequest } from '#src/signer/party/operations/table.js';
 import { testKey } from '../storage/stored-keys.js';
 import { gateRecordsOf } from './identity.js';
@@ -124,7 +124,7 @@ const FOLDER = 'ab'.repeat(8);
 const LINE = JSON.stringify({ rule: 'small', quorum: 'alice,bob', until: 1, amount: '0.5' });
 const reportHead = { since: 1, number: 1, run: FOLDER, signature: byParty.signed };
 
-export const STATEMENTS: { readonly [T in Statement['type']]: StatementOf<T> } = {
+export const DECISIONS: { readonly [T in SignedDecision['type']]: DecisionOf<T> } = {
   approval: { type: 'approval', id: 'ab'.repeat(32), approval },
   rejection: {
     type: 'rejection',
@@ -243,8 +243,8 @@ export const BODIES: { readonly [S in ControlSubject]: ControlBody<S> } = {
   'refresh-preview': { id, keys: [common.key] },
   'refresh-preview-answer': { id, verdicts: ['allow'], hasBatchHook: false },
   'deletion-answer': { id, key: common.key, answer: 'agreed' },
-  statements: { statements: Object.values(STATEMENTS), first: true, last: false },
-  'statements-wanted': {},
+  decisions: { decisions: Object.values(DECISIONS), first: true, last: false },
+  'decisions-wanted': {},
   suspended: { byReceiver: ['ann'], byOthers: ['bea'] },
   presign: { id, key: common.key, quorum: ['alice', 'bob'], count: 8 },
   disk: { condition: 'stalled' },

@@ -115,7 +115,7 @@ const testFingerprint = (party: PartyName): string => toHex(messageDigest(new Te
 export class Daemons {
   readonly homes: Homes;
   readonly #cluster: MemoryCluster;
-  /** Set a party's entry to replace the certificate with which that party signs statements. */
+  /** Set a party's entry to replace the certificate with which that party signs decisions. */
   readonly certificates = new Map<PartyName, string>();
   readonly #running = new Map<PartyName, TestDaemon>();
   /** Keeps the process alive, as the sockets of real daemons do. The clock's timers do not keep it alive. */

@@ -229,8 +229,8 @@ export class LimitParties {
   }
 }
 
-/** These parties have no statements, so a new connection has brought all of them. */
+/** These parties have no decisions, so a new connection has brought all of them. */
 function linkUp({ limits }: LimitParty, peer: string): void {
   limits.linkUp(peer);
-  limits.statementsReceived(peer);
+  limits.decisionsReceived(peer);
 }

@@ -154,14 +154,14 @@ export class PayingDaemons {
       [atBea, 'bea'],
     ] as const) {
       const daemon = this.daemons.at(self);
-      daemon.context.statements.decide(id, decisionAt(daemon, person, id, { until }));
+      daemon.context.decisions.decide(id, decisionAt(daemon, person, id, { until }));
     }
   }
 
   /** Has ann reject the request at `self`. */
   reject(id: string, self = 'alice'): void {
     const daemon = this.daemons.at(self);
-    daemon.context.statements.decide(id, decisionAt(daemon, 'ann', id, { decision: 'rejected' }));
+    daemon.context.decisions.decide(id, decisionAt(daemon, 'ann', id, { decision: 'rejected' }));
   }
 
   /** Drops the control messages with these subjects that `from` sends. */

@@ -87,7 +87,7 @@ test('a payment that is rejected while its party is down has failed, and is not 
   const { request } = await cluster.pay('alice', 'large', '5');
   await cluster.kill('alice');
   const bob = cluster.daemons.at('bob');
-  bob.context.statements.decide(request!, decisionAt(bob, 'ann', request!, { decision: 'rejected' }));
+  bob.context.decisions.decide(request!, decisionAt(bob, 'ann', request!, { decision: 'rejected' }));
   assert.match((await cluster.reaches('charlie', 'large', 'failed')).reason!, /ann/);
   assert.equal((await cluster.pay('bob', 'large', '5')).state, 'failed');
   await cluster.up('alice');
@@ -100,7 +100,7 @@ test('a holder that has missed a rejected request does not ask again when its pa
   await cluster.kill('charlie');
   const { request } = await cluster.pay('alice', 'large', '5');
   const bob = cluster.daemons.at('bob');
-  bob.context.statements.decide(request!, decisionAt(bob, 'ann', request!, { decision: 'rejected' }));
+  bob.context.decisions.decide(request!, decisionAt(bob, 'ann', request!, { decision: 'rejected' }));
   await cluster.kill('alice');
   await cluster.up('charlie');
   await cluster.pay('charlie', 'large', '5');
@@ -127,7 +127,7 @@ for (const unreadable of ['rejected messages', 'rejections'])
           return read.apply(this, given);
         },
       );
-      charlie.context.statements.decide(
+      charlie.context.decisions.decide(
         request,
         decisionAt(charlie, 'ann', request, { decision: 'rejected' }),
       );
@@ -233,7 +233,7 @@ test('the rejection of an earlier request ends a payment that another party has 
     const { daemon, context } = cluster.daemons.at('charlie');
     assert.match(JSON.stringify(daemon.participant.find(second)!.request.content), /"by":"cleo"/);
     const rejection = decisionAt(cluster.daemons.at('charlie'), 'ann', request!, { decision: 'rejected' });
-    context.statements.decide(request!, rejection);
+    context.decisions.decide(request!, rejection);
     await cluster.pass(5_000);
     assert.equal((await cluster.get('bob', 'large')).state, 'failed');
   }

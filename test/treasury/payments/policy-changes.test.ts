@@ -67,7 +67,7 @@ function decide(
 const approversAt = ({ daemons }: PayingDaemons, self: string, id: string): string[] =>
   daemons
     .at(self)
-    .context.statements.decisions.approvalsOf(id)
+    .context.decisions.ofApprovers.approvalsOf(id)
     .map(({ approval }) => approval.person);
 
 test('an approval outlasts a new supplier, restarts, and a signer that has missed the change', async () => {
@@ -136,7 +136,7 @@ test('a rejection under the payment hash counts although its approver has been r
   const approval = decisionAt(bob, 'cleo', id, { decision: 'rejected' });
   const { cleo: _cleo, ...people } = policyFile().people;
   bob.context.policyApprovals.install(textWith(cluster, { people, groups: {} }));
-  bob.context.statements.add({ type: 'rejection', id, approval }, 'charlie');
+  bob.context.decisions.add({ type: 'rejection', id, approval }, 'charlie');
   assert.match((await cluster.reaches('alice', 'rent', 'failed')).reason!, /rejected by cleo/);
 });
 

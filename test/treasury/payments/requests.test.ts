@@ -14,9 +14,9 @@ import { NodeRefusal } from '#src/treasury/ethereum/chain-node.js';
 import { transactionsOf } from '#src/treasury/ethereum/transaction-store.js';
 import { requestsFor } from '#src/treasury/payments/call-plan.js';
 import type { Piece, Row } from '#src/treasury/payments/plan.js';
+import { giveFreeze } from '../../support/approvals/decisions.js';
 import { freezeAt } from '../../support/approvals/freezes.js';
 import { decisionAt } from '../../support/approvals/people.js';
-import { giveFreeze } from '../../support/approvals/statements.js';
 import { always, assertAgreement, DaemonsWithKey, nobody, recordsOf } from '../../support/daemons/daemons.js';
 import {
   ACME,
@@ -184,7 +184,7 @@ test('a speed-up takes a row from a used-up tier to the next, and is advised for
   const cluster = await start([{ ...PAYROLL, name: 'routine', approvals: 1, perDay: '3' }, PAYROLL]);
   const alice = cluster.daemons.at('alice');
   const approveOnce = (id: string): unknown =>
-    alice.context.statements.decide(id, decisionAt(alice, 'ann', id));
+    alice.context.decisions.decide(id, decisionAt(alice, 'ann', id));
   const [first, second] = rows('2', '2');
   const requests = [await submit(cluster, [first!]), await submit(cluster, [second!])];
   approveOnce(requests[0]!);
@@ -196,7 +196,7 @@ test('a speed-up takes a row from a used-up tier to the next, and is advised for
   await cluster.pass(5_000);
   assert.equal(await stateOf(cluster, request), 'waiting');
   const bob = cluster.daemons.at('bob');
-  bob.context.statements.decide(request, decisionAt(bob, 'bea', request));
+  bob.context.decisions.decide(request, decisionAt(bob, 'bea', request));
   await cluster.reaches('alice', 'row-1', 'paid');
 });
 
@@ -379,7 +379,7 @@ test('a suspension makes a payment request wait, also if it leaves a rule out', 
   ]);
   const { request } = await cluster.pay('alice', 'large', '5');
   await cluster.pass(5_000);
-  const { prohibitions } = cluster.daemons.at('bob').context.statements;
+  const { prohibitions } = cluster.daemons.at('bob').context.decisions;
   prohibitions.suspend('bea', true);
   await cluster.pass(5_000);
   assert.equal(await stateOf(cluster, request!), 'waiting');
@@ -626,7 +626,7 @@ test('the rows of a call that need no approvers share the fate of the others, at
     const bob = cluster.daemons.at('bob');
     const request = (await cluster.get('charlie', 'row-1')).request!;
     if (decision === 'approved') cluster.approve(request);
-    else bob.context.statements.decide(request, decisionAt(bob, 'ann', request, { decision }));
+    else bob.context.decisions.decide(request, decisionAt(bob, 'ann', request, { decision }));
     await cluster.pass(45_000);
     assert.equal(cluster.ledger.paid.length, decision === 'approved' ? 2 : 0);
   }
@@ -690,7 +690,7 @@ test('a file that is cut for its fees keeps the approvers of its sum', async () 
     () => {},
     () => install(cluster, [{ ...petty, name: 'renamed' }, payroll]),
     () => speedUp(cluster, 'row-0'),
-    () => cluster.daemons.at('bob').context.statements.prohibitions.suspend('bea', true),
+    () => cluster.daemons.at('bob').context.decisions.prohibitions.suspend('bea', true),
   ]) {
     await change();
     await cluster.pass(5_000);
@@ -715,7 +715,7 @@ test('the rest of a file keeps the tier of each asset in a speed-up, and at a pa
   await cluster.pass(5_000);
   assert.equal(await waitingRequests(cluster, 'bob', 1), 1);
   const bob = cluster.daemons.at('bob');
-  bob.context.statements.decide(rest!.request!, decisionAt(bob, 'cleo', rest!.request!));
+  bob.context.decisions.decide(rest!.request!, decisionAt(bob, 'cleo', rest!.request!));
   for (const id of ['row-0', 'coin']) await cluster.reaches('bob', id, 'paid');
 });
 

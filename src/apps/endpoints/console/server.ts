@@ -86,16 +86,16 @@ type HttpContext = Context<{ Bindings: HttpBindings }>;
  */
 function signInOf({ address, sessions, service }: ConsoleOptions): SignIn | undefined {
   if (!address.signIn) return undefined;
-  const { self, clock, random, policyApprovals, statements } = service.context;
+  const { self, clock, random, policyApprovals, decisions } = service.context;
   const signIn = new SignIn({
     self,
     origin: address.origin,
     clock,
     random,
     policy: () => policyApprovals.file.policy,
-    isSuspended: (person) => statements.suspended.has(person),
+    isSuspended: (person) => decisions.suspended.has(person),
   });
-  for (const { watchers } of [policyApprovals, statements])
+  for (const { watchers } of [policyApprovals, decisions])
     watchers.add(() => {
       sessions.keepOnly((holder) => signIn.mayStay(holder));
       sessions.keepOnlyInvitations(

@@ -156,7 +156,7 @@ export function waitingEvent(source: NotificationSource, request: ApprovalReques
   const approvers = verdict.judgement.people;
   if (verdict.is !== 'wait' || verdict.until !== 'suspension lifted') return { ...details, approvers };
   // The approvals of the others are still needed, but they cannot complete the request.
-  const suspended = [...source.context.statements.suspended].filter((name) =>
+  const suspended = [...source.context.decisions.suspended].filter((name) =>
     policyApprovals.file.policy?.people.has(name),
   );
   const warning = `the request cannot get enough approvals while ${joined(suspended)} ${suspended.length === 1 ? 'is' : 'are'} suspended`;

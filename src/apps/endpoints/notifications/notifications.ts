@@ -89,7 +89,7 @@ export class Notifications implements Disposable {
     receiver: ChatWebhook | undefined,
     proxy?: CurrentProxy,
   ) {
-    const { journal, clock, signal, statements } = source.context;
+    const { journal, clock, signal, decisions } = source.context;
     this.#source = source;
     this.#logger = logger;
     this.#proxy = proxy;
@@ -135,7 +135,7 @@ export class Notifications implements Disposable {
       isWanted: (event) => this.#isWanted(event),
       announce: (...message) => this.#announce(...message),
     });
-    statements.prohibitions.frozenByPeer = (key, operator, isFrozen) =>
+    decisions.prohibitions.frozenByPeer = (key, operator, isFrozen) =>
       this.#runAndLogErrors(() =>
         this.#announce((isFrozen ? frozenEvent : unfrozenEvent)(source, key, operator)),
       );
@@ -163,7 +163,7 @@ export class Notifications implements Disposable {
     this.#receiver?.[Symbol.dispose]();
     this.#receiver = receiver;
     // Suspensions are not followed while there is no receiver.
-    const { suspended, prohibitions } = this.#source.context.statements;
+    const { suspended, prohibitions } = this.#source.context.decisions;
     for (const person of [...suspended, ...prohibitions.unnamed]) this.#suspended.add(person);
     for (const [event, script] of this.#scripts)
       script.program = notifyEvents.includes(event) ? notify : undefined;

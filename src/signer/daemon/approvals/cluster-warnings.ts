@@ -12,7 +12,7 @@ import type { PolicyContext } from './policy-state.js';
 
 type WarningsContext = Pick<
   PolicyContext,
-  'self' | 'cluster' | 'store' | 'statements' | 'emit' | 'limits' | 'clock'
+  'self' | 'cluster' | 'store' | 'decisions' | 'emit' | 'limits' | 'clock'
 >;
 
 export class ClusterWarnings {
@@ -29,7 +29,7 @@ export class ClusterWarnings {
   /** Returns what this party knows at the moment about the names in `policy`. */
   surroundingsOf({ people }: ApprovalPolicy): Surroundings {
     const { self, cluster, store } = this.#context;
-    const { suspended, reports } = this.#context.statements();
+    const { suspended, reports } = this.#context.decisions();
     const parties = partiesOf(cluster);
     // A change needs a majority of the parties, so half of them are enough to keep an approver from counting.
     const isSuspended = (person: string): boolean =>

@@ -25,10 +25,10 @@ export function majorityInputs(
   {
     identity,
     policyApprovals,
-    statements,
+    decisions,
     keys,
     clock,
-  }: Pick<DaemonContext, 'identity' | 'policyApprovals' | 'statements' | 'keys' | 'clock'>,
+  }: Pick<DaemonContext, 'identity' | 'policyApprovals' | 'decisions' | 'keys' | 'clock'>,
   request: ValidRequest,
 ): MajorityInputs {
   const { id, from, content } = request;
@@ -41,7 +41,7 @@ export function majorityInputs(
       // gate has counted could expire meanwhile, and would be missing from the stored proof.
       const at = clock.now().getTime();
       const { approvers } = policyApprovals.judge(approvalRequest(request));
-      const approvals = statements.decisions
+      const approvals = decisions.ofApprovers
         .approvalsOf(id)
         .map(({ approval }) => approval)
         .filter(({ person }) => approvers.includes(person));

@@ -68,7 +68,7 @@ export class PolicyApprovals {
     this.#context = context;
     this.file = new PolicyFile(context, folder);
     this.warnings = new ClusterWarnings(context, this.file);
-    const isSuspended = (person: string): boolean => context.statements().suspended.has(person);
+    const isSuspended = (person: string): boolean => context.decisions().suspended.has(person);
     this.people = new Enrolments({ self: context.self, isSuspended }, folder);
     // The policy file may have been changed while the daemon was not running.
     if (this.file.policy !== undefined) this.people.applyPolicy(this.file.policy);
@@ -153,7 +153,7 @@ export class PolicyApprovals {
    */
   async wait(request: ApprovalRequest, signal: AbortSignal): Promise<Decision> {
     throwIfAborted(signal);
-    this.#context.statements().decisions.logged(request.id);
+    this.#context.decisions().ofApprovers.logged(request.id);
     return (
       this.decisionOn(request) ?? this.#waiting.wait(request, signal, 'policy', this.needsNoApprover(request))
     );
@@ -215,7 +215,7 @@ export class PolicyApprovals {
   /** Describes in words how the policy `text` differs from the policy in force at this party. */
   describeChange(text: string): ReturnType<typeof describeChange> {
     const [before, after] = [this.#policy(), this.file.next(text)];
-    const { unnamed } = this.#context.statements().prohibitions;
+    const { unnamed } = this.#context.decisions().prohibitions;
     const warnings = newWarnings(before, after, unnamed, this.warnings.surroundingsOf(after));
     return describeChange(changesOf(before, after), warnings);
   }
@@ -278,7 +278,7 @@ export class PolicyApprovals {
       if (!seen!.has(name)) seen!.set(name, spentOrReserved(...key));
       return seen!.get(name)!;
     };
-    const { decisions, suspended } = this.#context.statements();
+    const { ofApprovers, suspended } = this.#context.decisions();
     const basis = this.#context.rows.basisOf(request);
     return verdictOf({
       request,
@@ -287,10 +287,10 @@ export class PolicyApprovals {
       isBehind: policy === this.file.policy && this.isBehind(request.from),
       isRecovering: this.#isRecovering(request),
       key: this.#namesOf(request),
-      approvals: decisions
+      approvals: ofApprovers
         .approvalsOf(basis?.is === 'rows' ? basis.of.id : (request.lot ?? request.id))
         .map(({ approval: { person }, console }) => ({ person, console })),
-      rejection: decisions.rejectionOf(request.id)?.approval,
+      rejection: ofApprovers.rejectionOf(request.id)?.approval,
       suspended,
       spent: seen ? asSeen : spentBy((key) => totals.used(policy, key, now.getTime(), { atHand })),
       useOf: (key) => totals.describe(policy, key, now.getTime()),
@@ -378,7 +378,7 @@ export class PolicyApprovals {
     this.people.applyPolicy(this.#policy());
     this.paymentHashes.add(this.#policy().paymentHash);
     this.#changes.forget();
-    this.#context.statements().policyChanged();
+    this.#context.decisions().policyChanged();
     this.warnings.log();
     for (const watcher of this.watchers) watcher();
     this.changed();

@@ -73,7 +73,7 @@ export class PolicyChanges {
       console: checkPasskeyApproval(inForce, id, approval),
     }));
     const request = { from, client: content.client ?? undefined, operation: 'approvals', messages: [] };
-    const { decisions, suspended } = this.#context.statements();
+    const { ofApprovers, suspended } = this.#context.decisions();
     const inputs = { now: new Date(change.at ?? timeOf(content.nonce)), spent: () => '0' };
     const judgement = evaluatePolicy(inForce, request, given, inputs);
     const isApproved = judgement.decision === 'approved';
@@ -93,7 +93,7 @@ export class PolicyChanges {
       (peer) => this.#relayedChangeIds.get(peer) === id,
     );
     const isOpposed =
-      decisions.isStopped(from, id) ||
+      ofApprovers.isStopped(from, id) ||
       (isApproved &&
         evaluatePolicy(inForce, request, given, { ...inputs, suspended }).decision !== 'approved');
     if (!isCommittedByMajority(this.#context, { id, from, isOpposed }, gateRecords, new Set(senders)))

@@ -8,8 +8,8 @@ import type { ClusterConfig } from '../../config/cluster.js';
 import type { Settings } from '../../config/settings.js';
 import type { PartyIdentity } from '../../network/party-signature.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
+import type { SignedDecisions } from '../decisions/signed-decisions.js';
 import type { ClusterLimits } from '../limits/cluster-limits.js';
-import type { Statements } from '../statements/statements.js';
 import type { PaymentRows } from './payment-rows.js';
 import type { PolicyFile, PolicyFileContext } from './policy-file.js';
 
@@ -28,7 +28,7 @@ export interface PolicyContext extends PolicyFileContext {
   readonly isBehind: (initiator: PartyName) => boolean;
   /** Whether `peer` has announced another approval policy, which may follow this party's. */
   readonly mayHaveSuccessor: (peer: PartyName) => boolean;
-  readonly statements: () => Statements;
+  readonly decisions: () => SignedDecisions;
 }
 
 export interface PolicyState {

@@ -37,7 +37,7 @@ export class ConfigurationKeeper {
     this.#checkFolder = checkFolder;
     const changed = (): void => this.changed();
     freezesOf(context.store).changed = changed;
-    context.statements.prohibitions.stored = changed;
+    context.decisions.prohibitions.stored = changed;
     context.policyApprovals.watchers.add(changed);
   }
 

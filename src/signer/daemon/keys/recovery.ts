@@ -4,7 +4,7 @@
  * its sharings and attributes (name, message types and state). The backup may be outdated, so the key is
  * blocked at first. `recovery-step.ts` decides from the reports when to *release* (unblock) it.
  *
- * A peer's report counts only after the peer has sent all its *statements*, which are signed decisions such
+ * A peer's report counts only after the peer has sent all its signed decisions, such
  * as freezes. Otherwise this party could release a key before it learns that the key is frozen.
  */
 import { equalBytes, fromHex } from '../../../core/bytes.js';
@@ -30,7 +30,7 @@ import {
 
 type RecoveryContext = Pick<
   DaemonContext,
-  'self' | 'store' | 'keys' | 'statements' | 'policyApprovals' | 'isUp' | 'post' | 'clock'
+  'self' | 'store' | 'keys' | 'decisions' | 'policyApprovals' | 'isUp' | 'post' | 'clock'
 >;
 
 export class Recovery {
@@ -47,7 +47,7 @@ export class Recovery {
    * that this party sent it, as JSON. Whenever the report changes, the peer gets the new one.
    */
   readonly #askingPeers = new Map<string, Map<PartyName, string>>();
-  readonly #peersWithAllStatements = new Set<PartyName>();
+  readonly #peersWithAllDecisions = new Set<PartyName>();
   /**
    * The recovered keys that cannot get their name yet, because another key still has that name. Maps the id
    * (in hex) of the key that has the name to the id of the key that waits for it.
@@ -101,10 +101,10 @@ export class Recovery {
     for (const peer of parties) if (peer !== self && isUp(peer)) post(peer, 'recovering', { keys: [keyId] });
   }
 
-  /** Called when `peer` has sent all its statements. */
+  /** Called when `peer` has sent all its decisions. */
   reconciled(peer: PartyName): void {
-    if (this.#peersWithAllStatements.has(peer)) return;
-    this.#peersWithAllStatements.add(peer);
+    if (this.#peersWithAllDecisions.has(peer)) return;
+    this.#peersWithAllDecisions.add(peer);
     this.#advanceAll();
   }
 
@@ -189,9 +189,9 @@ export class Recovery {
     // genuine, but from an approver who was later removed. The report could then release a key that should be
     // frozen. This does not matter if an approver has already frozen the key here.
     const isReportUsable = (peer: PartyName): boolean =>
-      this.#peersWithAllStatements.has(peer) &&
+      this.#peersWithAllDecisions.has(peer) &&
       (freezesOf(this.#context.store).byApprovers(id).length > 0 ||
-        !this.#context.statements.hasUncheckedFreeze(peer, id));
+        !this.#context.decisions.hasUncheckedFreeze(peer, id));
     const reports = new Map([...(this.#reports.get(id) ?? [])].filter(([peer]) => isReportUsable(peer)));
     return {
       self,

@@ -82,8 +82,8 @@ export class ClusterLimits implements Disposable {
   readonly #problems: LimitProblems;
   /** The number of open sessions of each initiator. */
   readonly #sessionCounts = new Map<PartyName, number>();
-  /** The peers that have sent all their statements, such as freezes. */
-  readonly #withStatements = new Set<PartyName>();
+  /** The peers that have sent all their decisions, such as freezes. */
+  readonly #withDecisions = new Set<PartyName>();
   /** Whether this party has told its peers that it decides by the approval policy. */
   #isAnnounced = false;
   /** A cache of `awaitedWitnesses`, which reads the list of all keys. */
@@ -194,9 +194,9 @@ export class ClusterLimits implements Disposable {
     this.#reportsChanged();
   }
 
-  /** Called when `peer` has sent all its statements. */
-  statementsReceived(peer: PartyName): void {
-    this.#withStatements.add(peer);
+  /** Called when `peer` has sent all its decisions. */
+  decisionsReceived(peer: PartyName): void {
+    this.#withDecisions.add(peer);
     this.#noteWitness(peer);
   }
 
@@ -395,12 +395,12 @@ export class ClusterLimits implements Disposable {
 
   /**
    * After this party has lost its state folder, records that `peer` has sent both its report and its
-   * statements. The report alone is not enough: once a peer is recorded, this party no longer accepts its own
-   * earlier freezes from that peer, and those are among the statements.
+   * decisions. The report alone is not enough: once a peer is recorded, this party no longer accepts its own
+   * earlier freezes from that peer, and those are among the decisions.
    */
   #noteWitness(peer: PartyName): void {
     const recovery = recoveryStateOf(this.#context.store);
-    if (!recovery.awaitsAnswerFrom(peer) || !this.#withStatements.has(peer)) return;
+    if (!recovery.awaitsAnswerFrom(peer) || !this.#withDecisions.has(peer)) return;
     const folder = this.exchange.folderOf(peer);
     const hasReported = this.exchange.reports.some((each) => each.party === peer && each.folder === folder);
     if (folder !== null && !hasReported) return;

@@ -222,6 +222,6 @@ export class Announcer {
     post(peer, 'request', { content, lasts: own.isDurable, toAll: own.quorumTracker.isToAll });
     if (own.approvalsWantedBy.length > 0)
       post(peer, 'approvals-wanted', { id: own.id, by: [...own.approvalsWantedBy] });
-    this.#context.statements.sendApprovals(peer, id);
+    this.#context.decisions.sendApprovals(peer, id);
   }
 }

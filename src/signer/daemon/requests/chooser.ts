@@ -458,8 +458,8 @@ export class Chooser {
    * attempt with such a holder would end the request, and the approvals would be lost.
    */
   #frozenHolders({ request: { id, operation, facts, participants } }: OwnRequest): readonly PartyName[] {
-    const { self, store, statements } = this.#context;
-    if (operation.name !== 'sign' || statements.decisions.approvalsOf(id).length === 0) return [];
+    const { self, store, decisions } = this.#context;
+    if (operation.name !== 'sign' || decisions.ofApprovers.approvalsOf(id).length === 0) return [];
     const freezes = freezesOf(store);
     return participants.sharing!.parties.filter((name) =>
       name === self ? freezes.isFrozen(facts.key!) : freezes.isFrozenAt(name, facts.key!),

@@ -1,5 +1,5 @@
 /**
- * Gives the classes in src/signer/daemon/statements access to the unfinished requests of this party and of
+ * Gives the classes in src/signer/daemon/decisions access to the unfinished requests of this party and of
  * its peers. Those classes handle the approvals and rejections that approvers have signed.
  */
 
@@ -8,11 +8,11 @@ import { partiesOf } from '../../config/cluster.js';
 import { rejectionReason } from '../approvals/refusal.js';
 import type { DaemonContext } from '../context.js';
 import type { Daemon } from '../daemon.js';
-import { type DecidedRequests, peersIn, type RequestIdentity } from '../statements/context.js';
+import { type DecidedRequests, peersIn, type RequestIdentity } from '../decisions/context.js';
 import { holdersOf, identityOf } from '../validate-request.js';
 
 export const decidedRequests = (
-  context: Omit<DaemonContext, 'statements'>,
+  context: Omit<DaemonContext, 'decisions'>,
   daemon: () => Daemon,
 ): DecidedRequests => ({
   peersOf(id) {

@@ -41,7 +41,7 @@ type GateContext = Pick<
   | 'limits'
   | 'rows'
   | 'partials'
-  | 'statements'
+  | 'decisions'
   | 'record'
   | 'sync'
   | 'synced'
@@ -209,9 +209,9 @@ export class AttemptGate implements Disposable {
   }
 
   #checkRejections(): void {
-    const { decisions } = this.#context.statements;
+    const { ofApprovers } = this.#context.decisions;
     for (const { id, facts } of this.#requests) {
-      const rejection = decisions.rejectionOf(id) ?? (facts.lot && decisions.rejectionOf(facts.lot));
+      const rejection = ofApprovers.rejectionOf(id) ?? (facts.lot && ofApprovers.rejectionOf(facts.lot));
       if (rejection) throw refused(`${rejection.approval.person} has rejected the request`);
     }
   }

@@ -174,7 +174,7 @@ export class Initiator {
    * passed to {@link run}.
    */
   open(request: ValidRequest, caller: RequestCaller): OwnRequest {
-    const { self, audit, settings, pool, clock, statements, policyApprovals } = this.#context;
+    const { self, audit, settings, pool, clock, decisions, policyApprovals } = this.#context;
     if (this.#stopping) throw this.#stopping;
     caller.signal.throwIfAborted();
     const { id, operation, content } = request;
@@ -182,8 +182,8 @@ export class Initiator {
     if (kind !== undefined && settings.presignatures !== 0) pool.want(kind);
     if (!caller.isResumed || !audit.unfinished().has(id)) recordRequested(this.#context, request);
     recordFacts(this.#context, request);
-    const decisions = statements.decisions.open(id, operation.name, request);
-    const own = new OwnRequest(this.#chooser.quorumTracker(request), caller, clock.millis(), decisions, self);
+    const opened = decisions.ofApprovers.open(id, operation.name, request);
+    const own = new OwnRequest(this.#chooser.quorumTracker(request), caller, clock.millis(), opened, self);
     this.#own.set(id, own);
     this.#scheduler.add(own);
     const expiry = expiryOf(request, this.#context);
@@ -205,7 +205,7 @@ export class Initiator {
       else own.followCaller();
       this.#emitToCallerAndOutput(own, requestEvent(self, request));
       if (caller.isResumed) this.#resume(own);
-      const rejection = statements.decisions.rejectionOf(id)?.approval;
+      const rejection = decisions.ofApprovers.rejectionOf(id)?.approval;
       if (rejection && !own.ending && own.commitState === 'uncommitted') this.refuse(id, rejection);
       if (own.ending === undefined) this.#ask(own);
     } catch (cause) {
@@ -384,7 +384,7 @@ export class Initiator {
       throw partialNotStoredError();
     if (logged.isApproved && logged.commitState !== 'partial-released')
       record({ event: 'proposed', id, quorum: facts.quorum, receivers: facts.receivers });
-    const rejection = this.#context.statements.restore(logged);
+    const rejection = this.#context.decisions.restore(logged);
     if (rejection === undefined) this.answers.recall(own);
     else this.#decide(own, rejectionDecision('policy', approverRefusal(rejection)));
   }
@@ -513,7 +513,7 @@ export class Initiator {
       : own.partialSignature === 'released'
         ? unfinished(thrown)
         : thrown;
-    const isByApprover = this.#context.statements.decisions.rejectionOf(own.request.id) !== undefined;
+    const isByApprover = this.#context.decisions.ofApprovers.rejectionOf(own.request.id) !== undefined;
     const state = isOutcomeUnknown ? 'undecided' : stateAfter(failure, ending);
     const cause = state !== 'undecided' && isByApprover ? (ending?.error ?? failure) : failure;
     const error = isByApprover ? cause : this.#chooser.withHints(own, cause);

@@ -132,7 +132,7 @@ export class Participant implements Disposable {
     if (isDurable || paymentRequestOf(content)) this.#requests.makeDurable(open);
     if (known !== undefined) return this.#askedAgain(known, asked);
     this.#consider(open);
-    this.#context.statements.retry(asked.id);
+    this.#context.decisions.retry(asked.id);
   }
 
   makeDurable(from: PartyName, id: string): void {
@@ -389,8 +389,8 @@ export class Participant implements Disposable {
     open.makeDurable();
     open.restoreCommitment(logged);
     if (logged.commitState === 'partial-released') open.storePartialSignature('released');
-    const rejection = this.#context.statements.restore(logged);
-    this.#context.statements.sendApprovals(from, id);
+    const rejection = this.#context.decisions.restore(logged);
+    this.#context.decisions.sendApprovals(from, id);
     if (rejection === undefined) return open;
     this.#requests.end(open, {
       error: new MpcError('REJECTED', rejectionReason(rejection)),
@@ -411,7 +411,7 @@ export class Participant implements Disposable {
     if (end === undefined) return false;
     const rejection = begun.rejections.get(id);
     if (rejection !== undefined)
-      this.#context.statements.send(from, [{ type: 'rejection', id, approval: rejection }]);
+      this.#context.decisions.send(from, [{ type: 'rejection', id, approval: rejection }]);
     // Do not report a rejected request as ended while the audit log lists it as unfinished. The rejection may
     // have arrived after the gate, or just before a restart.
     if (end === 'rejected' && audit.unfinished().has(id)) return false;
@@ -428,7 +428,7 @@ export class Participant implements Disposable {
     if (this.#reportIfEnded(asked.from, asked.id)) return;
     // Send the initiator the approvals that approvers have given for this request. They may have approved it
     // here while the initiator was disconnected.
-    this.#context.statements.sendApprovals(asked.from, asked.id);
+    this.#context.decisions.sendApprovals(asked.from, asked.id);
     // Clear the list of parties at which the request waits for approvers. The initiator sends an up-to-date
     // list after its `request` message.
     open.wantApprovals([]);
@@ -529,10 +529,10 @@ export class Participant implements Disposable {
    * ended.
    */
   #rejectsAsSuccessor(open: PeerRequest): boolean {
-    const { audit, statements } = this.#context;
+    const { audit, decisions } = this.#context;
     const { id, from, facts } = open.request;
     if (facts.predecessors === undefined) return false;
-    const rejection = statements.decisions.rejectionOf(id)?.approval;
+    const rejection = decisions.ofApprovers.rejectionOf(id)?.approval;
     const earlier = facts.predecessors.find((each) =>
       ['refused', 'rejected'].includes(audit.begun(from).endOf(each) ?? ''),
     );

@@ -63,7 +63,7 @@ export class PeerRequests {
 
   /** Opens a request. Returns undefined if its initiator has too many open requests. */
   add(request: ReceivedRequest, isToAll: boolean): PeerRequest | undefined {
-    const { clock, statements } = this.#context;
+    const { clock, decisions } = this.#context;
     const { id, from, bytes, operation } = request;
     const load = this.#loads.get(from) ?? { count: 0, bytes: 0 };
     if (!fitsQuota(load, bytes)) return undefined;
@@ -73,7 +73,7 @@ export class PeerRequests {
       isToAll,
       clock.now(),
       new Date(until),
-      statements.decisions.open(id, operation.name, request),
+      decisions.ofApprovers.open(id, operation.name, request),
       callAtTime(clock, until, lifetimeOf(request, this.#context.settings), () => this.#expire(open)),
     );
     this.#open.set(id, open);

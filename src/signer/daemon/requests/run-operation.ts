@@ -64,7 +64,7 @@ export async function runOperation(
   context: Pick<
     DaemonContext,
     | ('record' | 'synced' | 'running' | 'self' | 'during' | 'keys' | 'backups' | 'policyApprovals')
-    | ('handOver' | 'identity' | 'cluster' | 'store' | 'clock' | 'emit' | 'partials' | 'statements' | 'sync')
+    | ('handOver' | 'identity' | 'cluster' | 'store' | 'clock' | 'emit' | 'partials' | 'decisions' | 'sync')
   >,
   requests: readonly ValidRequest[],
   {

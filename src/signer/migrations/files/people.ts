@@ -78,11 +78,11 @@ function entryOf(
   if (state === 'ignored') return { ...entry, isIgnored: true };
   if (by !== self) return { ...entry, number: 1 };
   const number = Math.max(1, times);
-  const statement = { type: 'suspension', author: by, subject: person, number } as const;
+  const decision = { type: 'suspension', author: by, subject: person, number } as const;
   return {
     ...entry,
     number,
-    prohibition: { ...statement, signed: sign(digestOf(statement)) },
+    prohibition: { ...decision, signed: sign(digestOf(decision)) },
     isGivenHere: true,
   };
 }

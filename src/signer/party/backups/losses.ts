@@ -62,7 +62,7 @@ const lossSchema = z.strictObject({
    * the file `losses` could set this to false.
    */
   isHeld: z.boolean(),
-  /** The peers whose statements and spend totals this party has received since then. */
+  /** The peers whose decisions and spend totals this party has received since then. */
   heard: z.array(z.string()),
 });
 

@@ -8,7 +8,7 @@
  * - An approver's freeze applies at all parties. Only an approved request can end ("lift") it.
  *
  * The *proof* of a lifting consists of that request's approvals and gate records. A gate record is a party's
- * signed statement that it has committed to the request.
+ * signed confirmation that it has committed to the request.
  */
 import { z } from 'zod';
 import { Secret } from '../../../core/bytes.js';
@@ -83,7 +83,7 @@ type FreezesStore = Pick<PublicStore, 'folder' | 'readOwn' | 'writeOwn'>;
 export class Freezes {
   /**
    * The peers that have sent this party their complete list of freezes (see
-   * signer/daemon/statements/statements.ts). Always empty without a daemon.
+   * signer/daemon/decisions/signed-decisions.ts). Always empty without a daemon.
    */
   readonly reconciled = new Set<PartyName>();
   /** Called when the freezes have changed, before they are written. */

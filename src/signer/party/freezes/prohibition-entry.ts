@@ -5,7 +5,7 @@
  * - Its *subject* is that approver or key.
  * - Its *author* is the party that signed it.
  * - Its *number* is higher than that of the author's previous prohibition of the same subject.
- * - A *lifting* is a signed statement with which the author ends its prohibitions of a subject.
+ * - A *lifting* is a signed decision with which the author ends its prohibitions of a subject.
  * - An operator can *overrule* a suspension that a peer has signed. It then has no effect at that operator's
  *   party.
  */
@@ -21,7 +21,7 @@ import { request, shortId } from '../../storage/audit/fields.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 
 /**
- * The fields of every statement that a party signs. `number` increases with each prohibition that the author
+ * The fields of every decision that a party signs. `number` increases with each prohibition that the author
  * issues for the same subject.
  */
 export const byParty = {
@@ -51,7 +51,7 @@ export const partyLiftingSchema = z.strictObject({
 
 export type Prohibition = z.output<typeof prohibitionSchema>;
 export type Lifting = z.output<typeof partyLiftingSchema>;
-export type UnsignedStatement = Omit<Prohibition, 'signed'> | Omit<Lifting, 'signed'>;
+export type UnsignedDecision = Omit<Prohibition, 'signed'> | Omit<Lifting, 'signed'>;
 
 /**
  * A prohibition that a peer has relayed, and whose signature this party could not verify. So `author` and
@@ -134,10 +134,10 @@ export const emptyEntry = (
   isRecovered: false,
 });
 
-/** Returns the digest that the author signs. The digest also identifies the statement. */
-export function digestOf(statement: UnsignedStatement): Uint8Array {
-  const { type, author, subject, number } = statement;
-  const [of, nonce] = type === 'lifting' ? [statement.of, statement.nonce] : [type, ''];
+/** Returns the digest that the author signs. The digest also identifies the decision. */
+export function digestOf(decision: UnsignedDecision): Uint8Array {
+  const { type, author, subject, number } = decision;
+  const [of, nonce] = type === 'lifting' ? [decision.of, decision.nonce] : [type, ''];
   return hash('statement', [type, of, author, subject, BigInt(number), nonce]);
 }
 

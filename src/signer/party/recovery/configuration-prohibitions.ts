@@ -27,13 +27,14 @@ export const savedProhibitionsSchema = z.strictObject({
   /** The freezes of this party's operator, and those of approvers. */
   freezes: freezesSchema,
   /** The suspensions, and the freezes of other operators. */
+  /** The signed decisions. Stored backups have this name. */
   statements: z.array(prohibitionEntrySchema),
 });
 export type SavedProhibitions = z.output<typeof savedProhibitionsSchema>;
 
 export function savedProhibitions(store: Keystore, journal: Pick<Journal, 'table'>): SavedProhibitions {
   const table = prohibitionsIn(journal);
-  // Leave out the statements of this operator's own freezes. A daemon signs them anew from `freezes`.
+  // Leave out the signed decisions of this operator's own freezes. A daemon signs them anew from `freezes`.
   const isSaved = ({ of, author, number }: ProhibitionEntry): boolean =>
     of === 'suspension' || (author !== store.party && number > 0);
   const statements = table.keys().map((key) => table.get(key)!);

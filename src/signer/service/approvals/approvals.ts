@@ -16,7 +16,7 @@ import { partiesOf } from '../../config/cluster.js';
 import type { ApprovalRequest } from '../../daemon/approvals/approval-request.js';
 import type { PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
-import { notOpenError } from '../../daemon/statements/decisions.js';
+import { notOpenError } from '../../daemon/decisions/approver-decisions.js';
 import { approvalRequest } from '../../daemon/validate-request.js';
 import { clampedDate } from '../../storage/audit/fields.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
@@ -27,15 +27,15 @@ import { budgetFiguresOf, limitFiguresOf } from './limits.js';
 import { voidedByChange } from './voided-by-change.js';
 
 const describeUser = (
-  { statements }: PublicContext,
+  { decisions }: PublicContext,
   name: string,
   passkeys: readonly Passkey[],
 ): CommandResult<'approval-policy'>['people'][number] => ({
   name,
   passkeys: [...passkeys],
-  suspended: statements.suspended.has(name),
-  ...statements.prohibitions.describe(name),
-  suspendedAt: unlessEmpty(statements.reports.peersWith(name)),
+  suspended: decisions.suspended.has(name),
+  ...decisions.prohibitions.describe(name),
+  suspendedAt: unlessEmpty(decisions.reports.peersWith(name)),
 });
 
 const describeViewers = (context: PublicContext): CommandResult<'approval-policy'>['viewers'] =>
@@ -62,7 +62,7 @@ export function describeApprovalPolicy(
 
 /** Leaves out the figures that change with each payment, which the console loads only for their page. */
 export function describePolicyAndUsers({ context, daemon }: DaemonView): CommandResult<'approval-policy'> {
-  const { self, cluster, policyApprovals, statements } = context;
+  const { self, cluster, policyApprovals, decisions } = context;
   const { file, people } = policyApprovals;
   const { policy } = file;
   const enrolmentsFor = (rpId: string | undefined): CommandResult<'approval-policy'>['enrolments'] =>
@@ -86,8 +86,8 @@ export function describePolicyAndUsers({ context, daemon }: DaemonView): Command
     consoles: Object.fromEntries(policy?.consoles ?? consolesOf(daemon, partiesOf(cluster))),
     people: Array.from(policy?.people ?? [], ([name, { passkeys }]) => describeUser(context, name, passkeys)),
     viewers: describeViewers(context),
-    unnamedSuspended: unlessEmpty(statements.prohibitions.unnamed),
-    unreached: unlessEmpty(statements.reports.unreached),
+    unnamedSuspended: unlessEmpty(decisions.prohibitions.unnamed),
+    unreached: unlessEmpty(decisions.reports.unreached),
     warnings: policyApprovals.warnings.all,
     rules: policy?.rules.map(({ name }) => name) ?? [],
     peers: partiesOf(cluster)
@@ -135,12 +135,12 @@ export function explain(
 
 /** Leaves out what the description of the request has too. Its warnings are costly to compute twice. */
 export function explainDecision({ context, daemon }: DaemonView, id: string): CommandResult<'explain'> {
-  const { self, policyApprovals, statements } = context;
+  const { self, policyApprovals, decisions } = context;
   const { decision, verdicts, people } = policyApprovals.judge(openRequest(daemon, self, id));
   const listed = findRequest(daemon, self, id)!;
-  const rejection = statements.decisions.rejectionOf(id);
+  const rejection = decisions.ofApprovers.rejectionOf(id);
   const suspensions = [...(policyApprovals.file.policy?.people.keys() ?? [])].flatMap((person) => {
-    const at = [...(statements.suspended.has(person) ? [self] : []), ...statements.reports.peersWith(person)];
+    const at = [...(decisions.suspended.has(person) ? [self] : []), ...decisions.reports.peersWith(person)];
     return at.length > 0 ? { person, at: at.toSorted() } : [];
   });
   return {
@@ -150,7 +150,7 @@ export function explainDecision({ context, daemon }: DaemonView, id: string): Co
     decision: rejection === undefined ? decision : 'rejected',
     verdicts: verdicts.map(({ reasons, ...verdict }) => ({ ...verdict, reasons: [...reasons] })),
     people: [...people],
-    given: [...statements.decisions.approvalsOf(id), ...(rejection ? [rejection] : [])].map(
+    given: [...decisions.ofApprovers.approvalsOf(id), ...(rejection ? [rejection] : [])].map(
       ({ approval, console }) => ({
         person: approval.person,
         console,
@@ -160,13 +160,13 @@ export function explainDecision({ context, daemon }: DaemonView, id: string): Co
     ),
     otherAt: [...daemon.exchange.peersWithOtherPolicy()],
     suspensions: unlessEmpty(suspensions),
-    unreached: unlessEmpty(statements.reports.unreached),
+    unreached: unlessEmpty(decisions.reports.unreached),
     earlierRejections: earlierRejectionsOf(context, listed),
   };
 }
 
 export function giveApproval(
-  { context: { self, policyApprovals, statements }, daemon }: DaemonView,
+  { context: { self, policyApprovals, decisions }, daemon }: DaemonView,
   { id, approval }: CommandParams<'give-approval'>,
 ): CommandResult<'give-approval'> {
   // A rejection skips the lookup, which could throw. An approver may reject a request even if this party has
@@ -180,11 +180,11 @@ export function giveApproval(
     });
   // The approval of a suspended approver can never count, so it is verified but not stored. The command still
   // succeeds and returns the state of the request, because applications do not expect an error here.
-  if (request && policy && statements.suspended.has(approval.person))
-    statements.decisions.verify(id, approval);
-  else statements.decide(id, approval);
+  if (request && policy && decisions.suspended.has(approval.person))
+    decisions.ofApprovers.verify(id, approval);
+  else decisions.decide(id, approval);
   const decision =
-    request === undefined || statements.decisions.rejectionOf(id)
+    request === undefined || decisions.ofApprovers.rejectionOf(id)
       ? 'rejected'
       : policyApprovals.judge(request).decision;
   return { event: 'approval-given', party: self, id, decision };
@@ -229,17 +229,17 @@ export const mayInvite = ({ context }: DaemonView, inviter: string, person: stri
 export const isKept = ({ kept }: DaemonView['context'], id: string): boolean => kept.has(id);
 
 export function installApprovals(
-  { context: { self, policyApprovals, statements } }: DaemonView,
+  { context: { self, policyApprovals, decisions } }: DaemonView,
   { text }: CommandParams<'install-approvals'>,
 ): CommandResult<'install-approvals'> {
   const previous = policyApprovals.file.policy?.hash;
   const { hash } = policyApprovals.install(text);
-  const suspended = unlessEmpty([...statements.suspended]);
+  const suspended = unlessEmpty([...decisions.suspended]);
   return { event: 'approvals-installed', party: self, hash, previous, suspended };
 }
 
 export function suspend(
-  { context: { self, cluster, statements } }: DaemonView,
+  { context: { self, cluster, decisions } }: DaemonView,
   { person, on, ignore = [] }: CommandParams<'suspend'>,
 ): CommandResult<'suspend'> {
   if (on && ignore.length > 0)
@@ -251,25 +251,25 @@ export function suspend(
     throw new MpcError('USAGE', `${quoted(unknownPeer, 40)} is not a peer of ${self}`, {
       hint: `${didYouMean(unknownPeer, partiesOf(cluster))}see who has suspended the approver: ecdsa-mpc approvals show --json`,
     });
-  const suspects = on ? [] : statements.prohibitions.suspectPasskeys(person);
-  statements.prohibitions.suspend(person, on, [...new Set(ignore)]);
+  const suspects = on ? [] : decisions.prohibitions.suspectPasskeys(person);
+  decisions.prohibitions.suspend(person, on, [...new Set(ignore)]);
   return {
     event: 'suspended',
     party: self,
     person,
     suspended: on,
-    suspendedAt: on ? undefined : unlessEmpty(statements.reports.peersWith(person, true)),
+    suspendedAt: on ? undefined : unlessEmpty(decisions.reports.peersWith(person, true)),
     suspectPasskeys: unlessEmpty(suspects),
-    unreached: unlessEmpty(statements.reports.unreached),
+    unreached: unlessEmpty(decisions.reports.unreached),
   };
 }
 
 /** Says where an approver is still suspended after a lifting. */
 export function remainingSuspension(
-  { context: { self, statements } }: Pick<PublicParts, 'context'>,
+  { context: { self, decisions } }: Pick<PublicParts, 'context'>,
   { person, by, lifting }: AuditEventOf<'suspension'>,
 ): string | undefined {
-  const { prohibitions, reports } = statements;
+  const { prohibitions, reports } = decisions;
   const authors = prohibitions.authorsOf(person);
   if (authors.length > 0) return `${person} is still suspended by ${authors.join(', ')}`;
   if (by !== self) return undefined;

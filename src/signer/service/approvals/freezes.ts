@@ -30,7 +30,7 @@ export function freezeByOperator(
 }
 
 export function giveFreeze(
-  { context: { self, store, statements } }: Pick<ServiceParts, 'context'>,
+  { context: { self, store, decisions } }: Pick<ServiceParts, 'context'>,
   { freeze }: CommandParams<'give-freeze'>,
 ): CommandResult<'give-freeze'> {
   const stored = store.key(fromHex(freeze.key)!);
@@ -38,6 +38,6 @@ export function giveFreeze(
     throw new MpcError('USAGE', `${self} has no key ${freeze.key}`, {
       hint: 'freeze the key at the console of one of its holders',
     });
-  statements.add({ type: 'freeze', freeze });
+  decisions.add({ type: 'freeze', freeze });
   return { event: 'freeze-given', ...describe(store, stored) };
 }

@@ -255,12 +255,12 @@ export class OvertakenEdits implements ProposalSuccessors {
     params: object,
     requester: Requester,
   ): Promise<Submitted> {
-    const { self, clock, policyApprovals, statements } = this.#context;
+    const { self, clock, policyApprovals, decisions } = this.#context;
     const proposer = proposerIn({ operation: 'approvals', from: self, note });
     for (;;) {
       requester.signal.throwIfAborted();
       const policy = policyApprovals.file.policy!;
-      const rejection = statements.decisions.rejectionOf(id);
+      const rejection = decisions.ofApprovers.rejectionOf(id);
       if (rejection !== undefined)
         throw new MpcError('REJECTED', `${rejection.approval.person} has rejected it`);
       if (proposer !== undefined) this.#options.checkProposer(proposer, edits);

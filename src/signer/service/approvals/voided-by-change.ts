@@ -66,7 +66,7 @@ function effectOn(
   next: ApprovalPolicy | undefined,
 ): string | undefined {
   const { id, operation, content } = request;
-  const { decisions } = context.statements;
+  const { ofApprovers } = context.decisions;
   const named = (): string => `${id.slice(0, 16)} (${legible(titleOf(request, valid), MAX_SUMMARY)})`;
   if (operation.name === 'approvals')
     return `this change voids the open proposal ${named()}, which is proposed again if it is an edit that still applies`;
@@ -85,9 +85,9 @@ function effectOn(
     if (wouldBeDenied(context, valid, next))
       return `after this change, no rule allows the request ${named()}${isPlannedAnew ? ' as it is, so its payments may fail' : ''}`;
   }
-  const voided = decisions
+  const voided = ofApprovers
     .approvalsOf(id)
-    .filter(({ approval }) => !(next && decisions.isUnder(next, id, approval)));
+    .filter(({ approval }) => !(next && ofApprovers.isUnder(next, id, approval)));
   const people = [...new Set(voided.map(({ approval }) => approval.person))];
   if (people.length === 0) return undefined;
   const verb = isPaymentRequest && next === undefined ? 'may void' : 'voids';
@@ -126,7 +126,7 @@ const wouldBeDenied = (
 
 /** Returns the last approval of each approver who has approved the request, but does not count any more. */
 export function voidedApprovalsOf(
-  { context: { audit, statements } }: Pick<PublicParts, 'context'>,
+  { context: { audit, decisions } }: Pick<PublicParts, 'context'>,
   id: string,
 ): AuditEventOf<'approval'>[] {
   const logged = audit.unfinished().get(id)?.approvals ?? [];
@@ -134,7 +134,7 @@ export function voidedApprovalsOf(
   const last = new Map(
     logged.filter(({ decision }) => decision === 'approved').map((each) => [each.person, each]),
   );
-  for (const { approval } of statements.decisions.approvalsOf(id)) last.delete(approval.person);
+  for (const { approval } of decisions.ofApprovers.approvalsOf(id)) last.delete(approval.person);
   return [...last.values()];
 }
 
@@ -144,7 +144,7 @@ export function whyVoid(
   { id, person, policy, until }: AuditEventOf<'approval'>,
 ): string {
   const inForce = context.policyApprovals.file.policy;
-  if (!inForce || !context.statements.decisions.isUnder(inForce, id, { policy }))
+  if (!inForce || !context.decisions.ofApprovers.isUnder(inForce, id, { policy }))
     return 'the approval policy has changed';
   return until <= context.clock.now().getTime()
     ? `the approval of ${person} has expired`

@@ -3,7 +3,7 @@
  */
 
 import type { CommandParams, CommandResult } from '../../api/schemas.js';
-import { notOpenError } from '../../daemon/statements/decisions.js';
+import { notOpenError } from '../../daemon/decisions/approver-decisions.js';
 import { approvalRequest } from '../../daemon/validate-request.js';
 import { findRequest, waitReasonOf, waitsOnlyForPayments } from '../open-requests.js';
 import type { DaemonView } from '../parts.js';

@@ -41,8 +41,8 @@ export class AwaitedApprovers {
 
   /** Returns, by request id, the approvers whose approval at this console would advance the request. */
   async of(requests: readonly ListedRequest[]): Promise<ReadonlyMap<string, ReadonlySet<string>>> {
-    const { clock, policyApprovals, statements } = this.#context;
-    const common = [policyApprovals.file.policy?.hash, statements.changes].join();
+    const { clock, policyApprovals, decisions } = this.#context;
+    const common = [policyApprovals.file.policy?.hash, decisions.changes].join();
     const all = new Map<string, ReadonlySet<string>>();
     let turn = clock.millis();
     for (const listed of requests) {
@@ -52,7 +52,7 @@ export class AwaitedApprovers {
         turn = clock.millis();
       }
       if (valid === undefined || !awaitsApprovers(this.#context, listed)) continue;
-      const grounds = `${common} ${statements.decisions.approvalsOf(valid.id).length}`;
+      const grounds = `${common} ${decisions.ofApprovers.approvalsOf(valid.id).length}`;
       let answer = this.#answers.get(valid);
       if (answer?.grounds !== grounds || answer.until <= turn) {
         answer = { grounds, until: turn + KEEP_MILLIS, people: this.#evaluate(valid) };
@@ -64,7 +64,7 @@ export class AwaitedApprovers {
   }
 
   #evaluate(valid: ValidRequest): ReadonlySet<string> {
-    const { self, policyApprovals, statements } = this.#context;
+    const { self, policyApprovals, decisions } = this.#context;
     const { policy } = policyApprovals.file;
     if (policy === undefined) return new Set();
     const people = new Set<string>();
@@ -74,13 +74,13 @@ export class AwaitedApprovers {
       for (const person of judgement.decision === 'approved'
         ? furtherApprovers(policy, judgement)
         : judgement.people)
-        if (!statements.suspended.has(person)) people.add(person);
+        if (!decisions.suspended.has(person)) people.add(person);
       for (const sender of excludedSenders(policy, request, judgement)) people.delete(sender);
     } catch (error) {
       // Ignore the error, so that one damaged key does not hide the requests for other keys.
       if (asMpcError(error).code === 'BUG') throw error;
     }
-    for (const { approval, console } of statements.decisions.approvalsOf(valid.id))
+    for (const { approval, console } of decisions.ofApprovers.approvalsOf(valid.id))
       if (console === self) people.delete(approval.person);
     return people;
   }

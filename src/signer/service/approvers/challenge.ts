@@ -59,7 +59,7 @@ export function checkOwnName(person: string, signedInApprover: string | undefine
  * {@link checkOwnName}. Otherwise the browser could prompt for a signature that the daemon then refuses.
  */
 export function challengeFor(
-  { policyApprovals, statements, settings, clock, audit }: PublicContext,
+  { policyApprovals, decisions, settings, clock, audit }: PublicContext,
   asked: unknown,
   signedInApprover?: string,
 ): Challenge {
@@ -70,13 +70,13 @@ export function challengeFor(
   const signed = {
     decision: 'decision' in input ? input.decision : 'approved',
     until: clock.now().getTime() + lifetimeOf(request ?? {}, settings),
-    policy: 'id' in input ? statements.decisions.hashToSign(input.id) : policy.hash,
+    policy: 'id' in input ? decisions.ofApprovers.hashToSign(input.id) : policy.hash,
     reason: 'id' in input && input.decision === 'rejected' ? reasonOf(input.reason) : undefined,
   } as const;
   const id = 'id' in input ? input.id : enrolmentId(input.person, input.passkey);
   // An operator can suspend an approver, and lift the suspension later. Each lifting gets a random id. Nobody
   // knows that id in advance, so an approval that includes it must have been signed after the lifting.
-  const liftings = 'id' in input && input.decision === 'approved' ? statements.prohibitions.liftings() : [];
+  const liftings = 'id' in input && input.decision === 'approved' ? decisions.prohibitions.liftings() : [];
   const challenge = Buffer.from(approvalChallenge(id, signed, liftings)).toString('base64url');
   return { ...signed, challenge, rpId: policy.rpId };
 }

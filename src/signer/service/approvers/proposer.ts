@@ -20,7 +20,7 @@ export function proposerOf(
   { service, person }: Pick<ConsoleCall, 'person'> & { readonly service: Pick<PublicParts, 'context'> },
   scope: ProposalScope = 'any',
 ): Sender {
-  const { self, policyApprovals, statements } = service.context;
+  const { self, policyApprovals, decisions } = service.context;
   const { policy } = policyApprovals.file;
   const askOperator = 'ask an operator to propose the change at the command line';
   // Refuse unless this party enforces the approval policy for policy changes (the operation `approvals`).
@@ -37,7 +37,7 @@ export function proposerOf(
   if (person === undefined)
     throw forbidden('only a signed-in approver can propose changes', 'sign in with your passkey');
   const known: Pick<Approver, 'asks'> | undefined = viewer ? { asks: [] } : policy.people.get(person);
-  if (known === undefined || statements.suspended.has(person))
+  if (known === undefined || decisions.suspended.has(person))
     throw forbidden(`${person} is suspended or removed`, askOperator);
   const verdict = policyApprovals.verdictOn({
     id: '',

@@ -34,7 +34,7 @@ export function senderOf(
   keyId: string,
   kind: 'send' | 'speed-up' | 'cancel' = 'send',
 ): Sender {
-  const { self, store, policyApprovals, statements } = service.context;
+  const { self, store, policyApprovals, decisions } = service.context;
   const stored = chooseKey(store, keyId);
   const [id, name] = [printId(stored.keyId), nameOf(stored)];
   if (!hasSend(service, stored))
@@ -50,7 +50,7 @@ export function senderOf(
   if (person === undefined)
     throw forbidden('a sign-in link does not let you send', 'sign out, and sign in with your passkey');
   const role = userOf(policy, person)?.role;
-  if (role === undefined || statements.suspended.has(person))
+  if (role === undefined || decisions.suspended.has(person))
     throw forbidden(`${person} is suspended or removed`, 'ask an operator');
   if (role === 'viewer')
     throw forbidden(`${person} is a viewer, and cannot send`, 'ask a clerk or an approver');

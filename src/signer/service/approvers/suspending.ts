@@ -40,7 +40,7 @@ export async function suspend({
   input,
   person: sessionApprover,
 }: ConsoleCall): Promise<object> {
-  const { self, statements } = context;
+  const { self, decisions } = context;
   const [suspect, signed] = [parse(approverField, params.name), parse(signedNonceSchema, input)];
   const { person, nonce } = signed;
   const policy = policyOf(context);
@@ -51,7 +51,7 @@ export async function suspend({
     throw refused('the challenge has expired or was already used', 'try again');
   if (checkAssertion(policy, signed, challengeOf(suspect, nonce)) !== self)
     throw refused('the passkey was used at another console', 'try again');
-  const suspended = new Set([...statements.suspended].filter((name) => policy.people.has(name)));
+  const suspended = new Set([...decisions.suspended].filter((name) => policy.people.has(name)));
   if (suspended.has(person)) throw refused(`${person} is suspended`, askOperator);
   // Once somebody is suspended, each further suspension must leave enough approvers. Otherwise a thief with
   // ann's passkey could suspend everybody else. Nobody could then suspend ann, or reject the thief's changes.
@@ -59,7 +59,7 @@ export async function suspend({
   if (isOtherApprover && suspended.size > 0 && !leavesEnough(policy, new Set([...suspended, suspect])))
     throw refused('another approver is suspended, and too few would be left', askOperator);
   // An earlier suspension by this party is not enough, because a peer's operator may have overruled it.
-  statements.prohibitions.suspend(suspect, true, [], `${person} has asked for it with a passkey`);
+  decisions.prohibitions.suspend(suspect, true, [], `${person} has asked for it with a passkey`);
   await context.synced();
   return { person: suspect, suspended: true };
 }

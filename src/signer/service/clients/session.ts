@@ -325,7 +325,7 @@ export class ClientSession {
     const content = sorted({ ...fields, note: asking.note || undefined }, 0);
     const fingerprint = callFingerprint(
       { operation, order: content, label },
-      service.daemon.exchange.rulesNumber + service.context.statements.changes,
+      service.daemon.exchange.rulesNumber + service.context.decisions.changes,
     );
     const requester = { authorise, repetition: { order: fingerprint.hash } };
     const durable = recentDurable(service, accessKeyId, requester.repetition);

@@ -442,7 +442,7 @@ test('approvers of a retry see who rejected it and why, also if it was corrected
   const { consoles, cluster } = await start();
   const { request: id = '' } = await cluster.pay('alice', 'rent', '5');
   const alice = cluster.daemons.at('alice');
-  alice.context.statements.decide(
+  alice.context.decisions.decide(
     id,
     decisionAt(alice, 'ann', id, { decision: 'rejected', reason: 'a typo' }),
   );

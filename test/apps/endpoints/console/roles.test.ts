@@ -193,7 +193,7 @@ test('the passkey of a viewer or clerk cannot approve, reject, freeze or suspend
       /^that passkey does not sign in/,
     );
   }
-  assert.deepEqual([isFrozen(alice, key), alice.context.statements.suspended.size], [false, 0]);
+  assert.deepEqual([isFrozen(alice, key), alice.context.decisions.suspended.size], [false, 0]);
   assert.equal((await decide('bea', 'approved')).decision, 'waiting');
   await call('/sign-in/freeze', '', freezeBy('bea'));
   assert.ok(isFrozen(alice, key));
@@ -260,7 +260,7 @@ test('a suspension shuts a clerk out at all parties, and does not count among th
     assert.equal((await suspend('ann', ann, name)).suspended, true, name);
   assert.equal((await call('/keys', carl)).message, 'you are signed out');
   assert.equal((await call('/sign-in', '', await proofOf('carl'))).message, 'carl is suspended');
-  await until(() => bob.context.statements.suspended.has('carl'), 'the suspension at bob');
+  await until(() => bob.context.decisions.suspended.has('carl'), 'the suspension at bob');
   await service.run('suspend', { person: 'carl', on: false }, nobody());
   assert.ok(await signIn('carl'));
   const { viewers } = await service.run('approval-policy', {}, nobody());

@@ -27,10 +27,10 @@ import {
   type PolicyFile,
   policyFile,
 } from '../../../support/approvals/approvals.js';
+import { giveFreeze } from '../../../support/approvals/decisions.js';
 import { freezeAt, isFrozen } from '../../../support/approvals/freezes.js';
 import { manyPayees } from '../../../support/approvals/many-payees.js';
 import { approveAt, decisionAt, firstUseAt } from '../../../support/approvals/people.js';
-import { giveFreeze } from '../../../support/approvals/statements.js';
 import { type DaemonSettings, DaemonsWithKey, nobody, recordsOf } from '../../../support/daemons/daemons.js';
 import { assembledAt } from '../../../support/daemons/params.js';
 import { testKey } from '../../../support/storage/stored-keys.js';
@@ -133,7 +133,7 @@ test('the console names the author of a proposal, what it would void, and a refu
   );
   await until(() => bob.waiting.isWaiting(second.id), 'the proposal waits at bob');
   bob.waiting.reject(second.id, 'not today');
-  alice.context.statements.decide(second.id, decisionAt(alice, 'ann', second.id));
+  alice.context.decisions.decide(second.id, decisionAt(alice, 'ann', second.id));
   const shown = await until(async () => {
     const snapshot = await ConsoleSnapshot.of(service, new AwaitedApprovers(alice.context));
     const { json } = await snapshot.stateFor({ person: undefined, page: 1, find: '' });
@@ -183,8 +183,8 @@ test('an overtaken proposal is made again in the name of its author, unless that
   const first = [await propose('ann', { edit: 'remove-person', name: 'cleo' })];
   first.push(await propose('cleo', payee(1)), await propose('bea', payee(2)));
   await until(() => bob.context.policyApprovals.waiting.length === 3, 'the proposals wait at bob');
-  alice.context.statements.decide(first[0]!.id, decisionAt(alice, 'ann', first[0]!.id));
-  bob.context.statements.decide(first[0]!.id, decisionAt(bob, 'bea', first[0]!.id));
+  alice.context.decisions.decide(first[0]!.id, decisionAt(alice, 'ann', first[0]!.id));
+  bob.context.decisions.decide(first[0]!.id, decisionAt(bob, 'bea', first[0]!.id));
   const isNew = (id: string): boolean => first.every((each) => each.id !== id);
   await until(() => bob.context.policyApprovals.waiting.some(isNew), 'a new proposal waits at bob');
   assert.deepEqual(
@@ -198,8 +198,8 @@ test('an overtaken proposal waits while its successor cannot be made, and can be
   const [first, { id }] = [await propose('ann', payee(1)), await propose('bea', payee(2))];
   await until(() => bob.context.policyApprovals.waiting.length === 2, 'the proposals wait at bob');
   const ask = t.mock.method(service, 'ask', () => Promise.reject(new MpcError('UNREACHABLE', 'no peer')));
-  alice.context.statements.decide(first.id, decisionAt(alice, 'ann', first.id));
-  bob.context.statements.decide(first.id, decisionAt(bob, 'bea', first.id));
+  alice.context.decisions.decide(first.id, decisionAt(alice, 'ann', first.id));
+  bob.context.decisions.decide(first.id, decisionAt(bob, 'bea', first.id));
   await until(() => ask.mock.callCount() > 0, 'an attempt at the successor');
   const stateOf = () => service.run('request-state', { id }, nobody());
   const between = await stateOf();
@@ -220,8 +220,8 @@ test('an overtaken edit does not take out a payee that a budget has got meanwhil
   await propose('bea', { ...change, perDay: '2' });
   await until(() => bob.context.policyApprovals.waiting.length === 3, 'the proposals wait at bob');
   const first = [...bob.context.policyApprovals.waiting];
-  alice.context.statements.decide(wider.id, decisionAt(alice, 'ann', wider.id));
-  bob.context.statements.decide(wider.id, decisionAt(bob, 'bea', wider.id));
+  alice.context.decisions.decide(wider.id, decisionAt(alice, 'ann', wider.id));
+  bob.context.decisions.decide(wider.id, decisionAt(bob, 'bea', wider.id));
   await until(() => bob.context.policyApprovals.waiting.some((id) => !first.includes(id)), 'a successor');
   assert.deepEqual(
     alice.daemon.initiator.list().map(({ request }) => request.facts.note),
@@ -242,9 +242,9 @@ test('only a signed-in, unsuspended approver can propose, and only where the app
     call('POST /proposals/lifting', undefined, { key: 'a', id: 'b' }),
     forbidden(/signed-in/),
   );
-  alice.context.statements.prohibitions.suspend('cleo', true);
+  alice.context.decisions.prohibitions.suspend('cleo', true);
   await assert.rejects(propose('cleo', payee(1)), forbidden(/^cleo is suspended/));
-  alice.context.statements.prohibitions.suspend('bea', true);
+  alice.context.decisions.prohibitions.suspend('bea', true);
   await assert.rejects(
     propose('ann', payee(1)),
     forbidden(/^no rule lets approvers accept .* only 1 can be given/),
@@ -278,7 +278,7 @@ test("limits each approver's open proposals and proposals per hour", async () =>
   for (let at = 0; at < MAX_HOURLY; at += 1) {
     const { id } = await propose('bea', payee(at));
     await until(() => alice.context.policyApprovals.isWaiting(id), 'the proposal waits');
-    alice.context.statements.decide(id, decisionAt(alice, 'bea', id, { decision: 'rejected' }));
+    alice.context.decisions.decide(id, decisionAt(alice, 'bea', id, { decision: 'rejected' }));
     await until(() => alice.daemon.initiator.find(id) === undefined, 'the proposal has ended');
   }
   await assert.rejects(propose('bea', payee(1)), forbidden(/within an hour/));
@@ -323,12 +323,12 @@ test('a suspension needs a fresh signature that names the suspended approver and
   const old = await signedSuspension('ann', 'cleo');
   ahead += 10 * 60_000;
   await assert.rejects(suspend('cleo', old), /has expired/);
-  assert.equal(alice.context.statements.suspended.size, 0);
+  assert.equal(alice.context.decisions.suspended.size, 0);
   const signed = await signedSuspension('ann', 'cleo');
   await suspend('cleo', signed);
-  await until(() => bob.context.statements.suspended.has('cleo'), 'cleo is suspended at bob');
+  await until(() => bob.context.decisions.suspended.has('cleo'), 'cleo is suspended at bob');
   assert.match(recordsOf(daemons, 'alice', 'suspension').join(), /ann has asked for it with a passkey/);
-  alice.context.statements.prohibitions.suspend('cleo', false);
+  alice.context.decisions.prohibitions.suspend('cleo', false);
   await assert.rejects(suspend('cleo', signed), /already used/);
 });
 
@@ -350,8 +350,8 @@ test('suspending again reaches a party whose operator has overruled the first su
   const { bob, signedSuspension, suspend } = await start();
   for (const time of ['first', 'second']) {
     await suspend('cleo', await signedSuspension('ann', 'cleo'));
-    await until(() => bob.context.statements.suspended.has('cleo'), `the ${time} suspension at bob`);
-    bob.context.statements.prohibitions.suspend('cleo', false);
+    await until(() => bob.context.decisions.suspended.has('cleo'), `the ${time} suspension at bob`);
+    bob.context.decisions.prohibitions.suspend('cleo', false);
   }
 });
 

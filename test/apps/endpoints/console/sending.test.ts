@@ -18,8 +18,8 @@ import {
   type PolicyFile,
   policyFile,
 } from '../../../support/approvals/approvals.js';
+import { giveFreeze } from '../../../support/approvals/decisions.js';
 import { freezeAt } from '../../../support/approvals/freezes.js';
-import { giveFreeze } from '../../../support/approvals/statements.js';
 import { TestClock } from '../../../support/daemons/clock.js';
 import { DaemonsWithKey, nobody } from '../../../support/daemons/daemons.js';
 import { assembledAt } from '../../../support/daemons/params.js';
@@ -135,12 +135,12 @@ test('Send is off until the settings name the key, by its name or its id', async
 
 test('only a signed-in approver in good standing can send, and only where the rules decide', async () => {
   const { alice, assertStops } = await start();
-  const { policyApprovals, statements } = alice.context;
+  const { policyApprovals, decisions } = alice.context;
   await assertStops(() => {}, /^a sign-in link does not let you send/, null);
   await assertStops(() => {}, /^dora is suspended or removed/, 'dora');
   await assertStops(() => Object.assign(policyApprovals, { isInForce: false }), /not enforced at alice/);
   policyApprovals.isInForce = true;
-  await assertStops(() => statements.prohibitions.suspend('ann', true), /^ann is suspended/);
+  await assertStops(() => decisions.prohibitions.suspend('ann', true), /^ann is suspended/);
 });
 
 test('with a frozen key, an approver can only cancel', async () => {

@@ -46,7 +46,7 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
       isUp: () => true,
       synced: async () => {},
       audit: { unfinished: () => state.unfinished, begun: () => ({ endOf: () => 'signing' }) },
-      statements: {
+      decisions: {
         suspended: state.suspended,
         prohibitions: { unnamed: [], authorsOf: () => state.suspenders },
         reports: { peersWith: () => state.suspendedAt, unreached: [] },

@@ -83,7 +83,7 @@ async function start(settings: DaemonSettings = {}) {
     return ask(approvals.requestOf({ text }, alice.context));
   };
   const decide = (id: string, person: 'ann' | 'bea', party: string, decided = {}): void =>
-    daemons.at(party).context.statements.decide(id, decisionAt(daemons.at(party), person, id, decided));
+    daemons.at(party).context.decisions.decide(id, decisionAt(daemons.at(party), person, id, decided));
   const approve = (id: string): void => {
     decide(id, 'ann', 'alice');
     decide(id, 'bea', 'charlie');
@@ -279,7 +279,7 @@ test('a freeze that leaves a quorum holds no request', async () => {
 test('a request that needs a suspended approver says that the others cannot complete it', async () => {
   const { alice, ask, expect } = await start({ policy: policyWith({ ...TWO_PEOPLE, including: 'cleo' }) });
   assert.doesNotMatch(await expect('alice', await ask(), 'waiting'), /Warning/);
-  alice.context.statements.prohibitions.suspend('cleo', true, []);
+  alice.context.decisions.prohibitions.suspend('cleo', true, []);
   assert.match(
     await expect('alice', await ask(), 'waiting'),
     /^Warning: `the request cannot get enough approvals while cleo is suspended`$/m,

@@ -71,7 +71,7 @@ test('a dishonest peer cannot relay a change that was approved and then cancelle
   const { id, content, done } = propose(alice);
   await approveAt(alice, bob);
   await until(() => held.length > 0, 'bob has passed its gate');
-  const given = bob.context.statements.decisions.approvalsOf(id).map(({ approval }) => approval);
+  const given = bob.context.decisions.ofApprovers.approvalsOf(id).map(({ approval }) => approval);
   assert.ok(alice.daemon.initiator.cancel(id));
   assert.notEqual((await failure(done)).code, 'UNDECIDED');
   const charlie = await daemons.start('charlie');
@@ -122,7 +122,7 @@ test('the proof keeps an approval whose approver is suspended after the gate', a
   Object.assign(alice.context.identity, {
     sign(digest: Uint8Array) {
       Object.assign(alice.context.identity, { sign });
-      alice.context.statements.prohibitions.suspend('ann', true);
+      alice.context.decisions.prohibitions.suspend('ann', true);
       return sign(digest);
     },
   });
@@ -192,14 +192,14 @@ test('the gate record of a replaced key counts beside a current one', async () =
 });
 
 const OBJECTIONS: Readonly<Record<string, (charlie: TestDaemon, id: string) => unknown>> = {
-  suspension: ({ context }) => context.statements.prohibitions.suspend('ann', true),
+  suspension: ({ context }) => context.decisions.prohibitions.suspend('ann', true),
   cancellation: ({ daemon }, id) =>
     daemon.participant.end('alice', id, { id: fromHex(id)!, state: 'cancelled', code: '', reason: '' }),
   'failure at this party': ({ context }, id) =>
     (context.audit.begun('alice') as BegunRequests).add(id, 0, 'expired'),
   rejection: (charlie, id) => {
-    charlie.context.statements.decisions.open(id, 'approvals');
-    charlie.context.statements.decide(id, decisionAt(charlie, 'bea', id, { decision: 'rejected' }));
+    charlie.context.decisions.ofApprovers.open(id, 'approvals');
+    charlie.context.decisions.decide(id, decisionAt(charlie, 'bea', id, { decision: 'rejected' }));
   },
 };
 

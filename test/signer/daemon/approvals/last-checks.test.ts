@@ -41,9 +41,9 @@ const requestFor = (...kinds: string[]) => ({
 
 test('rejects every request in policy mode if no approval policy is installed', async () => {
   const { daemons } = await shared.make();
-  const { policyApprovals, statements } = (await daemons.start('bob')).context;
+  const { policyApprovals, decisions } = (await daemons.start('bob')).context;
   const request = requestFor('bytes');
-  using _open = statements.decisions.open(request.id, 'sign');
+  using _open = decisions.ofApprovers.open(request.id, 'sign');
   const { decision, reason } = await policyApprovals.wait(request, nobody().signal);
   assert.deepEqual([decision, reason], ['rejected', 'bob has no approval policy']);
 });
@@ -62,15 +62,15 @@ test('an approval becomes invalid when it expires, the policy changes, or its ap
   const { policyApprovals } = bob.context;
   const request = requestFor('bytes');
   const { id } = request;
-  using _open = bob.context.statements.decisions.open(id, 'sign');
+  using _open = bob.context.decisions.ofApprovers.open(id, 'sign');
   const approve = (): void => {
-    bob.context.statements.decide(id, decisionAt(bob, 'ann', id, { until: clock.now().getTime() + 1_000 }));
-    bob.context.statements.decide(id, decisionAt({ ...bob, self: 'alice' }, 'bea', id));
+    bob.context.decisions.decide(id, decisionAt(bob, 'ann', id, { until: clock.now().getTime() + 1_000 }));
+    bob.context.decisions.decide(id, decisionAt({ ...bob, self: 'alice' }, 'bea', id));
   };
   const ends = [
     () => clock.pass(1_000),
     () => policyApprovals.install(policyWith(TWO_PEOPLE)),
-    () => bob.context.statements.prohibitions.suspend('ann', true),
+    () => bob.context.decisions.prohibitions.suspend('ann', true),
   ];
   for (const end of ends) {
     approve();
@@ -104,7 +104,7 @@ test('evaluates a request again before its session begins', async (context) => {
   await approveAt(bob, { ...bob, self: 'alice' });
   await until(() => bob.daemon.participant.list()[0]?.isApproved === true, 'the approval');
   context.mock.method(bob.daemon.reviews, 'review', () => 1);
-  bob.context.statements.prohibitions.suspend('ann', true);
+  bob.context.decisions.prohibitions.suspend('ann', true);
   const { mock } = context.mock.method(bob.context, 'during', async () => assert.fail('it has begun'));
   const begin = { requests: [{ id, attempt: 1 }], exclusive: false, presignatures: [] };
   await bob.daemon.receive('alice', 'begin', encodeControl('begin', begin));

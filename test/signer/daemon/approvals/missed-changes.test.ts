@@ -146,7 +146,7 @@ test('refuses a new passkey until it has been used at two consoles', async () =>
 
 test('gate records take precedence over a suspension', async () => {
   const { bob, bring } = await missed();
-  bob.context.statements.prohibitions.suspend('ann', true);
+  bob.context.decisions.prohibitions.suspend('ann', true);
   assert.ok(bring('charlie'));
 });
 
@@ -154,7 +154,7 @@ test('gate records take precedence over a rejection', async () => {
   const { bob, content, bring } = await missed();
   void bob.daemon.receive('alice', 'request', encodeControl('request', { content }));
   const id = await waitingAt(bob);
-  bob.context.statements.decide(id, decisionAt(bob, 'cleo', id, { decision: 'rejected' }));
+  bob.context.decisions.decide(id, decisionAt(bob, 'cleo', id, { decision: 'rejected' }));
   assert.ok(bring('charlie'));
 });
 

@@ -8,6 +8,7 @@ import type { PartyName } from '#src/core/errors.js';
 import type { Sharing } from '#src/mpc/protocol/key-share.js';
 import { encodeControl } from '#src/signer/daemon/control-messages.js';
 import { describeRequest } from '#src/signer/daemon/validate-request.js';
+import { relayDecisions } from '../../../support/approvals/decisions.js';
 import {
   approveAt,
   decisionAt,
@@ -15,7 +16,6 @@ import {
   TWO_PEOPLE,
   waitingAt,
 } from '../../../support/approvals/people.js';
-import { relayDecisions } from '../../../support/approvals/statements.js';
 import {
   assertAgreement,
   assertSigned,
@@ -77,7 +77,7 @@ test("one approver's rejection ends a request at all parties, even after others 
   const { signed } = askFor(daemons, sharing);
   await approveAt(daemons.at('alice'), bob);
   const id = await waitingAt(bob);
-  bob.context.statements.decide(id, decisionAt(bob, 'cleo', id, { decision: 'rejected' }));
+  bob.context.decisions.decide(id, decisionAt(bob, 'cleo', id, { decision: 'rejected' }));
   const { code, message } = await failure(signed);
   assert.deepEqual([code, message], ['REJECTED', 'rejected by cleo']);
   for (const self of ['alice', 'bob']) assert.equal(reasonAt(daemons, self), 'rejected by cleo');
@@ -100,7 +100,7 @@ test('a rejected request cannot be submitted again with the approvals of other a
   await askBob();
   daemons
     .at('bob')
-    .context.statements.decide(id, decisionAt(daemons.at('bob'), 'cleo', id, { decision: 'rejected' }));
+    .context.decisions.decide(id, decisionAt(daemons.at('bob'), 'cleo', id, { decision: 'rejected' }));
   await settled();
   for (const isRestarted of [false, true]) {
     if (isRestarted) await daemons.restart('bob', { policy });
@@ -120,7 +120,7 @@ test('a daemon that receives a request late also gets the earlier approvals', as
   const { message, signed } = askFor(daemons, sharing);
   const id = await waitingAt(alice);
   for (const person of ['ann', 'bea'] as const)
-    alice.context.statements.decide(id, decisionAt(alice, person, id));
+    alice.context.decisions.decide(id, decisionAt(alice, person, id));
   await daemons.start('bob', { policy });
   assertSigned(sharing, { message, signatures: (await signed).signatures });
 });
@@ -165,16 +165,16 @@ test('refuses invalid approvals, each with a specific reason', async () => {
     [{ ...given, person: 'eve' }, /eve is not named in the approval policy$/],
   ] as const;
   for (const [approval, reason] of others) {
-    assert.throws(() => alice.context.statements.decide(id, approval), {
+    assert.throws(() => alice.context.decisions.decide(id, approval), {
       code: 'FORBIDDEN',
       message: reason,
     });
     relayDecisions('alice', bob, id, approval);
     assert.match(warnings.pop() ?? '', reason);
   }
-  assert.deepEqual(bob.context.statements.decisions.approvalsOf(id), []);
+  assert.deepEqual(bob.context.decisions.ofApprovers.approvalsOf(id), []);
   relayDecisions('charlie', bob, id, others[0][0], given);
-  assert.equal(bob.context.statements.decisions.approvalsOf(id).length, 1);
+  assert.equal(bob.context.decisions.ofApprovers.approvalsOf(id).length, 1);
 });
 
 test('repeated approvals by the same approver are recorded only once', async () => {
@@ -185,7 +185,7 @@ test('repeated approvals by the same approver are recorded only once', async () 
   signed.catch(() => {});
   const id = await waitingAt(bob);
   for (let more = 0; more < 3; more += 1)
-    bob.context.statements.decide(id, decisionAt(bob, 'ann', id, { until: Date.now() + 1e6 + more }));
+    bob.context.decisions.decide(id, decisionAt(bob, 'ann', id, { until: Date.now() + 1e6 + more }));
   assert.equal(recordsOf(daemons, 'bob', 'approval').length, 1);
 });
 
@@ -214,7 +214,7 @@ test('ignores an approval that arrives just after the request has ended', async 
   alice.audit.append = (event) => {
     append(event);
     if (event.event !== 'done') return;
-    alice.context.statements.decide(event.id, decisionAt(bob, 'cleo', event.id));
+    alice.context.decisions.decide(event.id, decisionAt(bob, 'cleo', event.id));
   };
   const { signed } = askFor(daemons, sharing);
   await approveAt(alice, bob);

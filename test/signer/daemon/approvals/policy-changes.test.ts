@@ -19,6 +19,7 @@ import { approvals } from '#src/signer/party/operations/approvals.js';
 import { keygen } from '#src/signer/party/operations/keygen.js';
 import { type OperationRequest, requestSchema } from '#src/signer/party/operations/table.js';
 import { Authenticator, policyFile } from '../../../support/approvals/approvals.js';
+import { relayDecisions } from '../../../support/approvals/decisions.js';
 import {
   approveAt,
   decisionAt,
@@ -27,7 +28,6 @@ import {
   TWO_PEOPLE,
   waitingAt,
 } from '../../../support/approvals/people.js';
-import { relayDecisions } from '../../../support/approvals/statements.js';
 import { BODIES, REQUESTS } from '../../../support/daemons/control-messages.js';
 import {
   assertAgreement,
@@ -189,9 +189,9 @@ for (const charlie of ['is down', 'does not get the proposal'])
     else t.mock.method(daemons.at('charlie').daemon.exchange, 'proposalRejected', () => {});
     const ended = failure(propose(alice, text));
     const id = await waitingAt(bob);
-    alice.context.statements.decide(id, decisionAt(alice, 'ann', id));
+    alice.context.decisions.decide(id, decisionAt(alice, 'ann', id));
     assert.deepEqual(invitedAt(alice), ['dora', 'erik']);
-    bob.context.statements.decide(id, decisionAt(bob, 'bea', id, { decision: 'rejected' }));
+    bob.context.decisions.decide(id, decisionAt(bob, 'bea', id, { decision: 'rejected' }));
     assert.equal((await ended).code, 'REJECTED');
     if (charlie === 'is down') await daemons.start('charlie');
     await settled();
@@ -251,15 +251,15 @@ test('a change waits for an included approver, even a suspended one, and an abse
   daemons.kill('charlie');
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
   const text = nextAt(alice);
-  bob.context.statements.prohibitions.suspend('cleo', true);
+  bob.context.decisions.prohibitions.suspend('cleo', true);
   const changed = propose(alice, text);
   await approveAt(alice, bob);
   const id = await waitingAt(bob);
-  bob.context.statements.prohibitions.suspend('cleo', false);
-  await until(() => !alice.context.statements.suspended.has('cleo'), 'alice knows of the lifting');
+  bob.context.decisions.prohibitions.suspend('cleo', false);
+  await until(() => !alice.context.decisions.suspended.has('cleo'), 'alice knows of the lifting');
   await settled();
   assert.deepEqual(bob.context.policyApprovals.waiting, [id]);
-  bob.context.statements.decide(id, decisionAt(bob, 'cleo', id));
+  bob.context.decisions.decide(id, decisionAt(bob, 'cleo', id));
   await changed;
   await daemons.start('charlie');
   await inForce(daemons, text);
@@ -293,8 +293,8 @@ test('no party counts the approvals of a suspended approver', async () => {
   await daemons.startAll({ policy: FIRST });
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
   await settled();
-  bob.context.statements.prohibitions.suspend('ann', true);
-  const isSuspended = ({ context }: TestDaemon) => context.statements.suspended.has('ann');
+  bob.context.decisions.prohibitions.suspend('ann', true);
+  const isSuspended = ({ context }: TestDaemon) => context.decisions.suspended.has('ann');
   await until(() => isSuspended(alice), 'alice knows that ann is suspended');
   const text = nextAt(alice);
   const changed = propose(alice, text);
@@ -303,7 +303,7 @@ test('no party counts the approvals of a suspended approver', async () => {
     relayDecisions('charlie', each, id, decisionAt(alice, 'ann', id), decisionAt(bob, 'bea', id));
   await settled();
   assert.deepEqual(bob.context.policyApprovals.waiting, [id]);
-  alice.context.statements.decide(id, decisionAt(alice, 'cleo', id));
+  alice.context.decisions.decide(id, decisionAt(alice, 'cleo', id));
   await changed;
   await inForce(daemons, text);
 });

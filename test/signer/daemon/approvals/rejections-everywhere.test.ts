@@ -7,14 +7,14 @@ import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import type { PasskeyApproval } from '#src/signer/approvals/people/assertion.js';
 import { type ControlBody, type ControlSubject, encodeControl } from '#src/signer/daemon/control-messages.js';
-import { MAX_RELAYED } from '#src/signer/daemon/statements/decisions.js';
-import type { StatementOf } from '#src/signer/daemon/statements/statement.js';
+import { MAX_RELAYED } from '#src/signer/daemon/decisions/approver-decisions.js';
+import type { DecisionOf } from '#src/signer/daemon/decisions/decision-messages.js';
 import { describeRequest, identityOf } from '#src/signer/daemon/validate-request.js';
 import { approvals } from '#src/signer/party/operations/approvals.js';
 import type { OperationRequest } from '#src/signer/party/operations/table.js';
 import { newNonce } from '#src/signer/party/request-fields.js';
+import { relay } from '../../../support/approvals/decisions.js';
 import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../../support/approvals/people.js';
-import { relay } from '../../../support/approvals/statements.js';
 import { TestClock } from '../../../support/daemons/clock.js';
 import {
   assertAgreement,
@@ -46,8 +46,8 @@ const send = <S extends ControlSubject>(
 const rejectionAt = (daemon: TestDaemon, id: string, more: Partial<PasskeyApproval> = {}) =>
   decisionAt(daemon, 'cleo', id, { decision: 'rejected', ...more });
 
-/** Creates the statement that cleo has rejected a request of alice, for delivery to the daemon `to`. */
-function messageOf(to: TestDaemon, content: OperationRequest): Required<StatementOf<'rejection'>> {
+/** Creates the decision that cleo has rejected a request of alice, for delivery to the daemon `to`. */
+function messageOf(to: TestDaemon, content: OperationRequest): Required<DecisionOf<'rejection'>> {
   const asked = describeRequest('alice', content);
   const request = JSON.parse(JSON.stringify(identityOf(asked)));
   return { type: 'rejection', id: asked.id, request, approval: rejectionAt(to, asked.id) };
@@ -60,14 +60,14 @@ test('a rejection at a console outside the quorum ends the request everywhere, w
   const asked = failure(daemons.at('alice').daemon.ask(signContent(sharing), nobody()));
   const id = await waitingAt(charlie);
   const rejection = rejectionAt(charlie, id, { reason: 'wrong payee' });
-  assert.throws(() => charlie.context.statements.decide(id, { ...rejection, reason: 'another' }), {
+  assert.throws(() => charlie.context.decisions.decide(id, { ...rejection, reason: 'another' }), {
     code: 'FORBIDDEN',
   });
   const approval = decisionAt(charlie, 'ann', id, { reason: 'fine' });
-  assert.throws(() => charlie.context.statements.decide(id, approval), {
+  assert.throws(() => charlie.context.decisions.decide(id, approval), {
     message: /only a rejection can have$/,
   });
-  charlie.context.statements.decide(id, rejection);
+  charlie.context.decisions.decide(id, rejection);
   assert.match((await asked).message, /rejected by cleo: "wrong payee"$/);
   await hasRequests(daemons.at('bob'), 0);
   assert.equal(daemons.at('bob').audit.begun('alice').endOf(id), 'rejected');
@@ -80,7 +80,7 @@ test('an initiator cannot hide a rejection from a party that was offline', async
   const content = signContent(sharing, ANY);
   await send('alice', first, 'request', { content, toAll: true });
   const id = await waitingAt(first);
-  first.context.statements.decide(id, rejectionAt(first, id));
+  first.context.decisions.decide(id, rejectionAt(first, id));
   await first.context.synced();
   await daemons.restart('bob');
   await daemons.start('charlie', { policy });
@@ -126,7 +126,7 @@ test('does not store a forged, mismatched, future-dated or unauthorised rejectio
     previous: charlie.context.policyApprovals.file.policy!.hash,
   });
   const change = approvals.requestOf({ text }, { ...charlie.context, isUp: () => true });
-  charlie.context.statements.prohibitions.suspend('cleo', true);
+  charlie.context.decisions.prohibitions.suspend('cleo', true);
   const approved = signContent(sharing);
   for (const forged of [
     { ...message, request: { ...request, from: 'bob' } },
@@ -210,14 +210,14 @@ test("stores the rejection of a client's cancelled transaction for a successor t
     requests: [`${id.slice(0, 32)} ${made} cancelled`],
   });
   for (const _ of [1, 2]) relay('charlie', bob, messageOf(bob, first));
-  const { decisions } = bob.context.statements;
-  using _open = decisions.open('successor', 'sign', {
+  const { ofApprovers } = bob.context.decisions;
+  using _open = ofApprovers.open('successor', 'sign', {
     from: 'alice',
     facts: { summary: '', predecessors: [id] },
   });
   await bob.context.synced();
   assert.deepEqual(
-    [decisions.rejectionOf('successor')?.approval.person, recordsOf(daemons, 'bob', 'rejection').length],
+    [ofApprovers.rejectionOf('successor')?.approval.person, recordsOf(daemons, 'bob', 'rejection').length],
     ['cleo', 1],
   );
 });

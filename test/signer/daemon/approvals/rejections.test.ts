@@ -18,6 +18,7 @@ import { describeRequest } from '#src/signer/daemon/validate-request.js';
 import type { PartyEvent } from '#src/signer/party/events.js';
 import { explain, giveApproval } from '#src/signer/service/approvals/approvals.js';
 import { Authenticator, PEOPLE, policyFile } from '../../../support/approvals/approvals.js';
+import { relayDecisions } from '../../../support/approvals/decisions.js';
 import {
   approveAt,
   decisionAt,
@@ -26,7 +27,6 @@ import {
   TWO_PEOPLE,
   waitingAt,
 } from '../../../support/approvals/people.js';
-import { relayDecisions } from '../../../support/approvals/statements.js';
 import { TestClock } from '../../../support/daemons/clock.js';
 import {
   assertAgreement,
@@ -111,7 +111,7 @@ test('a participant that has approved relays the rejection before it withdraws i
   await until(() => bob.daemon.participant.list()[0]?.isApproved === true, 'the approval');
   const posted = silence(context, bob);
   rejectAt(bob, id);
-  assert.deepEqual([posted(), bob.daemon.participant.list()], [['statements', 'statements', 'answer'], []]);
+  assert.deepEqual([posted(), bob.daemon.participant.list()], [['decisions', 'decisions', 'answer'], []]);
 });
 
 test("a rejection that arrives together with the participant's answer is final", async () => {
@@ -177,7 +177,7 @@ test('a party that is asked again for a rejected request answers with the signed
   rejectAt(bob, await waitingAt(bob));
   const posted = silence(context, bob);
   await send('alice', bob, 'request', { content });
-  assert.deepEqual(posted(), ['statements', 'withdrawn']);
+  assert.deepEqual(posted(), ['decisions', 'withdrawn']);
 });
 
 test('a rejection from a party that was replaced in the quorum still ends the request', async (context) => {
@@ -275,8 +275,8 @@ test('no approval overrides a rejection, and no partial signature is sent after 
   await waitingAt(bob);
   const { policyApprovals } = bob.context;
   bob.daemon.participant.refuse = () => {};
-  bob.context.statements.decide(id, rejectionAt(bob, id));
-  bob.context.statements.decide(id, decisionAt(bob, 'cleo', id));
+  bob.context.decisions.decide(id, rejectionAt(bob, id));
+  bob.context.decisions.decide(id, decisionAt(bob, 'cleo', id));
   assert.equal(explain(bob, { id }).decision, 'rejected');
   const open = bob.daemon.participant.list()[0]!;
   const attempt = { owners: [open], attempt: 1, isAgain: false, signal: open.signal };
@@ -299,7 +299,7 @@ test('a request that has the maximum number of approvals can still be rejected',
   const id = await waitingAt(alice);
   const { until: time, policy } = decisionAt(alice, 'ann', id);
   const approve = ([person, phone]: (typeof many)[number]) =>
-    alice.context.statements.decide(
+    alice.context.decisions.decide(
       id,
       phone.approve(id, { person, decision: 'approved', until: time, policy }, { origin: originOf(alice) }),
     );

@@ -66,9 +66,9 @@ test('one approver cannot evade a rule by renaming a key, as `explain` and `audi
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
   const renamed = askFor(daemons, 'terms', { key: 'treasury', name: 'rehearsal' });
   const id = await waitingAt(bob);
-  alice.context.statements.decide(id, decisionAt(alice, 'ann', id));
+  alice.context.decisions.decide(id, decisionAt(alice, 'ann', id));
   await until(
-    () => bob.context.statements.decisions.approvalsOf(id).length === 1,
+    () => bob.context.decisions.ofApprovers.approvalsOf(id).length === 1,
     'bob has the approval of ann',
   );
   for (const at of [alice, bob]) {
@@ -78,7 +78,7 @@ test('one approver cannot evade a rule by renaming a key, as `explain` and `audi
       ['waiting', `${NEEDS} treasury and the name rehearsal`],
     );
   }
-  bob.context.statements.decide(id, decisionAt(bob, 'bea', id));
+  bob.context.decisions.decide(id, decisionAt(bob, 'bea', id));
   await renamed;
   assert.equal(nameAt('alice'), 'rehearsal');
 

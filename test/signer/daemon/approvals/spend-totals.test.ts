@@ -178,8 +178,8 @@ test('in a burst, payments beyond the limit wait for approvers, and the audit lo
     () => awaitsApprovers(bob.context, findRequest(bob.daemon, 'bob', id)!),
     'the console of bob asks',
   );
-  alice.context.statements.decide(id, decisionAt(alice, 'ann', id));
-  bob.context.statements.decide(id, decisionAt(bob, 'bea', id));
+  alice.context.decisions.decide(id, decisionAt(alice, 'ann', id));
+  bob.context.decisions.decide(id, decisionAt(bob, 'bea', id));
   await paid;
   for (const party of PARTIES)
     assert.deepEqual(

@@ -8,8 +8,8 @@ import { after, test } from 'node:test';
 import { shortFingerprint } from '#src/policy/passkey-id.js';
 import { RecordedApprovals } from '#src/signer/approvals/audit/recorded-approvals.js';
 import { MAX_LIFTINGS } from '#src/signer/approvals/people/assertion.js';
-import { MAX_UNKNOWN } from '#src/signer/daemon/statements/prohibitions.js';
-import type { UnsignedStatement } from '#src/signer/party/freezes/prohibition-entry.js';
+import { MAX_UNKNOWN } from '#src/signer/daemon/decisions/prohibitions.js';
+import type { UnsignedDecision } from '#src/signer/party/freezes/prohibition-entry.js';
 import { approvals } from '#src/signer/party/operations/approvals.js';
 import {
   describeApprovalPolicy,
@@ -20,6 +20,7 @@ import {
 } from '#src/signer/service/approvals/approvals.js';
 import { challengeFor } from '#src/signer/service/approvers/challenge.js';
 import { Authenticator, PEOPLE, policyFile } from '../../../support/approvals/approvals.js';
+import { relay, relayDecisions, signedBy } from '../../../support/approvals/decisions.js';
 import {
   approveAt,
   decisionAt,
@@ -28,7 +29,6 @@ import {
   TWO_PEOPLE,
   waitingAt,
 } from '../../../support/approvals/people.js';
-import { relay, relayDecisions, signedBy } from '../../../support/approvals/statements.js';
 import { TestClock } from '../../../support/daemons/clock.js';
 import {
   ask,
@@ -69,7 +69,7 @@ async function started() {
 
 const setAt = (daemon: TestDaemon, on: boolean, ignore?: string[]) =>
   suspend(daemon, { person: 'cleo', on, ignore });
-const isSuspended = ({ context }: TestDaemon): boolean => context.statements.suspended.has('cleo');
+const isSuspended = ({ context }: TestDaemon): boolean => context.decisions.suspended.has('cleo');
 
 /** Waits until cleo is suspended at exactly these parties. */
 const suspendedAt = (daemons: Daemons, parties: readonly string[]) =>
@@ -85,15 +85,15 @@ const changesAt = (daemons: Daemons, self: string): string[] =>
   });
 
 /**
- * Starts only bob, with a test clock. The returned function `say` signs a statement and relays it to bob
+ * Starts only bob, with a test clock. The returned function `say` signs a decision and relays it to bob
  * through charlie.
  */
 async function bobAlone() {
   const clock = new TestClock();
   const { daemons } = await shared.make();
   const bob = await daemons.start('bob', { policy: FIRST, clock });
-  const say = (statement: UnsignedStatement, signer = testIdentity(statement.author)): void =>
-    relay('charlie', daemons.at('bob'), signedBy(signer, statement));
+  const say = (decision: UnsignedDecision, signer = testIdentity(decision.author)): void =>
+    relay('charlie', daemons.at('bob'), signedBy(signer, decision));
   return { daemons, bob, clock, say };
 }
 
@@ -198,10 +198,10 @@ test('a proposal that adds a removed approver again warns that the approver is s
 test('the suspension of an unknown approver takes effect as soon as a policy names that approver', async () => {
   const { bob, say } = await bobAlone();
   say(suspension(1, 'dora'));
-  assert.equal(bob.context.statements.suspended.size, 0);
+  assert.equal(bob.context.decisions.suspended.size, 0);
   const people = { ...policyFile().people, dora: { passkeys: [new Authenticator().passkey] } };
   bob.context.policyApprovals.install(nextAt(bob, { people }));
-  assert.deepEqual([...bob.context.statements.suspended], ['dora']);
+  assert.deepEqual([...bob.context.decisions.suspended], ['dora']);
 });
 
 test('the results of lifting, showing the policy and explaining a request list where a suspension remains', async () => {
@@ -237,7 +237,7 @@ test('a party without an approval policy stores suspensions, up to a quota per a
   assert.equal(changesAt(daemons, 'bob').length, MAX_UNKNOWN.suspension + 1);
   await bob.context.synced();
   assert.deepEqual(
-    [...(await daemons.restart('bob', { policy: FIRST })).context.statements.suspended],
+    [...(await daemons.restart('bob', { policy: FIRST })).context.decisions.suspended],
     ['cleo'],
   );
 });
@@ -291,18 +291,18 @@ test('a lifting invalidates approvals from before and during the suspension, inc
   const { daemons, sharing, alice, bob } = await started();
   const signed = ask(daemons, 'alice', sharing);
   const id = await waitingAt(bob);
-  const { statements } = alice.context;
-  statements.decide(id, decisionAt(alice, 'cleo', id));
+  const { decisions } = alice.context;
+  decisions.decide(id, decisionAt(alice, 'cleo', id));
   for (let round = 0; round < 2; round += 1) {
     setAt(alice, true);
     const stolen = decisionAt({ ...alice, self: 'charlie' }, 'cleo', id);
-    assert.throws(() => statements.decide(id, stolen), /cleo is suspended/);
+    assert.throws(() => decisions.decide(id, stolen), /cleo is suspended/);
     setAt(alice, false);
-    assert.throws(() => statements.decide(id, stolen), /latest lifting of their suspension by alice/);
+    assert.throws(() => decisions.decide(id, stolen), /latest lifting of their suspension by alice/);
     await settled();
     relayDecisions('charlie', bob, id, stolen);
     for (const { context } of [alice, bob])
-      assert.deepEqual(context.statements.decisions.approvalsOf(id), []);
+      assert.deepEqual(context.decisions.ofApprovers.approvalsOf(id), []);
   }
   const {
     challenge,
@@ -310,12 +310,12 @@ test('a lifting invalidates approvals from before and during the suspension, inc
     reason: _reason,
     ...decided
   } = challengeFor(alice.context, { id, decision: 'approved' });
-  statements.decide(id, {
+  decisions.decide(id, {
     person: 'cleo',
     ...decided,
     ...PEOPLE.cleo.sign(challenge, { origin: originOf(alice) }),
   });
-  bob.context.statements.decide(id, decisionAt(bob, 'bea', id));
+  bob.context.decisions.decide(id, decisionAt(bob, 'bea', id));
   await signed;
   await assertAgreement(daemons);
 
@@ -339,8 +339,8 @@ test("parties that receive different liftings agree on one, and an ignored party
   ask(daemons, 'alice', sharing).catch(() => {});
   const id = await waitingAt(bob);
   await settled();
-  alice.context.statements.decide(id, decisionAt(alice, 'cleo', id));
-  const counted = ({ context }: TestDaemon): number => context.statements.decisions.approvalsOf(id).length;
+  alice.context.decisions.decide(id, decisionAt(alice, 'cleo', id));
+  const counted = ({ context }: TestDaemon): number => context.decisions.ofApprovers.approvalsOf(id).length;
   await until(() => counted(bob) === 1, 'the approval at bob');
   setAt(bob, false, ['charlie']);
   show(bob, '3');
@@ -393,7 +393,7 @@ test('each suspension and lifting is in the audit log of every party', async () 
   await assertAgreement(daemons);
 });
 
-test('a peer cannot fill the audit log with suspensions, and its latest statement eventually applies', async () => {
+test('a peer cannot fill the audit log with suspensions, and its latest decision eventually applies', async () => {
   const { daemons, bob, clock, say } = await bobAlone();
   for (let n = 0; n < 200; n += 1) for (const make of [suspension, lifting]) say(make(n + 1));
   assert.deepEqual([changesAt(daemons, 'bob').length, isSuspended(bob)], [33, true]);
@@ -411,8 +411,8 @@ test('a peer that the operator ignores cannot suspend the approver again, but ot
   setAt(bob, false, ['alice']);
   const again = await daemons.restart('bob');
   again.context.policyApprovals.install(nextAt(again, {}));
-  for (const statement of [suspension(1), lifting(1), suspension(2)]) {
-    say(statement);
+  for (const decision of [suspension(1), lifting(1), suspension(2)]) {
+    say(decision);
     assert.equal(isSuspended(again), false);
   }
   assert.deepEqual(JSON.parse(recordsOf(daemons, 'bob', 'suspension').at(-1)!).ignored, ['alice']);
@@ -489,7 +489,7 @@ test('accepts a suspension that is signed under a replaced certificate, but not 
 test('an author re-signs its own lifting under a new certificate, but not one signed with its stolen key', async () => {
   const { daemons, alice, bob } = await started();
   for (const person of ['cleo', 'ann']) suspend(alice, { person, on: true });
-  await until(() => bob.context.statements.suspended.size === 2, 'the suspensions');
+  await until(() => bob.context.decisions.suspended.size === 2, 'the suspensions');
   await bob.context.synced();
   for (const self of ['bob', 'charlie']) daemons.kill(self);
   setAt(alice, false);
@@ -498,12 +498,12 @@ test('an author re-signs its own lifting under a new certificate, but not one si
     relay('charlie', alice, signedBy(testIdentity('alice'), stolen));
   const again = await daemons.start('bob');
   await until(() => !isSuspended(again), 'the lifting');
-  assert.deepEqual([...again.context.statements.suspended], ['ann', 'bea']);
+  assert.deepEqual([...again.context.decisions.suspended], ['ann', 'bea']);
 });
 
 test("if not all liftings fit into a challenge, an approver's second attempt succeeds", async () => {
   const { daemons, sharing, alice } = await started();
-  const { statements, policyApprovals } = alice.context;
+  const { decisions, policyApprovals } = alice.context;
   const many = Array.from({ length: MAX_LIFTINGS }, (_, n) => [
     `a${n}`,
     { passkeys: [new Authenticator().passkey] },
@@ -515,7 +515,7 @@ test("if not all liftings fit into a challenge, an approver's second attempt suc
   const id = await waitingAt(alice);
   const approve = (): void => {
     const { challenge, decision, until, policy } = challengeFor(alice.context, { id, decision: 'approved' });
-    statements.decide(id, {
+    decisions.decide(id, {
       person: 'cleo',
       decision,
       until,

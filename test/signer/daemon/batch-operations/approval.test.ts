@@ -23,9 +23,9 @@ import { scheduleOf } from '#src/signer/service/scheduled-refresh.js';
 import { isInBatchOperation } from '#src/signer/storage/audit/batch-merkle-tree.js';
 import type { AuditRecord } from '#src/signer/storage/audit/record.js';
 import { HistoryLineBuilder } from '#src/signer/storage/history/line-builder.js';
+import { giveFreeze } from '../../../support/approvals/decisions.js';
 import { freezeAt, isFrozen } from '../../../support/approvals/freezes.js';
 import { approveAt, decisionAt, policyWith, waitingAt } from '../../../support/approvals/people.js';
-import { giveFreeze } from '../../../support/approvals/statements.js';
 import {
   auditProblemsOf,
   epochsAt,
@@ -317,9 +317,9 @@ for (const what of ['rejection', 'suspension', 'cancellation'])
       if (event.event !== 'lot-key') return;
       states.push(event.state);
       if (event.state !== 'done') return;
-      if (what === 'suspension') alice.context.statements.prohibitions.suspend('bea', true);
+      if (what === 'suspension') alice.context.decisions.prohibitions.suspend('bea', true);
       else if (what === 'cancellation') alice.daemon.initiator.cancel(id);
-      else alice.context.statements.decide(id, decisionAt(alice, 'cleo', id, { decision: 'rejected' }));
+      else alice.context.decisions.decide(id, decisionAt(alice, 'cleo', id, { decision: 'rejected' }));
     };
     const [{ code }] = await Promise.all([
       failure(submitBatchOperation(alice, 'refresh-all', {}, emit)),
@@ -350,11 +350,11 @@ test('the gate stops a request whose batch operation was rejected, even if nothi
       signal: new AbortController().signal,
     });
   await until(
-    () => alice.context.statements.decisions.approvalsOf(id).length === 2,
+    () => alice.context.decisions.ofApprovers.approvalsOf(id).length === 2,
     'both approvals at alice',
   );
   using admitted = gate();
-  alice.context.statements.decide(id, decisionAt(alice, 'cleo', id, { decision: 'rejected' }));
+  alice.context.decisions.decide(id, decisionAt(alice, 'cleo', id, { decision: 'rejected' }));
   const rejected = { message: 'cleo has rejected the request' };
   assert.throws(gate, rejected);
   await assert.rejects(admitted.pass(), rejected);
@@ -429,7 +429,7 @@ test('a batch operation that has begun does not return to waiting, because each 
   const emit = (event: PartyEvent): void => {
     if (event.event === 'request') id = event.id;
     if (event.event !== 'lot-key' || event.state !== 'done') return;
-    bob.context.statements.prohibitions.suspend('bea', true);
+    bob.context.decisions.prohibitions.suspend('bea', true);
     isApproved = bob.daemon.participant.find(id)?.isApproved;
   };
   const [{ code }] = await Promise.all([

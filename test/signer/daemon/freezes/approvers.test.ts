@@ -20,6 +20,7 @@ import { FREEZE_LIMITS, freezesOf, latestOf, MAX_KEPT_APPROVALS } from '#src/sig
 import { unfreeze } from '#src/signer/party/operations/unfreeze.js';
 import { type AuditEvent, recordLine, startOf } from '#src/signer/storage/audit/record.js';
 import { policyFile } from '../../../support/approvals/approvals.js';
+import { giveFreeze, relay, relayDecisions } from '../../../support/approvals/decisions.js';
 import {
   freezeAt,
   isFrozen,
@@ -28,7 +29,6 @@ import {
   signedFreeze,
 } from '../../../support/approvals/freezes.js';
 import { decisionAt, originOf, policyWith, waitingAt } from '../../../support/approvals/people.js';
-import { giveFreeze, relay, relayDecisions } from '../../../support/approvals/statements.js';
 import { TestClock } from '../../../support/daemons/clock.js';
 import {
   ask,
@@ -68,8 +68,8 @@ const askToLift = ({ daemon, context }: TestDaemon, id?: string) =>
 /** bea approves at the first daemon, and cleo at the second. */
 async function approve(first: TestDaemon, second: TestDaemon): Promise<void> {
   const id = await waitingAt(second);
-  first.context.statements.decide(id, decisionAt(first, 'bea', id));
-  second.context.statements.decide(id, decisionAt(second, 'cleo', id));
+  first.context.decisions.decide(id, decisionAt(first, 'bea', id));
+  second.context.decisions.decide(id, decisionAt(second, 'cleo', id));
 }
 
 test('a freeze and its lifting reach a party that was offline, and the freeze cannot be replayed', async () => {
@@ -110,8 +110,8 @@ test('a second request to lift a freeze ends as outdated once the first has lift
   const id = await waitingAt(bob);
   const second = failure(askToLift(bob));
   await until(() => alice.waiting.waiting.length === 2, 'the second request');
-  alice.context.statements.decide(id, decisionAt(alice, 'bea', id));
-  bob.context.statements.decide(id, decisionAt(bob, 'cleo', id));
+  alice.context.decisions.decide(id, decisionAt(alice, 'bea', id));
+  bob.context.decisions.decide(id, decisionAt(bob, 'cleo', id));
   await lifted;
   assert.match((await second).message, /the freeze is already lifted, so the proposal is outdated/);
   await until(() => alice.waiting.waiting.length === 0, 'its end at alice');
@@ -179,13 +179,13 @@ test('accepts a freeze only if the approver signed it for this key, policy and f
 
 test('a suspended approver can freeze, at a console or through a peer, but cannot reject the unfreeze', async () => {
   const { daemons, key, first: bob, freeze } = await start('bob', 'alice');
-  bob.context.statements.prohibitions.suspend('ann', true);
+  bob.context.decisions.prohibitions.suspend('ann', true);
   giveFreeze(bob, freeze);
   await frozenAt(daemons.at('alice'), key);
   const lifted = askToLift(bob);
   const id = await waitingAt(bob);
   const rejection = decisionAt(bob, 'ann', id, { decision: 'rejected' });
-  assert.throws(() => bob.context.statements.decide(id, rejection), /cannot reject the lifting of a freeze/);
+  assert.throws(() => bob.context.decisions.decide(id, rejection), /cannot reject the lifting of a freeze/);
   relayDecisions('charlie', bob, id, rejection);
   await Promise.all([lifted, approve(bob, daemons.at('alice'))]);
 });
@@ -193,7 +193,7 @@ test('a suspended approver can freeze, at a console or through a peer, but canno
 test('a freeze reaches a party that was offline even if its approver is suspended', async () => {
   const { daemons, key, first: alice, freeze } = await start('alice');
   giveFreeze(alice, freeze);
-  alice.context.statements.prohibitions.suspend('ann', true);
+  alice.context.decisions.prohibitions.suspend('ann', true);
   await frozenAt(await daemons.start('bob', { policy: POLICY }), key);
 });
 
@@ -268,7 +268,7 @@ test('accepts a lifting from one peer, however late, with gate records of a majo
   const others = gateRecordsOf('ab'.repeat(32), 'alice', 'bob');
   for (const gateRecords of [[], gateRecordsOf(requestIdOf(lifting), 'bob', 'charlie'), others])
     assert.equal(bring({ ...lifting, gateRecords })('bob'), 'frozen');
-  charlie.context.statements.prohibitions.suspend('bea', true);
+  charlie.context.decisions.prohibitions.suspend('bea', true);
   const padded = [...lifting.gateRecords!, ...gateRecordsOf('ab'.repeat(32), 'charlie')];
   assert.equal(bring({ ...lifting, gateRecords: padded })('bob'), 'lifted');
   assert.deepEqual(freezesOf(charlie.keystore).proofs, [lifting]);
@@ -278,7 +278,7 @@ test('a lifting counts with the gate record of a replaced key, unless one of its
   for (const isSuspended of [false, true]) {
     const { daemons, charlie, freeze, bring } = await away();
     daemons.certificates.set('alice', 'second');
-    if (isSuspended) charlie.context.statements.prohibitions.suspend('bea', true);
+    if (isSuspended) charlie.context.decisions.prohibitions.suspend('bea', true);
     assert.equal(bring(liftingOf(charlie, freeze))('bob'), isSuspended ? 'frozen' : 'lifted');
   }
 });

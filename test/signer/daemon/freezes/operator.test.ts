@@ -2,7 +2,7 @@
 
 import { recoveryStateOf } from '#src/signer/party/backups/losses.js';
 import { ClientSession } from '#src/signer/service/clients/session.js';
-import { relay, signedBy } from '../../../support/approvals/statements.js';
+import { relay, signedBy } from '../../../support/approvals/decisions.js';
 import '../../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -143,7 +143,7 @@ test('a peer that lifted its freeze while its daemon was stopped is not shown as
   await until(() => shownAt(alice) === undefined, 'the lifting at alice');
 });
 
-test("a peer's freeze statement does not freeze this party, and is stored only for known keys", async () => {
+test("a peer's freeze decision does not freeze this party, and is stored only for known keys", async () => {
   const { key, alice, bob } = await start();
   const keys = [key, 'ab'.repeat(16)];
   for (const subject of keys)
@@ -240,7 +240,7 @@ for (const when of ['before', 'after'] as const)
     assert.ok(bob.end.signal.aborted);
     const restarted = await daemons.start('bob');
     const held = () =>
-      restarted.context.statements.prohibitions.held('operator-freeze').map(({ type }) => type);
+      restarted.context.decisions.prohibitions.held('operator-freeze').map(({ type }) => type);
     assert.deepEqual(held(), when === 'after' ? ['operator-freeze'] : []);
     await until(() => isFrozen(restarted, key), 'the freeze at bob');
   });

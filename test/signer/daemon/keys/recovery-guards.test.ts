@@ -47,7 +47,7 @@ function recovered(curve: CurveName = 'P-256') {
     self: 'alice',
     store,
     keys,
-    statements: { hasUncheckedFreeze: (peer: string) => unchecked.has(peer) },
+    decisions: { hasUncheckedFreeze: (peer: string) => unchecked.has(peer) },
     policyApprovals: { file: {} },
     isUp: () => true,
     post: (_peer: string, _subject: string, body: unknown) => posted.push(body),
@@ -96,7 +96,7 @@ test('answers a question about an unknown key with "no share"', () => {
   assert.deepEqual(posted, [{ keys: [{ key, held: 'none' }] }]);
 });
 
-test('a report counts only after its sender has sent all statements, and only until the key is released', () => {
+test('a report counts only after its sender has sent all decisions, and only until the key is released', () => {
   const { store, sharing, keyId, recovery, bothTell } = recovered();
   bothTell(heldWith({ name: 'treasury' }), sharing, false);
   recovery.reconciled('bob');

@@ -17,9 +17,9 @@ import { keyAt } from '#src/signer/party/signing/scheme.js';
 import { runCommand } from '#src/signer/service/commands.js';
 import type { ServiceParts } from '#src/signer/service/parts.js';
 import { PAYEE } from '../../../support/approvals/approvals.js';
+import { giveFreeze, relay } from '../../../support/approvals/decisions.js';
 import { freezeAt, isFrozen } from '../../../support/approvals/freezes.js';
 import { policyWith } from '../../../support/approvals/people.js';
-import { giveFreeze, relay } from '../../../support/approvals/statements.js';
 import {
   ask,
   assertAgreement,
@@ -212,9 +212,9 @@ test('a new machine does not reset a daily limit, and treats it as used up while
 test("the lost machine's suspensions and freezes stay in force, and approvers' freezes reach the new machine", async () => {
   const { daemons, key, replace } = await start(TREASURY, { policy });
   const [lost, bob] = [daemons.at('alice'), daemons.at('bob')];
-  lost.context.statements.prohibitions.suspend('ann', true);
+  lost.context.decisions.prohibitions.suspend('ann', true);
   lost.context.keys.freezer.freeze(key, new Date());
-  await until(() => bob.context.statements.suspended.has('ann'), 'the suspension');
+  await until(() => bob.context.decisions.suspended.has('ann'), 'the suspension');
   await settled();
   await replace('alice');
   giveFreeze(bob, freezeAt(bob, 'bea', key));
@@ -224,7 +224,7 @@ test("the lost machine's suspensions and freezes stay in force, and approvers' f
     'both freezes',
   );
   await until(() => bob.daemon.exchange.greetingOf('alice'), 'the greeting');
-  assert.deepEqual(alice.context.statements.prohibitions.describe('ann').suspendedBy, ['alice']);
+  assert.deepEqual(alice.context.decisions.prohibitions.describe('ann').suspendedBy, ['alice']);
   assert.doesNotMatch(recordsOf(daemons, 'bob', 'suspension').join(), /"suspended":false/);
 });
 
@@ -353,13 +353,13 @@ test('a holder that delays a recovery cannot prevent its removal', async () => {
 test('a malicious suspension does not hide a freeze from a recovered party', async () => {
   const { daemons, key, replace, isBack } = await start(TREASURY, { policy });
   const [bob, charlie] = [daemons.at('bob'), daemons.at('charlie')];
-  bob.context.statements.received = () => true;
+  bob.context.decisions.received = () => true;
   giveFreeze(charlie, freezeAt(charlie, 'ann', key));
   await replace('alice', { from: 'manifest' });
   daemons.kill('charlie');
-  bob.context.statements.prohibitions.suspend('ann', true);
+  bob.context.decisions.prohibitions.suspend('ann', true);
   const alice = await daemons.start('alice', { policy });
-  await until(() => alice.context.statements.suspended.has('ann'), 'the suspension');
+  await until(() => alice.context.decisions.suspended.has('ann'), 'the suspension');
   const forged = { ...freezeAt(bob, 'bea', key), person: 'ann' };
   relay('bob', alice, { type: 'freeze', freeze: forged });
   assert.ok(!isFrozen(alice, key));
@@ -382,15 +382,15 @@ test('a new machine without backups gets its suspensions, freezes and spend tota
   await pay(0, 'bob');
   const [lost, bob] = [daemons.at('alice'), daemons.at('bob')];
   lost.context.keys.freezer.freeze(key, new Date());
-  lost.context.statements.prohibitions.suspend('ann', true);
-  await until(() => bob.context.statements.suspended.has('ann'), 'the suspension');
+  lost.context.decisions.prohibitions.suspend('ann', true);
+  await until(() => bob.context.decisions.suspended.has('ann'), 'the suspension');
   await replace('alice', { from: 'nothing' });
   const { keystore } = await daemons.start('alice', { policy: rules });
   await until(() => !recoveryStateOf(keystore).awaitsAnswerFrom('bob'), 'the answer');
   const alice = await daemons.restart('alice');
   await settled();
   await submit('bob', 'reshare', { lost: ['alice'] });
-  assert.ok(bob.context.statements.suspended.has('ann'));
+  assert.ok(bob.context.decisions.suspended.has('ann'));
   assert.ok(alice.context.keys.freezer.unfreeze(key));
   await assert.rejects(pay(1, 'charlie'), /Over today's limit/);
 });

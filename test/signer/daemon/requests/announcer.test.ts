@@ -9,7 +9,7 @@ function setUp(client?: string) {
   const announcer = new Announcer({
     clock: new TestClock(),
     signal: new AbortController().signal,
-    statements: { sendApprovals: () => {} },
+    decisions: { sendApprovals: () => {} },
     isUp: () => true,
     post: () => {},
   } as never);

@@ -62,11 +62,14 @@ test('passkey approvals survive a restart of the participant that received them'
   const [alice, first] = [await daemons.start('alice', { policy }), await daemons.start('bob', { policy })];
   const asked = durable(alice, signContent(sharing));
   const id = await waitingAt(first);
-  first.context.statements.decide(id, decisionAt(first, 'bea', id));
+  first.context.decisions.decide(id, decisionAt(first, 'bea', id));
   first.audit.sync();
   const bob = await daemons.restart('bob');
-  await until(() => alice.context.statements.decisions.approvalsOf(id).length === 1, 'the approval at alice');
-  alice.context.statements.decide(id, decisionAt(alice, 'ann', id));
+  await until(
+    () => alice.context.decisions.ofApprovers.approvalsOf(id).length === 1,
+    'the approval at alice',
+  );
+  alice.context.decisions.decide(id, decisionAt(alice, 'ann', id));
   await asked;
   await hasRequests(bob, 0);
   const counts = ['requested', 'approval', 'failed'].map((event) => recordsOf(daemons, 'bob', event).length);
@@ -114,8 +117,8 @@ test('approvers can decide while the initiator is down, and the request is signe
   daemons.kill('alice');
   await cutOff;
   await daemons.lose('alice');
-  bob.context.statements.decide(id, decisionAt(bob, 'bea', id));
-  charlie.context.statements.decide(id, decisionAt(charlie, 'cleo', id));
+  bob.context.decisions.decide(id, decisionAt(bob, 'bea', id));
+  charlie.context.decisions.decide(id, decisionAt(charlie, 'cleo', id));
   assert.equal((await resumed(await daemons.start('alice'), content)).signatures?.length, 1);
   await assertAgreement(daemons);
 });
@@ -129,8 +132,8 @@ test('a holder that was down learns the result, and records no failure', async (
   daemons.at('charlie').audit.sync();
   daemons.kill('charlie');
   await waitingAt(bob);
-  alice.context.statements.decide(id, decisionAt(alice, 'ann', id));
-  bob.context.statements.decide(id, decisionAt(bob, 'bea', id));
+  alice.context.decisions.decide(id, decisionAt(alice, 'ann', id));
+  bob.context.decisions.decide(id, decisionAt(bob, 'bea', id));
   await asked;
   await daemons.start('charlie');
   await until(() => lastOf(daemons, 'charlie', 'done')?.unneeded, 'the end at charlie');
@@ -241,7 +244,7 @@ test('a request survives a freeze and restarts, and is signed after the freeze i
   const asked = resumed(alice, content);
   await waitingAt(bob);
   freeze(false);
-  alice.context.statements.decide(id, decisionAt(alice, 'ann', id));
-  bob.context.statements.decide(id, decisionAt(bob, 'bea', id));
+  alice.context.decisions.decide(id, decisionAt(alice, 'ann', id));
+  bob.context.decisions.decide(id, decisionAt(bob, 'bea', id));
   assert.equal((await asked).signatures?.length, 1);
 });

@@ -70,10 +70,10 @@ test('passkey approvals still count after a restart', async () => {
   pair.daemons.kill('bob');
   await pair.startBob(policy);
   const id = await pair.detach(paramsOf('pay'));
-  pair.alice.context.statements.decide(id, decisionAt(pair.alice, 'ann', id));
+  pair.alice.context.decisions.decide(id, decisionAt(pair.alice, 'ann', id));
   await pair.restart();
   await waitingAt(pair.bob);
-  pair.bob.context.statements.decide(id, decisionAt(pair.bob, 'bea', id));
+  pair.bob.context.decisions.decide(id, decisionAt(pair.bob, 'bea', id));
   assert.equal((await pair.endOf(id)).state, 'done');
 });
 

@@ -65,7 +65,7 @@ for (const name of NAMES) {
   test(`${name}: a suspension during the session stops it at the gate, and cancelling it then changes nothing`, async () => {
     const { daemons, alice, bob } = await start();
     const before = stateOf(alice);
-    atSessionStart(alice, () => alice.context.statements.prohibitions.suspend('ann', true));
+    atSessionStart(alice, () => alice.context.decisions.prohibitions.suspend('ann', true));
     const own = alice.daemon.open(await alice.daemon.validate(contentOf(name, alice)), nobody());
     const failed = failure(alice.daemon.run(own));
     await approveAt(alice, bob);
@@ -120,13 +120,13 @@ test('an operation that is interrupted after the gate ends with an unknown outco
 
 test("a signing request that loses its approvals at a peer's gate waits, and is signed with new approvals", async () => {
   const { daemons, sharing, alice, bob } = await start();
-  atSessionStart(bob, () => bob.context.statements.prohibitions.suspend('ann', true));
+  atSessionStart(bob, () => bob.context.decisions.prohibitions.suspend('ann', true));
   const signed = ask(daemons, 'alice', sharing);
   await approveAt(alice, bob);
   await until(() => recordsOf(daemons, 'bob', 'proposed').length > 0, 'the request waits again');
   const id = await waitingAt(alice);
   assert.deepEqual(recordsOf(daemons, 'bob', 'signing'), []);
-  alice.context.statements.decide(id, decisionAt(alice, 'cleo', id));
+  alice.context.decisions.decide(id, decisionAt(alice, 'cleo', id));
   assertSigned(sharing, await signed);
   assert.deepEqual(JSON.parse(recordsOf(daemons, 'bob', 'signing')[0]!).approvers.sort(), ['bea', 'cleo']);
   await assertAgreement(daemons);

@@ -16,8 +16,8 @@ import {
 import { PeerRequests } from '#src/signer/daemon/requests/peer-requests.js';
 import { describeRequest } from '#src/signer/daemon/validate-request.js';
 import type { OperationRequest } from '#src/signer/party/operations/table.js';
+import { relayDecisions } from '../../../support/approvals/decisions.js';
 import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../../support/approvals/people.js';
-import { relayDecisions } from '../../../support/approvals/statements.js';
 import { TestClock } from '../../../support/daemons/clock.js';
 import {
   always,

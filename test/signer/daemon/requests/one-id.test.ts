@@ -98,7 +98,7 @@ for (const more of [ANY, {}])
     const asked = alice.daemon.ask(signContent(sharing, more), nobody());
     const id = await waitingAt(charlie);
     await approveAt(alice, bob);
-    charlie.context.statements.decide(id, decisionAt(charlie, 'cleo', id));
+    charlie.context.decisions.decide(id, decisionAt(charlie, 'cleo', id));
     assert.equal((await asked).signatures?.length, 1);
     await hasRequests(charlie, 0);
     assert.deepEqual(signers(daemons), ['alice', 'bob']);
@@ -118,13 +118,13 @@ test('passkey approvals stay valid for another quorum, and the caller is notifie
     void (event.event === 'request' && told.push([event.id, event.quorum]));
   const asked = alice.daemon.ask(signContent(sharing, ANY), { ...nobody(), emit });
   const id = await waitingAt(bob);
-  bob.context.statements.decide(id, decisionAt(bob, 'bea', id));
+  bob.context.decisions.decide(id, decisionAt(bob, 'bea', id));
   await until(
-    () => charlie.context.statements.decisions.approvalsOf(id).length === 1,
+    () => charlie.context.decisions.ofApprovers.approvalsOf(id).length === 1,
     'the approval at charlie',
   );
   daemons.kill('bob');
-  alice.context.statements.decide(id, decisionAt(alice, 'ann', id));
+  alice.context.decisions.decide(id, decisionAt(alice, 'ann', id));
   await asked;
   assert.deepEqual(told, [
     [id, ['alice', 'bob']],

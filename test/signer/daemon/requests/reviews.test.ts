@@ -56,8 +56,8 @@ async function propose({ daemon, context }: TestDaemon, fields: object) {
 
 async function approve(id: string, first: TestDaemon, second: TestDaemon): Promise<void> {
   await until(() => [first, second].every(({ waiting }) => waiting.isWaiting(id)), 'both consoles ask');
-  first.context.statements.decide(id, decisionAt(first, 'ann', id));
-  second.context.statements.decide(id, decisionAt(second, 'bea', id));
+  first.context.decisions.decide(id, decisionAt(first, 'ann', id));
+  second.context.decisions.decide(id, decisionAt(second, 'bea', id));
 }
 
 async function change(alice: TestDaemon, bob: TestDaemon, fields: object): Promise<void> {
@@ -128,7 +128,7 @@ test('a request waits while too many approvers are suspended', async () => {
   const { daemons, sharing, alice } = await start();
   const { policyApprovals } = alice.context;
   for (const person of policyApprovals.file.policy!.people.keys())
-    alice.context.statements.prohibitions.suspend(person, true);
+    alice.context.decisions.prohibitions.suspend(person, true);
   const failed = failure(ask(daemons, 'alice', sharing));
   alice.daemon.initiator.cancel(await waitingAt(alice));
   assert.equal((await failed).code, 'INTERRUPTED');
@@ -268,9 +268,9 @@ test('an approval triggers a review of its own request, and a suspension a revie
   await until(() => policyApprovals.waiting.length === 90, 'all wait');
   const id = await waitingAt(bob);
   const { mock } = context.mock.method(policyApprovals, 'settle');
-  bob.context.statements.decide(id, decisionAt(bob, 'ann', id));
+  bob.context.decisions.decide(id, decisionAt(bob, 'ann', id));
   assert.equal(mock.callCount(), 1);
-  bob.context.statements.prohibitions.suspend('ann', true);
+  bob.context.decisions.prohibitions.suspend('ann', true);
   assert.equal(mock.callCount(), 33);
   clock.pass(10);
   clock.pass(10);

@@ -277,8 +277,8 @@ for (const stop of ['rejection', 'rejection that only the gate sees', 'freeze'])
       if (stop === 'freeze') bob.context.keys.freezer.freeze(printId(payments.sharing.keyId), new Date());
       else {
         const approval = decisionAt(bob, 'ann', payment.id, { decision: 'rejected' });
-        if (stop === 'rejection') bob.context.statements.decide(payment.id, approval);
-        else Object.assign(bob.context.statements.decisions, { rejectionOf: () => ({ approval }) });
+        if (stop === 'rejection') bob.context.decisions.decide(payment.id, approval);
+        else Object.assign(bob.context.decisions.ofApprovers, { rejectionOf: () => ({ approval }) });
       }
     };
     payments.sent = [];

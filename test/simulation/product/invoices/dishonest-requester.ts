@@ -41,16 +41,16 @@ const feesOf = (gwei: bigint): Draft['fees'] => ({ maxFeePerGas: gwei * GWEI, ma
 export function corrupt({ trace }: Cluster, { context }: Running): void {
   const { rows, post, clock } = context;
   const postLate: typeof post = (peer, subject, body) => {
-    const { content, statements } = body as Partial<ControlBody<'request'> & ControlBody<'statements'>>;
+    const { content, decisions } = body as Partial<ControlBody<'request'> & ControlBody<'decisions'>>;
     const isOwn =
       content?.operation === 'sign' && content.paymentRequest && content.items[0]!.payment?.id === ID;
     const isReplaced = trace.last('lost', { party: peer }) !== undefined;
     if (isOwn && isReplaced) clock.after(RECOVERY_MILLIS, () => post(peer, subject, body));
     else post(peer, subject, body);
     // A party drops the approvals of a request that it does not know.
-    if (isReplaced && statements?.some(({ type }) => type === 'approval'))
+    if (isReplaced && decisions?.some(({ type }) => type === 'approval'))
       clock.after(RECOVERY_MILLIS + SECOND, () =>
-        post(peer, 'statements', { statements, first: false, last: false }),
+        post(peer, 'decisions', { decisions, first: false, last: false }),
       );
   };
   Object.assign(context, { post: postLate });

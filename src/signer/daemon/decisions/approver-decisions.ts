@@ -35,9 +35,9 @@ import { creationTimeOf, requestId } from '../../storage/audit/request-id.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import { MAX_APPROVALS } from '../control-messages.js';
 import { paymentRequestOf } from '../validate-request.js';
-import { type DecidedRequests, holdersOfKey, policyOf, type StatementsContext } from './context.js';
+import { type DecidedRequests, type DecisionsContext, holdersOfKey, policyOf } from './context.js';
+import { type DecisionOf, type DecisionRules, identitySchema } from './decision-messages.js';
 import type { Prohibitions } from './prohibitions.js';
-import { identitySchema, type StatementOf, type StatementRules } from './statement.js';
 
 /**
  * The longest time for which an approval may be valid. A rejection is relayed for the same time. After that
@@ -85,8 +85,8 @@ interface RequestDecisions {
   rejection?: CheckedApproval;
 }
 
-export class Decisions {
-  readonly #context: StatementsContext;
+export class ApproverDecisions {
+  readonly #context: DecisionsContext;
   readonly #requests: DecidedRequests;
   readonly #prohibitions: Prohibitions;
   readonly #open = new Map<string, RequestDecisions>();
@@ -100,7 +100,7 @@ export class Decisions {
    */
   readonly #quotas = new Map<string, Map<string, number>>();
 
-  constructor(context: StatementsContext, requests: DecidedRequests, prohibitions: Prohibitions) {
+  constructor(context: DecisionsContext, requests: DecidedRequests, prohibitions: Prohibitions) {
     this.#context = context;
     this.#requests = requests;
     this.#prohibitions = prohibitions;
@@ -108,18 +108,18 @@ export class Decisions {
     for (const { id, approval } of this.rejections()) this.#quotaOf(approval).set(id, context.clock.millis());
   }
 
-  readonly approval: StatementRules<StatementOf<'approval'>> = {
+  readonly approval: DecisionRules<DecisionOf<'approval'>> = {
     subject: ({ id }) => id,
     slot: ({ approval }) => approval.signature,
-    take: (statement, sender) => this.#takeApproval(statement, sender),
+    take: (decision, sender) => this.#takeApproval(decision, sender),
     audience: ({ id }, sender) => this.#requests.peersOf(id).filter((peer) => peer !== sender),
     apply: ({ id }, isNew) => isNew && this.#requests.review(id),
   };
 
-  readonly rejection: StatementRules<StatementOf<'rejection'>> = {
+  readonly rejection: DecisionRules<DecisionOf<'rejection'>> = {
     subject: ({ id }) => id,
     slot: ({ approval }) => approval.person,
-    take: (statement, sender) => this.#takeRejection(statement, sender),
+    take: (decision, sender) => this.#takeRejection(decision, sender),
     audience: ({ id }, sender) =>
       [...new Set([...this.#requests.peersOf(id), ...(this.#relayed.getIfIntact(id)?.peers ?? [])])].filter(
         (peer) => peer !== sender,
@@ -214,8 +214,8 @@ export class Decisions {
    * expired here, or if its approver is suspended here. It may still be valid at a peer, whose clock or list
    * of suspended approvers can differ.
    */
-  approvals(ids: Iterable<string> = this.#open.keys()): StatementOf<'approval'>[] {
-    const all: StatementOf<'approval'>[] = [];
+  approvals(ids: Iterable<string> = this.#open.keys()): DecisionOf<'approval'>[] {
+    const all: DecisionOf<'approval'>[] = [];
     for (const id of ids)
       for (const { approval } of this.#open.get(id)?.given?.values() ?? [])
         if (this.isUnder(policyOf(this.#context), id, approval)) all.push({ type: 'approval', id, approval });
@@ -240,7 +240,7 @@ export class Decisions {
     return partiesOf(this.#context.cluster).flatMap((from) => this.#storedRejection(from, id) ?? [])[0];
   }
 
-  rejections(): StatementOf<'rejection'>[] {
+  rejections(): DecisionOf<'rejection'>[] {
     return this.#relayed.keys().flatMap((id) => {
       const relayed = this.#relayed.get(id);
       return relayed === undefined ? [] : [{ type: 'rejection', id, ...relayed.message }];
@@ -271,7 +271,7 @@ export class Decisions {
     return this.#prohibitions.whyApprovalInvalid(approval);
   }
 
-  #takeApproval({ id, approval }: StatementOf<'approval'>, sender: PartyName): boolean {
+  #takeApproval({ id, approval }: DecisionOf<'approval'>, sender: PartyName): boolean {
     const { self, audit, clock, emit } = this.#context;
     const { person, decision, signature } = approval;
     const open = this.#open.get(id);
@@ -323,16 +323,16 @@ export class Decisions {
    * was given under another version of the approval policy. It also counts at a party that does not use the
    * approval policy to decide on requests.
    */
-  #takeRejection(statement: StatementOf<'rejection'>, sender: PartyName): boolean {
+  #takeRejection(rejected: DecisionOf<'rejection'>, sender: PartyName): boolean {
     const { self, audit, emit } = this.#context;
-    const { id, approval, request } = statement;
+    const { id, approval, request } = rejected;
     const { person, decision } = approval;
     const [open, logged] = [this.#open.get(id), audit.unfinished().get(id)];
     if (open === undefined && sender === self) throw notOpenError();
     const operation = (open ?? logged?.request ?? request)?.operation;
     if (operation === undefined || decision !== 'rejected') return false;
     if (request !== undefined && requestId(request) !== id) return false;
-    if (open === undefined && (logged ? logged.approvals.some(isRejection) : this.#hasEnded(statement)))
+    if (open === undefined && (logged ? logged.approvals.some(isRejection) : this.#hasEnded(rejected)))
       return false;
     // A rejection names the version of the approval policy under which it was given. If that version was in
     // force when the request arrived, verify the rejection under it. The approver may have been removed from
@@ -349,10 +349,10 @@ export class Decisions {
       throw new MpcError('FORBIDDEN', `${person} is suspended, and cannot reject ${what}`);
     }
     const hasQuota = this.#evictAndCheckQuota(approval) || sender === self;
-    if (open === undefined && logged === undefined) this.#checkUnseen(statement, hasQuota);
+    if (open === undefined && logged === undefined) this.#checkUnseen(rejected, hasQuota);
     const known = this.#requests.record(id);
-    if (known !== undefined) statement.request = known.request;
-    if (hasQuota) this.#storeForRelay(statement, known?.holders);
+    if (known !== undefined) rejected.request = known.request;
+    if (hasQuota) this.#storeForRelay(rejected, known?.holders);
     if (open !== undefined) {
       open.rejection = { approval, console };
       emit({ event: 'approval', party: self, id, person, console, decision });
@@ -375,7 +375,7 @@ export class Decisions {
    * Whether it is safe to ignore the rejection of a request that is not open here. It is safe if the request
    * can never begin at this party, and no successor needs to be stopped.
    */
-  #hasEnded({ id, request }: StatementOf<'rejection'>): boolean {
+  #hasEnded({ id, request }: DecisionOf<'rejection'>): boolean {
     const { audit, cluster, clock, settings } = this.#context;
     if (request === undefined || !partiesOf(cluster).includes(request.from)) return true;
     const begun = audit.begun(request.from);
@@ -393,7 +393,7 @@ export class Decisions {
    * Applies extra limits to the rejection of a request that this party has never seen. Otherwise a peer that
    * controls one passkey could fill the audit log with rejections of invented requests.
    */
-  #checkUnseen({ request, approval }: StatementOf<'rejection'>, hasQuota: boolean): void {
+  #checkUnseen({ request, approval }: DecisionOf<'rejection'>, hasQuota: boolean): void {
     if (!hasQuota) throw new MpcError('FORBIDDEN', `${approval.person} has rejected too many requests`);
     if (creationTimeOf(request!.nonce) > this.#context.clock.now().getTime() + AHEAD_MILLIS)
       throw new MpcError('FORBIDDEN', 'the rejected request is dated in the future');
@@ -419,7 +419,7 @@ export class Decisions {
   }
 
   #storeForRelay(
-    { id, request, approval }: StatementOf<'rejection'>,
+    { id, request, approval }: DecisionOf<'rejection'>,
     holders: readonly PartyName[] | undefined,
   ): void {
     const { clock, cluster } = this.#context;

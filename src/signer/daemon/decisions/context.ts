@@ -1,6 +1,6 @@
 /**
- * The parts of the daemon that the classes in this folder depend on. These classes handle *statements*: the
- * signed decisions of approvers and operators that daemons relay to each other.
+ * The parts of the daemon that the classes in this folder depend on. These classes handle the signed
+ * decisions of approvers and operators, which daemons relay to each other.
  */
 
 import { fromHex, type Random } from '../../../core/bytes.js';
@@ -18,9 +18,9 @@ import type { Journal } from '../../storage/journal/journal.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { PeerLinks } from '../peer-states.js';
 import type { Recording } from '../recorder.js';
-import type { StatementOf } from './statement.js';
+import type { DecisionOf } from './decision-messages.js';
 
-export interface StatementsContext extends Recording, PeerLinks {
+export interface DecisionsContext extends Recording, PeerLinks {
   readonly cluster: ClusterConfig;
   readonly settings: Parameters<typeof longestLifetimeOf>[0];
   readonly identity: PartyIdentity;
@@ -58,10 +58,10 @@ export interface DecidedRequests {
   readonly refuse: (id: string, rejection: PasskeyApproval) => void;
 }
 
-export type RequestIdentity = NonNullable<StatementOf<'rejection'>['request']>;
+export type RequestIdentity = NonNullable<DecisionOf<'rejection'>['request']>;
 
 /** Returns the approval policy in force. Throws `CONFIG` if none is installed. */
-export function policyOf({ self, policyApprovals }: StatementsContext): ApprovalPolicy {
+export function policyOf({ self, policyApprovals }: DecisionsContext): ApprovalPolicy {
   const { policy } = policyApprovals.file;
   if (policy !== undefined) return policy;
   throw new MpcError('CONFIG', `${self} has no approval policy`, {
@@ -73,7 +73,7 @@ export function policyOf({ self, policyApprovals }: StatementsContext): Approval
  * Returns the holders of the key. If this party stores several sharings of the key, the holders of all of
  * them are included.
  */
-export const holdersOfKey = ({ store }: StatementsContext, key: string): readonly PartyName[] => [
+export const holdersOfKey = ({ store }: DecisionsContext, key: string): readonly PartyName[] => [
   ...new Set(
     store.list([fromHex(key) ?? new Uint8Array()])[0]?.sharings.flatMap(({ sharing }) => sharing.parties),
   ),
@@ -83,5 +83,5 @@ export const holdersOfKey = ({ store }: StatementsContext, key: string): readonl
  * Returns the other parties of the cluster. A stored sharing or rejection may name parties that have since
  * left the cluster, so use this list to filter such names.
  */
-export const peersIn = ({ self, cluster }: StatementsContext): readonly PartyName[] =>
+export const peersIn = ({ self, cluster }: DecisionsContext): readonly PartyName[] =>
   partiesOf(cluster).filter((name) => name !== self);

@@ -2,7 +2,7 @@
  * Handles the freezes that approvers issue, and the completed `unfreeze` requests that lift them. Both are
  * stored in the file `freezes` in the state folder.
  *
- * Both are also *statements*: signed decisions that daemons relay to each other. If a statement from a peer
+ * Both are signed decisions that daemons relay to each other. If a decision from a peer
  * cannot be accepted yet, it is *deferred*: the daemon keeps it in memory and tries it again later.
  */
 
@@ -22,25 +22,25 @@ import { recoveryStateOf } from '../../party/backups/losses.js';
 import { type Freezes, freezesOf } from '../../party/freezes/freezes.js';
 import { inForce } from '../../party/sharings.js';
 import { creationTimeOf } from '../../storage/audit/request-id.js';
-import { holdersOfKey, policyOf, type StatementsContext } from './context.js';
-import type { Decisions } from './decisions.js';
+import type { ApproverDecisions } from './approver-decisions.js';
+import { type DecisionsContext, holdersOfKey, policyOf } from './context.js';
+import type { DecisionOf, DecisionRules } from './decision-messages.js';
 import type { Prohibitions } from './prohibitions.js';
-import type { StatementOf, StatementRules } from './statement.js';
 
-/** Returns the peers from which this party has deferred a copy of the same statement. */
-type SendersOf = (statement: StatementOf<'unfreeze'>) => readonly PartyName[];
+/** Returns the peers from which this party has deferred a copy of the same decision. */
+type SendersOf = (decision: DecisionOf<'unfreeze'>) => readonly PartyName[];
 
 export class ApproverFreezes {
-  readonly #context: StatementsContext;
+  readonly #context: DecisionsContext;
   readonly #freezes: Freezes;
   readonly #sendersOf: SendersOf;
-  readonly #decisions: Decisions;
+  readonly #decisions: ApproverDecisions;
   readonly #prohibitions: Prohibitions;
 
   /** Throws `FILE` if the file `freezes` cannot be read. */
   constructor(
-    context: StatementsContext,
-    decisions: Decisions,
+    context: DecisionsContext,
+    decisions: ApproverDecisions,
     prohibitions: Prohibitions,
     sendersOf: SendersOf,
   ) {
@@ -56,17 +56,17 @@ export class ApproverFreezes {
    * includes the sender on purpose. The copy that comes back is a receipt: it tells the sender that the key
    * is frozen here too. The same holds for `unfreeze` below.
    */
-  readonly freeze: StatementRules<StatementOf<'freeze'>> = {
+  readonly freeze: DecisionRules<DecisionOf<'freeze'>> = {
     subject: ({ freeze }) => freeze.key,
     slot: ({ freeze }) => textOfName(freeze),
     take: ({ freeze }, sender) => this.#take(freeze, sender),
     audience: ({ freeze }) => holdersOfKey(this.#context, freeze.key),
   };
 
-  readonly unfreeze: StatementRules<StatementOf<'unfreeze'>> = {
+  readonly unfreeze: DecisionRules<DecisionOf<'unfreeze'>> = {
     subject: ({ lifting }) => lifting.key,
     slot: ({ lifting }) => requestIdOf(lifting),
-    take: (statement, sender) => this.#lift(statement, sender),
+    take: (decision, sender) => this.#lift(decision, sender),
     audience: () => partiesOf(this.#context.cluster),
   };
 
@@ -77,7 +77,7 @@ export class ApproverFreezes {
    * lifted, and the key was then frozen again. If the unfreeze came first, the receiver would treat the key
    * as unfrozen until the new freeze arrives.
    */
-  held(key?: string): StatementOf<'freeze' | 'unfreeze'>[] {
+  held(key?: string): DecisionOf<'freeze' | 'unfreeze'>[] {
     const active = (key === undefined ? this.#freezes.keys : [key]).flatMap((each) =>
       this.#freezes.byApprovers(each),
     );
@@ -93,11 +93,11 @@ export class ApproverFreezes {
    *
    * Its approvals count even if they have since expired, or if an approver has since been suspended. That is
    * safe because a majority of the parties must confirm that the approvals were valid at the time. A party
-   * confirms this with a signature (its *gate record*), or by sending the statement.
+   * confirms this with a signature (its *gate record*), or by sending the decision.
    */
-  #lift(statement: StatementOf<'unfreeze'>, sender: PartyName): boolean {
+  #lift(decision: DecisionOf<'unfreeze'>, sender: PartyName): boolean {
     const { identity, keys } = this.#context;
-    const { lifting } = statement;
+    const { lifting } = decision;
     this.#freezes.setHeldBy(sender, lifting, false);
     if (this.#freezes.isLifted(lifting)) return false;
     const [policy, id, { from, client }] = [policyOf(this.#context), requestIdOf(lifting), lifting];
@@ -114,14 +114,14 @@ export class ApproverFreezes {
     if (!isApproved(new Set())) throw new MpcError('FORBIDDEN', 'the unfreeze is not approved');
     const isOpposed = this.#decisions.isStopped(from, id) || !isApproved(this.#prohibitions.suspended);
     const gateRecords = genuineRecords(identity, id, lifting.gateRecords ?? []);
-    const senders = new Set([...this.#sendersOf(statement), sender]);
+    const senders = new Set([...this.#sendersOf(decision), sender]);
     if (!isCommittedByMajority(this.#context, { id, from, isOpposed }, gateRecords, senders))
       throw new MpcError(
         'FORBIDDEN',
         'the unfreeze lacks the gate records of a majority that includes its initiator',
       );
-    statement.lifting = { ...lifting, gateRecords };
-    keys.freezer.lift(statement.lifting, [...senders].toSorted());
+    decision.lifting = { ...lifting, gateRecords };
+    keys.freezer.lift(decision.lifting, [...senders].toSorted());
     return true;
   }
 

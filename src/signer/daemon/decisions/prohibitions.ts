@@ -6,19 +6,19 @@
  * - Its *author* is the party that signed it with its TLS key. Each author gives rising numbers to its
  *   prohibitions of a subject.
  * - A *lifting* ends its author's prohibitions of a subject, up to a given number.
- * - A *statement* is a prohibition or a lifting. Daemons relay statements to each other.
- * - A statement that cannot be accepted yet is *deferred*: it is kept in memory and tried again later.
+ * - A *decision* is a prohibition or a lifting. Daemons relay decisions to each other.
+ * - A decision that cannot be accepted yet is *deferred*: it is kept in memory and tried again later.
  * - An operator can *overrule* a peer's suspension. It then has no effect at that operator's party.
  *
  * An approval from before a suspension must stay invalid after the lifting. So an approval must include the
  * ids of the latest liftings for its approver. These ids are part of the challenge that the passkey signs.
  *
  * For each author and subject, only the latest prohibition and the latest lifting are stored. So no author
- * can fill the disk, and a replayed statement changes nothing.
+ * can fill the disk, and a replayed decision changes nothing.
  *
- * A statement becomes *unverifiable* when the cluster gets a new certificate authority (CA), or when the
+ * A decision becomes *unverifiable* when the cluster gets a new certificate authority (CA), or when the
  * author leaves the cluster. A prohibition must survive both events. But anybody could invent an unverifiable
- * statement, so its effect is limited:
+ * decision, so its effect is limited:
  *
  * - An unverifiable suspension counts as issued by the peer that relays it. That peer could suspend the
  *   approver anyway.
@@ -52,17 +52,17 @@ import {
   type ProhibitionEntry,
   prohibitionsIn,
   type RelayedProhibition,
-  type UnsignedStatement,
+  type UnsignedDecision,
 } from '../../party/freezes/prohibition-entry.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
-import { holdersOfKey, policyOf, type StatementsContext } from './context.js';
-import type { Statement, StatementOf, StatementRules } from './statement.js';
+import { type DecisionsContext, holdersOfKey, policyOf } from './context.js';
+import type { DecisionOf, DecisionRules, SignedDecision } from './decision-messages.js';
 
-type SignedStatement = Prohibition | Lifting;
-type PartyStatement = SignedStatement | StatementOf<'relayed-suspension'>;
+type SignedByParty = Prohibition | Lifting;
+type PartyDecision = SignedByParty | DecisionOf<'relayed-suspension'>;
 
 /**
- * The rate limit on an author's statements. Without it, an author could fill the audit log by suspending an
+ * The rate limit on an author's decisions. Without it, an author could fill the audit log by suspending an
  * approver and lifting the suspension, again and again. Up to `BURST` changes are accepted without delay, and
  * after that one change per `CHANGE_MILLIS`.
  */
@@ -81,19 +81,19 @@ export const MAX_UNKNOWN = { suspension: 256, 'operator-freeze': 10_000 } as con
  */
 export const MAX_RELAYED = { holding: 4, stored: 64 } as const;
 
-const prohibitionTypeOf = (statement: PartyStatement): ProhibitionEntry['of'] =>
-  statement.type === 'lifting'
-    ? statement.of
-    : statement.type === 'operator-freeze'
-      ? statement.type
+const prohibitionTypeOf = (decision: PartyDecision): ProhibitionEntry['of'] =>
+  decision.type === 'lifting'
+    ? decision.of
+    : decision.type === 'operator-freeze'
+      ? decision.type
       : 'suspension';
 const forbidden = (why: string): MpcError => new MpcError('FORBIDDEN', why);
 
 interface ProhibitionListeners {
-  readonly signed: (statement: SignedStatement) => void;
+  readonly signed: (decision: SignedByParty) => void;
   readonly changed: (of: ProhibitionEntry['of']) => void;
-  /** Returns the deferred statements about a subject, grouped by the peer that sent them. */
-  readonly deferred: (subject: string) => ReadonlyMap<PartyName, readonly Statement[]>;
+  /** Returns the deferred decisions about a subject, grouped by the peer that sent them. */
+  readonly deferred: (subject: string) => ReadonlyMap<PartyName, readonly SignedDecision[]>;
 }
 
 export class Prohibitions {
@@ -108,7 +108,7 @@ export class Prohibitions {
    */
   frozenByPeer: (key: string, peer: PartyName, isFrozen: boolean) => void = () => {};
   stored: () => void = () => {};
-  readonly #context: StatementsContext;
+  readonly #context: DecisionsContext;
   readonly #listeners: ProhibitionListeners;
   readonly #table: JournalTable<ProhibitionEntry>;
   /** The stored entries, keyed by prohibition type, subject and author. */
@@ -120,32 +120,30 @@ export class Prohibitions {
   readonly #refilledAt = new Map<string, number>();
   #preferredApprover = '';
 
-  constructor(context: StatementsContext, listeners: ProhibitionListeners) {
+  constructor(context: DecisionsContext, listeners: ProhibitionListeners) {
     this.#context = context;
     this.#listeners = listeners;
     this.#table = prohibitionsIn(context.journal);
     for (const key of this.#table.keys()) this.#index(this.#table.get(key)!);
   }
 
-  readonly rules: StatementRules<PartyStatement> = {
+  readonly rules: DecisionRules<PartyDecision> = {
     subject: ({ subject }) => subject,
-    slot: (statement) => `${prohibitionTypeOf(statement)} ${statement.author}`,
-    take: (statement, sender) => {
-      if (statement.type === 'relayed-suspension') return this.#takeRelayed(statement, sender);
-      this.#compareSignatures(statement);
-      return statement.type === 'lifting'
-        ? this.#takeLifting(statement, sender)
-        : this.#take(statement, sender);
+    slot: (decision) => `${prohibitionTypeOf(decision)} ${decision.author}`,
+    take: (decision, sender) => {
+      if (decision.type === 'relayed-suspension') return this.#takeRelayed(decision, sender);
+      this.#compareSignatures(decision);
+      return decision.type === 'lifting' ? this.#takeLifting(decision, sender) : this.#take(decision, sender);
     },
-    audience: (statement, sender) =>
-      (prohibitionTypeOf(statement) === 'suspension'
+    audience: (decision, sender) =>
+      (prohibitionTypeOf(decision) === 'suspension'
         ? partiesOf(this.#context.cluster)
-        : holdersOfKey(this.#context, statement.subject)
+        : holdersOfKey(this.#context, decision.subject)
       ).filter((peer) => peer !== sender),
-    apply: (statement, isNew) => isNew && this.#listeners.changed(prohibitionTypeOf(statement)),
+    apply: (decision, isNew) => isNew && this.#listeners.changed(prohibitionTypeOf(decision)),
   };
 
-  /** Signs the missing statements: the operator may have frozen or unfrozen keys while no daemon ran. */
+  /** Signs the missing decisions: the operator may have frozen or unfrozen keys while no daemon ran. */
   start(): void {
     const { store } = this.#context;
     const keys = [
@@ -157,19 +155,19 @@ export class Prohibitions {
   }
 
   /**
-   * Returns the statements that this party relays for one type of prohibition, including the liftings. If
-   * `subject` is given, returns only the statements about that subject.
+   * Returns the decisions that this party relays for one type of prohibition, including the liftings. If
+   * `subject` is given, returns only the decisions about that subject.
    */
-  held(of: ProhibitionEntry['of'], subject?: string): PartyStatement[] {
+  held(of: ProhibitionEntry['of'], subject?: string): PartyDecision[] {
     let certificate: string | undefined;
-    const signedAgain = <S extends SignedStatement>(statement: S): S => {
-      if (statement.signed.certificate === certificate) return statement;
-      const signed = this.#sign(statement);
+    const signedAgain = <S extends SignedByParty>(decision: S): S => {
+      if (decision.signed.certificate === certificate) return decision;
+      const signed = this.#sign(decision);
       certificate = signed.signed.certificate;
       return signed;
     };
     return this.#all(of, subject).flatMap((entry) => {
-      // Sign this party's statements again, in case its certificate has been replaced. Skip a statement that
+      // Sign this party's decisions again, in case its certificate has been replaced. Skip a decision that
       // names this party as its author, but that it has not issued (`isGivenHere`, `lifted`). A thief of this
       // party's TLS key may have made it.
       if (entry.isGivenHere) entry.prohibition &&= signedAgain(entry.prohibition);
@@ -347,7 +345,7 @@ export class Prohibitions {
   }
 
   /**
-   * Signs a freeze or a lifting for the key if necessary, so that this party's statements match the file
+   * Signs a freeze or a lifting for the key if necessary, so that this party's decisions match the file
    * `freezes`. That file in the state folder decides whether this party's operator has frozen the key.
    */
   keyChanged(key: string): void {
@@ -387,7 +385,7 @@ export class Prohibitions {
    * Overrules the unverifiable prohibitions that the peer `entry.author` has relayed. `deferred` contains
    * more such prohibitions from the same peer, which are not stored yet.
    */
-  #overrule(entry: ProhibitionEntry, deferred: readonly PartyStatement[] = []): void {
+  #overrule(entry: ProhibitionEntry, deferred: readonly PartyDecision[] = []): void {
     const all = [...entry.relayed, ...deferred].slice(-MAX_RELAYED.stored);
     if (all.length > 0)
       this.#store(entry, {
@@ -405,26 +403,26 @@ export class Prohibitions {
   }
 
   /**
-   * Updates the stored entry if `statement` shows that its author has got a new certificate since signing a
-   * stored statement.
+   * Updates the stored entry if `decision` shows that its author has got a new certificate since signing a
+   * stored decision.
    */
-  #compareSignatures(statement: SignedStatement): void {
-    const entry = this.#entry(prohibitionTypeOf(statement), statement.subject, statement.author);
+  #compareSignatures(decision: SignedByParty): void {
+    const entry = this.#entry(prohibitionTypeOf(decision), decision.subject, decision.author);
     const { prohibition, lifting } = entry;
-    const isNewerThan = ({ signed }: SignedStatement): boolean =>
-      signed.certificate !== statement.signed.certificate && this.#statusOf(statement) === 'current';
-    const isRenewalOf = (stored: SignedStatement | null): boolean =>
-      stored !== null && toHex(digestOf(stored)) === toHex(digestOf(statement)) && isNewerThan(stored);
-    // The same statement was signed again. Store the new signature, so that it is relayed under the new
+    const isNewerThan = ({ signed }: SignedByParty): boolean =>
+      signed.certificate !== decision.signed.certificate && this.#statusOf(decision) === 'current';
+    const isRenewalOf = (stored: SignedByParty | null): boolean =>
+      stored !== null && toHex(digestOf(stored)) === toHex(digestOf(decision)) && isNewerThan(stored);
+    // The same decision was signed again. Store the new signature, so that it is relayed under the new
     // certificate.
-    if (statement.type === 'lifting' ? isRenewalOf(lifting) : isRenewalOf(prohibition))
-      this.#store(entry, statement.type === 'lifting' ? { lifting: statement } : { prohibition: statement });
+    if (decision.type === 'lifting' ? isRenewalOf(lifting) : isRenewalOf(prohibition))
+      this.#store(entry, decision.type === 'lifting' ? { lifting: decision } : { prohibition: decision });
     // The author has a certificate from a new CA, and reuses a number that the stored lifting covers. That
     // can happen after the author has lost its state folder. Discard the stored lifting. Otherwise it would
     // wrongly end the author's new prohibitions.
     else if (
       lifting !== null &&
-      statement.number <= lifting.number &&
+      decision.number <= lifting.number &&
       isNewerThan(lifting) &&
       this.#statusOf(lifting) === 'invalid'
     )
@@ -455,8 +453,8 @@ export class Prohibitions {
    * {@link MAX_RELAYED}. This gives the sender no extra power, because any party can suspend an approver
    * anyway.
    */
-  #takeRelayed(statement: PartyStatement, sender: PartyName): boolean {
-    const { author, subject, number } = statement;
+  #takeRelayed(decision: PartyDecision, sender: PartyName): boolean {
+    const { author, subject, number } = decision;
     const isSame = (other: RelayedProhibition): boolean => other.author === author && other.number === number;
     if (
       covers(this.#entry('suspension', subject, author), number) ||
@@ -470,7 +468,7 @@ export class Prohibitions {
     if (holding.length >= MAX_RELAYED.holding)
       throw forbidden(`${sender} has relayed too many suspensions of ${subject}`);
     // Relayed suspensions have a separate rate limit. An honest sender may relay many suspensions that a
-    // dishonest party has invented. Those must not delay the sender's own statements.
+    // dishonest party has invented. Those must not delay the sender's own decisions.
     this.#count(`relayed by ${sender}`, sender, holding.length > 0);
     const ended = entry.relayed.filter((each) => !holding.includes(each));
     const relayed = [...ended, ...holding, { author, number, isOverruled: false }];
@@ -598,30 +596,30 @@ export class Prohibitions {
   }
 
   /**
-   * Verifies the statement's signature. `invalid` covers every signature that cannot be verified, whether it
+   * Verifies the decision's signature. `invalid` covers every signature that cannot be verified, whether it
    * is forged or was made under an earlier CA.
    */
-  #statusOf(statement: SignedStatement): SignatureStatus {
-    const { author, signed } = statement;
+  #statusOf(decision: SignedByParty): SignatureStatus {
+    const { author, signed } = decision;
     const mayHaveSigned = signed.party === author && this.#isMember(author);
-    return mayHaveSigned ? this.#context.identity.verify(signed, digestOf(statement)) : 'invalid';
+    return mayHaveSigned ? this.#context.identity.verify(signed, digestOf(decision)) : 'invalid';
   }
 
-  /** Throws `FORBIDDEN` unless the statement can be accepted as issued by its author. */
-  #check(statement: SignedStatement, status: SignatureStatus, sender: PartyName): void {
+  /** Throws `FORBIDDEN` unless the decision can be accepted as issued by its author. */
+  #check(decision: SignedByParty, status: SignatureStatus, sender: PartyName): void {
     const { self, clock } = this.#context;
-    const { type, author, subject, number } = statement;
-    // Refuse a number that is far too high. If a forged statement had the highest possible number, the real
-    // author could never issue a later statement. An honest party's numbers are close to the current time in
+    const { type, author, subject, number } = decision;
+    // Refuse a number that is far too high. If a forged decision had the highest possible number, the real
+    // author could never issue a later decision. An honest party's numbers are close to the current time in
     // seconds, so the current time in milliseconds is a generous limit.
     if (number > clock.now().getTime()) throw forbidden(`the number of the ${type} is too high`);
     if (status === 'invalid') throw forbidden(`the signature of ${author} on the ${type} cannot be checked`);
-    const of = prohibitionTypeOf(statement);
+    const of = prohibitionTypeOf(decision);
     const mayComeLater = of === 'suspension' ? approverField.safeParse(subject).success : author === self;
     this.#checkSubject(this.#entry(of, subject, author), mayComeLater);
     // A thief with this party's former TLS key could keep suspending approvers in this party's name. The
     // operator cannot stop that by ignoring the author (`--ignore`), because the author is their own party.
-    // So refuse the statement if the operator ignores its sender.
+    // So refuse the decision if the operator ignores its sender.
     if (status === 'replaced' && author === self && this.#isIgnored(subject, sender))
       throw forbidden(`the ${type} is signed under a replaced certificate of ${self}`);
   }
@@ -639,12 +637,12 @@ export class Prohibitions {
       this.#entries[of].get(subject)?.has(author) ||
       this.#all(of).filter((each) => each.author === author).length < MAX_UNKNOWN[of];
     if (!isKnown && !(mayComeLater && hasQuota()))
-      throw forbidden(`the statement names an unknown ${subject}`);
+      throw forbidden(`the decision names an unknown ${subject}`);
   }
 
   /**
    * Counts a change against the rate limit of the entry's author. If the limit is exceeded and `mayDefer` is
-   * true, throws `FORBIDDEN`, which defers the statement.
+   * true, throws `FORBIDDEN`, which defers the decision.
    *
    * The limit must not delay a prohibition that has an effect. So callers set `mayDefer` for a prohibition
    * only if an earlier one is in force, or if the author is ignored.
@@ -681,8 +679,8 @@ export class Prohibitions {
   #liftingIds(people: readonly string[]): string[] {
     const bySender = new Map<PartyName, Lifting[]>();
     for (const person of people)
-      for (const [sender, statements] of this.#listeners.deferred(person)) {
-        const liftings = statements.flatMap((each) =>
+      for (const [sender, decisions] of this.#listeners.deferred(person)) {
+        const liftings = decisions.flatMap((each) =>
           each.type === 'lifting' && each.of === 'suspension' ? each : [],
         );
         bySender.set(sender, [...(bySender.get(sender) ?? []), ...liftings]);
@@ -696,7 +694,7 @@ export class Prohibitions {
    * Returns the unverifiable suspensions of the approver that `sender` has relayed, and that are deferred
    * because `sender` has exceeded its limits.
    */
-  #deferredClaims(person: string, sender: PartyName): PartyStatement[] {
+  #deferredClaims(person: string, sender: PartyName): PartyDecision[] {
     return (this.#listeners.deferred(person).get(sender) ?? []).flatMap((each) =>
       each.type === 'relayed-suspension' || (each.type === 'suspension' && this.#statusOf(each) === 'invalid')
         ? each
@@ -716,9 +714,9 @@ export class Prohibitions {
 
   /**
    * Returns the entry's suspensions that are in force here but have no stored signature, as
-   * `relayed-suspension` statements.
+   * `relayed-suspension` decisions.
    */
-  #unsignedIn(entry: ProhibitionEntry): StatementOf<'relayed-suspension'>[] {
+  #unsignedIn(entry: ProhibitionEntry): DecisionOf<'relayed-suspension'>[] {
     const own = entry.prohibition === null && isProhibitionInForce(entry) ? [entry] : [];
     return [...own, ...this.#relayedInForce(entry)].map(({ author, number }) => ({
       type: 'relayed-suspension',
@@ -738,15 +736,15 @@ export class Prohibitions {
 
   /**
    * Caps the number that a peer claims for one of this party's earlier prohibitions. This party's next
-   * statement needs at least that number. Without the cap, a false claim could push it so high that the peers
-   * refuse the statement.
+   * decision needs at least that number. Without the cap, a false claim could push it so high that the peers
+   * refuse the decision.
    */
   #capClaimedNumber(number: number): number {
     return Math.min(number, 2 * this.#seconds);
   }
 
-  #sign<const S extends UnsignedStatement>(statement: S): S & Pick<SignedStatement, 'signed'> {
-    return { ...statement, signed: this.#context.identity.sign(digestOf(statement)) };
+  #sign<const S extends UnsignedDecision>(decision: S): S & Pick<SignedByParty, 'signed'> {
+    return { ...decision, signed: this.#context.identity.sign(digestOf(decision)) };
   }
 
   #isMember(party: PartyName): boolean {

@@ -9,18 +9,18 @@
 import type { PartyName } from '../../../core/errors.js';
 import type { ControlBody } from '../control-messages.js';
 import { connectedPeers, PeerStates } from '../peer-states.js';
-import { peersIn, type StatementsContext } from './context.js';
+import { type DecisionsContext, peersIn } from './context.js';
+import { MAX_REPORTED } from './decision-messages.js';
 import type { Prohibitions } from './prohibitions.js';
-import { MAX_REPORTED } from './statement.js';
 
 type SuspensionReport = ControlBody<'suspended'>;
 
 export class SuspensionReports {
-  readonly #context: StatementsContext;
+  readonly #context: DecisionsContext;
   readonly #prohibitions: Prohibitions;
   readonly #peers: PeerStates<'suspended', SuspensionReport>;
 
-  constructor(context: StatementsContext, prohibitions: Prohibitions) {
+  constructor(context: DecisionsContext, prohibitions: Prohibitions) {
     this.#context = context;
     this.#peers = new PeerStates(context, 'suspended');
     this.#prohibitions = prohibitions;

@@ -5,19 +5,19 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { printId } from '#src/mpc/protocol/key-share.js';
 import { MAX_LIFTINGS } from '#src/signer/approvals/people/assertion.js';
-import { MAX_RELAYED, MAX_UNKNOWN } from '#src/signer/daemon/statements/prohibitions.js';
-import type { Statement } from '#src/signer/daemon/statements/statement.js';
+import type { SignedDecision } from '#src/signer/daemon/decisions/decision-messages.js';
+import { MAX_RELAYED, MAX_UNKNOWN } from '#src/signer/daemon/decisions/prohibitions.js';
 import { recoveryStateOf } from '#src/signer/party/backups/losses.js';
 import { freezesOf } from '#src/signer/party/freezes/freezes.js';
-import { idOf, type Lifting, type UnsignedStatement } from '#src/signer/party/freezes/prohibition-entry.js';
+import { idOf, type Lifting, type UnsignedDecision } from '#src/signer/party/freezes/prohibition-entry.js';
 import { keygen } from '#src/signer/party/operations/keygen.js';
 import { refresh } from '#src/signer/party/operations/refresh.js';
 import { reshare } from '#src/signer/party/operations/reshare.js';
 import { suspend } from '#src/signer/service/approvals/approvals.js';
 import { Authenticator, policyFile } from '../../../support/approvals/approvals.js';
+import { relay, signedBy } from '../../../support/approvals/decisions.js';
 import { isFrozen } from '../../../support/approvals/freezes.js';
 import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../../support/approvals/people.js';
-import { relay, signedBy } from '../../../support/approvals/statements.js';
 import { TestClock } from '../../../support/daemons/clock.js';
 import {
   ask,
@@ -73,16 +73,16 @@ async function set(daemon: TestDaemon, on: boolean, ignore?: string[]): Promise<
 }
 
 const suspendedBy = ({ context }: TestDaemon): string =>
-  context.statements.prohibitions.describe('cleo').suspendedBy.join();
+  context.decisions.prohibitions.describe('cleo').suspendedBy.join();
 
-/** Signs a statement with a signature that no party can verify. */
-const invented = (statement: UnsignedStatement): Statement =>
-  signedBy(testIdentity(statement.author, new Map([[AUTHORITY, 'another']])), statement);
+/** Signs a decision with a signature that no party can verify. */
+const invented = (decision: UnsignedDecision): SignedDecision =>
+  signedBy(testIdentity(decision.author, new Map([[AUTHORITY, 'another']])), decision);
 const suspension = (number: number, author = 'dave', subject = 'cleo') =>
   ({ type: 'suspension', author, subject, number }) as const;
 const lifting = (number: number, author = 'alice', subject = 'cleo') =>
   ({ type: 'lifting', of: 'suspension', author, subject, number, nonce: '0'.repeat(32) }) as const;
-const freezeOf = (subject: string, number: number, author = 'bob'): Statement =>
+const freezeOf = (subject: string, number: number, author = 'bob'): SignedDecision =>
   invented({ type: 'operator-freeze', author, subject, number });
 
 test('a suspension survives the removal of its author, and the loss of all machines that had verified it', async () => {
@@ -109,7 +109,7 @@ test('each operator can lift the suspension of a party that has left, and their 
   const alice = await daemons.restart('alice', { without });
   await exchanged(alice);
   assert.deepEqual([suspendedBy(alice), suspendedBy(daemons.at('bob'))], ['', 'charlie']);
-  assert.deepEqual(alice.context.statements.prohibitions.held('suspension'), []);
+  assert.deepEqual(alice.context.decisions.prohibitions.held('suspension'), []);
   await set(daemons.at('bob'), false);
   assert.equal(suspendedBy(await newMachine(daemons, 'alice', { without })), '');
 });
@@ -120,12 +120,12 @@ test('a lifting by a party that has left invalidates no approval, and is not rel
   await exchanged(bob);
   daemons.kill('charlie');
   const { context } = await daemons.restart('bob', { without: 'charlie' });
-  assert.deepEqual(context.statements.prohibitions.held('suspension'), []);
+  assert.deepEqual(context.decisions.prohibitions.held('suspension'), []);
   const alice = await newMachine(daemons, 'alice', { without: 'charlie' });
   relay('bob', alice, invented(lifting(1, 'charlie')));
-  assert.deepEqual(alice.context.statements.prohibitions.liftings(), []);
+  assert.deepEqual(alice.context.decisions.prohibitions.liftings(), []);
   assert.equal(
-    context.statements.prohibitions.whyApprovalInvalid(decisionAt(alice, 'cleo', 'ab'.repeat(32))),
+    context.decisions.prohibitions.whyApprovalInvalid(decisionAt(alice, 'cleo', 'ab'.repeat(32))),
     undefined,
   );
 });
@@ -139,7 +139,7 @@ test('a party recovered under a new CA gets its suspension and freeze back, and 
   daemons.certificates.set(AUTHORITY, 'second');
   const alice = await newMachine(daemons, 'alice');
   assert.deepEqual([suspendedBy(alice), isFrozen(alice, key)], ['bob', true]);
-  const types = alice.context.statements.prohibitions.held('suspension').map(({ type }) => type);
+  const types = alice.context.decisions.prohibitions.held('suspension').map(({ type }) => type);
   assert.deepEqual(types, ['relayed-suspension'], 'alice signs no suspension that she has only been told of');
   alice.context.keys.freezer.unfreeze(key);
   await set(alice, false);
@@ -151,10 +151,10 @@ test('a party does not re-sign a suspension that a thief signed with its former 
   const stolen = signedBy(bob.context.identity, suspension(1, 'bob'));
   daemons.certificates.set('bob', 'second');
   relay('charlie', bob, stolen);
-  assert.deepEqual(bob.context.statements.prohibitions.held('suspension'), [stolen]);
+  assert.deepEqual(bob.context.decisions.prohibitions.held('suspension'), [stolen]);
 });
 
-test('a statement that its author has re-signed is relayed under the new CA', async () => {
+test('a decision that its author has re-signed is relayed under the new CA', async () => {
   const { daemons, bob } = await started(['alice', 'bob']);
   for (const on of [true, false, true]) await set(daemons.at('alice'), on);
   const records = recordsOf(daemons, 'bob', 'suspension');
@@ -164,7 +164,7 @@ test('a statement that its author has re-signed is relayed under the new CA', as
   const charlie = await daemons.start('charlie', { policy });
   await exchanged(charlie);
   assert.equal(suspendedBy(charlie), 'alice');
-  assert.equal(charlie.context.statements.prohibitions.held('suspension').length, 2);
+  assert.equal(charlie.context.decisions.prohibitions.held('suspension').length, 2);
   assert.deepEqual(recordsOf(daemons, 'bob', 'suspension'), records);
 });
 
@@ -176,23 +176,23 @@ test('an approver can approve at a new machine that cannot verify the lifting of
   const alice = await newMachine(daemons, 'alice');
   const signed = ask(daemons, 'alice', sharing);
   const id = await waitingAt(bob);
-  alice.context.statements.decide(id, decisionAt(alice, 'cleo', id));
-  bob.context.statements.decide(id, decisionAt(bob, 'bea', id));
+  alice.context.decisions.decide(id, decisionAt(alice, 'cleo', id));
+  bob.context.decisions.decide(id, decisionAt(bob, 'bea', id));
   await signed;
   await assertAgreement(daemons);
 });
 
 test('a lifting that has become unverifiable does not end a later suspension with a lower number', async () => {
   const { daemons, bob } = await started(['bob']);
-  const say = (statement: UnsignedStatement): void =>
-    relay('charlie', bob, signedBy(testIdentity('alice', daemons.certificates), statement));
+  const say = (decision: UnsignedDecision): void =>
+    relay('charlie', bob, signedBy(testIdentity('alice', daemons.certificates), decision));
   say(lifting(100));
   daemons.certificates.set('alice', 'second');
   say(suspension(5, 'alice'));
   assert.equal(suspendedBy(bob), '', 'a lifting that can still be checked stays');
   daemons.certificates.set(AUTHORITY, 'second');
   relay('charlie', bob, invented(suspension(5, 'alice')));
-  assert.equal(suspendedBy(bob), '', 'only a checked statement displaces it');
+  assert.equal(suspendedBy(bob), '', 'only a checked decision displaces it');
   say(suspension(5, 'alice'));
   assert.equal(suspendedBy(bob), 'alice');
   say(lifting(5));
@@ -201,7 +201,7 @@ test('a lifting that has become unverifiable does not end a later suspension wit
 
 test('an unverifiable lifting lifts nothing, and does not replace a verified lifting', async () => {
   const { bob } = await started(['bob']);
-  const { prohibitions } = bob.context.statements;
+  const { prohibitions } = bob.context.decisions;
   const checked = [suspension(2, 'alice'), lifting(1)].map((each) => signedBy(testIdentity('alice'), each));
   relay('charlie', bob, ...checked, invented(lifting(9)), signedBy(testIdentity('charlie'), lifting(9)));
   assert.deepEqual([suspendedBy(bob), prohibitions.held('suspension')], ['alice', checked]);
@@ -218,7 +218,7 @@ test("forged liftings do not push an honest peer's liftings out of the challenge
   ];
   relay('charlie', bob, ...names.map((name) => invented(lifting(1, 'alice', name))));
   relay('alice', bob, checked, unchecked);
-  const ids = bob.context.statements.prohibitions.liftings();
+  const ids = bob.context.decisions.prohibitions.liftings();
   assert.deepEqual(ids.slice(0, 2), [idOf(checked as Lifting), idOf(unchecked as Lifting)]);
   assert.equal(ids.length, MAX_LIFTINGS);
 });
@@ -239,7 +239,7 @@ test("a forged suspension does not hide a genuine one, and does not exhaust a pa
   const { bob } = await started(['bob']);
   for (const author of ['alice', 'bob']) relay('charlie', bob, invented(suspension(Date.now(), author)));
   await set(bob, false);
-  const [own] = bob.context.statements.prohibitions.held('suspension');
+  const [own] = bob.context.decisions.prohibitions.held('suspension');
   assert.ok(own!.number < Date.now() / 100);
   relay('charlie', bob, invented(suspension(1, 'alice')));
   assert.equal(suspendedBy(bob), 'charlie');
@@ -260,10 +260,10 @@ test('forged suspensions cannot fill the journal or the audit log, or use up the
   relay('charlie', bob, invented(suspension(2, 'dave', 'nobody-0')));
   relay('alice', bob, invented(suspension(1, 'dave', 'dora')));
   assert.equal(count(), full + 1);
-  // The rate limit for the sender's own statements is not affected.
+  // The rate limit for the sender's own decisions is not affected.
   for (const each of [suspension(1, 'charlie', 'ann'), lifting(1, 'charlie', 'ann')])
     relay('charlie', bob, signedBy(testIdentity('charlie'), each));
-  assert.deepEqual([...bob.context.statements.suspended], ['cleo']);
+  assert.deepEqual([...bob.context.decisions.suspended], ['cleo']);
 });
 
 test('an unverifiable freeze is accepted only by its author, during a recovery, and once from each peer', async () => {
@@ -339,14 +339,14 @@ test('a challenge includes the unverifiable lifting from a peer that has missed 
   relay('charlie', bob, later!);
   daemons.certificates.set(AUTHORITY, 'second');
   relay('alice', bob, earlier!);
-  assert.deepEqual(bob.context.statements.prohibitions.liftings(), [idOf(later!), idOf(earlier!)]);
+  assert.deepEqual(bob.context.decisions.prohibitions.liftings(), [idOf(later!), idOf(earlier!)]);
 });
 
 test('the operator also overrules unverifiable suspensions that were deferred because of the quota', async () => {
   const { bob } = await started(['bob']);
   for (let n = 1; n <= 3 * MAX_RELAYED.holding; n += 1)
     relay('charlie', bob, invented(suspension(n, `party-${n}`)));
-  assert.deepEqual(bob.context.statements.prohibitions.describe('cleo').relayedBy, ['charlie']);
+  assert.deepEqual(bob.context.decisions.prohibitions.describe('cleo').relayedBy, ['charlie']);
   await set(bob, false);
   assert.equal(suspendedBy(bob), '');
 });

@@ -1,11 +1,11 @@
 /**
- * The wire format of statements, which are the signed decisions of approvers and operators that daemons relay
+ * The wire format of the signed decisions of approvers and operators, which daemons relay
  * to each other (docs/security/protocol.md §12).
  *
  * A *prohibition* is the suspension of an approver, or an operator's freeze of a key. Its *subject* is that
  * approver or key, and its *author* is the party that signed it.
  *
- * If a statement from a peer cannot be accepted yet, it is *deferred*: the daemon keeps it in memory and
+ * If a decision from a peer cannot be accepted yet, it is *deferred*: the daemon keeps it in memory and
  * tries it again later.
  */
 import { z } from 'zod';
@@ -25,7 +25,7 @@ export const identitySchema = z
   })
   .required({ nonce: true });
 
-export const statementSchema = z.discriminatedUnion('type', [
+export const signedDecisionSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('approval'), id: digest, approval: receivedApprovalSchema }),
   /** The optional field `request` lets a party store the rejection of a request that it has never seen. */
   z.strictObject({
@@ -49,11 +49,11 @@ export const statementSchema = z.discriminatedUnion('type', [
     lifting: liftingSchema.extend({ approvals: z.array(receivedApprovalSchema).min(1).max(64) }),
   }),
 ]);
-export type Statement = z.output<typeof statementSchema>;
-export type StatementOf<T extends Statement['type']> = Extract<Statement, { type: T }>;
+export type SignedDecision = z.output<typeof signedDecisionSchema>;
+export type DecisionOf<T extends SignedDecision['type']> = Extract<SignedDecision, { type: T }>;
 
-/** The maximum number of statements in one message. */
-export const MAX_STATEMENTS = 128;
+/** The maximum number of decisions in one message. */
+export const MAX_DECISIONS = 128;
 
 /**
  * The maximum number of approvers in each of the two lists of a `suspended` message (see below). An approval
@@ -62,21 +62,21 @@ export const MAX_STATEMENTS = 128;
 export const MAX_REPORTED = 1_024;
 const approvers = z.array(approverField).max(MAX_REPORTED);
 
-export const STATEMENT_SCHEMAS = {
+export const DECISION_SCHEMAS = {
   /**
-   * Statements that the sender has stored. Sometimes the sender sends all statements that concern the
+   * Decisions that the sender has stored. Sometimes the sender sends all decisions that concern the
    * receiver, in a series of messages. `first` and `last` mark the start and the end of that series.
    */
-  statements: z.strictObject({
-    statements: z.array(statementSchema).max(MAX_STATEMENTS),
+  decisions: z.strictObject({
+    decisions: z.array(signedDecisionSchema).max(MAX_DECISIONS),
     first: z.boolean(),
     last: z.boolean(),
   }),
   /**
-   * The sender dropped some statements because its buffer for deferred statements was full, and asks for all
-   * statements again.
+   * The sender dropped some decisions because its buffer for deferred decisions was full, and asks for all
+   * decisions again.
    */
-  'statements-wanted': z.strictObject({}),
+  'decisions-wanted': z.strictObject({}),
   /**
    * The approvers who are suspended at the sender. `byReceiver` lists the approvers that were suspended only
    * by the receiver of this message. `byOthers` lists the rest.
@@ -84,21 +84,21 @@ export const STATEMENT_SCHEMAS = {
   suspended: z.strictObject({ byReceiver: approvers, byOthers: approvers }),
 } as const;
 
-/** Defines how one type of statement is verified, stored and relayed. */
-export interface StatementRules<S> {
-  /** The request, approver or key that the statement is about. */
-  subject(statement: S): string;
+/** Defines how one type of decision is verified, stored and relayed. */
+export interface DecisionRules<S> {
+  /** The request, approver or key that the decision is about. */
+  subject(decision: S): string;
   /**
-   * Returns a string for detecting duplicates among the deferred statements. Two statements from one peer are
+   * Returns a string for detecting duplicates among the deferred decisions. Two decisions from one peer are
    * duplicates if their type, `subject` and `slot` are equal. The daemon keeps only the later one.
    */
-  slot(statement: S): string;
+  slot(decision: S): string;
   /**
-   * Verifies the signature, checks the limits on such statements, and stores the statement. Returns whether
-   * the statement is new. Throws `FORBIDDEN` if it cannot be accepted at the moment.
+   * Verifies the signature, checks the limits on such decisions, and stores the decision. Returns whether
+   * the decision is new. Throws `FORBIDDEN` if it cannot be accepted at the moment.
    */
-  take(statement: S, sender: PartyName): boolean;
-  audience(statement: S, sender: PartyName): readonly PartyName[];
-  /** Applies the effects of the statement. Called after the statement has been relayed. */
-  apply?(statement: S, isNew: boolean): void;
+  take(decision: S, sender: PartyName): boolean;
+  audience(decision: S, sender: PartyName): readonly PartyName[];
+  /** Applies the effects of the decision. Called after the decision has been relayed. */
+  apply?(decision: S, isNew: boolean): void;
 }

@@ -1,14 +1,13 @@
 /**
- * Every daemon keeps a copy of the statements (docs/security/protocol.md §12). A *statement* is a signed
- * decision of an approver or operator, such as an approval, a freeze or the suspension of an approver.
- * Because statements are signed, any peer may deliver them. A stored statement stays valid even if a peer
- * stops sending it.
+ * Every daemon keeps a copy of the signed decisions of approvers and operators (docs/security/protocol.md
+ * §12), such as an approval, a freeze or the suspension of an approver. Because decisions are signed, any
+ * peer may deliver them. A stored decision stays valid even if a peer stops sending it.
  *
- * A party relays each statement that is new to it. On each new connection, it sends all its statements except
- * approvals. An approval is sent together with its request. A statement that cannot be accepted at the moment
+ * A party relays each decision that is new to it. On each new connection, it sends all its decisions except
+ * approvals. An approval is sent together with its request. A decision that cannot be accepted at the moment
  * is *deferred*: it is kept in memory, and retried after each relevant change and once a minute.
  *
- * This folder verifies, stores and relays statements.
+ * This folder verifies, stores and relays decisions.
  */
 
 import { getOrInsert } from '../../../core/collections.js';
@@ -19,54 +18,54 @@ import { freezesOf } from '../../party/freezes/freezes.js';
 import type { UnfinishedRequest } from '../../storage/audit/request-tracker.js';
 import type { ControlBody } from '../control-messages.js';
 import { connectedPeers } from '../peer-states.js';
+import { ApproverDecisions, isRejection } from './approver-decisions.js';
 import { ApproverFreezes } from './approver-freezes.js';
-import { type DecidedRequests, peersIn, type StatementsContext } from './context.js';
-import { Decisions, isRejection } from './decisions.js';
-import { Prohibitions } from './prohibitions.js';
+import { type DecidedRequests, type DecisionsContext, peersIn } from './context.js';
 import {
-  MAX_STATEMENTS,
-  type Statement,
-  type StatementOf,
-  type StatementRules,
-  statementSchema,
-} from './statement.js';
+  type DecisionOf,
+  type DecisionRules,
+  MAX_DECISIONS,
+  type SignedDecision,
+  signedDecisionSchema,
+} from './decision-messages.js';
+import { Prohibitions } from './prohibitions.js';
 import { SuspensionReports } from './suspension-reports.js';
 
 const RETRY_MILLIS = 60_000;
 
 /**
- * The limit on the total size of one peer's deferred statements, as JSON. For suspensions and freezes, the
+ * The limit on the total size of one peer's deferred decisions, as JSON. For suspensions and freezes, the
  * limit is four times as high.
  */
 export const MAX_DEFERRED_BYTES = 1024 * 1024;
-/** An outgoing message is full when its statements reach this size, as JSON. */
+/** An outgoing message is full when its decisions reach this size, as JSON. */
 const MESSAGE_BYTES = 128 * 1024;
-const sizeOf = (statement: Statement): number => JSON.stringify(statement).length;
+const sizeOf = (decision: SignedDecision): number => JSON.stringify(decision).length;
 
-interface PeerStatements {
+interface PeerDecisions {
   /**
-   * The peer's deferred statements. The outer map is keyed by subject: the request, approver or key that a
-   * statement is about. The inner map is keyed by the statement's type and `slot` (see
-   * {@link StatementRules}). Duplicates have the same `slot`, so only one of them is kept.
+   * The peer's deferred decisions. The outer map is keyed by subject: the request, approver or key that a
+   * decision is about. The inner map is keyed by the decision's type and `slot` (see
+   * {@link DecisionRules}). Duplicates have the same `slot`, so only one of them is kept.
    */
-  readonly deferred: Map<string, Map<string, Statement>>;
+  readonly deferred: Map<string, Map<string, SignedDecision>>;
   bytes: number;
-  /** Whether this party has dropped one of the peer's statements, because there was no room to defer it. */
+  /** Whether this party has dropped one of the peer's decisions, because there was no room to defer it. */
   hasOverflowed: boolean;
-  /** Whether the peer has dropped one of this party's statements, and has asked for all of them again. */
+  /** Whether the peer has dropped one of this party's decisions, and has asked for all of them again. */
   wantsAll: boolean;
-  /** Whether a suspension or a freeze was among the peer's statements that this party has dropped. */
+  /** Whether a suspension or a freeze was among the peer's decisions that this party has dropped. */
   hasLostProhibition: boolean;
 }
 
-interface StatementsOptions {
+interface DecisionsOptions {
   readonly requests: DecidedRequests;
   readonly logger: TransportLogger;
   readonly fatal: (error: MpcError) => void;
 }
 
-export class Statements {
-  readonly decisions: Decisions;
+export class SignedDecisions {
+  readonly ofApprovers: ApproverDecisions;
   readonly prohibitions: Prohibitions;
   readonly reports: SuspensionReports;
   /** Callbacks that are called synchronously when a suspension is issued or lifted. */
@@ -77,24 +76,24 @@ export class Statements {
    * A counter that increases whenever a suspension or a freeze may have changed, at this party or at a peer.
    */
   changes = 0;
-  readonly #context: StatementsContext;
-  readonly #options: StatementsOptions;
+  readonly #context: DecisionsContext;
+  readonly #options: DecisionsOptions;
   readonly #freezes: ApproverFreezes;
-  readonly #rules: Record<Statement['type'], StatementRules<Statement>>;
-  readonly #peers = new Map<PartyName, PeerStatements>();
+  readonly #rules: Record<SignedDecision['type'], DecisionRules<SignedDecision>>;
+  readonly #peers = new Map<PartyName, PeerDecisions>();
   #timer: Disposable | undefined;
   /**
-   * The subjects whose deferred statements must be retried. An `undefined` entry means all subjects. If a
-   * statement is being added at the moment, the retries wait until that is finished (see `#adding`).
+   * The subjects whose deferred decisions must be retried. An `undefined` entry means all subjects. If a
+   * decision is being added at the moment, the retries wait until that is finished (see `#adding`).
    */
   readonly #due = new Set<string | undefined>();
   #isAdding = false;
 
-  constructor(context: StatementsContext, options: StatementsOptions) {
+  constructor(context: DecisionsContext, options: DecisionsOptions) {
     this.#context = context;
     this.#options = options;
     this.prohibitions = new Prohibitions(context, {
-      signed: (statement) => this.#relay([statement]),
+      signed: (decision) => this.#relay([decision]),
       changed: (of) => {
         this.changes += 1;
         for (const watcher of of === 'suspension' ? this.watchers : this.freezeWatchers) watcher();
@@ -111,23 +110,23 @@ export class Statements {
         ),
     });
     this.reports = new SuspensionReports(context, this.prohibitions);
-    this.decisions = new Decisions(context, options.requests, this.prohibitions);
-    this.#freezes = new ApproverFreezes(context, this.decisions, this.prohibitions, (statement) => {
-      const [subject, slot] = this.#subjectAndSlotOf(statement);
+    this.ofApprovers = new ApproverDecisions(context, options.requests, this.prohibitions);
+    this.#freezes = new ApproverFreezes(context, this.ofApprovers, this.prohibitions, (decision) => {
+      const [subject, slot] = this.#subjectAndSlotOf(decision);
       return [...this.#peers].flatMap(([name, { deferred }]) =>
         deferred.get(subject)?.has(slot) ? name : [],
       );
     });
     this.#rules = {
-      approval: this.decisions.approval,
-      rejection: this.decisions.rejection,
+      approval: this.ofApprovers.approval,
+      rejection: this.ofApprovers.rejection,
       suspension: this.prohibitions.rules,
       'relayed-suspension': this.prohibitions.rules,
       'operator-freeze': this.prohibitions.rules,
       lifting: this.prohibitions.rules,
       freeze: this.#freezes.freeze,
       unfreeze: this.#freezes.unfreeze,
-    } satisfies { [T in Statement['type']]: StatementRules<StatementOf<T>> };
+    } satisfies { [T in SignedDecision['type']]: DecisionRules<DecisionOf<T>> };
   }
 
   get suspended(): ReadonlySet<string> {
@@ -135,19 +134,19 @@ export class Statements {
   }
 
   /**
-   * Verifies and stores a statement, and relays it if it is new. Throws `FORBIDDEN` or `CONFIG` if the
-   * statement cannot be accepted at the moment. Throws `USAGE` if it comes too late, for example when an
+   * Verifies and stores a decision, and relays it if it is new. Throws `FORBIDDEN` or `CONFIG` if the
+   * decision cannot be accepted at the moment. Throws `USAGE` if it comes too late, for example when an
    * approver at this console approves a request that has already ended.
    */
-  add(statement: Statement, sender = this.#context.self): void {
-    const rules = this.#rules[statement.type];
+  add(decision: SignedDecision, sender = this.#context.self): void {
+    const rules = this.#rules[decision.type];
     this.#adding(() => {
-      const isNew = rules.take(statement, sender);
+      const isNew = rules.take(decision, sender);
       // Relay before applying. When this party applies an approver's rejection, it tells the initiator that
       // it will not take part. The rejection must arrive first. Otherwise the initiator would just try
       // another quorum.
-      if (isNew) this.#relay([statement], sender);
-      rules.apply?.(statement, isNew);
+      if (isNew) this.#relay([decision], sender);
+      rules.apply?.(decision, isNew);
     });
   }
 
@@ -161,49 +160,48 @@ export class Statements {
    * the log contains one.
    */
   restore({ request: { id }, approvals }: UnfinishedRequest): PasskeyApproval | undefined {
-    const decisions = approvals.map(decisionIn);
-    for (const approval of decisions)
-      this.#addOrDefer({ type: 'approval', id, approval }, this.#context.self);
-    return decisions.find(isRejection);
+    const given = approvals.map(decisionIn);
+    for (const approval of given) this.#addOrDefer({ type: 'approval', id, approval }, this.#context.self);
+    return given.find(isRejection);
   }
 
   sendApprovals(peer: PartyName, id: string): void {
-    this.send(peer, this.decisions.approvals([id]));
+    this.send(peer, this.ofApprovers.approvals([id]));
   }
 
   /**
-   * Sends a peer that has just connected all statements that concern it. Approvals are included only if the
+   * Sends a peer that has just connected all decisions that concern it. Approvals are included only if the
    * caller passes them in `approvals`.
    *
    * Rejections are sent before suspensions. Suppose that ann rejects a policy change, and is suspended later.
    * A peer that got the suspension first would ignore her rejection.
    */
-  linkUp(peer: PartyName, approvals: readonly Statement[] = []): void {
-    const { decisions, prohibitions } = this;
+  linkUp(peer: PartyName, approvals: readonly SignedDecision[] = []): void {
+    const { ofApprovers, prohibitions } = this;
     const all = [
-      ...decisions.rejections(),
+      ...ofApprovers.rejections(),
       ...prohibitions.held('suspension'),
       ...this.#ofKey(),
       ...approvals,
     ];
-    const isFor = (each: Statement): boolean =>
+    const isFor = (each: SignedDecision): boolean =>
       this.#rules[each.type].audience(each, this.#context.self).includes(peer);
     this.send(peer, all.filter(isFor), true);
     this.reports.linkUp(peer);
   }
 
   /**
-   * Handles a `statements` message. `first` and `last` mark the start and the end of the peer's complete list
-   * of statements. Returns true at the end of that list, unless this party had to drop one of the peer's
+   * Handles a `decisions` message. `first` and `last` mark the start and the end of the peer's complete list
+   * of decisions. Returns true at the end of that list, unless this party had to drop one of the peer's
    * suspensions or freezes.
    */
-  received(peer: PartyName, { statements, first, last }: ControlBody<'statements'>): boolean {
+  received(peer: PartyName, { decisions, first, last }: ControlBody<'decisions'>): boolean {
     const freezes = freezesOf(this.#context.store);
     if (first) freezes.forgetHeldBy(peer);
-    if (first || statements.some(({ type }) => type === 'unfreeze')) this.changes += 1;
-    const reasons = this.#adding(() => statements.flatMap((each) => this.#addOrDefer(each, peer) ?? []));
+    if (first || decisions.some(({ type }) => type === 'unfreeze')) this.changes += 1;
+    const reasons = this.#adding(() => decisions.flatMap((each) => this.#addOrDefer(each, peer) ?? []));
     if (reasons.length > 0)
-      this.#options.logger.warn({ peer, reason: reasons[0]! }, "deferred a peer's statement");
+      this.#options.logger.warn({ peer, reason: reasons[0]! }, "deferred a peer's decision");
     const isReconciled = last && !this.#peers.get(peer)?.hasLostProhibition;
     if (isReconciled) freezes.reconciled.add(peer);
     return isReconciled;
@@ -217,7 +215,7 @@ export class Statements {
   }
 
   /**
-   * Handles a `statements-wanted` message, in which `peer` asks for all statements again. The answer is sent
+   * Handles a `decisions-wanted` message, in which `peer` asks for all decisions again. The answer is sent
    * with the next periodic retry, so at most once a minute.
    */
   wanted(peer: PartyName): void {
@@ -237,48 +235,48 @@ export class Statements {
     this.retry(key);
   }
 
-  /** Retries the deferred statements about one subject, or about all subjects if none is given. */
+  /** Retries the deferred decisions about one subject, or about all subjects if none is given. */
   retry(subject?: string): void {
-    // Deferring a statement starts the timer. So without a timer, there is nothing to retry.
+    // Deferring a decision starts the timer. So without a timer, there is nothing to retry.
     if (this.#timer !== undefined) this.#adding(() => this.#due.add(subject));
   }
 
   /**
-   * Sends statements to `peer`, split into messages of limited size. `isAll` marks them as the complete list
-   * of statements that concern the peer.
+   * Sends decisions to `peer`, split into messages of limited size. `isAll` marks them as the complete list
+   * of decisions that concern the peer.
    */
-  send(peer: PartyName, statements: readonly Statement[], isAll = false): void {
-    if (statements.length === 0 && !isAll) return;
-    const parts: Statement[][] = [[]];
+  send(peer: PartyName, decisions: readonly SignedDecision[], isAll = false): void {
+    if (decisions.length === 0 && !isAll) return;
+    const parts: SignedDecision[][] = [[]];
     let bytes = 0;
-    // Skip statements that do not match the schema. Earlier versions stored some statements with timestamps
+    // Skip decisions that do not match the schema. Earlier versions stored some decisions with timestamps
     // that no peer accepts.
-    for (const statement of statements.filter((each) => statementSchema.safeParse(each).success)) {
-      if (bytes >= MESSAGE_BYTES || parts.at(-1)!.length === MAX_STATEMENTS) {
+    for (const decision of decisions.filter((each) => signedDecisionSchema.safeParse(each).success)) {
+      if (bytes >= MESSAGE_BYTES || parts.at(-1)!.length === MAX_DECISIONS) {
         parts.push([]);
         bytes = 0;
       }
-      parts.at(-1)!.push(statement);
-      bytes += sizeOf(statement);
+      parts.at(-1)!.push(decision);
+      bytes += sizeOf(decision);
     }
     for (const part of parts) {
       const [first, last] = [isAll && part === parts[0], isAll && part === parts.at(-1)];
-      this.#context.post(peer, 'statements', { statements: part, first, last });
+      this.#context.post(peer, 'decisions', { decisions: part, first, last });
     }
   }
 
-  #ofKey(key?: string): Statement[] {
+  #ofKey(key?: string): SignedDecision[] {
     return [...this.prohibitions.held('operator-freeze', key), ...this.#freezes.held(key)];
   }
 
-  #relay(statements: readonly Statement[], sender = this.#context.self): void {
+  #relay(decisions: readonly SignedDecision[], sender = this.#context.self): void {
     const { isUp } = this.#context;
     // Queue an approval even if the peer's connection is down. The connection may resume where it stopped,
     // and then nothing would send the approval again.
-    for (const statement of statements)
-      for (const peer of this.#rules[statement.type].audience(statement, sender))
-        if (peersIn(this.#context).includes(peer) && (isUp(peer) || statement.type === 'approval'))
-          this.send(peer, [statement]);
+    for (const decision of decisions)
+      for (const peer of this.#rules[decision.type].audience(decision, sender))
+        if (peersIn(this.#context).includes(peer) && (isUp(peer) || decision.type === 'approval'))
+          this.send(peer, [decision]);
   }
 
   /** Runs `act`, and then performs the retries that were requested while it ran. */
@@ -291,7 +289,7 @@ export class Statements {
         this.#due.delete(subject);
         for (const [name, peer] of this.#peers)
           for (const each of subject === undefined ? [...peer.deferred.keys()] : [subject])
-            for (const statement of this.#undefer(peer, each)) this.#addOrDefer(statement, name);
+            for (const decision of this.#undefer(peer, each)) this.#addOrDefer(decision, name);
       }
       return result;
     } finally {
@@ -300,52 +298,52 @@ export class Statements {
   }
 
   /**
-   * Adds the statement, or defers it if it cannot be accepted at the moment. Returns the reason if it was
+   * Adds the decision, or defers it if it cannot be accepted at the moment. Returns the reason if it was
    * deferred.
    */
-  #addOrDefer(statement: Statement, sender: PartyName): string | undefined {
+  #addOrDefer(decision: SignedDecision, sender: PartyName): string | undefined {
     try {
-      return void this.add(statement, sender);
+      return void this.add(decision, sender);
     } catch (error) {
       if (!(error instanceof MpcError && ['FORBIDDEN', 'CONFIG', 'USAGE'].includes(error.code))) throw error;
       if (error.code === 'USAGE') return undefined;
-      this.#defer(this.#peer(sender), statement);
+      this.#defer(this.#peer(sender), decision);
       return error.message;
     }
   }
 
-  #subjectAndSlotOf(statement: Statement): [subject: string, slot: string] {
-    const rules = this.#rules[statement.type];
-    return [rules.subject(statement), `${statement.type} ${rules.slot(statement)}`];
+  #subjectAndSlotOf(decision: SignedDecision): [subject: string, slot: string] {
+    const rules = this.#rules[decision.type];
+    return [rules.subject(decision), `${decision.type} ${rules.slot(decision)}`];
   }
 
-  #defer(peer: PeerStatements, statement: Statement): void {
-    const [subject, slot] = this.#subjectAndSlotOf(statement);
-    const slots = peer.deferred.get(subject) ?? new Map<string, Statement>();
-    const bytes = peer.bytes + sizeOf(statement) - (slots.has(slot) ? sizeOf(slots.get(slot)!) : 0);
+  #defer(peer: PeerDecisions, decision: SignedDecision): void {
+    const [subject, slot] = this.#subjectAndSlotOf(decision);
+    const slots = peer.deferred.get(subject) ?? new Map<string, SignedDecision>();
+    const bytes = peer.bytes + sizeOf(decision) - (slots.has(slot) ? sizeOf(slots.get(slot)!) : 0);
     // Suspensions and freezes get a larger limit, so that old rejections cannot use up their room. A party
     // that is recovering from a backup must receive all suspensions and freezes before it can use its keys.
     const isProhibition = ['suspension', 'relayed-suspension', 'operator-freeze', 'freeze'].includes(
-      statement.type,
+      decision.type,
     );
     if (bytes > (isProhibition ? 4 : 1) * MAX_DEFERRED_BYTES) {
       peer.hasOverflowed = true;
       peer.hasLostProhibition ||= isProhibition;
     } else {
       peer.bytes = bytes;
-      peer.deferred.set(subject, slots.set(slot, statement));
+      peer.deferred.set(subject, slots.set(slot, decision));
     }
     this.#scheduleRetry();
   }
 
-  #undefer(peer: PeerStatements, subject: string): readonly Statement[] {
-    const statements = [...(peer.deferred.get(subject)?.values() ?? [])];
+  #undefer(peer: PeerDecisions, subject: string): readonly SignedDecision[] {
+    const decisions = [...(peer.deferred.get(subject)?.values() ?? [])];
     peer.deferred.delete(subject);
-    for (const statement of statements) peer.bytes -= sizeOf(statement);
-    return statements;
+    for (const decision of decisions) peer.bytes -= sizeOf(decision);
+    return decisions;
   }
 
-  #peer(name: PartyName): PeerStatements {
+  #peer(name: PartyName): PeerDecisions {
     return getOrInsert(this.#peers, name, () => ({
       deferred: new Map(),
       bytes: 0,
@@ -364,8 +362,8 @@ export class Statements {
         this.#adding(() => this.#due.add(undefined));
         for (const name of connectedPeers(this.#context)) {
           const peer = this.#peer(name);
-          if (peer.hasOverflowed) post(name, 'statements-wanted', {});
-          if (peer.wantsAll) this.linkUp(name, this.decisions.approvals());
+          if (peer.hasOverflowed) post(name, 'decisions-wanted', {});
+          if (peer.wantsAll) this.linkUp(name, this.ofApprovers.approvals());
           peer.hasOverflowed = false;
           peer.hasLostProhibition = false;
           peer.wantsAll = false;
