@@ -8,6 +8,11 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { allMutants } from './mutation/mutant.js';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
+const foldersIn = (path: string): string[] =>
+  readdirSync(join(root, path), { withFileTypes: true }).flatMap((each) =>
+    each.isDirectory() ? each.name : [],
+  );
+const PARTS = foldersIn('src');
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 
 const DOCUMENTS = [
@@ -15,6 +20,7 @@ const DOCUMENTS = [
   'CONTRIBUTING.md',
   'CHANGELOG.md',
   'src/README.md',
+  ...PARTS.map((part) => `src/${part}/README.md`),
   'test/README.md',
   'test/fixtures/README.md',
   ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
@@ -298,10 +304,10 @@ test('docs/security/auditors.md names a function, a quick test and a mutant for 
   }
 });
 
-test('src/README.md describes every folder of src', () => {
-  const folders = readdirSync(join(root, 'src'), { withFileTypes: true }).filter((each) =>
-    each.isDirectory(),
-  );
-  const listed = rows(section('src/README.md', '## The folders')).map(([names]) => names);
-  assert.deepEqual(matches(listed.join(), /`(\w+)`/g), folders.map(({ name }) => name).sort());
+test('the README of each part names all its folders', () => {
+  for (const part of PARTS) {
+    assert.ok(read('src/README.md').includes(`(${part}/README.md)`), part);
+    for (const folder of foldersIn(`src/${part}`))
+      assert.match(read(`src/${part}/README.md`), RegExp(`[\`[]${folder}[\`\\]]`));
+  }
 });

@@ -1,6 +1,6 @@
 /**
  * Runs an operation, such as signing, from the API call to the result. The steps are the same for every
- * endpoint. The section "A signature" in src/README.md explains them.
+ * endpoint.
  *
  * This folder handles the calls that need other parties.
  */
