@@ -36,9 +36,16 @@ export class UndecodableError extends Error {
 const MAX_DEPTH = 8;
 
 /** The major types (§3.1), which are the three high bits of a value's first byte. */
-const [UNSIGNED, NEGATIVE, BYTES, TEXT, ARRAY, MAP] = [0, 1, 2, 3, 4, 5];
+const UNSIGNED = 0;
+const NEGATIVE = 1;
+const BYTES = 2;
+const TEXT = 3;
+const ARRAY = 4;
+const MAP = 5;
 /** The first bytes of the simple values (§3.3). */
-const [FALSE, TRUE, NULL] = [0xf4, 0xf5, 0xf6];
+const FALSE = 0xf4;
+const TRUE = 0xf5;
+const NULL = 0xf6;
 /** The smallest arguments that need 1, 2, 4 and 8 more bytes. */
 const SMALLEST = [24, 2 ** 8, 2 ** 16, 2 ** 32];
 

@@ -25,7 +25,8 @@ export const groupsOf = <T>(items: readonly T[], keyOf: (item: T) => string | nu
 
 /** Returns the index from which `isReached` holds for all items, or the length if it holds for none. */
 export function bisect<T>(sorted: readonly T[], isReached: (item: T, index: number) => boolean): number {
-  let [low, high] = [0, sorted.length];
+  let low = 0;
+  let high = sorted.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if (isReached(sorted[middle]!, middle)) high = middle;

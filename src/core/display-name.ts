@@ -58,7 +58,8 @@ const STABLE =
   fb38-fb3c fb3e fb40-fb41 fb43-fb44 fb46-fbb1 fbd3-fd8f fd92-fdc7 fdf0-fe19 fe20-fe52 fe54-fe66 fe68-fe6b fe70-fe74 fe76-fefc
   ff01-ffbe ffc2-ffc7 ffca-ffcf ffd2-ffd7 ffda-ffdc ffe0-ffe6 ffe8-ffee 1109a-110ab 1112e-1112f 1134b-1134c 114bb-114be
   115ba-115bb 11938 1d15e-1d1c0 2f800-2fa1d`);
-const [STABLE_RUN, JOINERS] = [new RegExp(`${STABLE}+`, 'gu'), new RegExp(JOINER, 'gu')];
+const STABLE_RUN = new RegExp(`${STABLE}+`, 'gu');
+const JOINERS = new RegExp(JOINER, 'gu');
 
 /**
  * Normalises a name for comparison. Two names give the same result if they differ only in joiners, or in how

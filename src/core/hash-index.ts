@@ -28,7 +28,8 @@ export class HashIndex {
   constructor(private readonly width: number) {}
 
   add(text: string, numbers: readonly number[]): void {
-    const [bucket, end] = [bucketOf(text), this.#size + this.width + 2];
+    const bucket = bucketOf(text);
+    const end = this.#size + this.width + 2;
     if (end > this.#entries.length) {
       const larger = new Uint32Array(Math.ceil(1.5 * end));
       larger.set(this.#entries);

@@ -7,7 +7,8 @@ import { endOfString, jsonOf } from './json.js';
 /** Splits the outermost array or object at its commas and colons. `text` must be valid JSON. */
 function piecesOf(text: string): string[] {
   const pieces: string[] = [];
-  let [depth, start] = [0, 0];
+  let depth = 0;
+  let start = 0;
   for (let at = 0; at < text.length; at += 1) {
     const mark = text[at]!;
     if (mark === '"') at = endOfString(text, at);

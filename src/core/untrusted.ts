@@ -197,10 +197,8 @@ export const quoted = (text: string, max = QUOTE_MAX): string =>
  * shortly before their first difference. Otherwise the difference could be cut off.
  */
 export function quotedPair(first: string, second: string): readonly [string, string] {
-  const [one, other] = [
-    printable(first, Number.POSITIVE_INFINITY),
-    printable(second, Number.POSITIVE_INFINITY),
-  ];
+  const one = printable(first, Number.POSITIVE_INFINITY);
+  const other = printable(second, Number.POSITIVE_INFINITY);
   if (one.length <= QUOTE_MAX && other.length <= QUOTE_MAX) return [quoted(one), quoted(other)];
   let same = 0;
   while (same < one.length && one[same] === other[same]) same += 1;

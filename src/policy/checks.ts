@@ -77,9 +77,11 @@ export function* problemsOf(policy: ApprovalPolicy): Generator<ConfigProblem> {
 
 /** Checks that no two rules, and no two budgets, have the same name or share their totals. */
 function* totalsProblems(what: 'rule' | 'budget', all: readonly (Rule | Budget)[]): Generator<ConfigProblem> {
-  const [names, owners] = [new Set<string>(), new Map<string, string>()];
+  const names = new Set<string>();
+  const owners = new Map<string, string>();
   for (const [index, each] of all.entries()) {
-    const [field, { name, totals = name }] = [`${what}s[${index}]`, each];
+    const field = `${what}s[${index}]`;
+    const { name, totals = name } = each;
     if (names.has(name))
       yield {
         what: `${field}.name is ${show(name)}, the name of another ${what}`,
@@ -514,7 +516,8 @@ export function* checksumProblems(policy: ApprovalPolicy): Generator<ConfigProbl
   const { lists, tokens, rules, budgets, tests } = policy;
   const namedBy = (fields: readonly ConditionName[]): ReadonlySet<string> =>
     new Set([...rules, ...budgets].flatMap((rule) => fields.flatMap((name) => textsOf(rule, name))));
-  const [named, namedForAddresses] = [namedBy(LIST_CONDITIONS), namedBy(ADDRESSES)];
+  const named = namedBy(LIST_CONDITIONS);
+  const namedForAddresses = namedBy(ADDRESSES);
   for (const [list, items] of lists) {
     // If rules use a list only in non-address fields, it holds values such as user names or JWT subjects.
     // Such a value can look like a Base58 address by chance. So in that list, check only the items that start

@@ -189,7 +189,8 @@ export class PartTally {
   } {
     const { facts } = part;
     const [before = { amount: 0n, value: 0n }, purse] = [this.#purses.get(part.purse), this.#purseWith(part)];
-    const [earlier, group] = [this.#messages.get(part.message), this.setting.replaced?.[part.message]];
+    const earlier = this.#messages.get(part.message);
+    const group = this.setting.replaced?.[part.message];
     const more = {
       amount: this.#spentAmount(purse) - this.#spentAmount(before),
       fee: earlier ? 0n : unitsIn(facts, 'fee'),

@@ -95,7 +95,8 @@ export const sharedFlagsOf = (command: Command): readonly string[] =>
  * it according to `SHARED_FLAGS`.
  */
 export function sharedOptionsOf(command: Command): Option[] {
-  const [program, flags] = [programOf(command), sharedFlagsOf(command)];
+  const program = programOf(command);
+  const flags = sharedFlagsOf(command);
   const isOwn = (long: string, { options }: Command): boolean =>
     options.some((option) => option.long === long);
   const ofParent = command.parent?.options.filter(({ long = '' }) => !isOwn(long, program)) ?? [];

@@ -70,7 +70,8 @@ const factLines = (facts: RecordedDecodedFields, indent: string): string[] =>
 function decisionsText({ people = [], rule, rules, lot: batchId }: StoredHistoryEntry): string {
   const names = (wanted: string): string =>
     people.flatMap(({ person, decision }) => (decision === wanted ? [person] : [])).join(', ');
-  const [approved, rejected] = [names('approved'), names('rejected')];
+  const approved = names('approved');
+  const rejected = names('rejected');
   return [
     approved && `approved by ${approved}`,
     rejected && `rejected by ${rejected}`,

@@ -187,7 +187,8 @@ function readScalar(fields: SshFieldReader, curve: CurveName): Secret {
   for (let left = curve === 'P-256' ? 3 : 2; left > 0; left -= 1) fields.string();
   const secret = fields.string();
   if (curve === 'Ed25519') return scalarOfSeed(secret.subarray(0, 32));
-  const [key, scalar] = [Secret.own(new Uint8Array(32)), secret.subarray(-32)];
+  const key = Secret.own(new Uint8Array(32));
+  const scalar = secret.subarray(-32);
   key.bytes.set(scalar, 32 - scalar.length);
   return key;
 }

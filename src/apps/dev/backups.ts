@@ -22,7 +22,8 @@ async function createRecoveryKey(folder: string, party: string): Promise<string>
 /** Gives each running daemon a recovery key. The daemons then back up their shares in the background. */
 export async function startBackups(folder: string): Promise<void> {
   for (const party of PARTIES) {
-    const [path, to] = [settingsIn(folder, party), await createRecoveryKey(folder, party)];
+    const path = settingsIn(folder, party);
+    const to = await createRecoveryKey(folder, party);
     writeFileSync(path, setAt(readFileSync(path, 'utf8'), ['backup'], { to }));
     await runCommand({ socket: socketIn(folder, party) }, 'reload', {});
   }

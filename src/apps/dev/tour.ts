@@ -34,7 +34,9 @@ export interface Tour {
 }
 
 const APPROVER = 'ann';
-const [ACME, HOSTING, UNLISTED] = ['35'.repeat(20), '42'.repeat(20), '66'.repeat(20)];
+const ACME = '35'.repeat(20);
+const HOSTING = '42'.repeat(20);
+const UNLISTED = '66'.repeat(20);
 
 interface Invoice {
   readonly id: string;
@@ -76,7 +78,8 @@ const budgetOf = (chain: number, index: number): object => ({
 });
 
 function paymentRules(chain: number, index: number): object[] {
-  const [asset, suffix] = [coinOf(chain) ?? LISTED_COIN, suffixOf(chain, index)];
+  const asset = coinOf(chain) ?? LISTED_COIN;
+  const suffix = suffixOf(chain, index);
   const payment = {
     operation: 'sign',
     key: 'treasury',

@@ -84,7 +84,8 @@ export class ServerCertificates implements Disposable {
 
   readonly #onResponse = (message: unknown): void => {
     const { request } = message as { request: ClientRequest };
-    const [socket, host] = [request.socket, request.getHeader('host')];
+    const socket = request.socket;
+    const host = request.getHeader('host');
     if (!(socket instanceof TLSSocket)) return;
     const chain = new Set<{ readonly valid_to: string }>();
     // Walk up the certificate chain, once per socket. The chain is empty for a resumed TLS session. A root

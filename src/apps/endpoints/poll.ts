@@ -66,7 +66,8 @@ export async function pollUntilEnded<T>(
   ask: () => Promise<T | undefined>,
   { outlook, signal, awayMillis, isLost, hint, away }: PollOptions,
 ): Promise<T> {
-  let [failures, awaySince] = [0, 0];
+  let failures = 0;
+  let awaySince = 0;
   for (;;) {
     const asked = performance.now();
     let pause: number;

@@ -167,7 +167,8 @@ export class SshAgent {
 
   async #answerSignRequest(body: Uint8Array, { socket, binding, gone }: AgentClient): Promise<Uint8Array> {
     const fields = new SshCursor(body);
-    const [blob, data] = [fields.string(), fields.string()];
+    const blob = fields.string();
+    const data = fields.string();
     const key = this.#keyOf(blob);
     if (key === undefined) return answerOf(FAILURE);
     if (!areKnownFlags(body.subarray(8 + blob.length + data.length)))

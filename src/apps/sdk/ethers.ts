@@ -112,7 +112,8 @@ export class KeySigner extends AbstractSigner {
   override async authorize(request: AuthorizationRequest): Promise<Authorization> {
     const address = await resolveAddress(request.address, this);
     const filled = await this.populateAuthorization({ ...request, address });
-    const [chainId, nonce] = [getBigInt(filled.chainId!, 'chainId'), getBigInt(filled.nonce!, 'nonce')];
+    const chainId = getBigInt(filled.chainId!, 'chainId');
+    const nonce = getBigInt(filled.nonce!, 'nonce');
     const message = getBytes(concat(['0x05', encodeRlp([toBeArray(chainId), address, toBeArray(nonce)])]));
     const { ethereum } = await signDelegation(this.#key, this.#options, message);
     return { address, nonce, chainId, signature: Signature.from(hexlify(ethereum)) };

@@ -143,7 +143,8 @@ export class FailoverEndpoint implements Endpoint {
     movesOn: (error: MpcError, earlier: readonly MpcError[]) => boolean,
     signal?: AbortSignal,
   ): Promise<T> {
-    const [first, errors] = [this.#current, [] as MpcError[]];
+    const first = this.#current;
+    const errors = [] as MpcError[];
     for (const step of this.#parties.keys()) {
       const at = (first + step) % this.#parties.length;
       try {

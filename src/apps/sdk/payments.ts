@@ -53,7 +53,8 @@ export class Account {
       'a detached call cannot wait for a final block',
       'leave one out',
     );
-    const [params, signal] = [{ ...this.#account, payments: parseOrders(orders) }, signalOf(options)];
+    const params = { ...this.#account, payments: parseOrders(orders) };
+    const signal = signalOf(options);
     const submit = (): Promise<Submitted> => this.#endpoint.payments('pay', params, signal);
     const submitted = await submit().catch((cause: unknown) => {
       signal?.throwIfAborted();
@@ -112,7 +113,8 @@ export class Account {
 
   async statement(options: StatementOptions): Promise<AccountStatement> {
     checkOptions(options, ['since', 'until', 'chain', 'signal', 'onProgress']);
-    const [{ since, until, chain, onProgress }, signal] = [options, signalOf(options)];
+    const { since, until, chain, onProgress } = options;
+    const signal = signalOf(options);
     for (const [name, value] of Object.entries({ since, until })) checkText(value, name);
     const isFunction = onProgress === undefined || typeof onProgress === 'function';
     checkArgument(isFunction, 'onProgress is not a function', 'give (progress) => …');
@@ -132,7 +134,8 @@ export class Account {
     options: FollowOptions,
     submit?: () => Promise<Submitted>,
   ): Promise<PaidPayment[]> {
-    const [signal, { final, onChange: changed }] = [signalOf(options), options];
+    const signal = signalOf(options);
+    const { final, onChange: changed } = options;
     for (const payment of submitted.payments) changed?.(payment);
     let latest = submitted;
     const repeat =

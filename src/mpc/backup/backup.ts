@@ -127,7 +127,8 @@ export function recoverShare(
   privateKey: RecipientPrivateKey,
 ): Secret {
   if (!equalBytes(privateKey.recipient.encoded, recipient.encoded)) {
-    const [wanted, given] = [fingerprint(recipient), fingerprint(privateKey.recipient)];
+    const wanted = fingerprint(recipient);
+    const given = fingerprint(privateKey.recipient);
     throw new MpcError(
       'BACKUP',
       `wrong recovery key: the backup is encrypted to ${wanted}, the key is ${given}`,

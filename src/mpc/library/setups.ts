@@ -54,7 +54,8 @@ export class Setups {
   readonly #making = new Map<string, Condition>();
 
   use({ keyId }: Sharing, signers: readonly string[]): SetupUse {
-    const [key, quorum] = [printId(keyId), signers.join()];
+    const key = printId(keyId);
+    const quorum = signers.join();
     const name = `${key} ${quorum}`;
     let held: Entry | undefined;
     let turn: Condition | undefined;

@@ -185,7 +185,8 @@ export async function presign(run: Run, input: PresignInput, count = 1): Promise
   const r_i = sids.map(() => curve.randomScalar(run.random));
   const phi_i = sids.map(() => curve.randomScalar(run.random));
   const ofG = await multiplyBaseAll(run, curve, [...r_i, ...sk_i]);
-  const [R_i, pk_i] = [ofG.slice(0, count), ofG.slice(count)];
+  const R_i = ofG.slice(0, count);
+  const pk_i = ofG.slice(count);
   const blind = run.random(32);
   const opened = await peerMapAsync(run.peers, (peer) => setup.multiplication.open(use(peer)));
   const inputs = sids.map((_, b) => [r_i[b]!, sk_i[b]!] as const);

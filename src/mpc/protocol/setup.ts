@@ -73,7 +73,8 @@ async function zeroSeeds(run: Run): Promise<PeerMap<Secret>> {
     );
 
     return peerMap(run.peers, (peer) => {
-      const [mine, theirs] = [ofPeer(own, peer).seed, ofPeer(opened, peer).seed];
+      const mine = ofPeer(own, peer).seed;
+      const theirs = ofPeer(opened, peer).seed;
       const ordered = run.self < peer ? [mine, theirs] : [theirs, mine];
       const seed = Secret.own(hash('zero seed', [run.sid, ...ordered]));
       theirs.fill(0);

@@ -310,10 +310,12 @@ async function assemble(
   const nonces = partials.map(({ R }) => ({ R, r: curve.mod(R.x) }));
   const sumsOf = (part: keyof Partial): readonly bigint[] =>
     items.map((_, b) => curve.mod(ofAllSigners.reduce((sum, of) => sum + of[b]![part], 0n)));
-  const [w, u] = [sumsOf('w'), sumsOf('u')];
+  const w = sumsOf('w');
+  const u = sumsOf('u');
   if ([...w, ...u].includes(0n)) run.fail('the partial signatures add up to 0');
   const quotients = curve.quotients([...w, ...u], [...u, ...w]);
-  const [s, inverses] = [quotients.slice(0, items.length), quotients.slice(items.length)];
+  const s = quotients.slice(0, items.length);
+  const inverses = quotients.slice(items.length);
   // (r/s)·X_e = R' − (h/s)·G. This checks the whole point, not only its x as ECDSA does: the recovery id
   // depends on its y.
   const areValid = await areMultiplesPublic(

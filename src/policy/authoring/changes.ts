@@ -75,7 +75,8 @@ function* listDifferences(before: ApprovalPolicy, after: ApprovalPolicy): Genera
   );
   const rules = usersAmong('rule', after.rules, (rule) => listedOf(rule).flatMap(([, texts]) => texts));
   const budgets = usersAmong('budget', after.budgets, ({ to = [] }) => to);
-  const [old, next] = [listsIn(before), listsIn(after)];
+  const old = listsIn(before);
+  const next = listsIn(after);
   const moves = addressChangesOf(old, next, payeeOf);
   for (const [was, { now, lists }] of moves) {
     const texts = [...lists.map((list) => `@${list}`), payeeOf.get(was)!];
@@ -158,7 +159,8 @@ const contractKey = ({ chain, address }: Contract): string => `${chain} ${addres
 
 /** Returns the headline for a change of an approver, if only the approver's passkeys change. */
 function passkeyHeadline(name: string, before: ApprovalPolicy, after: ApprovalPolicy): string | undefined {
-  const [old, next] = [before.people.get(name)!, after.people.get(name)!];
+  const old = before.people.get(name)!;
+  const next = after.people.get(name)!;
   if (old.asks.join() !== next.asks.join()) return undefined;
   const idsOf = ({ passkeys }: typeof old): string[] => passkeys.map((each) => enrolmentId(name, each));
   const added = without(idsOf(next), idsOf(old)).length;

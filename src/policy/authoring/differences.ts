@@ -78,7 +78,8 @@ export function* itemDifferences(
   before: readonly PolicyItem[],
   after: readonly PolicyItem[],
 ): Generator<ItemDifference> {
-  const [old, next] = [byKey(before), byKey(after)];
+  const old = byKey(before);
+  const next = byKey(after);
   for (const [key, item] of next) {
     const was = old.get(key);
     if (was === undefined)
@@ -100,7 +101,8 @@ export function* itemDifferences(
 }
 
 function detailsOf(was: PolicyItem, item: PolicyItem): string[] {
-  const [old, next] = [was.phrases(), item.phrases()];
+  const old = was.phrases();
+  const next = item.phrases();
   const lines = [
     ...without(old, next).map((phrase) => `no longer: ${phrase}`),
     ...without(next, old).map((phrase) => `new: ${phrase}`),
@@ -144,7 +146,9 @@ export function* setDifferences(
     members.length === 1 && nameOf(members[0]!) === undefined ? [] : members;
   for (const [name, next] of after) {
     const old = before.get(name) ?? next;
-    const [added, removed, title] = [without(next, old), without(old, next), `the ${noun} ${name}`];
+    const added = without(next, old);
+    const removed = without(old, next);
+    const title = `the ${noun} ${name}`;
     if (added.length > 0)
       yield {
         is: 'adds',

@@ -89,7 +89,8 @@ function unsatisfiableReason(rule: Rule, policy: ApprovalPolicy): string | undef
     .map((party) => unfillableText(seatsAmong(seatsOf(rule, policy), isEligibleFor(party))));
   if (unfillable !== undefined && !others.includes(undefined))
     return `needs the approval of ${unfillable}, which could not be given`;
-  const [needed, { size }] = [consolesOf(rule), policy.consoles];
+  const needed = consolesOf(rule);
+  const { size } = policy.consoles;
   return needed > size ? `needs ${needed} consoles, and there would be ${size}` : undefined;
 }
 

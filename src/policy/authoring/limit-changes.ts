@@ -72,12 +72,15 @@ export function* totalsWarnings(
 ): Generator<string> {
   const fresh = new Map<string, TotalKey[]>();
   for (const key of totalKeysOf(after)) {
-    const [old, limit, assets] = [formerKeyOf(before, after, key), limitOf(after, key), assetsOf(after, key)];
+    const old = formerKeyOf(before, after, key);
+    const limit = limitOf(after, key);
+    const assets = assetsOf(after, key);
     const added = assets.filter((id) => !(old && assetsOf(before, old).includes(id)));
     if (old && old.rule !== key.rule && accountsOf(before, key.sum).has(key.rule))
       yield `${ownerOf(key)} drops what it has used, and takes the totals of ${titled(old.rule)}`;
     if (old && added.length === 0 && limit === limitOf(before, old)) continue;
-    const [used, field] = [usedOf?.(after, key) ?? 0n, fieldOf(key.sum, key.period)];
+    const used = usedOf?.(after, key) ?? 0n;
+    const field = fieldOf(key.sum, key.period);
     const text = (units: bigint): string => withThousandsSeparators(decimal(units, MAX_DECIMALS));
     if (used > limit)
       yield `${field} of ${ownerOf(key)} is ${text(limit)}, and ${text(used)} is used already: it allows nothing until enough of that has expired`;
@@ -135,7 +138,8 @@ export function* loosenedBudgetWarnings(before: ApprovalPolicy, after: ApprovalP
       continue;
     }
     for (const field of ['perDay', 'perMonth'] as const) {
-      const [was, is] = [old[field], next[field]];
+      const was = old[field];
+      const is = next[field];
       if (was !== undefined && (is === undefined || unitsOf(is) > unitsOf(was)))
         yield `${title} is raised: ${field} goes from ${withThousandsSeparators(was)} to ${withThousandsSeparators(is ?? 'no limit')}`;
     }

@@ -62,7 +62,8 @@ export const changeBudget: PolicyTextEdit<BudgetChange> = edit((policy, { name, 
   if (wanted.perMonth === null) wanted.monthZone ??= null;
   let { text } = policy;
   for (const field of BUDGET_FIELDS) {
-    const [path, value] = [['budgets', index, field], wanted[field]];
+    const path = ['budgets', index, field];
+    const value = wanted[field];
     if (value === undefined || JSON.stringify(value) === JSON.stringify(old[field] ?? null)) continue;
     text = value === null ? removeAt(text, path) : setAt(text, path, value);
   }
@@ -120,7 +121,8 @@ export const addPaymentRule: PolicyTextEdit<NewPaymentRule> = edit((policy, want
   const lists = payeeLists(policy).map((list) => `@${list}`);
   const main = lists.includes(MAIN_LIST) ? MAIN_LIST : (lists[0] ?? OWN);
   const models = paymentRulesFor(policy, main, wanted);
-  const [like, onChain] = [models[0], models.find((rule) => rule.chain === chain)];
+  const like = models[0];
+  const onChain = models.find((rule) => rule.chain === chain);
   const to = [...lists.filter((list) => list === main || like?.to?.includes(list)), OWN];
   const { fee, feesPerFile, feesPerDay } = onChain?.fee ? onChain : DEFAULT_FEES;
   const isSolana = chain === 'solana';

@@ -41,7 +41,8 @@ export function importOf(
   const replaced = new Set<string>();
 
   const editsOf = ({ address, name, ...row }: ImportedPayee): PayeeEdit[] => {
-    const [list, key] = [lists.get(row.list ?? defaultList)!, normalizedAddress(address)!];
+    const list = lists.get(row.list ?? defaultList)!;
+    const key = normalizedAddress(address)!;
     const known = policy.names.get(key)?.name;
     const others = name === undefined ? [] : (namesakes.get(spellingKeyOf(name)) ?? []);
     if (others.length > 0 && !policy.names.has(key)) {

@@ -269,7 +269,8 @@ export interface RuleDescription {
 export function wordsOfRule(rule: Rule, policy: ApprovalPolicy): RuleDescription {
   const context = { rule, policy };
   const { operation, asset, key, to, amount, perDay, perMonth } = rule;
-  const [onlyIf, also] = [wordsIn(CLAUSES, context), wordsIn(WIDENING, context)];
+  const onlyIf = wordsIn(CLAUSES, context);
+  const also = wordsIn(WIDENING, context);
   const { amount: atATime, perDay: aDay, perMonth: aMonth, ...object } = LEADING;
   const limits = joined(wordsIn({ amount: atATime, perDay: aDay, perMonth: aMonth }, context));
   // Also state what the rule leaves unrestricted, because that matters as much as its conditions.

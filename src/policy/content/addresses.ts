@@ -75,7 +75,8 @@ export async function extendedPublicKeysOf(
   const { name } = root.publicKey.curve;
   if (name !== 'secp256k1' && name !== 'BIP-340') return undefined;
   const { HDKey } = await loadBip32();
-  const [publicKey, chainCode] = [root.publicKey.toBytes(), root.chainCode];
+  const publicKey = root.publicKey.toBytes();
+  const chainCode = root.chainCode;
   const networkParameters = networkOf({ network });
   const [xpub, zpub] = [networkParameters.xpub, networkParameters.zpub].map((versions) =>
     path.reduce((key, index) => key.deriveChild(index), new HDKey({ versions, publicKey, chainCode })),

@@ -78,7 +78,8 @@ export function decodeJwtHeader(header: JsonObject, context: DecoderContext): De
  * Returns the signing key in the encoding that {@link jwkOf} expects: uncompressed, or 32 bytes for Ed25519.
  */
 function uncompressedPublicKey(context: DecoderContext): Uint8Array {
-  const [{ curve }, point] = [context.key, publicKeyOf(context)];
+  const { curve } = context.key;
+  const point = publicKeyOf(context);
   if (curve === 'Ed25519') return point.subarray(1);
   return ECDH.convertKey(
     point,

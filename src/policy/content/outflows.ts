@@ -86,7 +86,8 @@ export function largestOutflows<T extends Outflow>(outflows: readonly T[]): Reci
     .sort((a, b) => Number(!b.to.isOwn) - Number(!a.to.isOwn) || bySize(a, b));
   const largestOf = (all: RecipientTotal<T>[], by = groupOf): RecipientTotal<T>[] =>
     grouped(all, by).map(([first]) => first!);
-  const [largest, losses] = [largestOf(totals), largestOf(totals.filter(({ to }) => to.loss))];
+  const largest = largestOf(totals);
+  const losses = largestOf(totals.filter(({ to }) => to.loss));
   const unlisted = largest.filter(({ to }) => !to.name && !to.loss && !to.isOwn);
   const ofAssets = largestOf(largest, ({ asset }) => asset);
   return [...new Set([...losses.slice(0, 1), ...unlisted.slice(0, 1), ...ofAssets, ...largest, ...losses])];

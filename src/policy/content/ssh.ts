@@ -46,7 +46,9 @@ const isSshSig = (message: Uint8Array): boolean =>
 /** Builds the armored signature file that `ssh-keygen -Y verify` and git read. */
 function signatureFile(message: Uint8Array, { next, publicKey }: SignatureSource): string {
   const fields = new SshCursor(message.subarray(SSHSIG_MAGIC.length));
-  const [namespace, reserved, algorithm] = [fields.string(), fields.string(), fields.string()];
+  const namespace = fields.string();
+  const reserved = fields.string();
+  const algorithm = fields.string();
   const signature = signatureBlob(publicKey, next().compact);
   const parts = [keyBlob(publicKey), namespace, reserved, algorithm, signature].map(string);
   return armored('SSH SIGNATURE', concatBytes(SSHSIG_MAGIC, VERSION, ...parts), 70);

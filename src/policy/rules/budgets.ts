@@ -48,7 +48,8 @@ const isRevocation = ({ type, function: name }: DecodedFields): boolean =>
  * attached coin, so the result is the larger of that coin and their payments, and not the sum of both.
  */
 function unitsOfPurse(parts: readonly RequestPart[], asset: string, isCoin: boolean): bigint | undefined {
-  let [paid, attached] = [0n, 0n];
+  let paid = 0n;
+  let attached = 0n;
   for (const { facts } of parts) {
     if (isCoin) attached = larger(attached, unitsOf(facts.value ?? '0'));
     if (facts.asset !== asset || isRevocation(facts)) continue;
@@ -122,7 +123,8 @@ export function budgetFailures(policy: ApprovalPolicy, judged: Judged): Conditio
     const raise = raiseOf(budget, charges, judged);
     const text = (units: bigint): string => `${decimal(units, MAX_DECIMALS)} ${unitOfBudget(budget)}`;
     for (const { period, limit } of raise > 0n ? limitsOf(budget) : []) {
-      const [spent, most] = [unitsOf(judged.spent(budget.name, 'budget', period)), unitsOf(limit)];
+      const spent = unitsOf(judged.spent(budget.name, 'budget', period));
+      const most = unitsOf(limit);
       if (spent + raise <= most) continue;
       const left = larger(0n, most - spent);
       failures.push({

@@ -71,6 +71,7 @@ export function guardedNames(
  */
 export function mayShareKey(some: ReadonlySet<string>, others: readonly string[]): boolean {
   const forms = (keys: Iterable<string>): ReadonlySet<boolean> => new Set(Array.from(keys, isKeyName));
-  const [own, other] = [forms(some), forms(others)];
+  const own = forms(some);
+  const other = forms(others);
   return others.some((key) => some.has(key)) || [...own].some((isName) => other.has(!isName));
 }

@@ -74,7 +74,8 @@ function excessOf(
   judged: ConditionContext,
 ): Pick<ConditionFailure, 'cause' | 'total' | 'left' | 'isTooLarge'> {
   if (!(field in LIMITS)) return {};
-  const [{ sum, period, text }, limit] = [LIMITS[field as keyof typeof LIMITS], rule[field] as string];
+  const { sum, period, text } = LIMITS[field as keyof typeof LIMITS];
+  const limit = rule[field] as string;
   const { [sum]: units, counted } = judged.totals();
   if (units === undefined) return {};
   if (period === undefined)

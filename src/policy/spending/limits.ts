@@ -52,7 +52,8 @@ function startOf(month: number, zone: string): number {
   // Search for the second at which the date changes. Adding an offset would be wrong where daylight saving
   // time skips or repeats midnight.
   const format = new Intl.DateTimeFormat('en', { timeZone: zone, month: 'numeric' });
-  let [before, after] = [-MAX_OFFSET_SECONDS, MAX_OFFSET_SECONDS];
+  let before = -MAX_OFFSET_SECONDS;
+  let after = MAX_OFFSET_SECONDS;
   while (after - before > 1) {
     const middle = Math.floor((before + after) / 2);
     if (Number(format.format(inUtc + middle * 1000)) === (month % 12) + 1) after = middle;

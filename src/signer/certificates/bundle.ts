@@ -157,7 +157,8 @@ export function previewBundle(clusterPath: string, text: string, self: PartyName
   if (bundle.party !== self)
     throw new MpcError('USAGE', `the bundle is not for ${self}`, { hint: `use ${self}.bundle` });
   parseJson(bundle.cluster, 'the cluster file in the bundle');
-  const [installed, bundled] = [loadCluster(clusterPath), parseCluster(bundle.cluster, clusterPath)];
+  const installed = loadCluster(clusterPath);
+  const bundled = parseCluster(bundle.cluster, clusterPath);
   const returning = bundled.parties
     .filter(({ publicKey }) => !installed.parties.some((each) => each.publicKey === publicKey))
     .find(({ publicKey }) => publicKey && isReplaced(installed, publicKey));

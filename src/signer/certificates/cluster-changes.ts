@@ -32,7 +32,8 @@ export function clusterChanges(before: ClusterFile, after: ClusterFile): string[
     config.parties.find((party) => party.name === name);
   const names = new Set([before, after].flatMap(({ config }) => config.parties.map(({ name }) => name)));
   // Compare all other fields without knowing them, so that a field of a later version is covered too.
-  const [from, to] = [otherFieldsOf(before), otherFieldsOf(after)];
+  const from = otherFieldsOf(before);
+  const to = otherFieldsOf(after);
   const fields = Object.keys({ ...from, ...to }).filter(
     (field) => field !== 'ca_fingerprint' || field in from,
   );

@@ -189,7 +189,8 @@ export async function signCsrs(
   // A certificate that is written elsewhere changes no pin.
   if (options.out === undefined)
     for (const { party, key } of requests.values()) {
-      const [certified, next] = [certifiedKey(party), keyFingerprint(key)];
+      const certified = certifiedKey(party);
+      const next = keyFingerprint(key);
       // The CSR of the certificate that is here may be a leftover. So it says nothing against another pin,
       // unless the operator has named its key.
       const earlier =

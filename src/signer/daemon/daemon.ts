@@ -216,7 +216,8 @@ export class Daemon implements Disposable {
   /** Returns the open request `id`, of this party or of a peer, if this party approves it at the moment. */
   approved(id: string): ApprovalRequest | undefined {
     const { context } = this.#options;
-    const [own, other] = [this.initiator.find(id), this.participant.find(id)];
+    const own = this.initiator.find(id);
+    const other = this.participant.find(id);
     const valid = own?.quorumTracker.approvals.has(context.self)
       ? own.request
       : other?.isApproved && other.valid;

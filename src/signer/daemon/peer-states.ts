@@ -53,7 +53,8 @@ export class PeerStates<S extends ControlSubject, State = never> {
 
   /** Notes `state` as reported, and returns whether that is a change. Each topic begins as undefined. */
   update(topic: string, state: unknown): boolean {
-    const [before, text] = [this.#sent.get(topic), JSON.stringify(state)];
+    const before = this.#sent.get(topic);
+    const text = JSON.stringify(state);
     this.#sent.set(topic, text);
     return text !== before;
   }

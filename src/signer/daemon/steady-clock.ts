@@ -70,7 +70,8 @@ export class SteadyClock implements Clock {
   }
 
   now(): Date {
-    const [time, millis] = [this.#system.now(), this.millis()];
+    const time = this.#system.now();
+    const millis = this.millis();
     const offset = time.getTime() - millis;
     if (Math.abs(offset - this.#systemOffset) > STEP_MILLIS) this.#steppedAt = millis;
     this.#systemOffset = offset;
@@ -89,7 +90,8 @@ export class SteadyClock implements Clock {
   }
 
   bounds(): TimeBounds {
-    const [now, millis] = [this.now().getTime(), this.millis()];
+    const now = this.now().getTime();
+    const millis = this.millis();
     const timeBy = (offset: number): number => Math.round(millis + offset);
     const { lowest, highest, until } = this.#recent;
     const recent = millis < until ? [timeBy(lowest), timeBy(highest)] : [];

@@ -99,7 +99,8 @@ const STATE_TEXT = {
 /** Throws `USAGE` unless the key is pending deletion and the waiting period of the deletion is over. */
 export function checkDeletionDue(key: StoredKey, now: Date): void {
   if (isDeletionDue(key.terms, now)) return;
-  const [name, { deletedAt }] = [nameOf(key), key.terms];
+  const name = nameOf(key);
+  const { deletedAt } = key.terms;
   if (deletedAt === null)
     throw new MpcError('USAGE', `the key ${name} is not to be deleted`, {
       hint: `nothing was erased; all of its parties have to agree first: ecdsa-mpc keys delete ${name}`,

@@ -76,7 +76,8 @@ export class LoadedSetups {
    * peer something about this party's secrets, so the setup is no longer safe. Throws if either step fails.
    */
   #retire(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array, peer: PartyName): void {
-    const [key, setup] = [printId(keyId), printId(id)];
+    const key = printId(keyId);
+    const setup = printId(id);
     this.#invalidIds.add(setup);
     // The record comes first. Otherwise a crash could leave the setup missing, which tells the peer that its
     // guess was wrong, and no record that keeps it from guessing again.

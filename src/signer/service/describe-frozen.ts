@@ -10,7 +10,8 @@ import type { ListedKey, PublicStore, StoredKey } from '../storage/keystore/keys
 
 /** The holders of `stored` at which it is known to be frozen. */
 export function frozenHolders(store: PublicStore, stored: ListedKey): PartyName[] {
-  const [freezes, key] = [freezesOf(store), printId(stored.keyId)];
+  const freezes = freezesOf(store);
+  const key = printId(stored.keyId);
   return inForce(stored).sharing.parties.filter((name) =>
     name === store.party ? freezes.isFrozen(key) : freezes.isFrozenAt(name, key),
   );

@@ -215,7 +215,8 @@ export async function cancel(
   { id: asked, reason }: CommandParams<'cancel'>,
   user: User,
 ): Promise<CommandResult<'cancel'>> {
-  const [{ client }, { proposals }] = [user, parts];
+  const { client } = user;
+  const { proposals } = parts;
   const id = proposals?.latestOf(asked) ?? asked;
   const cancelled = { event: 'cancelled', party: parts.context.self, id, state: 'cancelled' } as const;
   if (proposals?.isBetween(id))

@@ -17,7 +17,8 @@ export async function searchHistory(
   const filter = filterOf(written, context.clock.now());
   const requests: StoredHistoryEntry[] = [];
   const warnings: string[] = [];
-  let [isOnPage, more] = [after === undefined, false];
+  let isOnPage = after === undefined;
+  let more = false;
   await context.synced();
   const warn = (warning: string): void => void warnings.push(warning);
   for await (const entry of search(filter, { folder: context.store.folder, signal, warn })) {

@@ -28,7 +28,8 @@ const hexOfLength = (digits: number) =>
     .string()
     .toLowerCase()
     .regex(new RegExp(`^0x[0-9a-f]{${digits}}$`));
-const [address, hash] = [hexOfLength(40), hexOfLength(64)];
+const address = hexOfLength(40);
+const hash = hexOfLength(64);
 const time = quantity.transform((seconds) => 1_000 * seconds).pipe(z.int().max(Date.UTC(9999, 0)));
 
 const authorizationSchema = z.object({

@@ -50,7 +50,8 @@ function notesOf(found: Reconciled, assets: readonly StatementAsset[]): Statemen
   const { period, balances, noHistory, noLogs, logsAfter, searched, exhausted } = found;
   const symbols = (test: (value: string) => boolean): string =>
     assets.flatMap(({ asset, token = COIN }) => (test(token) ? asset : [])).join(', ');
-  const [halved, failing] = [symbols((each) => searched.has(each)), symbols((each) => !balances.has(each))];
+  const halved = symbols((each) => searched.has(each));
+  const failing = symbols((each) => !balances.has(each));
   const transfers = logsAfter > period.from ? ` after block ${logsAfter}` : '';
   const stopped = [
     symbols((each) => exhausted.has(each)),
@@ -92,7 +93,8 @@ export function describeChain(
 
   const rowOf = (movement: Movement, amount: string, balance: string | undefined): StatementRow => {
     const { kind, units, block, hash, counterparty, isReverted } = movement;
-    const [time, record] = [times.get(block ?? -1), recordOf(movement)];
+    const time = times.get(block ?? -1);
+    const record = recordOf(movement);
     const name =
       counterparty && (names.get(counterparty) ?? (record?.to === counterparty ? record.payee : undefined));
     const isDebit = kind === 'fee' || kind === 'delegation' || (units < 0n && kind !== 'unexplained');

@@ -103,7 +103,8 @@ export class StatementJobs {
     }
     if (this.#jobs.has(job)) this.#keep(job);
     this.#ended.changed();
-    let [kept, rows] = [0, 0];
+    let kept = 0;
+    let rows = 0;
     for (const each of [...this.#jobs].reverse()) {
       if (each.result === undefined) continue;
       [kept, rows] = [kept + 1, rows + (each.result instanceof MpcError ? 0 : rowCountOf(each.result))];

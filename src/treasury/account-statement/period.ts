@@ -21,7 +21,8 @@ const FIRST_STEP = 4_096;
  * back before it halves, because a node may have dropped the blocks in the middle of its chain.
  */
 async function lastBlockAt(reader: ChainReader, time: number, top: number): Promise<number> {
-  let [low, high] = [top, top + 1];
+  let low = top;
+  let high = top + 1;
   for (let step = FIRST_STEP; (await reader.timeOf(low)) > time; step *= 2) {
     if (low === 0) return 0;
     [low, high] = [Math.max(0, low - step), low];

@@ -31,7 +31,8 @@ export function transferIn(
   account: string,
 ): LoggedTransfer | undefined {
   if (topics.length !== 3 || topics[0] !== TRANSFER_EVENT || !/^0x[0-9a-f]{64}/i.test(data)) return undefined;
-  const [from, to] = [`0x${topics[1]!.slice(-40)}`, `0x${topics[2]!.slice(-40)}`];
+  const from = `0x${topics[1]!.slice(-40)}`;
+  const to = `0x${topics[2]!.slice(-40)}`;
   const units = BigInt(data.slice(0, 66));
   if (units === 0n || (from === account) === (to === account)) return undefined;
   return from === account
@@ -72,7 +73,8 @@ export class TransferLogs {
 
   /** Yields the logs of a range in parts, each of which has all logs of its blocks. */
   async *read(range: Range): AsyncGenerator<Log[]> {
-    const [reader, width] = [this.#reader, range.to - range.from];
+    const reader = this.#reader;
+    const width = range.to - range.from;
     if (width === 1)
       return yield await reader.patiently(`the logs of block ${range.to}`, () => this.once(range));
     const logs = await reader.attempt(async () => {

@@ -191,7 +191,8 @@ export class ClaimStore {
 
   /** Stores a claim. If its id is new, it counts against the quota of `author`. */
   put(claim: Claim, author: PartyName): void {
-    const [name, { keepUntil }] = [nameOf(claim.order), this];
+    const name = nameOf(claim.order);
+    const { keepUntil } = this;
     const before = this.get(name);
     if (before === claim) return;
     this.#lastChange = Math.max(this.lastChange + 1, this.#clock.now().getTime());

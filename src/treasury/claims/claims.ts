@@ -167,7 +167,8 @@ export class Claims implements ClaimKeeper {
 
   /** A higher ballot renews a reservation. A mere copy of the claim does not. */
   #noteReservation(name: string, { reserved: nonce, promised: ballot, isChosen }: Claim): void {
-    const [known, now] = [this.#reservations.get(name), this.#context.clock.millis()];
+    const known = this.#reservations.get(name);
+    const now = this.#context.clock.millis();
     if (nonce === undefined || isChosen) this.#reservations.delete(name);
     else if (known?.nonce !== nonce || known.ballot.party !== ballot.party)
       this.#reservations.set(name, { nonce, ballot, since: now, renewedAt: now });
@@ -442,7 +443,8 @@ export class Claims implements ClaimKeeper {
 
   #vote(step: 'promise' | 'accept', asked: Claim, from: PartyName, holders: readonly PartyName[]): Vote {
     const name = nameOf(asked.order);
-    const [stored, isLeading] = [this.store.get(name), this.#isLeading(name)];
+    const stored = this.store.get(name);
+    const isLeading = this.#isLeading(name);
     const ballot = step === 'promise' ? asked.promised : asked.accepted?.ballot;
     const rival = this.#rivalOf(step, asked);
     const isAllowed =

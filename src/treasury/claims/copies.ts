@@ -33,7 +33,8 @@ import { isBehind, needsOf } from './standing.js';
 import { majorityOf } from './votes.js';
 
 /** The first and the longest pause before a party asks its peers again. */
-const [FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS] = [1_000, 3_600_000];
+const FIRST_PAUSE_MILLIS = 1_000;
+const MAX_PAUSE_MILLIS = 3_600_000;
 
 /**
  * `loss` is the time of the loss of a state folder that this party knew of when it wrote the entry, or 0. An
@@ -317,7 +318,8 @@ export class Copies implements Disposable {
 
   #standing(key: string): Standing {
     if (!this.#readBases.has(key) && this.#bases.has(key)) this.#readBases.set(key, this.#bases.get(key));
-    const [listed, stored] = [this.#listed(key), this.#readBases.get(key)];
+    const listed = this.#listed(key);
+    const stored = this.#readBases.get(key);
     const { parties = [], epoch = 0 } = listed === undefined ? {} : inForce(listed).sharing;
     const { loss, ...basis } =
       stored?.loss === this.#loss

@@ -94,7 +94,8 @@ function mergeVotes(stored: Claim, copy: Claim, winsTie: boolean): Claim {
 
 /** Orders the forms of one binding: a stop comes after its transaction, and before any replacement. */
 function isLater(one: Claim, other: Claim, winsTie: boolean): boolean {
-  const [a, b] = [boundOf(one), boundOf(other)];
+  const a = boundOf(one);
+  const b = boundOf(other);
   return (
     a !== undefined &&
     b !== undefined &&

@@ -210,7 +210,8 @@ async function findTransactionWithNonce(
 ): Promise<string | undefined> {
   // The search steps back from the latest block in doubling steps, and then bisects. At block `high`, the
   // nonce is always used. At block `low`, the nonce is unused, or the node has no state for that block.
-  let [low, high] = [-1, quantity.safeParse(await node.call('eth_blockNumber')).data ?? 0];
+  let low = -1;
+  let high = quantity.safeParse(await node.call('eth_blockNumber')).data ?? 0;
   for (let step = 1; high - low > 1; step *= 2) {
     const block = Math.max(high - step, Math.floor((low + high) / 2));
     if (((await unlessRefused(transactionCountOf(node, from, hexOf(block)))) ?? 0n) > nonce) high = block;

@@ -101,7 +101,9 @@ async function tipOf(node: ChainNode, base: bigint): Promise<bigint> {
 }
 
 /** The floor needs `MIN_BLOCKS` with transactions among `HISTORY_BLOCKS`, and lasts for `FLOOR_BLOCKS`. */
-const [HISTORY_BLOCKS, MIN_BLOCKS, FLOOR_BLOCKS] = [20, 5, 5n];
+const HISTORY_BLOCKS = 20;
+const MIN_BLOCKS = 5;
+const FLOOR_BLOCKS = 5n;
 const historySchema = z.object({
   gasUsedRatio: z.array(z.number()),
   reward: z.array(z.tuple([z.string().regex(/^0x[0-9a-f]{1,64}$/i)])),

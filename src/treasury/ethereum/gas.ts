@@ -20,7 +20,8 @@ const SMALL_GAS = 1_000_000n;
 /** How the unused recipients of estimates begin. The rest is random, so that nobody can fund one. */
 export const UNUSED_PREFIX = '0x756e75736564';
 /** The code of two deployments that differ only in that the first fills a storage slot. */
-const [FILLS_SLOT, FILLS_NONE] = ['0x6001600055', '0x6000600055'];
+const FILLS_SLOT = '0x6001600055';
+const FILLS_NONE = '0x6000600055';
 
 const estimateOf = async (node: ChainNode, call: object): Promise<bigint> =>
   numberFrom(node, await runContract(node, 'eth_estimateGas', call), 'eth_estimateGas');
@@ -75,7 +76,8 @@ async function gasIfEmptied(
   units: string,
   estimate: bigint,
 ): Promise<bigint> {
-  const [probes, name] = [openProbesOf(node), `${from} ${token}`];
+  const probes = openProbesOf(node);
+  const name = `${from} ${token}`;
   const probe = probes.get(name) ?? probeToken(node, from, token, units).finally(() => probes.delete(name));
   probes.set(name, probe);
   return (await probe)(estimate);

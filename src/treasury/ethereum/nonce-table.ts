@@ -101,7 +101,8 @@ export class NonceTable {
     most = 1,
   ): Promise<{ readonly first: number; readonly count: number }> {
     const requested = this.#requestedByPeers(account);
-    let [first, count] = [lowest, 0];
+    let first = lowest;
+    let count = 0;
     for (let nonce = lowest; count < most; nonce += 1) {
       const isTaken =
         requested.has(nonce) || this.#isOfPeer(account, nonce) || (await this.#isTaken(node, account, nonce));

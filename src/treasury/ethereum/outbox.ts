@@ -75,7 +75,8 @@ const QUICK_MILLIS = 1_000;
  * if the node has them. Some nodes, such as the replica nodes of rollups, can have a transaction and never
  * pass it on to be mined.
  */
-const [RESEND_TICKS, RESEND_NONCES] = [6, 16n];
+const RESEND_TICKS = 6;
+const RESEND_NONCES = 16n;
 /**
  * For this many ticks, a new outbox sends nothing unless it knows the freezes of a quorum (this party
  * included). A key may have been frozen while this party was down, and the peers need time to report that.
@@ -284,7 +285,8 @@ export class TransactionOutbox {
     const node = this.#options.node();
     for (const each of this.#active.filter(isToSend)) if (!this.#hasOwner(each)) this.#store.stop(each);
     if (node === undefined) throw new MpcError('UNREACHABLE', 'the settings name no node for its chain');
-    const [isFinalityDue, isResendDue] = [this.#isFinalityDue, this.#isResendDue];
+    const isFinalityDue = this.#isFinalityDue;
+    const isResendDue = this.#isResendDue;
     [this.#isFinalityDue, this.#isResendDue] = [false, false];
     const [latest, final] = await Promise.all([
       transactionCountOf(node, from, 'latest'),
@@ -539,7 +541,8 @@ export class TransactionOutbox {
    */
   #alert(unmined: readonly TrackedTransaction[]): void {
     const { chain, from, warn } = this.#options;
-    const [account, { problems }] = [accountOf(this.#options), this.#store];
+    const account = accountOf(this.#options);
+    const { problems } = this.#store;
     const { ordered: tracked, afterGap = [] } = blockingTransactionOf(unmined) ?? {};
     if (afterGap.length > 0) this.#options.blocked(tracked!.head, tracked!.behind!.nonce);
     if (this.#blocker === undefined || this.#blocker.ordered !== tracked)

@@ -275,7 +275,8 @@ export class RetryDetector {
     const last = same.at(-1)!;
     const signed = this.#store.signedOf(last);
     if (signed === undefined) return undefined;
-    const [old, wanted] = [await limitsOf(fromHex(signed.slice(2))!), await limitsOf(message)];
+    const old = await limitsOf(fromHex(signed.slice(2))!);
+    const wanted = await limitsOf(message);
     const isAlike = (one: bigint, other: bigint): boolean =>
       one === other || (one < 2n * other && other < 2n * one);
     return old.every((each, at) => isAlike(each, wanted[at]!)) ? last : undefined;

@@ -144,7 +144,9 @@ export class Transactions {
     sends: boolean,
   ): Promise<string> {
     const { accessKeyId: owner } = caller.session.client;
-    const [from, { key, path }, { chain }] = [account.address.toLowerCase(), account, params];
+    const from = account.address.toLowerCase();
+    const { key, path } = account;
+    const { chain } = params;
     const name = hashOf([owner, from, sends, params]);
     const asked: SubmittedCall = { owner, name, chain, from, key, path, sends, payment: paymentOf(params) };
     if (sends && params.nonce === undefined) this.#checkBatch(caller, name);
@@ -275,7 +277,8 @@ export class Transactions {
     const { clock, signal } = this.#service.context;
     const { owner, chain, from, sends } = asked;
     const { nodeOf, most } = this.#options;
-    const [node, account] = [nodeOf(chain), accountOf(asked)];
+    const node = nodeOf(chain);
+    const account = accountOf(asked);
     using _turn = await this.nonces.lock(asked);
     const isCancellation = params.to?.toLowerCase() === from && params.value === 0n && params.data === '0x';
     const { earlier, nonce: fixed = params.nonce }: RetryDecision = sends
@@ -500,7 +503,8 @@ export class Transactions {
    */
   async closeGap(ended: KeyAccount): Promise<void> {
     const { daemon } = this.#service;
-    const [node, account] = [this.#options.nodeOf(ended.chain), accountOf(ended)];
+    const node = this.#options.nodeOf(ended.chain);
+    const account = accountOf(ended);
     using _turn = await this.nonces.lock(ended);
     const all = this.#store.activeOf(account);
     const isWaiting = ({ request }: TrackedTransaction): boolean =>

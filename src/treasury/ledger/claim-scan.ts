@@ -6,7 +6,8 @@ import type { ClaimStore } from '../claims/claim-store.js';
 import type { Archive } from './archive.js';
 
 /** The reading pauses after this many payments, for long enough that the daemon's start gets on. */
-const [PAYMENTS_PER_TURN, PAUSE_MILLIS] = [500, 20];
+const PAYMENTS_PER_TURN = 500;
+const PAUSE_MILLIS = 20;
 
 /** `order` is undefined if the claim cannot be read. */
 export type PaymentVisitor = (name: string, order: Order | undefined, isPaid: boolean) => void;

@@ -50,7 +50,8 @@ export async function* ledgerCsv(
   list: (page: Pick<PaymentParams<'payments'>, 'after' | 'limit' | 'whole'>) => Promise<LedgerPage>,
   most = Number.POSITIVE_INFINITY,
 ): AsyncGenerator<string> {
-  let [head, left] = [`${Object.keys(COLUMNS).join(',')}\r\n`, most];
+  let head = `${Object.keys(COLUMNS).join(',')}\r\n`;
+  let left = most;
   const load = (after?: string): Promise<LedgerPage> =>
     list({ after, limit: Math.min(left, PAGE_ROWS), whole: after === undefined || undefined });
   for (let coming: Promise<LedgerPage> | undefined = load(); coming !== undefined; head = '') {

@@ -211,7 +211,8 @@ export class Duplicates {
 
   add(name: string, order: Order): void {
     const row = rowOf(order);
-    const [id, content] = [TEXTS.id(row), TEXTS.content(row)];
+    const id = TEXTS.id(row);
+    const content = TEXTS.content(row);
     // A claim changes several times, and an abandoned one can get another order.
     const check = quickHash(content);
     for (const [position, other] of this.#index.find(id))

@@ -21,7 +21,8 @@ export function paymentTestOf(
       hint: "write 0x and 40 hex digits, or the payee's name",
     });
   if ((since ?? until ?? to ?? search) === undefined) return undefined;
-  const [recipient, words] = [to && searchForm(to.trim()), wordsOf(search ?? '')];
+  const recipient = to && searchForm(to.trim());
+  const words = wordsOf(search ?? '');
   return (payment) => {
     const time = payment.minedAt ?? payment.since;
     return (

@@ -28,10 +28,8 @@ export function indexesOf(
   const known = ALL.get(daemon);
   if (known !== undefined) return known;
   const { store } = claimsOf(daemon);
-  const [ledger, duplicates] = [
-    new LedgerIndex(),
-    new Duplicates(store, context.clock, context.formerPayees),
-  ];
+  const ledger = new LedgerIndex();
+  const duplicates = new Duplicates(store, context.clock, context.formerPayees);
   const archive = new Archive(context, store);
   const scan = new ClaimScan(store, archive, context.signal, (name, order, isPaid) => {
     ledger.add(name, order, isPaid);

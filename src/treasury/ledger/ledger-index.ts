@@ -39,7 +39,8 @@ function positionOf(cursor: string): Position {
 
 /** Returns the index of the first of the sorted `entries` that comes after `position`. */
 function indexAfter(entries: readonly Position[], position: Position): number {
-  let [low, high] = [0, entries.length];
+  let low = 0;
+  let high = entries.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if (compare(entries[middle]!, position) > 0) high = middle;

@@ -105,7 +105,8 @@ export function compareWithEarlier(view: DaemonView, rows: readonly Row[]): Comp
     rows.map((row, at) => ({ ...row, usualUntil: equal[at]?.since })),
   );
   const [first, ...more] = rows.flatMap((row, at) => {
-    const [other, time] = [equal[at], row.since ? Date.parse(row.since) : context.clock.now().getTime()];
+    const other = equal[at];
+    const time = row.since ? Date.parse(row.since) : context.clock.now().getTime();
     return other && time - other.since < EARLIEST * usualGapOf(view, row, other) ? { id: row.id, other } : [];
   });
   const warnings: string[] = [];

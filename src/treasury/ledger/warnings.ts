@@ -48,7 +48,8 @@ function repeatedIdWarning(
     return `${fact}: ${more.length === 0 ? 'it' : 'at least one'} was signed there, so this request can pay again. Call an operator`;
   // A signer that has lost its state folder shows no warning either. But it cannot sign a request that names
   // the lost folder.
-  const [earlier, own] = [rowStates.signersOf(other), rowStates.signersOf(id)];
+  const earlier = rowStates.signersOf(other);
+  const own = rowStates.signersOf(id);
   const signersKnow =
     earlier?.signers.includes(self) === false &&
     isDeepStrictEqual([earlier.signers, earlier.folders], [own?.signers, own?.folders]);

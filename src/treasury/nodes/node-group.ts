@@ -140,7 +140,8 @@ export class NodeGroup implements SharedNode {
    * forwarded for a client.
    */
   async callRaw(method: string, params: string, client?: ForwardingClient): Promise<string> {
-    const [members, before] = [this.inTurn, this.#current];
+    const members = this.inTurn;
+    const before = this.#current;
     if (members.length === 1) {
       this.#current = members[0]!.node;
       return await this.#current.callRaw(method, params, client);

@@ -161,7 +161,8 @@ export class HttpNode implements ChainNode {
   ): Promise<string> {
     if (method === SEND) return await this.#checkedExchange(method, params, client, attempt);
     using ending = anyOf(this.#signal, client?.signal, attempt?.signal);
-    const [{ limit }, start] = [this, this.#clock.millis()];
+    const { limit } = this;
+    const start = this.#clock.millis();
     let failure: NodeFailure | undefined;
     for (let tries = 1; ; ) {
       if (limit.isPaused) {
@@ -244,7 +245,8 @@ export class HttpNode implements ChainNode {
     attempt?.onSend?.();
     const { status, text, retryAfter } = await this.#post(call, ending, client, method !== SEND);
     const fields = isJson(text) ? fieldsIn(text) : undefined;
-    const [result, error] = [fields?.get('result'), fieldsIn(fields?.get('error') ?? 'null')];
+    const result = fields?.get('result');
+    const error = fieldsIn(fields?.get('error') ?? 'null');
     const [number, message] = ['code', 'message'].map((name) => valueIn(error?.get(name) ?? 'null'));
     const httpError = `${status === 429 ? 'limits its calls, and ' : ''}answers with status ${status}`;
     if (typeof number === 'number' && Number.isSafeInteger(number) && typeof message === 'string') {
@@ -282,7 +284,8 @@ export class HttpNode implements ChainNode {
 
   /** After a change of the proxy, calls that are under way finish on their connections, which then close. */
   #currentPools(): Pools {
-    const [proxy, old] = [this.#proxy?.(), this.#pools];
+    const proxy = this.#proxy?.();
+    const old = this.#pools;
     if (old !== undefined && old.proxy === proxy) return old;
     for (const agent of old ? [old.own, old.clients] : []) {
       agent.maxFreeSockets = 0;
@@ -328,7 +331,8 @@ export class HttpNode implements ChainNode {
         });
         request.on('response', (response) => {
           isAnswered = true;
-          const [status, body] = [response.statusCode ?? 0, new CollectedBytes()];
+          const status = response.statusCode ?? 0;
+          const body = new CollectedBytes();
           const retryAfter = response.headers['retry-after'];
           response.on('error', fail);
           if (status === 429 || (status === 503 && retryAfter !== undefined)) this.limit.exceeded(retryAfter);
@@ -392,7 +396,8 @@ export function shownUrl(url: string): string {
   const labels = hostname
     .split('.')
     .map((label, at, all) => (at < all.length - 2 && label.length >= MIN_SECRET_LENGTH ? '*' : label));
-  const [user, rest] = [username || password ? '*@' : '', pathname !== '/' || search ? '/*' : ''];
+  const user = username || password ? '*@' : '';
+  const rest = pathname !== '/' || search ? '/*' : '';
   return `${protocol}//${user}${labels.join('.')}${port && `:${port}`}${rest}`;
 }
 
@@ -401,7 +406,8 @@ export function shownUrl(url: string): string {
  * the decoded form that the server sees.
  */
 function secretsOf({ hostname, pathname, search, searchParams, username, password }: URL): string[] {
-  const [user, secret] = [decodeURIComponent(username), decodeURIComponent(password)];
+  const user = decodeURIComponent(username);
+  const secret = decodeURIComponent(password);
   const basic = Buffer.from(`${user}:${secret}`).toString('base64');
   const parts = [...hostname.split('.'), ...`${pathname}${search}`.split(/[/?&=]/), ...searchParams.values()];
   const long = [...parts, username, user, basic].filter(({ length }) => length >= MIN_SECRET_LENGTH);

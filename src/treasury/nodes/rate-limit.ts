@@ -12,7 +12,8 @@ import { Condition, Semaphore } from '../../core/condition.js';
  * The length of a pause if the node sends no `Retry-After` header. It starts at `FIRST_PAUSE_MILLIS`, and
  * doubles with each pause up to `MAX_PAUSE_MILLIS`.
  */
-const [FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS] = [1_000, 60_000];
+const FIRST_PAUSE_MILLIS = 1_000;
+const MAX_PAUSE_MILLIS = 60_000;
 const MAX_RETRY_AFTER_MILLIS = 3_600_000;
 /** The lowest pace, in calls a second. A node that refuses an idle daemon has not shown its rate. */
 const MIN_RATE = 5;
@@ -86,7 +87,8 @@ export class NodeRateLimit {
     using _turn = await this.#line.enter(signal);
     if (this.isPaused) return;
     if (this.#nextTurn > clock.millis()) await pause(clock, this.#nextTurn - clock.millis(), signal);
-    const [now, { rate, since }] = [clock.millis(), this.#pace];
+    const now = clock.millis();
+    const { rate, since } = this.#pace;
     const interval = 1_000 / rate / 2 ** (((now - since) / DOUBLING_MILLIS) ** 2);
     this.#nextTurn = Math.max(this.#nextTurn, now - SLACK_MILLIS) + interval;
   }

@@ -63,7 +63,8 @@ const titled = (header: Cells, ...names: readonly string[]): number[] =>
 
 /** Returns the positions of the cells that name `column`. */
 function candidatesFor(header: Cells, column: Column): number[] {
-  const [exact, others] = [titled(header, column), titled(header, ...HEADERS[column])];
+  const exact = titled(header, column);
+  const others = titled(header, ...HEADERS[column]);
   const all = titled(header, column, ...HEADERS[column]);
   switch (column) {
     case 'id':

@@ -81,7 +81,8 @@ export class Asking {
   /** Plans the new jobs of the call of `first`, once no peer is known to work on any of them. */
   async plan(first: Job): Promise<void> {
     const all = this.#jobs.ofCall(first);
-    const [{ call }, own] = [first.stored, all.filter(({ state }) => state.is === 'new')];
+    const { call } = first.stored;
+    const own = all.filter(({ state }) => state.is === 'new');
     // If this call repeats a new row of an earlier call, that call is planned first. Only its plan shows
     // whether the row needs people, and so whether this call does.
     const isReady = own.every(({ isClear, stored }) => isClear && stored.call === call);
@@ -146,7 +147,8 @@ export class Asking {
       refusedBy = [],
       operators = [],
     } = (jobs.find(({ state }) => state.is === 'new') ?? jobs[0]!).stored;
-    const [isForApprovers, isRefused] = [pieces.some(needsApprovers), pieces.some(isDenied)];
+    const isForApprovers = pieces.some(needsApprovers);
+    const isRefused = pieces.some(isDenied);
     // If only the peers have rules, `mustAsk` means that one of them has refused to sign without approvers.
     // This party has no other way to learn that people are needed.
     const wasAsked = jobs.some(

@@ -89,7 +89,8 @@ export interface Names {
 
 export function namesOf(parts: PaymentParts): Names {
   const { store, cluster, policyApprovals, formerPayees } = parts.service.context;
-  const [keys, coins] = [new Map<string, string | undefined>(), new Map<number, string>()];
+  const keys = new Map<string, string | undefined>();
+  const coins = new Map<number, string>();
   return {
     tokens: cluster.tokens,
     addresses: policyApprovals.file.policy?.names,
@@ -159,13 +160,16 @@ export function describeFinal(
 export async function archive({ claims: { store }, indexes }: PaymentParts, name: string): Promise<void> {
   await indexes.scan.done;
   if (indexes.archive.get(name)) return;
-  const [claim, progress, version] = [store.get(name), store.progressOf(name), store.versionOf(name)];
+  const claim = store.get(name);
+  const progress = store.progressOf(name);
+  const version = store.versionOf(name);
   const binding = chosenOf(claim);
   const isComplete = isCertain(progress?.mined) && progress?.mined?.time !== undefined;
   if (binding === undefined || !('closed' in binding || isComplete)) return;
   const { order } = claim!;
   const outcome = await endOf(binding, progress);
-  const [from, to] = [await checksumIn(order, order.from), await checksumIn(order, order.to)];
+  const from = await checksumIn(order, order.from);
+  const to = await checksumIn(order, order.to);
   indexes.archive.add({ name, version, order, from, to, outcome });
 }
 

@@ -35,8 +35,11 @@ import { nodeOf, type PaymentParts, waitsForText } from './parts.js';
  * `SLOW_MILLIS` after a minute, or once all payments are mined. Final blocks are checked at the slow pace,
  * which backs off while nothing changes.
  */
-const [FIRST_MILLIS, QUICK_MILLIS, SLOW_MILLIS] = [500, 3_000, 15_000];
-const [MINUTE_MILLIS, HOUR_MILLIS] = [60_000, 3_600_000];
+const FIRST_MILLIS = 500;
+const QUICK_MILLIS = 3_000;
+const SLOW_MILLIS = 15_000;
+const MINUTE_MILLIS = 60_000;
+const HOUR_MILLIS = 3_600_000;
 
 /** Few calls at a time leave the node to new payments, even while a recovered party reads thousands. */
 const PARALLEL_READS = 4;
@@ -44,7 +47,8 @@ const PARALLEL_READS = 4;
 /**
  * At the start, claims are read in batches of this size, with pauses that let the rest of the daemon start.
  */
-const [SCANNED_AT_ONCE, PAUSE_MILLIS] = [256, 20];
+const SCANNED_AT_ONCE = 256;
+const PAUSE_MILLIS = 20;
 
 interface Followed {
   readonly name: string;
@@ -162,7 +166,8 @@ export class Follower {
   follow(name: string): void {
     const { claims, service, warn } = this.#parts;
     this.#latestChange = Math.max(this.#latestChange, claims.store.changeOf(name));
-    const [known, claim] = [this.#payments.get(name), claims.store.get(name)];
+    const known = this.#payments.get(name);
+    const claim = claims.store.get(name);
     // If the claim now has another nonce or account, forget the old one. A binding can change until it is
     // chosen.
     if (
@@ -188,7 +193,8 @@ export class Follower {
    */
   async #reopenIfListed(name: string): Promise<void> {
     const { store } = this.#parts.claims;
-    const [binding, mined] = [boundOf(store.get(name)), store.progressOf(name)?.mined];
+    const binding = boundOf(store.get(name));
+    const mined = store.progressOf(name)?.mined;
     if (!binding || !isUnlisted(mined) || !(await hashesOf(binding)).includes(mined!.hash)) return;
     if (!isUnlisted(store.progressOf(name)?.mined)) return;
     store.setProgress(name, { mined: undefined });
@@ -230,11 +236,13 @@ export class Follower {
 
   #add(name: string): Followed | undefined {
     const { store } = this.#parts.claims;
-    const [claim, mined] = [store.get(name), store.progressOf(name)?.mined];
+    const claim = store.get(name);
+    const mined = store.progressOf(name)?.mined;
     const nonce = boundOf(claim)?.nonce;
     if (claim === undefined || nonce === undefined || isCertain(mined)) return undefined;
     if (this.#payments.has(name)) return this.#payments.get(name);
-    const [{ order }, { clock }] = [claim, this.#parts.service.context];
+    const { order } = claim;
+    const { clock } = this.#parts.service.context;
     const account = this.#accounts.get(nameOfAccount(order)) ?? {
       ...{ order, payments: new Set(), backlog: [], round: Promise.resolve() },
       ...{ final: -1, activeAt: Number.NEGATIVE_INFINITY, changedAt: clock.millis(), slowAt: 0 },
@@ -383,7 +391,8 @@ export class Follower {
   /** Brings payments of one account up to date. */
   async #update(payments: readonly Followed[], view: View): Promise<void> {
     const { claims, service, warn } = this.#parts;
-    const [unread, untold] = [[...payments], new Map<Followed, Order>()];
+    const unread = [...payments];
+    const untold = new Map<Followed, Order>();
     const read = async (payment: Followed, missing?: readonly string[]): Promise<boolean> =>
       await this.#read(payment, view, missing).catch((cause: unknown) => {
         this.#noteFailure(payment.account, cause);

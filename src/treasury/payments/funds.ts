@@ -100,9 +100,12 @@ export const balancesOf = async (
   (await Promise.all(parts.nodes.chains.map((chain) => balancesOn(parts, { ...account, chain })))).flat();
 
 /** The `GasPriceOracle` of the OP Stack, and its `getL1Fee(bytes)` and `getOperatorFee(uint256)`. */
-const [ORACLE, L1_FEE, OPERATOR_FEE] = [`0x42${'0'.repeat(37)}f`, '0x49948e0e', '0x275aedd2'];
+const ORACLE = `0x42${'0'.repeat(37)}f`;
+const L1_FEE = '0x49948e0e';
+const OPERATOR_FEE = '0x275aedd2';
 /** The most bytes of an unsigned transaction and of a transfer's data. The oracle adds the signature. */
-const [ENVELOPE_BYTES, TRANSFER_BYTES] = [96, 96];
+const ENVELOPE_BYTES = 96;
+const TRANSFER_BYTES = 96;
 const oracleAt = memoized((_: ChainNode) => ({ isMissing: false }));
 /** The operator fee grows in proportion to the gas, so any amount of gas shows its price. */
 const SAMPLE_GAS = 1_000_000;
@@ -182,7 +185,8 @@ export function fundsFor(parts: PaymentParts, orders: readonly Order[]): Promise
   const [{ chain, from }] = orders as [Order];
   const node = nodeOf(parts, chain);
   const assets = new Map([coinOfChain(parts, chain), ...orders].map((asset) => [asset.token ?? '', asset]));
-  const [reads, name] = [openReadsOf(parts), [chain, from, ...assets.keys()].join()];
+  const reads = openReadsOf(parts);
+  const name = [chain, from, ...assets.keys()].join();
   const read = reads.get(name) ?? readFunds(node, from, assets).finally(() => reads.delete(name));
   reads.set(name, read);
   return read;
@@ -224,10 +228,12 @@ export function lackOf(
   fresh: readonly CostedOrder[],
   open: readonly CostedOrder[],
 ): MpcError | undefined {
-  const [needs, promised] = [needsOf(fresh, dataFee), needsOf(open, dataFee)];
+  const needs = needsOf(fresh, dataFee);
+  const promised = needsOf(open, dataFee);
   const { from, chain } = fresh[0]!.order;
   for (const [token, needed] of needs) {
-    const [balance, taken] = [balances.get(token)!, promised.get(token) ?? 0n];
+    const balance = balances.get(token)!;
+    const taken = promised.get(token) ?? 0n;
     if (needed === 0n || needed + taken <= balance) continue;
     const { asset, decimals } =
       token === '' ? coinOfChain(parts, chain) : fresh.find(({ order }) => order.token === token)!.order;

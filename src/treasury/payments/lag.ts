@@ -25,7 +25,9 @@ interface MinedCount {
 }
 
 export async function minedCountOf(parts: PaymentParts, account: ChainAccount): Promise<MinedCount> {
-  const [node, lags, name] = [nodeOf(parts, account.chain), lagsOf(parts), nonceNameOf(account, '')];
+  const node = nodeOf(parts, account.chain);
+  const lags = lagsOf(parts);
+  const name = nonceNameOf(account, '');
   const latest = Number(await transactionCountOf(node, account.from, 'latest'));
   const { nonce, party } = parts.claims.otherNonces.highestFinal(account);
   if (latest > Math.min(nonce, lags.get(name)?.nonce ?? nonce)) lags.delete(name);

@@ -66,7 +66,8 @@ export class Lookup {
     const { claims } = this.#parts;
     const { id, key, path = '' } = params;
     if (key === undefined) {
-      const [suffix, isSelected] = [idSuffixOf(id), payer.filter({ path })];
+      const suffix = idSuffixOf(id);
+      const isSelected = payer.filter({ path });
       const names = this.#names().filter((name) => name.endsWith(suffix));
       const orders = names
         .flatMap((name) => this.#orderOf(name) ?? [])
@@ -97,7 +98,8 @@ export class Lookup {
    * such as each month's payroll. The name then means the file with open rows, or else the latest.
    */
   async findFile(params: PaymentParams<'cancel-file'>, payer: Payer): Promise<Map<string, Payment>> {
-    const [isSelected, title] = [payer.filter(params), quotedText(params.file, 200)];
+    const isSelected = payer.filter(params);
+    const title = quotedText(params.file, 200);
     // If this party cannot catch up with the holders, it can still stop the rows that it knows. So that error
     // is thrown only if no open file is found.
     const gap = await this.#catchUp(payer.keys(params)).catch(asMpcError);
@@ -236,7 +238,8 @@ export class Lookup {
     const { indexes, service } = this.#parts;
     const { files } = this.#tracker;
     const { state, after, file, byFile, limit = MAX_LISTED_PAYMENTS } = params;
-    const [isSelected, isWanted] = [payer.filter(params), paymentTestOf(params, service.context.clock.now())];
+    const isSelected = payer.filter(params);
+    const isWanted = paymentTestOf(params, service.context.clock.now());
     if (params.whole) {
       await this.#catchUp(payer.keys(params));
       const { since } = filterOf({ since: params.since }, service.context.clock.now());
@@ -378,7 +381,8 @@ export class Lookup {
     remark = this.#tracker.follower.remarkOn(name),
     peerRequestOf = peerRequests(this.#parts),
   ): Promise<Payment> {
-    const [claim, job] = [this.#parts.claims.store.get(name), this.#jobs.get(name)];
+    const claim = this.#parts.claims.store.get(name);
+    const job = this.#jobs.get(name);
     if (claim === undefined && job === undefined)
       throw new MpcError('USAGE', 'there is no payment with that id any more');
     return await describePayment(this.#parts, { claim, job, remark, peerRequestOf });

@@ -81,7 +81,8 @@ async function checkUnmined({ nodes, claims }: PaymentParts, account: KeyAccount
     });
   // `latest` is read before `pending`, so that a transaction that is mined between the two calls is still
   // checked.
-  const [mined, pending] = [await countAt('latest'), await countAt('pending')];
+  const mined = await countAt('latest');
+  const pending = await countAt('pending');
   for (let nonce = mined; nonce < pending; nonce += 1)
     if (boundOf(claims.holderOf(account, nonce))?.nonce !== nonce)
       throw new MpcError(

@@ -64,7 +64,8 @@ export class OpenRequests {
    * that it has voided would count again.
    */
   resume(): void {
-    const [jobs, { policyApprovals }] = [this.#jobs, this.#parts.service.context];
+    const jobs = this.#jobs;
+    const { policyApprovals } = this.#parts.service.context;
     // If the policy has already changed since the start, all open requests are replaced. The daemon can catch
     // up on missed changes before this watcher exists.
     if (policyApprovals.isInForce && policyApprovals.paymentHashes.size > 1)
@@ -109,7 +110,8 @@ export class OpenRequests {
    * approval modes have changed.
    */
   #lacksPeople({ state, order }: Job): boolean {
-    const [parts, asked] = [this.#parts, grantOf(state)!.asked!];
+    const parts = this.#parts;
+    const asked = grantOf(state)!.asked!;
     const { initiator } = parts.service.daemon;
     if (!order.asked || initiator.holdOf(asked.request) !== 'rows') return false;
     const { without } = paymentRequestOf(initiator.find(asked.request)!.request.content)!;

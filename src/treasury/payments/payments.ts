@@ -279,7 +279,8 @@ export class Payments {
     const { claims, service } = this.#parts;
     const call = toHex(service.context.random(8));
     const jobs = await submission.check(() => {
-      const [fresh, { open, failed }] = [submission.toSubmit(), submission];
+      const fresh = submission.toSubmit();
+      const { open, failed } = submission;
       if (
         fresh.length > 0 &&
         this.#jobs.all.filter(({ stored }) => stored.owner === payer.owner).length + fresh.length >

@@ -120,7 +120,8 @@ const pricingAt =
   (percent: bigint): Pricing =>
   ({ usual, tip, gas, maxFee }) =>
     within(feesAt(usual, percent, tip), gas, maxFee);
-const [usualFees, lowFees] = [pricingAt(USUAL_CAP), pricingAt(LOW_CAP)];
+const usualFees = pricingAt(USUAL_CAP);
+const lowFees = pricingAt(LOW_CAP);
 const earlierFees: Pricing = (row) => within(lowFees(row), row.gas, row.earlierCeiling);
 
 const withoutFees = memoized(
@@ -240,7 +241,8 @@ export async function planPieces<R extends Row>(
         });
         ahead = verdict?.after() ?? ahead;
       }
-      const [denied, asked] = [made.filter(isDenied).length, approvalsOf(made)];
+      const denied = made.filter(isDenied).length;
+      const asked = approvalsOf(made);
       if (best === undefined || (denied - best.denied || asked - best.asked) < 0)
         best = { made, denied, asked, ahead };
     }

@@ -118,7 +118,8 @@ export class Readiness {
    * payment request, all have that one.
    */
   async prepare(jobs: readonly Job[], node: ChainNode, first: number, funds: Funds): Promise<Prepared[]> {
-    const [parts, head] = [this.#parts, jobs[0]!];
+    const parts = this.#parts;
+    const head = jobs[0]!;
     const unmined = await unminedOf(parts, head.order, funds.latest, first);
     this.#waiting = this.#jobs.all.filter(
       ({ order, waitsSince }) => waitsSince !== undefined && accountOf(order) === accountOf(head.order),
@@ -182,7 +183,8 @@ export class Readiness {
     { funds, unmined, reserved }: Means,
   ): Promise<bigint | undefined> {
     const parts = this.#parts;
-    const [rows, usual] = [jobs.map(openRowOf), funds.fees];
+    const rows = jobs.map(openRowOf);
+    const usual = funds.fees;
     const orders = rows.map(({ order }) => order);
     const isKnown = hasBegun || orders.every(({ token = '' }) => funds.balances.has(token));
     const { balances } = isKnown ? funds : await fundsFor(parts, orders).catch(ifFailing(() => funds));
@@ -247,7 +249,8 @@ export class Readiness {
     headroom: bigint | undefined,
   ): Promise<ReadyRow[]> {
     const parts = this.#parts;
-    const [{ fees: usual }, states] = [funds, jobs.map(({ state }) => state)];
+    const { fees: usual } = funds;
+    const states = jobs.map(({ state }) => state);
     const estimates = await Promise.all(
       jobs.map(async (job) => {
         const { order, gas, tip } = job.stored;
@@ -262,7 +265,8 @@ export class Readiness {
     );
     const taken = [...reserved.costs];
     const check = async (job: Job, at: number): Promise<ReadyRow[]> => {
-      const [gas, { order, tip, maxFee }] = [estimates[at]!, job.stored];
+      const gas = estimates[at]!;
+      const { order, tip, maxFee } = job.stored;
       const state = states[at]!;
       if (job.state !== state) return [];
       const costOf = (each: Order, units: bigint): CostedOrder => ({
@@ -495,7 +499,8 @@ function oneSigningOf(jobs: readonly Job[], usual: Fees): readonly Job[] {
 function feesOf({ job, gas, usual, headroom }: ReadyRow, percent: bigint): Fees {
   const { tip, maxFee, order } = job.stored;
   const { ruleFee } = grantOf(job.state) ?? {};
-  const [lowest, isForCoin] = [capOf(feesAt(usual, LOW_CAP, tip)), order.token === undefined];
+  const lowest = capOf(feesAt(usual, LOW_CAP, tip));
+  const isForCoin = order.token === undefined;
   const cancellable = (most: bigint | string | undefined): bigint | undefined =>
     most === undefined ? undefined : gas * larger(priceOf(usual, tip), cancellableCap(BigInt(most), gas));
   const limits = [

@@ -123,7 +123,8 @@ export function whyAboveCap(
   sent: Sent,
   { gas, fees, content }: Draft,
 ): string | undefined {
-  const [fee, cap] = [gas * capOf(fees), feeCapOf(sent)];
+  const fee = gas * capOf(fees);
+  const cap = feeCapOf(sent);
   // If the original was already above the nodes' cap, its cancellation may be too. It must outbid the
   // original, and the caller cannot give it a `maxFee`.
   const isLifted =

@@ -167,7 +167,9 @@ function totalsOf(counts: readonly SpendCount[]): SpendCount[] {
 
 /** Returns the largest count up to `most` that fits, or 0. The search is cheapest if that is `guess`. */
 export function largestFitting(most: number, fits: (count: number) => boolean, guess = most): number {
-  let [good, bad, count] = [0, most + 1, Math.min(Math.max(1, guess), most)];
+  let good = 0;
+  let bad = most + 1;
+  let count = Math.min(Math.max(1, guess), most);
   while (bad - good > 1) {
     if (fits(count)) good = count;
     else bad = count;

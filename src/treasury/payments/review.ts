@@ -82,7 +82,8 @@ export interface PaymentHeading {
 }
 
 /** An amount is unusual above this many times the payee's latest payments, or else the median of its file. */
-const [TIMES_EARLIER, TIMES_MEDIAN] = [2n, 5n];
+const TIMES_EARLIER = 2n;
+const TIMES_MEDIAN = 5n;
 
 /**
  * Returns undefined unless the transaction is exactly the transfer that the result describes. Its fields are
@@ -97,7 +98,8 @@ function transferIn(
   const { chain, asset, amount, to: [to] = [] } = facts;
   if (!payment?.terms?.content || payment.replaces || !from || typeof chain !== 'number') return undefined;
   const assets = assetsOf(chain, context.cluster);
-  const [listed, coin] = [assets.find((each) => each.asset === asset), assets.find(({ token }) => !token)];
+  const listed = assets.find((each) => each.asset === asset);
+  const coin = assets.find(({ token }) => !token);
   if (!listed || !coin || !to || !/^\d+(\.\d+)?$/.test(amount ?? '')) return undefined;
   const units = String(unitsOf(amount!) / 10n ** BigInt(MAX_DECIMALS - listed.decimals));
   const content = contentOf({ token: listed.token, to: to.toLowerCase(), units });
@@ -206,8 +208,10 @@ export async function rowsOf(
   const rows: PaymentRow[] = [];
   for (const [at, { warnings, ...transfer }] of transfers.entries()) {
     const { to, note, chain } = transfer;
-    const [listing, times] = [listingOf(service, to), seen.get(to.toLowerCase())!];
-    const [change, before] = [unpaidChangeTo(service, to, reader), last[at]];
+    const listing = listingOf(service, to);
+    const times = seen.get(to.toLowerCase())!;
+    const change = unpaidChangeTo(service, to, reader);
+    const before = last[at];
     const usual = amountRemarks(service, transfer, medians.get(`${chain} ${transfer.asset}`)!);
     const texts: Readonly<Record<(typeof REMARKS)[number], readonly string[] | string | false | undefined>> =
       {

@@ -331,7 +331,8 @@ export class Signer {
     const tried = new Map(
       all.flatMap((job) => ((job.tried ?? -1) >= first ? [[job.tried!, job] as const] : [])),
     );
-    const [kept, now] = [tried.get(first), parts.service.context.clock.millis()];
+    const kept = tried.get(first);
+    const now = parts.service.context.clock.millis();
     if (kept && !due.includes(kept) && now < (kept.triedAt ?? -Infinity) + RESERVATION_MILLIS) return [];
     const others = due.filter((job) => tried.get(job.tried!) !== job);
     const head = kept && due.includes(kept) ? kept : (others[0] ?? due[0]!);

@@ -52,7 +52,8 @@ export class StatementRecords {
     period: { readonly since: string; readonly until: string | undefined },
   ): Promise<Pick<Query, 'settled' | 'hashes'>> {
     const { key, path, chain } = this.account;
-    const [settled, hashes] = [[] as Query['settled'][number][], new Set<string>()];
+    const settled = [] as Query['settled'][number][];
+    const hashes = new Set<string>();
     let after: string | undefined;
     do {
       const page = await lookup.list({ key, path, ...period, after, limit: MAX_PAYMENTS }, payer);

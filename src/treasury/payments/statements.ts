@@ -109,9 +109,12 @@ export class Statements {
   }
 
   async #ofChain(account: ChainAccount, run: Run): Promise<ChainStatement> {
-    const [parts, { chain, from }, { since, until }] = [this.#parts, account, run.period];
+    const parts = this.#parts;
+    const { chain, from } = account;
+    const { since, until } = run.period;
     const { cluster } = parts.service.context;
-    const [name, node] = [chainName(chain, cluster), this.#nodeOf(chain, run)];
+    const name = chainName(chain, cluster);
+    const node = this.#nodeOf(chain, run);
     const tokens = assetsOf(chain, cluster).filter(({ token }) => token !== undefined);
     const assets = [coinOfChain(parts, chain), ...tokens];
     const records = new StatementRecords(parts, account, run.signal);
@@ -126,7 +129,8 @@ export class Statements {
     const found = await reconcile(node, query, (step) =>
       run.report(`${stepText(step, assets)} on ${name}`, step.fraction),
     );
-    const [{ addr }, checksums] = [await loadEthSigner(), new Map<string, string>()];
+    const { addr } = await loadEthSigner();
+    const checksums = new Map<string, string>();
     const described = describeChain(found, assets, {
       names: this.#namesFor(from, tokens),
       recordOf: await records.finderFor(found.movements),
@@ -145,7 +149,8 @@ export class Statements {
 
   /** A statement makes one call at a time, and lets the calls of payments go first. */
   #nodeOf(chain: number, { signal, count }: Run): StatementNode {
-    const [node, { clock }] = [nodeOf(this.#parts, chain), this.#parts.service.context];
+    const node = nodeOf(this.#parts, chain);
+    const { clock } = this.#parts.service.context;
     return {
       chain,
       pause: (millis) => pause(clock, millis, signal),

@@ -308,7 +308,8 @@ export class Submission {
 
   async #checkAgainst(known: readonly (Order | undefined)[], isDryRun: boolean): Promise<void> {
     const { store, self, clock } = this.#parts.service.context;
-    const [given, since] = [[] as Order[], clock.now().getTime()];
+    const given = [] as Order[];
+    const since = clock.now().getTime();
     const file = this.#file && {
       ...this.#file,
       rows: known.length,

@@ -43,7 +43,8 @@ const STALLED_MILLIS = 90_000;
 /** After this long, every holder compares that payment's fees with the present ones. */
 const STUCK_MILLIS = 30_000;
 
-const [ARCHIVED_AT_ONCE, PAUSE_MILLIS] = [256, 20];
+const ARCHIVED_AT_ONCE = 256;
+const PAUSE_MILLIS = 20;
 
 /** For this long after it was signed, a transaction is sent without asking the holders about a stop. */
 const NEW_MILLIS = 2_000;
@@ -260,7 +261,8 @@ export class Tracker {
    */
   async report(name: string): Promise<void> {
     const { claims, service } = this.#parts;
-    const [claim, progress] = [claims.store.get(name), claims.store.progressOf(name)];
+    const claim = claims.store.get(name);
+    const progress = claims.store.progressOf(name);
     const { owner, mined, reported, isRecorded, announced = [] } = progress ?? {};
     const binding = chosenOf(claim);
     if (binding === undefined) return;
@@ -287,7 +289,8 @@ export class Tracker {
 
   async #changed(name: string, isOver: boolean): Promise<void> {
     const { claims, service } = this.#parts;
-    const [claim, mined] = [claims.store.get(name), claims.store.progressOf(name)?.mined];
+    const claim = claims.store.get(name);
+    const mined = claims.store.progressOf(name)?.mined;
     const store = transactionsOf(service.context);
     if (mined !== undefined) this.nonceUsed(name);
     if (mined?.state === 'paid') this.#parts.indexes.ledger.add(name, claim!.order, true);
@@ -311,7 +314,8 @@ export class Tracker {
    */
   async #reached(order: Order, next: number | undefined): Promise<void> {
     const { claims, service } = this.#parts;
-    const [account, now] = [`${order.key} ${accountOf(order)}`, service.context.clock.millis()];
+    const account = `${order.key} ${accountOf(order)}`;
+    const now = service.context.clock.millis();
     const boundAt = (nonce: number): Claim | undefined => {
       const claim = claims.holderOf(order, nonce);
       return boundOf(claim)?.nonce === nonce ? claim : undefined;
@@ -330,7 +334,8 @@ export class Tracker {
     if (waited >= STUCK_MILLIS) await this.#remarkOnFees(first);
     // If the claim is not chosen, and its leader is away or has a slow disk, this party goes on at once. That
     // leader may take minutes to count the votes, and no later payment is signed meanwhile.
-    const [{ self, isUp, disks }, { party: leader }] = [service.context, first.promised];
+    const { self, isUp, disks } = service.context;
+    const { party: leader } = first.promised;
     const isStranded =
       !first.isChosen && (disks.conditionOf(leader) !== 'ok' || (leader !== self && !isUp(leader)));
     if (waited < STALLED_MILLIS && !isStranded) return;
@@ -344,7 +349,8 @@ export class Tracker {
    */
   async #remarkOnFees(claim: Claim): Promise<void> {
     const { answers, claims, remarks } = this.#parts;
-    const [{ order }, name] = [claim, nameOf(claim.order)];
+    const { order } = claim;
+    const name = nameOf(claim.order);
     if (claims.store.progressOf(name)?.ceiling !== undefined) return;
     const proven = answers.get(accountOf(order)) === 'down' ? undefined : await claims.prove(claim);
     const usual = proven && (await currentFees(nodeOf(this.#parts, order.chain)).catch(() => undefined));

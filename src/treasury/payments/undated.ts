@@ -9,7 +9,8 @@ import { archive } from './describe.js';
 import { isFault, type PaymentParts } from './parts.js';
 
 /** The pause between two tries doubles, because a pruned node may never have the blocks. */
-const [FIRST_RETRY_MILLIS, LAST_RETRY_MILLIS] = [15_000, 3_600_000];
+const FIRST_RETRY_MILLIS = 15_000;
+const LAST_RETRY_MILLIS = 3_600_000;
 /**
  * An undated payment is assumed to be mined within this time of its submission, so that it does not block the
  * export of later periods.
@@ -74,7 +75,8 @@ export class UndatedPayments {
   /** Returns false if the payment needs another try. A node that refuses looks as if it lacked the block. */
   async #date(chain: number, name: string): Promise<boolean> {
     const { store } = this.#parts.claims;
-    const [node, mined] = [this.#parts.nodes.of(chain), store.progressOf(name)?.mined];
+    const node = this.#parts.nodes.of(chain);
+    const mined = store.progressOf(name)?.mined;
     if (node === undefined || mined === undefined) return true;
     using _turn = await node.turn('polls');
     const header = await blockTimeOf(node, mined.block, mined.blockHash);

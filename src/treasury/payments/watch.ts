@@ -32,7 +32,8 @@ export const WATCH_MILLIS = 10 * MINUTE;
  * With many keys and tokens, balances are read less often: the pause is this long for each call, up to an
  * hour.
  */
-const [BALANCE_MILLIS, MAX_BALANCES_MILLIS] = [2 * MINUTE, 60 * MINUTE];
+const BALANCE_MILLIS = 2 * MINUTE;
+const MAX_BALANCES_MILLIS = 60 * MINUTE;
 /** The cost of a payment takes more calls than the balances, so it is kept for this long. */
 const COST_MILLIS = 30 * MINUTE;
 /** How soon a chain is checked again after a failure or a payment. */
@@ -41,7 +42,8 @@ const TICK_MILLIS = 1_000;
 /** The built-in chains get a block every few seconds, so a node whose latest is this old has stopped. */
 const HALT_MILLIS = 5 * MINUTE;
 /** A party can have thousands of keys. Each that is considered must be read from the disk once. */
-const [MAX_WATCHED_KEYS, MAX_CONSIDERED_KEYS] = [20, 100];
+const MAX_WATCHED_KEYS = 20;
+const MAX_CONSIDERED_KEYS = 100;
 /** The gas is low if it covers fewer payments than this. */
 const LOW_PAYMENTS = 10;
 const MAX_PAYMENTS = 1_000_000n;

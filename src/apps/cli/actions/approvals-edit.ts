@@ -170,7 +170,8 @@ export const addToken = (
 ): Promise<void> =>
   change(options, context, ({ text, rules, tokens }) => {
     const { perDay, amount, approvals = DEFAULT_APPROVALS } = options;
-    const [chain, asset] = [chainIn(options, text, options.chain), token.symbol];
+    const chain = chainIn(options, text, options.chain);
+    const asset = token.symbol;
     const add: Edit = { edit: 'add-token', ...token, chain };
     const isListed = tokens.some(
       ({ chain: on, symbol, address }) =>

@@ -222,7 +222,8 @@ class ApprovalsSetup {
 
   /** Waits until a peer offers an acceptable policy, and returns that policy. */
   #awaitOffer(): Promise<ApprovalPolicy> {
-    let [last, classified] = ['', classifyOffers([], [])];
+    let last = '';
+    let classified = classifyOffers([], []);
     return this.#pollUntil(async ({ peers, enrolments }) => {
       const offers: PolicyOffer[] = [];
       for (const { peer, hash } of peers)

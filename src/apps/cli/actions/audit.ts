@@ -179,7 +179,8 @@ export async function show(
   if (idPrefix === undefined) return await eachRecord(paths, signal, print);
   // `idPrefix` is the prefix of a request id. Buffer the records, and print them only once it is certain that
   // the prefix matches a single request.
-  const [records, ids] = [[] as AuditRecord[], new Set<string>()];
+  const records = [] as AuditRecord[];
+  const ids = new Set<string>();
   try {
     await eachRecord(paths, signal, (record) => {
       if (!isOf(record, idPrefix)) return;

@@ -41,7 +41,8 @@ export async function exportKey(
   const found = areFolders(named)
     ? await findInFolders(named, wanted, keys, xprv || format === 'xprv', signal)
     : await readFiles(named, wanted);
-  const [files, backups] = [found.map(({ file }) => file), found.map(({ backup }) => backup)];
+  const files = found.map(({ file }) => file);
+  const backups = found.map(({ backup }) => backup);
   const quorum = quorumOf(backups);
   const { subject } = backups[0]!;
   const keyId = printId(subject.keyId);

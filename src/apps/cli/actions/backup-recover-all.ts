@@ -71,7 +71,8 @@ export async function recoverFolder(
   // folder.
   const used = recoveryKeysUsed(party, found, key);
   const report: RecoveryJob['tell'] = ({ keyId, manifest }, opened, done, total) => {
-    const [epoch, { file }] = [epochOf(opened), opened];
+    const epoch = epochOf(opened);
+    const { file } = opened;
     if (json)
       return printJson({
         event: 'backup-opened',

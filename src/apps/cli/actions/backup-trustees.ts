@@ -133,7 +133,8 @@ export async function openAllWithTrustees(
   try {
     showRequest();
     // Collect each answer in `text`, because an email program may have wrapped the answer into several lines.
-    let [tag, text] = ['', ''];
+    let tag = '';
+    let text = '';
     while (unopened.size > 0) {
       const line = await answers.ask(heard.size === 0 ? 'answers: ' : '');
       if (line === undefined || line === 'done') return;

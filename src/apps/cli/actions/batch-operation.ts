@@ -109,10 +109,8 @@ class BatchProgress {
 
   summary(): string[] {
     const all = [...this.#keys.values()];
-    const [done, skipped] = [
-      all.filter(({ state }) => state === 'done'),
-      all.filter(({ state }) => state === 'skipped'),
-    ];
+    const done = all.filter(({ state }) => state === 'done');
+    const skipped = all.filter(({ state }) => state === 'skipped');
     const left = all.filter(({ state }) => state === 'left' || state === 'waiting');
     const counts = [
       `${countOf(done.length, 'key')} ${this.#verb}`,

@@ -82,7 +82,8 @@ export async function add(
   });
   const { chain, url } = node;
   const settings = loadSettings(source);
-  const [path, listed] = [pathOf(settings, source), nodesOf(settings)];
+  const path = pathOf(settings, source);
+  const listed = nodesOf(settings);
   const known = listed.findIndex((each) => each.chain === chain && isAt(each, url));
   if (known < 0) editSettings(path, (text) => appendAt(text, ['nodes'], node));
   const number = (known < 0 ? listed.length : known) + 1;

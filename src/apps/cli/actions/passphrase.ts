@@ -34,7 +34,8 @@ async function readAccess(
   const party = requireSelf(options);
   const folder = partyFolder(options, party);
   checkStateFolder(folder);
-  const [file, prompt] = [options.passphraseFile, terminalPrompt(signal)];
+  const file = options.passphraseFile;
+  const prompt = terminalPrompt(signal);
   const passphrase = await readPassphrase({ environment: process.env, isNew: false, file, prompt });
   return { folder, party, passphrase, create: false, [Symbol.dispose]: () => passphrase.dispose() };
 }
@@ -52,7 +53,8 @@ export async function change(options: PassphraseChangeOptions, context: CommandC
     throw new MpcError('FILE', `the daemon of ${self} is running`, {
       hint: 'stop it, and repeat the command',
     });
-  const [file, prompt] = [options.newPassphraseFile, terminalPrompt(context.signal)];
+  const file = options.newPassphraseFile;
+  const prompt = terminalPrompt(context.signal);
   if (file === undefined && prompt === undefined)
     throw new MpcError('USAGE', 'there is no terminal to ask for the new passphrase', {
       hint: 'give --new-passphrase-file',

@@ -83,7 +83,8 @@ export const list = (
       found.push(...page.payments);
       after = page.next;
     } while (after !== undefined && found.length < limit);
-    const [payments, more] = [found.slice(0, limit), after !== undefined || found.length > limit];
+    const payments = found.slice(0, limit);
+    const more = after !== undefined || found.length > limit;
     if (options.json) return printJson({ event: 'payments', party: run.self, payments, more });
     if (payments.length === 0) run.say([`No payments${state === undefined ? '' : ` are ${state}`}`]);
     for (const payment of payments) {

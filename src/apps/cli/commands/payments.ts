@@ -169,7 +169,8 @@ export function paymentsCommand(program: Command, context: CommandContext): Comm
     .addCommand(confirmIdsCommand(context))
     .action(async (given: string | undefined, _options, self: Command) => {
       const options = self.optsWithGlobals<PaymentsOptions>();
-      const [state, folder] = [stateOf()?.toLowerCase() as PaymentState | undefined, options.state];
+      const state = stateOf()?.toLowerCase() as PaymentState | undefined;
+      const folder = options.state;
       if (folder !== undefined && !/[/.]/.test(folder) && !existsSync(folder))
         throw usage(
           `--state ${folder} is neither a payment state nor a folder`,

@@ -90,7 +90,8 @@ async function readInput(
   { digest: given }: CosignCall,
   chunks: AsyncIterable<Uint8Array>,
 ): Promise<MessageInput> {
-  const [hash, kept] = [createHash('sha256'), new CollectedBytes()];
+  const hash = createHash('sha256');
+  const kept = new CollectedBytes();
   let length = 0;
   for await (const chunk of chunks) {
     hash.update(chunk);

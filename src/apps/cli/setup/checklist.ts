@@ -66,7 +66,9 @@ export function printChecklist(items: readonly Item[]): void {
 }
 
 async function findingsOf(machine: Machine): Promise<Partial<Record<StepName, Finding>>> {
-  const [cluster, settings, status] = [machine.cluster(), machine.settings(), await machine.status()];
+  const cluster = machine.cluster();
+  const settings = machine.settings();
+  const status = await machine.status();
   const { self } = machine;
   const { address, certPath } = clusterParty(cluster, self);
   const problem = settings.listen ? undefined : await ownAddressProblem(cluster, self);

@@ -116,7 +116,8 @@ export class Dialog {
     printFolded(`Waiting for ${first}`);
     using both = anyOf(this.signal);
     const { signal } = both;
-    const [over, answer] = [poll(awaited, signal, first, '\n'), readLine(prompt, { signal })];
+    const over = poll(awaited, signal, first, '\n');
+    const answer = readLine(prompt, { signal });
     try {
       return (await Promise.race([over, answer])) ?? undefined;
     } finally {

@@ -29,7 +29,8 @@ export function readLine(prompt: string, options: ReadOptions): Promise<string> 
 /** Reads one typed line, or all lines of a paste. */
 export function readPaste(prompt: string, options: ReadOptions): Promise<string> {
   return withReader(prompt, options, (reader, resolve, reject) => {
-    let [text, latest] = ['', ''];
+    let text = '';
+    let latest = '';
     let timer: NodeJS.Timeout | undefined;
     const onPause = (): void => {
       const all = text + reader.line;
@@ -84,7 +85,8 @@ async function withReader(
  */
 async function discardEarlierInput(signal: AbortSignal): Promise<void> {
   const { stdin } = process;
-  let [release, onData] = [(): void => {}, (_bytes: Buffer): void => {}];
+  let release = (): void => {};
+  let onData = (_bytes: Buffer): void => {};
   let timer: NodeJS.Timeout | undefined;
   try {
     await new Promise<void>((resolve, reject) => {

@@ -46,7 +46,8 @@ export function progressOf(
         !excludesAsSender(rule, { senders }, person),
     );
     const used = new Set(counted.map((each) => each.console));
-    const [needed, consoles] = [rule.approvals, consolesOf(rule)];
+    const needed = rule.approvals;
+    const consoles = consolesOf(rule);
     // An approval at the console of `party` helps in two cases:
     //
     // - The rule needs approvals at more consoles. The local console (`self`) has one already, and the

@@ -137,7 +137,8 @@ export class SignIn {
     const { ticket, ...assertion } = parse(proofSchema, input);
     const { person, credential } = assertion;
     const issued = Number.parseInt(ticket, 10);
-    const [given, right] = [Buffer.from(ticket), Buffer.from(this.#ticket(person, issued))];
+    const given = Buffer.from(ticket);
+    const right = Buffer.from(this.#ticket(person, issued));
     const isOurs = given.length === right.length && timingSafeEqual(given, right);
     if (!isOurs || this.#micros() >= issued + TICKET_MICROS) throw tooOld();
     const policy = this.#verify(assertion, this.#challengeOf(person, ticket), usersOf);

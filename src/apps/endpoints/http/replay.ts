@@ -102,7 +102,8 @@ export class ReplayGuard {
     // `once` waits for the journal before it answers, and omits this check. So it works right after a
     // restart, even if the client's clock is behind.
     if (signed.time.getTime() < Math.floor(since / 1000) * 1000) throw replayError();
-    const [second, name] = [this.#groupOf(client, signed), nameOf(signed)];
+    const second = this.#groupOf(client, signed);
+    const name = nameOf(signed);
     if (second.uses.has(name)) throw replayError();
     this.#add(client, second, name, undefined);
   }
@@ -121,7 +122,8 @@ export class ReplayGuard {
     ask: () => Promise<R>,
     find: (id: string) => R | undefined,
   ): Promise<R> {
-    const [second, name] = [this.#groupOf(client, signed), nameOf(signed)];
+    const second = this.#groupOf(client, signed);
+    const name = nameOf(signed);
     const earlier = second.uses.get(name);
     if (earlier instanceof Promise) {
       await earlier;

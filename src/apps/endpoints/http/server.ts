@@ -246,8 +246,10 @@ function appOf(
   const ethereumPaths = [`${ETHEREUM}:chain`, `${ETHEREUM}:chain/`];
   app.on('POST', ethereumPaths, async (call) => {
     if (ethereum === undefined) return call.notFound();
-    const [session, body] = [call.get('session'), call.get('body')];
-    const [chain, query] = [call.req.param('chain') ?? '', call.req.queries()];
+    const session = call.get('session');
+    const body = call.get('body');
+    const chain = call.req.param('chain') ?? '';
+    const query = call.req.queries();
     const answer = await ethereum.answer({ ...call.env, session, chain, query, body });
     return answer === '' ? call.body(null, 204) : call.body(answer, 200, JSON_TYPE);
   });

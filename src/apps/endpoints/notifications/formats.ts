@@ -33,7 +33,8 @@ const bytesOf = (body: object): number => Buffer.byteLength(JSON.stringify(body)
  * are left out.
  */
 function fitted(message: ChatMessage, fits: (text: string) => boolean): string {
-  const [{ text }, ids] = [message, idLiteralsOf(message)];
+  const { text } = message;
+  const ids = idLiteralsOf(message);
   let short = text;
   for (let max = 500; max >= 50 && !fits(short); max -= 25)
     short = text.replace(/`([^`]*)`/g, (whole, value: string) =>

@@ -187,7 +187,8 @@ export class Notifications implements Disposable {
       // A reload may add a receiver before a reminder is due.
       this.#reminders.waits(request, over, isNew);
       if (!this.#hasReceiver) return;
-      const [{ signal }, until] = [over, this.#now + longestLifetimeOf(settings)];
+      const { signal } = over;
+      const until = this.#now + longestLifetimeOf(settings);
       const isPosted = isNew && this.#isPosted('waiting') && !hasExpired(this.#source, request);
       const details = (): NotificationDetails => waitingEvent(this.#source, request);
       const done = (): void =>
@@ -199,7 +200,8 @@ export class Notifications implements Disposable {
 
   /** The message is not stored, because after a restart the request either waits again, or needs nobody. */
   #callForApproval({ request, signal, details, done }: CallForApproval, isForChat: boolean): void {
-    const [id, at] = [randomUUID(), this.#now];
+    const id = randomUUID();
+    const at = this.#now;
     const notification = (): Notification => notificationOf(this.#source, details(), at);
     const script = this.#scripts.get('waiting')!;
     if (script.program) script.notify(request, signal, () => withText(notification()));
@@ -326,7 +328,8 @@ export class Notifications implements Disposable {
   }
 
   #message(details: NotificationDetails): QueuedNotification {
-    const [id, at] = [randomUUID(), this.#now];
+    const id = randomUUID();
+    const at = this.#now;
     return {
       id,
       at,

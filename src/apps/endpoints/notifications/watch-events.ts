@@ -10,7 +10,8 @@ import type { Finding } from '../../../treasury/payments/watch.js';
 import type { NotificationDetails, NotificationSource } from './events.js';
 
 /** A problem that returns within a day is over only after a good hour, so it cannot flood the chat. */
-const [RELAPSE_MILLIS, STABLE_MILLIS] = [86_400_000, 3_600_000];
+const RELAPSE_MILLIS = 86_400_000;
+const STABLE_MILLIS = 3_600_000;
 
 interface WatchEventsOptions {
   readonly marks: Pick<JournalTable<unknown>, 'has' | 'delete'> & {
@@ -37,7 +38,8 @@ export class WatchEvents {
         ? (['gas-low', 'gas-restored'] as const)
         : (['nodes-down', 'nodes-restored'] as const);
     const mark = `${begins} ${finding.chain} ${'account' in finding ? finding.account.key : ''}`;
-    const [ended, relapsed] = [`ended ${mark}`, `relapsed ${mark}`];
+    const ended = `ended ${mark}`;
+    const relapsed = `relapsed ${mark}`;
     if (finding.isBad) {
       this.#goodSince.delete(mark);
       if (marks.has(mark) || !(isWanted(begins) || isWanted(ends))) return;

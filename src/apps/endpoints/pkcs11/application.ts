@@ -147,7 +147,8 @@ export class Pkcs11Application {
   /** Implements `C_Sign`. */
   signWhole(fields: Pkcs11FieldReader): Pkcs11Response {
     return this.#step(fields, (session, signing) => {
-      const [data, capacity] = [fields.bytes(), fields.bufferCapacity()];
+      const data = fields.bytes();
+      const capacity = fields.bufferCapacity();
       fields.end();
       if (signing.state === 'parts') throw new Pkcs11Error(CKR.OPERATION_ACTIVE);
       if (capacity < SIGNATURE_BYTES) return [lengthOnly(SIGNATURE_BYTES)];

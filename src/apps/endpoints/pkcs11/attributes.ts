@@ -53,7 +53,9 @@ const BYTES: readonly AttributeName[] = [
  */
 const NESTED = [0x40000211, 0x40000212, 0x40000213];
 
-const [CKK_EC, CKC_X_509, OCTET_STRING] = [3, 0, 0x04];
+const CKK_EC = 3;
+const CKC_X_509 = 0;
+const OCTET_STRING = 0x04;
 
 /**
  * The label and id of an object. The three objects of one key (private key, public key and certificate) have
@@ -168,7 +170,8 @@ export function valuesOf(
 ): readonly Pkcs11ResponseField[] {
   let code: number = CKR.OK;
   const values = Array.from({ length: countIn(fields) }, (): [number, Pkcs11AttributeValue | undefined] => {
-    const [type, capacity] = [fields.uint32(), fields.uint32()];
+    const type = fields.uint32();
+    const capacity = fields.uint32();
     if (NESTED.includes(type) && capacity > 0) throw new Pkcs11Error(CKR.ATTRIBUTE_TYPE_INVALID);
     const name = NAMES.get(type);
     const value = name && attributes[name];

@@ -17,8 +17,14 @@ const MAX_CERTIFICATE_BYTES = 64 * 1024;
 
 const ENDINGS = /\.(pem|crt|cer|der)$/i;
 const BLOCKS = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
-const [INTEGER, BIT_STRING, UTF8_STRING, UTC_TIME, GENERALIZED_TIME] = [0x02, 0x03, 0x0c, 0x17, 0x18];
-const [SEQUENCE, SET, VERSION] = [0x30, 0x31, 0xa0];
+const INTEGER = 0x02;
+const BIT_STRING = 0x03;
+const UTF8_STRING = 0x0c;
+const UTC_TIME = 0x17;
+const GENERALIZED_TIME = 0x18;
+const SEQUENCE = 0x30;
+const SET = 0x31;
+const VERSION = 0xa0;
 
 /** A certificate and its parts, all in DER. */
 export interface TokenCertificate {
@@ -87,7 +93,8 @@ function encodedCertificatesIn(path: string, skip: (why: string) => void): reado
 }
 
 /** The validity of a placeholder certificate: from the year 2000, with no expiry (RFC 5280 §4.1.2.5). */
-const [NOT_BEFORE, NOT_AFTER] = ['000101000000Z', '99991231235959Z'];
+const NOT_BEFORE = '000101000000Z';
+const NOT_AFTER = '99991231235959Z';
 const COMMON_NAME = fromHex('0603550403')!;
 const ECDSA_WITH_SHA256 = fromHex('300a06082a8648ce3d040302')!;
 

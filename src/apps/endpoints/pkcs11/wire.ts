@@ -170,7 +170,8 @@ const field = (type: string, ...parts: readonly Uint8Array[]): Pkcs11ResponseFie
   bytes: concatBytes(...parts),
 });
 
-const [ABSENT, PRESENT] = [Uint8Array.of(0), Uint8Array.of(1)];
+const ABSENT = Uint8Array.of(0);
+const PRESENT = Uint8Array.of(1);
 
 export const ulong = (value: number): Pkcs11ResponseField => field('u', uint64(value));
 

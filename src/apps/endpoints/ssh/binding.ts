@@ -106,7 +106,9 @@ interface BindRequest extends SshSession {
 
 function requestOf(fields: SshCursor): BindRequest | undefined {
   try {
-    const [hostKey, id, signature] = [fields.string(), fields.string(), fields.string()];
+    const hostKey = fields.string();
+    const id = fields.string();
+    const signature = fields.string();
     const isForwarding = fields.byte() !== 0;
     fields.end();
     return { hostKey, id, signature, isForwarding };

@@ -75,7 +75,8 @@ function childOf({ publicKey, chainCode, offset }: DerivedKey, index: number): D
   let data = publicKey.toBytes();
   for (;;) {
     const digest = platform.hmacSha512(chainCode, concatBytes(data, indexBytes));
-    const [left, right] = [bytesToBigint(digest.subarray(0, 32)), Uint8Array.from(digest.subarray(32))];
+    const left = bytesToBigint(digest.subarray(0, 32));
+    const right = Uint8Array.from(digest.subarray(32));
     if (left < curve.q) {
       const child = curve.sums([{ ofBase: left, points: [publicKey] }])[0]!;
       if (!child.isIdentity) return { publicKey: child, chainCode: right, offset: curve.mod(offset + left) };

@@ -67,7 +67,8 @@ const SAMPLE_MODULUS = (1n << 521n) - 1n;
 
 /** Whether `power` and BigInt compute the same powers modulo {@link SAMPLE_MODULUS}. */
 export function computesPowers(power: Power, exponents: readonly bigint[]): boolean {
-  const [base, modulus] = [SAMPLE_MODULUS / 7n, SAMPLE_MODULUS];
+  const base = SAMPLE_MODULUS / 7n;
+  const modulus = SAMPLE_MODULUS;
   try {
     return exponents.every((e) => power(base, e, modulus) === bigintUtils.modPow(base, e, modulus));
   } catch {

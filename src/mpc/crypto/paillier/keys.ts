@@ -221,7 +221,8 @@ export class PrivateKey implements VerifiedPublicKey {
 
   /** The powers of one unit modulo N. The function holds the primes, so keep it no longer than the key. */
   powersOf(base: bigint): (exponent: bigint) => bigint {
-    const [first, second] = [this.#first.powersOf(base), this.#second.powersOf(base)];
+    const first = this.#first.powersOf(base);
+    const second = this.#second.powersOf(base);
     return (exponent) => crt(first(exponent), second(exponent), this.#selector, this.N);
   }
 

@@ -121,7 +121,9 @@ export class RingPedersenOwner implements VerifiedRingPedersen {
     const length = bytes.length / 8;
     const numberAt = (from: number, to: number) => bytesToBigint(bytes.subarray(from * length, to * length));
     const key = PrivateKey.fromPrimes(numberAt(0, 1), numberAt(1, 2));
-    const [s, t, kappa] = [numberAt(2, 4), numberAt(4, 6), numberAt(6, 8)];
+    const s = numberAt(2, 4);
+    const t = numberAt(4, 6);
+    const kappa = numberAt(6, 8);
     const fits = [s, t].every((x) => x > 1n && x < key.N - 1n) && kappa < key.phi;
     invariant(fits, 'not ring-Pedersen parameters of this key');
     return new RingPedersenOwner(key, s, t, kappa);

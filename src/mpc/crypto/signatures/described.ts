@@ -12,7 +12,8 @@ export { type DescribedSignature, usualHex } from './fields.js';
 
 export function describeSignature(signature: Signature): DescribedSignature {
   const hex = toHex(signature.compact);
-  const [r, s] = [hex.slice(0, 64), hex.slice(64)];
+  const r = hex.slice(0, 64);
+  const s = hex.slice(64);
   return signature instanceof SchnorrSignature
     ? { r, s, signature: hex }
     : { r, s, recovery: signature.recovery, der: toHex(signature.der) };

@@ -95,7 +95,9 @@ export function prepare(
   const r = sampleUnit(key.N, random);
   const gamma = sampleSigned(BOUND * SLACK * pedersen.N, random);
   const delta = sampleSigned(BOUND * SLACK * pedersen.N, random);
-  const [B, E, F] = [encrypt(key, beta, r), pedersen.commit(alpha, gamma), pedersen.commit(beta, delta)];
+  const B = encrypt(key, beta, r);
+  const E = pedersen.commit(alpha, gamma);
+  const F = pedersen.commit(beta, delta);
 
   const commitments = ys.map((y): Commitments => {
     const m = sampleSigned(BOUND * pedersen.N, random);

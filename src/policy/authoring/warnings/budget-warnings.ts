@@ -20,7 +20,8 @@ export function* warningsOfBudgets(policy: ApprovalPolicy): Generator<string> {
   for (const rule of policy.rules) {
     if (rule.operation !== 'sign' || isForOtherMessages(rule)) continue;
     const keys = rule.key && new Set(rule.key);
-    const [ways, names] = [new Set<string>(), new Set<string>()];
+    const ways = new Set<string>();
+    const names = new Set<string>();
     for (const { what, moves } of unseenWaysOf(rule, policy))
       for (const { name, assets, key } of policy.budgets)
         if (assets.some(moves) && (!keys || !key || names.has(name) || mayShareKey(keys, key))) {

@@ -19,8 +19,10 @@ import { joinedAbridged, titled } from '../../wording.js';
  * infinite if the rule can never be met.
  */
 const neededOf = memoized((policy: ApprovalPolicy, index: number, ...people: string[]): number => {
-  const [rule, absent] = [policy.rules[index]!, new Set(people)];
-  const [approvers, seats] = [approversOf(rule, policy), seatsOf(rule, policy)];
+  const rule = policy.rules[index]!;
+  const absent = new Set(people);
+  const approvers = approversOf(rule, policy);
+  const seats = seatsOf(rule, policy);
   if (approvers.length < rule.approvals || countEmpty(seats) > 0) return Number.POSITIVE_INFINITY;
   const isOther = (person: string): boolean => !absent.has(person);
   return Math.max(rule.approvals - approvers.filter(isOther).length, countEmpty(seatsAmong(seats, isOther)));

@@ -153,7 +153,8 @@ function* nameWarnings(policy: ApprovalPolicy, known: Surroundings): Generator<s
     key: new Set([...policy.rules, ...policy.budgets].flatMap(({ key = [] }) => key)),
     client: new Set(policy.rules.flatMap(({ client = [] }) => client)),
   };
-  let [warnings, suggested] = [0, 0];
+  let warnings = 0;
+  let suggested = 0;
   for (const mention of mentionsIn(policy)) {
     const { by, what, name, isTest } = mention;
     // A test may use the names that the rules use. If such a name is unknown, the rule gets the warning.

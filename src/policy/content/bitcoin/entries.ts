@@ -37,7 +37,8 @@ export function withEntries(
   const cursor = new BitcoinCursor(psbt);
   cursor.skip(PSBT_MAGIC.length);
   const parts = [psbt.subarray(0, cursor.at)];
-  let [done, map] = [cursor.at, 0];
+  let done = cursor.at;
+  let map = 0;
   let entries: PsbtEntry[] = [];
   while (map < count && !cursor.isAtEnd) {
     const start = cursor.at;

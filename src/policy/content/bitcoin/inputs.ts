@@ -231,7 +231,8 @@ function checkSighash({ sighashType }: PsbtInput, { isTaproot }: OwnKeys, which:
  * Two parts of an input's sequence number (BIP-68). The bit `LOCK_DISABLED_BIT` disables the relative
  * timelock. The bits in `LOCK_LENGTH_MASK` hold the length of the lock.
  */
-const [LOCK_DISABLED_BIT, LOCK_LENGTH_MASK] = [2 ** 31, 0xffff];
+const LOCK_DISABLED_BIT = 2 ** 31;
+const LOCK_LENGTH_MASK = 0xffff;
 
 /**
  * Returns the relative timelock of an input in blocks, or 0 if it has none. Nodes reject the transaction

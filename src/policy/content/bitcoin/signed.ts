@@ -13,8 +13,12 @@ import { encodingsOf, isTaproot, type LockingScript, lockOfKey, locksOfScript } 
 import { lockOfInternalKey, taprootDerivations, xOnly } from './taproot.js';
 import { type Coin, coinOf, digestOf, SIGHASH_ALL, transactionOf } from './transaction.js';
 
-const [GLOBAL_TX_MODIFIABLE, IN_PARTIAL_SIG, IN_REDEEM_SCRIPT] = [0x06, 0x02, 0x04];
-const [IN_WITNESS_UTXO, IN_TAP_KEY_SIG, IN_TAP_INTERNAL_KEY] = [0x01, 0x13, 0x17];
+const GLOBAL_TX_MODIFIABLE = 0x06;
+const IN_PARTIAL_SIG = 0x02;
+const IN_REDEEM_SCRIPT = 0x04;
+const IN_WITNESS_UTXO = 0x01;
+const IN_TAP_KEY_SIG = 0x13;
+const IN_TAP_INTERNAL_KEY = 0x17;
 /**
  * The bits of the entry `GLOBAL_TX_MODIFIABLE` that allow inputs and outputs to be added. Signing clears
  * these bits, because any addition would invalidate the signatures.

@@ -24,7 +24,9 @@ const MAX_OTHER_BYTES = 256 * 1024;
 /** Throws `CONTENT` if parsing `psbt` would take too much time or memory. */
 export function checkSize(psbt: Uint8Array): void {
   const cursor = new BitcoinCursor(psbt);
-  let [entries, parts, otherBytes] = [0, 0, psbt.length];
+  let entries = 0;
+  let parts = 0;
+  let otherBytes = psbt.length;
   cursor.skip('psbt!'.length);
   while (!cursor.isAtEnd) {
     const key = cursor.bytes();

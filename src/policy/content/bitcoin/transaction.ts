@@ -13,7 +13,8 @@ import { checkSize } from './size.js';
 const MAX_INPUTS = 64;
 const MAX_OUTPUTS = 1000;
 
-const [GLOBAL_XPUB, PROPRIETARY] = [0x01, 0xfc];
+const GLOBAL_XPUB = 0x01;
+const PROPRIETARY = 0xfc;
 
 /**
  * Removes extended public keys and proprietary fields from a PSBT. No digest depends on these fields. They

@@ -96,7 +96,9 @@ function textsWithUnits(
     const payeeOf = numbers === amount && to?.includes('all') ? partnersIn(to, tree) : undefined;
     for (const { leaf, place } of selected(numbers, tree)) {
       if (leaf === undefined) continue;
-      const [number, token, payee] = [leaf.value as bigint, tokenOf?.(place), payeeOf?.(place)];
+      const number = leaf.value as bigint;
+      const token = tokenOf?.(place);
+      const payee = payeeOf?.(place);
       if (source === 'time') {
         texts.set(leaf, secondsText(number));
         continue;

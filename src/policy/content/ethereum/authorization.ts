@@ -91,7 +91,8 @@ function partsOf(message: Uint8Array): { chain: number; address: Uint8Array; non
       'the message is not an authorization of EIP-7702',
       'give 0x05 and the RLP of chain id, address and nonce, as bytes or in hex; or JSON with just chainId, address and nonce',
     );
-  const [chain, nonce] = [bytesToBigint(id), bytesToBigint(nonceValue)];
+  const chain = bytesToBigint(id);
+  const nonce = bytesToBigint(nonceValue);
   if (chain === 0n)
     throw refusal('the authorization has the chain id 0, so it holds on every chain', 'name one chain');
   if (chain > Number.MAX_SAFE_INTEGER || nonce > MAX_NONCE)

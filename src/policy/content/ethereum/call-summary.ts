@@ -246,7 +246,9 @@ function totals(
   const totalsOfAssets = new Map([[coinName(scene.chain, scene.context), 0n]]);
   const receivedByAccount = new Map<string, bigint>();
   for (const { asset, amount, payer, to, step } of outflows) {
-    const [source, target, units] = [`${asset} ${payer}`, `${asset} ${to.address}`, unitsOf(amount)];
+    const source = `${asset} ${payer}`;
+    const target = `${asset} ${to.address}`;
+    const units = unitsOf(amount);
     const left = (receivedByAccount.get(source) ?? 0n) - units;
     receivedByAccount.set(source, larger(left, 0n));
     if (step.facts.function === 'transfer')

@@ -29,7 +29,8 @@ export const FACTORY = '0x4e59b44847b379578588920cA78FbF26c0B4956C';
 
 /** Decodes a call of the {@link FACTORY}. The call data is a 32-byte salt, followed by the creation code. */
 export function decodeFactoryCall({ to, value, data }: EthereumCall, scene: CallContext): CallEffect {
-  const [salt, code] = [data.subarray(0, 32), data.subarray(32)];
+  const salt = data.subarray(0, 32);
+  const code = data.subarray(32);
   const origin = concatBytes(Uint8Array.of(0xff), fromHex(to.slice(2))!, salt, keccak_256(code));
   const { what, fields, facts } = deploymentOf(code, value, origin, scene);
   return {

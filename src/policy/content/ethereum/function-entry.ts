@@ -96,7 +96,8 @@ export function rolesOf(entry: ListedFunction, chain: number, catalog: Partial<C
     throw entryError(field, text, why, choices(signature, wanted));
   };
   const source = (field: string, text: string): UnitSource => {
-    const [unit, found] = [unitNamed(text, chain, catalog), resolvePath(text, signature.parameters)];
+    const unit = unitNamed(text, chain, catalog);
+    const found = resolvePath(text, signature.parameters);
     if (unit !== undefined && found?.type === 'address')
       throw entryError(field, text, 'is both a symbol and an argument', 'rename the argument');
     if (unit === undefined && found === undefined)

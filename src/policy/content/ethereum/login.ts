@@ -64,7 +64,8 @@ export function decodeLogin(text: string, signer: string, context: DecoderContex
   const { scheme = '', user, host, address, statement, uri, start, end } = parts;
   if (address.toLowerCase() !== signer.toLowerCase()) return doubtful(text, 'names another account');
   if (address !== signer) return doubtful(text, 'names the account without its checksum');
-  const [domain, chain] = [user + host, Number(parts.chain)];
+  const domain = user + host;
+  const chain = Number(parts.chain);
   const resources = parts.resources?.split('\n- ').slice(1) ?? [];
   const access = resources.length === 0 ? '' : `, for ${countOf(resources.length, 'resource')}`;
   const optional = (name: string, value: string | undefined): readonly DisplayField[] =>

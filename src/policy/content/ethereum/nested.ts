@@ -204,7 +204,8 @@ export class CallDecoder {
       ...contents.fields,
       ...restFields(rest),
     ]);
-    const [first, at] = [this.steps.length + 1, this.fields.length];
+    const first = this.steps.length + 1;
+    const at = this.fields.length;
     // Native coin that is attached to the wrapper counts as a separate payment to the wrapper's contract. The
     // exceptions are:
     //

@@ -40,8 +40,10 @@ export const ORDER_TYPES: readonly KnownType[] = [
       if (scene.domain.name !== 'Gnosis Protocol') return undefined;
       // The contract takes the fee in addition to the sell amount. If the receiver is the zero address, the
       // proceeds go to the order's owner.
-      const [unit, maxSold] = [unitOf(order.sellToken, scene), order.sellAmount + order.feeAmount];
-      const [sold, bought] = [tokens(unit, maxSold), tokens(unitOf(order.buyToken, scene), order.buyAmount)];
+      const unit = unitOf(order.sellToken, scene);
+      const maxSold = order.sellAmount + order.feeAmount;
+      const sold = tokens(unit, maxSold);
+      const bought = tokens(unitOf(order.buyToken, scene), order.buyAmount);
       const isOwn = /^0x0+$/.test(order.receiver);
       const to = recipientOf(order.receiver, addressContextOf(scene));
       const summary = `an order to sell up to ${sold} for at least ${bought}${isOwn ? '' : ` to ${recipientText(to)}`} on ${scene.where}`;

@@ -21,7 +21,8 @@ export interface Transfer {
 }
 
 /** The selectors of `transfer(address,uint256)` and of `balanceOf(address)`. */
-const [TRANSFER, BALANCE_OF] = ['0xa9059cbb', '0x70a08231'];
+const TRANSFER = '0xa9059cbb';
+const BALANCE_OF = '0x70a08231';
 
 /** The topic of the event `Transfer(address,address,uint256)`. */
 export const TRANSFER_EVENT = '0xddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef';

@@ -61,7 +61,8 @@ export async function decodeSolanaMessage(
       'build the transaction for the address of this key, or name another key or path',
     );
   const steps = await decodeInstructions(message, own, context);
-  const [costs, totals] = [costsOf(message, steps, own), totalsOf(steps)];
+  const costs = costsOf(message, steps, own);
+  const totals = totalsOf(steps);
   // Reject a recipient that also looks like a Bitcoin SegWit address. The approval policy ignores upper and
   // lower case in SegWit addresses, but on Solana the case matters. So the recipient could match the policy's
   // entry for a different Solana account.

@@ -85,8 +85,11 @@ export function parseCertificate(bytes: Uint8Array): SshCertificate {
     throw refusal('the SSH certificate is neither for a user nor for a host', 'let ssh-keygen -s write it');
   const id = fields.text();
   const principals = principalsOf(new SshCursor(fields.string(), malformedCertificateError));
-  const [begins, end] = [fields.uint64(), fields.uint64()];
-  const [criticalOptions, extensions, reserved] = [fields.string(), fields.string(), fields.string()];
+  const begins = fields.uint64();
+  const end = fields.uint64();
+  const criticalOptions = fields.string();
+  const extensions = fields.string();
+  const reserved = fields.string();
   const authority = fields.string();
   const content = bytes.subarray(0, bytes.length - fields.left);
   const signature = fields.left === 0 ? undefined : fields.string();

@@ -67,7 +67,9 @@ export function parseLogin(message: Uint8Array): SshLogin {
   const fields = new SshCursor(message);
   const session = fields.string();
   const type = fields.byte();
-  const [user, service, method] = [fields.text(), fields.text(), fields.text()];
+  const user = fields.text();
+  const service = fields.text();
+  const method = fields.text();
   const signs = fields.byte();
   const algorithm = fields.text();
   const key = fields.string();
@@ -90,7 +92,9 @@ export const hasClaim = (message: Uint8Array): boolean =>
 function withoutClaim(message: Uint8Array): { readonly signed: Uint8Array; readonly claim?: ServerClaim } {
   if (!hasClaim(message)) return { signed: message };
   const fields = new SshCursor(message.subarray(CLAIM_PREFIX.length - 1));
-  const [hostKey, signature, signed] = [fields.string(), fields.string(), fields.string()];
+  const hostKey = fields.string();
+  const signature = fields.string();
+  const signed = fields.string();
   fields.end();
   // Refuse the login if its signature could also pass as the signature of a JWT. `decodeMessage` in
   // `../content.ts` checks this only for the start of the whole message, and here the signed bytes come after

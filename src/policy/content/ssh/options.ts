@@ -35,7 +35,8 @@ export function parseOptions(bytes: Uint8Array, title: string): CertificateOptio
   const fields = new SshCursor(bytes, malformedCertificateError);
   const options = new Map<string, string | undefined>();
   while (fields.left > 0) {
-    const [name, data] = [fields.text(), fields.string()];
+    const name = fields.text();
+    const data = fields.string();
     const refuse = (what: string, hint: string) => refusal(`the ${title} ${quoted(name, 60)} ${what}`, hint);
     // A name must not contain `=`, because approval rules see each option as `name=value`.
     if (!/^[!-<>-~]+$/.test(name))

@@ -40,7 +40,8 @@ interface VerifyInput {
  */
 export function isSignatureOf(signer: Uint8Array, data: Uint8Array, signature: Uint8Array): boolean {
   try {
-    const [key, signed] = [new SshCursor(signer), new SshCursor(signature)];
+    const key = new SshCursor(signer);
+    const signed = new SshCursor(signature);
     const named = key.text();
     const isCertificate = named.endsWith(CERTIFICATE_SUFFIX);
     if (isCertificate) key.string(); // Skip the nonce.
@@ -74,7 +75,8 @@ function verifyInputOf(algorithm: string, key: SshCursor, signature: Uint8Array)
 }
 
 function rsaVerifyInput(hash: string, key: SshCursor, signature: Uint8Array): VerifyInput | undefined {
-  const [e, n] = [withoutZeros(key.string()), withoutZeros(key.string())];
+  const e = withoutZeros(key.string());
+  const n = withoutZeros(key.string());
   if (n.length < RSA_BYTES.least || n.length > RSA_BYTES.most || e.length > RSA_BYTES.exponent)
     return undefined;
   // Restore the leading zeros of the signature, which some servers omit.
@@ -88,7 +90,8 @@ function ecdsaVerifyInput(algorithm: string, key: SshCursor, signature: Uint8Arr
   const { crv, size, hash } = curve;
   const point = key.string();
   if (point[0] !== 4 || point.length !== 1 + 2 * size || signature.length > 2 * (5 + size)) return undefined;
-  const [x, y] = [base64url(point.subarray(1, 1 + size)), base64url(point.subarray(1 + size))];
+  const x = base64url(point.subarray(1, 1 + size));
+  const y = base64url(point.subarray(1 + size));
   const numbers = new SshCursor(signature);
   const [r, s] = [numbers.string(), numbers.string()].map((each) => bigintToBytes(bytesToBigint(each), size));
   numbers.end();

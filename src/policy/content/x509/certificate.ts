@@ -18,11 +18,13 @@ import { nameFields } from './names.js';
 import { ANY_PURPOSE, purposesText, templatePurpose } from './purposes.js';
 import { elementOf, isShortest, membersOf, notDerError, TAGS } from './values.js';
 
-const [V1, V3] = [0, 2];
+const V1 = 0;
+const V3 = 2;
 /**
  * RFC 5280 limits serial numbers to 20 bytes. Longer ones are accepted, because some CAs have issued them.
  */
-const [REGULAR_SERIAL_BYTES, MAX_SERIAL_BYTES] = [20, 64];
+const REGULAR_SERIAL_BYTES = 20;
+const MAX_SERIAL_BYTES = 64;
 /** The tag of the extensions, which are the last member of a certificate. */
 const EXTENSIONS = 0xa3;
 const UNIQUE_IDS = [

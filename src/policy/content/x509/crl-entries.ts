@@ -111,7 +111,8 @@ export function decodeEntries(
     [CERTIFICATE_ISSUER]: ['issued by', (given) => displayOnly(given, issuers.titleOf(given.der))],
   };
   const entries: CrlEntry[] = [];
-  let [hasExtensions, isOther] = [false, false];
+  let hasExtensions = false;
+  let isOther = false;
   for (const members = new DerCursor(list, 'the list of revoked certificates'); !members.isAtEnd; ) {
     const member = members.enter(TAGS.sequence, `entry ${entries.length + 1} of the revocation list`);
     const serial = member.serial();

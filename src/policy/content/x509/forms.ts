@@ -8,8 +8,17 @@ import { type InputFormats, refusal, type SignatureSource, type SignedForm } fro
 
 export type X509ContentType = 'certificate' | 'request' | 'revocation list' | 'OCSP response';
 
-const [INTEGER, BIT_STRING, OCTET_STRING, OBJECT_IDENTIFIER, ENUMERATED] = [0x02, 0x03, 0x04, 0x06, 0x0a];
-const [UTC_TIME, GENERALIZED_TIME, SEQUENCE, TAG_0, TAG_1, TAG_2] = [0x17, 0x18, 0x30, 0xa0, 0xa1, 0xa2];
+const INTEGER = 0x02;
+const BIT_STRING = 0x03;
+const OCTET_STRING = 0x04;
+const OBJECT_IDENTIFIER = 0x06;
+const ENUMERATED = 0x0a;
+const UTC_TIME = 0x17;
+const GENERALIZED_TIME = 0x18;
+const SEQUENCE = 0x30;
+const TAG_0 = 0xa0;
+const TAG_1 = 0xa1;
+const TAG_2 = 0xa2;
 
 const identifier = (hex: string): Uint8Array => element(OBJECT_IDENTIFIER, Buffer.from(hex, 'hex'));
 

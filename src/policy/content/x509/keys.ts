@@ -15,7 +15,8 @@ import type { Asn1 } from './asn1.js';
  */
 const USUAL_ALGORITHMS = ['1.2.840.113549.1.1.1', '1.2.840.10045.2.1', '1.2.840.10040.4.1'];
 
-const [MIN_RSA_BITS, MIN_CURVE_BITS] = [2048, 256];
+const MIN_RSA_BITS = 2048;
+const MIN_CURVE_BITS = 256;
 
 export interface HolderKey {
   /**
@@ -68,7 +69,8 @@ export function holderKeyOf(
   }
   const { namedCurve, modulusLength } = key.asymmetricKeyDetails ?? {};
   const size = namedCurve ?? (modulusLength === undefined ? '' : `${modulusLength} bits`);
-  const [weakness, isSigning] = [weaknessOf(key), isSigningKey(key, context)];
+  const weakness = weaknessOf(key);
+  const isSigning = isSigningKey(key, context);
   const text = [
     `${[key.asymmetricKeyType ?? `algorithm ${algorithm}`, size].filter(Boolean).join(' ')}, SHA-256 ${toHex(sha256(der))}`,
     ...(weakness === undefined ? [] : [`(weak: ${weakness})`]),

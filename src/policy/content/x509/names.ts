@@ -36,7 +36,8 @@ const AMBIGUOUS_CHARACTERS = /[\p{Cc}\p{Cs}]/u;
 const STRUCTURED = ['postalAddress', 'x500UniqueIdentifier'];
 
 function attributeOf({ type: id, value: given }: AttributeTypeAndValue, at: number): NameAttribute {
-  const [type, isJoined] = [ATTRIBUTES.get(id) ?? id, at > 0];
+  const type = ATTRIBUTES.get(id) ?? id;
+  const isJoined = at > 0;
   const what = `the part ${excerpt(id)} of a name`;
   const { utf8String, printableString, ia5String, teletexString, bmpString, universalString, anyValue } =
     given;

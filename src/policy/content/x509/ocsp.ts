@@ -201,7 +201,9 @@ interface SingleResponse {
   readonly isOther: boolean;
 }
 
-const [GOOD, REVOKED, UNKNOWN] = [0x80, tagged(1), 0x82];
+const GOOD = 0x80;
+const REVOKED = tagged(1);
+const UNKNOWN = 0x82;
 
 function decodeSingleResponse(asn1: Asn1, members: DerCursor, isOwn: OwnKeyHashCheck): SingleResponse {
   const { serial, issuer } = decodeCertId(members.enter(TAGS.sequence), isOwn);
@@ -261,7 +263,8 @@ function decodeCertId(
   const algorithm = members.enter(TAGS.sequence);
   const id = identifierOf(algorithm.take(TAGS.identifier), WHAT);
   if (algorithm.last(algorithm.optional(TAGS.null))?.content.length) throw notDerError(WHAT);
-  const [nameHash, keyHash] = [members.take(TAGS.octets).content, members.take(TAGS.octets).content];
+  const nameHash = members.take(TAGS.octets).content;
+  const keyHash = members.take(TAGS.octets).content;
   const [name, bytes] = HASHES[id] ?? [];
   if (name === undefined || nameHash.length !== bytes || keyHash.length !== bytes)
     throw refusal(`${WHAT} names a CA by a hash that cannot be read`, 'use SHA-1 or SHA-2');

@@ -117,7 +117,8 @@ export function periodOf(from: number, until: number | undefined): UpdatePeriod 
  * neither value if any period has no end.
  */
 export function lifetimeOf(periods: readonly UpdatePeriod[]): Pick<DecodedFields, 'days' | 'expires'> {
-  let [days, expires] = [0, Number.NEGATIVE_INFINITY];
+  let days = 0;
+  let expires = Number.NEGATIVE_INFINITY;
   for (const { from, until } of periods) {
     if (until === undefined) return {};
     days = Math.max(days, lifetimeDays(until - from));

@@ -20,10 +20,15 @@ export const TAGS = {
   set: 0x31,
 } as const;
 
-const [UTF8, TELETEX, BMP] = [0x0c, 0x14, 0x1e];
+const UTF8 = 0x0c;
+const TELETEX = 0x14;
+const BMP = 0x1e;
 /** NumericString, PrintableString, IA5String, UTCTime, GeneralizedTime, VisibleString and GeneralString. */
 const ASCII = [0x12, 0x13, 0x16, 0x17, 0x18, 0x1a, 0x1b];
-const [CONSTRUCTED, CLASS, CONTEXT, NUMBER] = [0x20, 0xc0, 0x80, 0x1f];
+const CONSTRUCTED = 0x20;
+const CLASS = 0xc0;
+const CONTEXT = 0x80;
+const NUMBER = 0x1f;
 
 const MAX_DEPTH = 16;
 /**

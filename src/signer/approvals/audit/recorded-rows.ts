@@ -39,7 +39,8 @@ export class RecordedRows {
       | { readonly request: Request; readonly isApproved?: boolean; readonly rejectedBy?: string }
       | undefined,
   ): string | undefined {
-    const [{ id, payments = [] }, requestId] = [signing, paymentRequestIdOf(signing)];
+    const { id, payments = [] } = signing;
+    const requestId = paymentRequestIdOf(signing);
     if (requestId === undefined) return undefined;
     if (!of?.isApproved || of.rejectedBy !== undefined || of.request.paymentRequest === undefined)
       return `signs ${id} by the payment request ${requestId}, which is not approved, or has ended`;
@@ -51,7 +52,8 @@ export class RecordedRows {
     const places = new Map(of.request.payments?.map((row, at) => [row.id, at]));
     for (const [at, { id: payment, terms }] of payments.entries()) {
       const place = places.get(payment) ?? -1;
-      const [row, name] = [of.request.payments?.[place]?.terms, `${requestId} ${payment}`];
+      const row = of.request.payments?.[place]?.terms;
+      const name = `${requestId} ${payment}`;
       const what = `signs the payment ${quoted(payment, 128)} of ${requestId}`;
       if (
         row?.content === undefined ||

@@ -80,7 +80,8 @@ export function approvalChallenge(
   { decision, until, policy, reason }: Pick<PasskeyApproval, 'decision' | 'until' | 'policy' | 'reason'>,
   liftings: readonly string[] = [],
 ): Uint8Array {
-  const [request, file] = [fromHex(id), fromHex(policy)];
+  const request = fromHex(id);
+  const file = fromHex(policy);
   invariant(request?.length === 32 && file?.length === 32, 'an approval names no request or no file');
   const fields = [request, decision, BigInt(until), file];
   const digest =

@@ -132,10 +132,8 @@ export class Replacements {
     transactions: readonly (readonly string[] | undefined)[],
     isCounted: (entry: SpendEntry) => boolean,
   ): (ReplacementGroup | undefined)[] {
-    const [copies, latest] = [
-      new Map<string, ReplacementGroup | undefined>(),
-      new Map<string, ReplacementGroup>(),
-    ];
+    const copies = new Map<string, ReplacementGroup | undefined>();
+    const latest = new Map<string, ReplacementGroup>();
     const find = (consumed: string): ReplacementGroup | undefined => {
       const stored = this.#read(consumed);
       const key = typeof stored === 'string' ? stored : consumed;

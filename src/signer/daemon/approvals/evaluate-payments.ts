@@ -41,10 +41,8 @@ export function evaluatePayments(
   const judge = (rules: readonly Rule[], approvals = given): PolicyEvaluation =>
     evaluatePolicy({ ...policy, rules: [...rules] }, sent, approvals, inputs);
   const judgeRows = (of: Request, messages: Request['messages']): PolicyEvaluation => {
-    const [asked, plain] = [
-      { ...of, messages },
-      { ...inputs, replaced: undefined },
-    ];
+    const asked = { ...of, messages };
+    const plain = { ...inputs, replaced: undefined };
     const rules = policy.rules.filter((rule) => !isLeftOut(rule, policy.rules, of.paymentRequest!.without));
     const unlimited = { ...policy, rules: rules.map(withoutLimits), budgets: [] };
     const judged = evaluatePolicy(unlimited, asked, given, plain);

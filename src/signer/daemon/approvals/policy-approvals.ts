@@ -214,7 +214,8 @@ export class PolicyApprovals {
 
   /** Describes in words how the policy `text` differs from the policy in force at this party. */
   describeChange(text: string): ReturnType<typeof describeChange> {
-    const [before, after] = [this.#policy(), this.file.next(text)];
+    const before = this.#policy();
+    const after = this.file.next(text);
     const { unnamed } = this.#context.decisions().prohibitions;
     const warnings = newWarnings(before, after, unnamed, this.warnings.surroundingsOf(after));
     return describeChange(changesOf(before, after), warnings);

@@ -127,7 +127,8 @@ export class PolicyFile {
    * returns whether the policy has changed.
    */
   reread(): () => boolean {
-    const [before, text] = [this.#policy, policyTextIn(this.#folder)];
+    const before = this.#policy;
+    const text = policyTextIn(this.#folder);
     // If the file was deleted, the current policy stays in force until the daemon stops.
     const policy =
       text === undefined || text === before?.text ? undefined : readApprovalPolicy(text, APPROVALS_FILE);

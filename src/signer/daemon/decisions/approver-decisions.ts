@@ -327,7 +327,8 @@ export class ApproverDecisions {
     const { self, audit, emit } = this.#context;
     const { id, approval, request } = rejected;
     const { person, decision } = approval;
-    const [open, logged] = [this.#open.get(id), audit.unfinished().get(id)];
+    const open = this.#open.get(id);
+    const logged = audit.unfinished().get(id);
     if (open === undefined && sender === self) throw notOpenError();
     const operation = (open ?? logged?.request ?? request)?.operation;
     if (operation === undefined || decision !== 'rejected') return false;
@@ -379,7 +380,8 @@ export class ApproverDecisions {
     const { audit, cluster, clock, settings } = this.#context;
     if (request === undefined || !partiesOf(cluster).includes(request.from)) return true;
     const begun = audit.begun(request.from);
-    const [end, made] = [begun.endOf(id), creationTimeOf(request.nonce)];
+    const end = begun.endOf(id);
+    const made = creationTimeOf(request.nonce);
     if (end === undefined && made > begun.forgotten) return false;
     if (end === 'done' || end === 'signing' || this.#storedRejection(request.from, id)) return true;
     // The request is over, but a successor may still arrive. That is possible only for an API client's

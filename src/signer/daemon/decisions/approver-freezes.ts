@@ -100,7 +100,9 @@ export class ApproverFreezes {
     const { lifting } = decision;
     this.#freezes.setHeldBy(sender, lifting, false);
     if (this.#freezes.isLifted(lifting)) return false;
-    const [policy, id, { from, client }] = [policyOf(this.#context), requestIdOf(lifting), lifting];
+    const policy = policyOf(this.#context);
+    const id = requestIdOf(lifting);
+    const { from, client } = lifting;
     const request = { from, client: client ?? undefined, operation: 'unfreeze', messages: [] };
     const approvals = approvalsOf(policy, lifting);
     // A rule may apply only at certain hours of the day, and those hours may have begun after the request was

@@ -260,7 +260,8 @@ export class SignedDecisions {
       bytes += sizeOf(decision);
     }
     for (const part of parts) {
-      const [first, last] = [isAll && part === parts[0], isAll && part === parts.at(-1)];
+      const first = isAll && part === parts[0];
+      const last = isAll && part === parts.at(-1);
       this.#context.post(peer, 'decisions', { decisions: part, first, last });
     }
   }

@@ -72,7 +72,8 @@ export class EarlierRequests {
     id: string,
     request: LoggedPayments,
   ): { readonly shared: Map<string, Set<PaymentRef>>; readonly isComplete: boolean } {
-    const [rows, shared] = [paymentsOf(request), new Map<string, Set<PaymentRef>>()];
+    const rows = paymentsOf(request);
+    const shared = new Map<string, Set<PaymentRef>>();
     if (rows.length > 0 && this.#history === 'unread') void this.#readHistory();
     for (const payment of rows)
       for (const numbers of this.#index.find(textOf(payment))) {

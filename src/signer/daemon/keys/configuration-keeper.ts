@@ -63,7 +63,8 @@ export class ConfigurationKeeper {
    * or a slow folder, resolves earlier. Never rejects.
    */
   async saved(): Promise<void> {
-    const [saving, { clock }] = [this.#saving, this.#context];
+    const saving = this.#saving;
+    const { clock } = this.#context;
     if (saving === undefined || this.isBehind) return;
     await new Promise<void>((resolve) => {
       const timer = clock.after(Math.ceil(this.#waitUntil - clock.millis()), resolve);
@@ -103,7 +104,8 @@ export class ConfigurationKeeper {
     }
     if (!(await this.#checkFolder()) || signal.aborted) return;
     if (backups.auto !== undefined) recoveryStateOf(store).setSource(backups.auto.folder, false);
-    let [count, since] = [0, clock.millis()];
+    let count = 0;
+    let since = clock.millis();
     for (const _ of manifests.saveConfiguration(backups.auto?.folder)) {
       if (++count < AT_ONCE.manifests && clock.millis() - since < AT_ONCE.millis) continue;
       await pause(clock, 1, signal);

@@ -36,7 +36,8 @@ type ConfirmationsContext = Pick<
 /** How long {@link Confirmations.forget} waits for a confirmation. */
 const ANSWER_MILLIS = 10_000;
 /** The first and the longest pause before a party asks again for a confirmation that it could not store. */
-const [FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS] = [5_000, 3_600_000];
+const FIRST_PAUSE_MILLIS = 5_000;
+const MAX_PAUSE_MILLIS = 3_600_000;
 
 /**
  * Whether at least one sharing of the key is not confirmed yet. That includes the `successors`: unconfirmed

@@ -86,7 +86,8 @@ function sumOf(quorums: readonly (readonly Figure[])[]): bigint {
         for (const digest of parts.keys())
           if (!firstNamedIn.has(digest)) firstNamedIn.set(digest, figures);
           else if (firstNamedIn.get(digest) !== figures) shared.set(digest, 0n);
-  let [total, plain] = [0n, 0n];
+  let total = 0n;
+  let plain = 0n;
   for (const figures of quorums) {
     plain += figures.reduce((most, { units }) => larger(most, units), 0n);
     let largest = 0n;

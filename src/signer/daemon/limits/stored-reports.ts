@@ -79,7 +79,8 @@ export class StoredReports {
     this.#ignored = file.ignored;
     this.#reports = file.reports.map(({ lines, latestEnds, ...head }) => {
       const parsed = lines.map((line, at): [string, ReportedEntry] => {
-        const [entry, latestEnd] = [entryIn(line), latestEnds[at]];
+        const entry = entryIn(line);
+        const latestEnd = latestEnds[at];
         if (entry === undefined || latestEnd === undefined) throw damaged();
         return [line, { entry, latestEnd }];
       });

@@ -204,11 +204,9 @@ export class PoolRefiller implements Disposable {
    */
   #isDue(kind: PresignatureTarget): boolean {
     const { pool, pipelineDepth, settings, running, cluster } = this.#context;
-    const [size, level, missing] = [
-      pool.size(kind, settings.presignatures),
-      pool.level(kind),
-      this.#missing(kind),
-    ];
+    const size = pool.size(kind, settings.presignatures);
+    const level = pool.level(kind);
+    const missing = this.#missing(kind);
     const isSmall = missing < Math.min(MAX_BATCH_SIZE, size / 2);
     if (this.#awaitsSetup(kind) || (pool.hasRunDry(kind) && missing >= MAX_BATCH_SIZE)) return true;
     if (

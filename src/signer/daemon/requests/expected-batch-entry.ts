@@ -23,7 +23,8 @@ export function entryOf(
   if (content.operation !== 'refresh' && content.operation !== 'reshare')
     throw refused(`a batch operation cannot contain a request for ${content.operation}`);
   const key = content.operation === 'refresh' ? content.key : content.sharing.keyId;
-  const [attributes, after] = [store.key(key)?.terms, operation.nameAfter(content)];
+  const attributes = store.key(key)?.terms;
+  const after = operation.nameAfter(content);
   const isKnown = attributes !== undefined || after !== undefined;
   const name = isKnown ? (namesOf(attributes, operation.name, after).keyName ?? null) : claimedName;
   const head = { id: fromHex(id)!, key, name, parties: [...participants.parties] };

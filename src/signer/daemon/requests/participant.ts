@@ -555,7 +555,8 @@ export class Participant implements Disposable {
     const delayOf = (): Delay | undefined =>
       this.#recoveryDelayOf(open) ?? (policyApprovals.isBehind(open.request.from) ? 'policy' : undefined);
     for (;;) {
-      const [{ policy }, delay] = [policyApprovals.file, delayOf()];
+      const { policy } = policyApprovals.file;
+      const delay = delayOf();
       try {
         const valid = await this.#recordAndDecode(open);
         if (!isOutdated(this.#context, valid)) return valid;

@@ -312,7 +312,8 @@ export class PeerAnswers {
       // A request that is still open here needs no answer yet. The peer will be told when the request ends.
       if (audit.unfinished().has(id)) continue;
       const end = endOf(id);
-      const [state, code] = [end ?? 'failed', end === undefined ? NO_RECORD : ''];
+      const state = end ?? 'failed';
+      const code = end === undefined ? NO_RECORD : '';
       const isOutdated = isOutdatedProposal(audit.begun(self).refusals.get(id) ?? {});
       const reason = isOutdated ? OUTDATED_PROPOSAL : `it ended while ${from} was away`;
       const report = { id: bytes, state, code, reason };

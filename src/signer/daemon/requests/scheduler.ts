@@ -471,7 +471,8 @@ export class Scheduler {
 function groupOf(waiting: readonly OwnRequest[], ready: number): readonly OwnRequest[] {
   const [first] = waiting as readonly [OwnRequest];
   const capacity = signaturesOf(first.request) <= ready ? Math.min(ready, MAX_ITEMS) : MAX_ITEMS;
-  let [count, limit] = [0, MAX_ITEMS];
+  let count = 0;
+  let limit = MAX_ITEMS;
   const end = waiting.findIndex((own, i) => {
     count += signaturesOf(own.request);
     limit = Math.min(limit, own.groupLimit);

@@ -70,7 +70,8 @@ export function chooseKeys(
     );
   const idsOf = (names: readonly string[]) =>
     new Set(names.map((name) => printId(chooseKey(store, name).keyId)));
-  const [only, except] = [params.keys && idsOf(params.keys), idsOf(params.except ?? [])];
+  const only = params.keys && idsOf(params.keys);
+  const except = idsOf(params.except ?? []);
   const isLeftToDeletion = (key: ListedKey): boolean =>
     changesHolders(params)
       ? !needsRemoval(key) && !possibleHolders(key).some((name) => lostBy(params).includes(name))

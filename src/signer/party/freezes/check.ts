@@ -62,7 +62,8 @@ interface FrozenKeyResharing {
  */
 export function checkResharing(store: PublicStore, { sharing, policy, holders }: FrozenKeyResharing): void {
   const freezes = freezesOf(store);
-  const [self, key] = [store.party, printId(sharing.keyId)];
+  const self = store.party;
+  const key = printId(sharing.keyId);
   if (!holders.includes(self) || freezes.byOperator(key) === undefined) return;
   const others = leaves(policy).filter((name) => name !== self);
   if (!isSatisfied(policy, new Set(others))) return;

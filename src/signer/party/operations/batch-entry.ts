@@ -101,7 +101,8 @@ function groupsOf(entries: readonly BatchEntry[], store: Keystore): readonly Ent
 
 function groupText({ entries }: EntryGroup): string {
   const [{ before, resharing }] = entries as [BatchEntry];
-  const [now, after] = [wordsOf(before), resharing && wordsOf(resharing.policy)];
+  const now = wordsOf(before);
+  const after = resharing && wordsOf(resharing.policy);
   const then = after === null ? '' : `, then by ${after === now ? 'the same' : after}`;
   const lost = resharing?.lost.length ? `, lost: ${resharing.lost.join(', ')}` : '';
   return `${countOf(entries.length, 'key')} held by ${now}${then}${lost}`;

@@ -47,7 +47,8 @@ const requestOf = <N extends BatchOperationName>(name: N) =>
     ...commonRequestFields,
     entries: z.array(entryField).min(1).max(MAX_BATCH_OPERATION_KEYS),
   });
-const [refreshRequest, reshareRequest] = [requestOf('refresh-all'), requestOf('reshare-all')];
+const refreshRequest = requestOf('refresh-all');
+const reshareRequest = requestOf('reshare-all');
 export type BatchOperationRequest = z.output<typeof refreshRequest | typeof reshareRequest>;
 
 export interface BatchOperationOutcome extends OperationOutcome {

@@ -134,7 +134,8 @@ export const reshare: CallableOperation<
     checkChanges(changes, cluster);
     const possible = possibleHolders(stored);
     checkHeld(changes, sharing.parties, possible);
-    const [policy, lost] = [policyAfter(sharing.policy, changes, cluster), lostBy(changes)];
+    const policy = policyAfter(sharing.policy, changes, cluster);
+    const lost = lostBy(changes);
     const isHere = (name: PartyName): boolean => name === store.party || isUp(name);
     const brings = (name: PartyName): boolean => isHere(name) && !lost.includes(name);
     const holders = sharing.parties.filter(brings);
@@ -291,7 +292,8 @@ export function holderRows(
   interruptedParties: readonly PartyName[],
   format: (policy: Policy) => string = formatPolicy,
 ): readonly DisplayField[] {
-  const [parties, then] = [leaves(before), leaves(policy)];
+  const parties = leaves(before);
+  const then = leaves(policy);
   const leaving = parties.filter((name) => !then.includes(name));
   const isAbsent = (name: PartyName): boolean => !present.includes(name) && !lost.includes(name);
   return fieldsOf([

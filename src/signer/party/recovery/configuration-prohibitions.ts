@@ -70,7 +70,8 @@ export function restoreProhibitions(
 }
 
 function restoreFreezes(store: Keystore, saved: SavedProhibitions['freezes'], log: KeyLog): void {
-  const [freezes, freezer] = [freezesOf(store), new Freezer(store, log, () => {})];
+  const freezes = freezesOf(store);
+  const freezer = new Freezer(store, log, () => {});
   // A state folder does not remember that its operator has lifted a freeze. So leave the keys alone that it
   // has never lost.
   const isLost = (key: string): boolean =>

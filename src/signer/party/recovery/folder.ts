@@ -167,7 +167,8 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
       manifests.delete(keyId);
   };
   foreign.forEach(dropContradictedManifest);
-  const [allBackups, uses] = [new Map<string, BackupFile[]>(), new Map<string, RecoveryKeyUse[]>()];
+  const allBackups = new Map<string, BackupFile[]>();
+  const uses = new Map<string, RecoveryKeyUse[]>();
   for (const file of files.filter((each) => !isManifestName(each))) {
     const backup = read(file, readBackup);
     if (backup === undefined) continue;

@@ -140,7 +140,8 @@ function untouched(keyId: string, manifest: ManifestFile): PrunedKey {
  */
 function whyNotCopied(manifest: ManifestFile, copy: RebuiltKey | undefined): string | undefined {
   if (copy === undefined) return 'the copies do not rebuild this key';
-  const [copied, { epoch }] = [copy.sharing.epoch, manifest.sharing];
+  const copied = copy.sharing.epoch;
+  const { epoch } = manifest.sharing;
   // A party that has left a key does not learn of later refreshes, so its manifest stays behind.
   if (!isSameSharing(copy.sharing, manifest.sharing) && !(hasLeft(manifest) && copied > epoch))
     return copied === epoch

@@ -212,7 +212,8 @@ async function recoverAll(
       attempt(backup, () => take(backup, share)),
     );
 
-  const [left, skipped] = [[...found.damaged], [...found.skipped]];
+  const left = [...found.damaged];
+  const skipped = [...found.skipped];
   const present: string[] = [];
   const contested = contestedNames(found.keys);
   for (const backups of found.keys.toSorted(byClaimToName)) {
@@ -229,7 +230,8 @@ async function recoverAll(
     if (overruled !== undefined) skipped.push({ file: manifest!.file, keyId, reason: overruled });
     if (!recovered.has(keyId) && newest.every(hasShare)) present.push(keyId);
     for (const each of allOf(backups).filter((file) => !hasShare(file))) {
-      const [cannotOpenReason, error] = [reasonCannotOpen(each.backup, key), errors.get(each.backup)];
+      const cannotOpenReason = reasonCannotOpen(each.backup, key);
+      const error = errors.get(each.backup);
       const reason = error ? withHint(error) : cannotOpenReason;
       // A backup that a newer one has replaced (`earlier`) is only skipped, and is no failure, in two cases:
       // it uses a former recovery key (`cannotOpenReason`), or it names a party that has left the cluster

@@ -41,7 +41,8 @@ const challengesOf = memoized((_: PublicContext, _person: string) => new Map<str
 
 /** Creates a nonce for the sessions of `person`. */
 export function newNonce(context: PublicContext, person = ''): string {
-  const [challenges, nonce] = [challengesOf(context, person), toHex(context.random(16))];
+  const challenges = challengesOf(context, person);
+  const nonce = toHex(context.random(16));
   challenges.set(nonce, context.clock.millis() + CHALLENGE_MILLIS);
   if (challenges.size > MAX_CHALLENGES) challenges.delete(challenges.keys().next().value!);
   return nonce;

@@ -36,7 +36,8 @@ export function senderOf(
 ): Sender {
   const { self, store, policyApprovals, decisions } = service.context;
   const stored = chooseKey(store, keyId);
-  const [id, name] = [printId(stored.keyId), nameOf(stored)];
+  const id = printId(stored.keyId);
+  const name = nameOf(stored);
   if (!hasSend(service, stored))
     throw forbidden(
       `Send is off for the key ${name} at this console`,

@@ -41,7 +41,8 @@ export async function suspend({
   person: sessionApprover,
 }: ConsoleCall): Promise<object> {
   const { self, decisions } = context;
-  const [suspect, signed] = [parse(approverField, params.name), parse(signedNonceSchema, input)];
+  const suspect = parse(approverField, params.name);
+  const signed = parse(signedNonceSchema, input);
   const { person, nonce } = signed;
   const policy = policyOf(context);
   const refused = (why: string, hint: string): MpcError =>

@@ -53,7 +53,8 @@ export class Quota {
   }
 
   #add(client: string, count: number, bytes: number): void {
-    const [all, limits] = [this.#all, this.#limits];
+    const all = this.#all;
+    const limits = this.#limits;
     const own = this.#clients.get(client) ?? { count: 0, bytes: 0 };
     // After the change, the client holds `own + count`, and `limit - (all + count)` remains free. The first
     // amount must not exceed the second. The same applies to bytes.

@@ -72,7 +72,8 @@ export function sampleOf(policy: ApprovalPolicy, payment: TriedPayment): SampleP
   const { decimals } = token ?? COINS[kind];
   const units = unitsOfAmount(payment.amount, { asset, decimals });
   const feeUnits = token && kind === 'ethereum' ? TOKEN_FEE : COINS[kind].fee;
-  const [amount, fee] = [decimal(units, decimals), decimal(feeUnits, COINS[kind].decimals)];
+  const amount = decimal(units, decimals);
+  const fee = decimal(feeUnits, COINS[kind].decimals);
   const coin = chain === undefined ? asset : coinName(chain, policy);
   const name = listingText(policy.names.get(to));
   const summary = `pay ${amount} ${asset} to ${to}${name === undefined ? '' : ` (${shownName(name)})`} on ${network}`;
@@ -84,7 +85,8 @@ export function sampleOf(policy: ApprovalPolicy, payment: TriedPayment): SampleP
       // A message of Bitcoin or Solana needs coins or accounts from the chain, so only its fields are made.
       if (typeof chain !== 'number') {
         const facts: DecodedFields = { chain, asset, function: 'transfer', to: [to], amount, fee };
-        const [message, signer] = [new Uint8Array(), solanaAddressOf(publicKey, [kind])];
+        const message = new Uint8Array();
+        const signer = solanaAddressOf(publicKey, [kind]);
         return {
           kind,
           path: [],

@@ -39,7 +39,8 @@ export function amountReader(
 ): (text: string) => { readonly amount: string } | { readonly problem: string } {
   const onlyWith = (mark: keyof Readings, other: keyof Readings): string | undefined =>
     amounts.find((text) => readingsOf(text)[mark] !== undefined && readingsOf(text)[other] === undefined);
-  const [withPoint, withComma] = [onlyWith('point', 'comma'), onlyWith('comma', 'point')];
+  const withPoint = onlyWith('point', 'comma');
+  const withComma = onlyWith('comma', 'point');
   const hasPoints = withComma === undefined && withPoint !== undefined;
   const hasGroups = amounts.some((text) => /,\d{3}[,.]/.test(text));
   return (text) => {

@@ -295,7 +295,8 @@ function takePayees(record: AuditRecord, logged: LoggedRequest): string | undefi
         (name === 'to' && riskFlags.some((each) => LIST_DEPENDENT_FLAGS.includes(each)))
       )
         continue;
-      const [what, value] = [`"${name}" of ${title} is`, asciiJson(facts[name])];
+      const what = `"${name}" of ${title} is`;
+      const value = asciiJson(facts[name]);
       const before = logged.payees.get(what) ?? value;
       if (before !== value) return `${what} ${value}, and not ${before}`;
       logged.payees.set(what, value);

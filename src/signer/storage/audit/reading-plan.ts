@@ -72,7 +72,8 @@ export async function planReading(
 
   const logs = new Map<PartyName | undefined, { time: string; bytes: number }>();
   for (const file of files) {
-    const [path, chain] = [paths[file.index]!, new HashChainChecker()];
+    const path = paths[file.index]!;
+    const chain = new HashChainChecker();
     for await (const { record } of readLog(path, chain, signal)) {
       const { time = '', bytes = 0 } = logs.get(chain.party) ?? {};
       // Keep the files of one party in the given order, even if its clock went backwards.
@@ -119,7 +120,8 @@ function scan(path: string, note: (name: string) => void): number {
 
 /** Hashes `name` to four positions in a table with `slots` entries. */
 function slotsOf(name: string, slots: number): number[] {
-  let [first, stride] = [1, 2];
+  let first = 1;
+  let stride = 2;
   for (let at = 0; at < name.length; at += 1) {
     first = Math.imul(first ^ name.charCodeAt(at), 0x01000193);
     stride = Math.imul(stride ^ (first >>> 13), 0x5bd1e995);

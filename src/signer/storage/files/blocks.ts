@@ -9,7 +9,8 @@ import { displayPath, READ_HINT, SECRET, withFile } from './files.js';
 const BLOCK_BYTES = 256 * 1024;
 /** The maximum size of a block. A longer line is split across several blocks. */
 export const MAX_BLOCK_BYTES = 4 * 1024 * 1024;
-const [LF, CR] = [10, 13];
+const LF = 10;
+const CR = 13;
 
 /** Opens a regular file, and throws `FILE` for anything else. Does not block if the path is a named pipe. */
 function openPlain(path: string, flags: number): { readonly handle: number; readonly size: number } {

@@ -108,7 +108,8 @@ export function filterOf(written: RawHistoryFilter, now: Date): ValidatedHistory
     if (text === undefined || /^[ -~]+$/.test(text)) return text;
     throw invalidFilterError(name, text, what, 'give it exactly as it was submitted, in printable ASCII');
   };
-  const [since, until] = [timeOf(written.since, 'since', now), timeOf(written.until, 'until', now)];
+  const since = timeOf(written.since, 'since', now);
+  const until = timeOf(written.until, 'until', now);
   if (since !== undefined && until !== undefined && since > until)
     throw new MpcError('USAGE', `the filter since (${since}) is later than the filter until (${until})`, {
       hint: 'swap the two times',

@@ -301,7 +301,8 @@ function* blocksOf(
     unreadable(error);
   }
   for (const month of months) {
-    const [path, isLater] = [monthFile(folder, month), month > monthOf(until ?? month)];
+    const path = monthFile(folder, month);
+    const isLater = month > monthOf(until ?? month);
     try {
       using file = new BlockFile(path);
       for (const block of file.backwards()) yield { block, path, isLater };

@@ -152,7 +152,8 @@ export class Journal implements Disposable {
       return entry !== undefined && entry.until > now() ? entry : undefined;
     };
     const put = (key: string, value: z.output<S>, keepUntil?: Date | number, order?: number): void => {
-      const [bytes, until] = [encode(value), Number(keepUntil ?? Number.POSITIVE_INFINITY)];
+      const bytes = encode(value);
+      const until = Number(keepUntil ?? Number.POSITIVE_INFINITY);
       // Keys are stored as UTF-8, which cannot represent an unpaired surrogate.
       invariant(Buffer.byteLength(key) <= MAX_KEY_BYTES && !/\p{Cs}/u.test(key), 'not a key for a table');
       invariant(bytes.length <= MAX_VALUE_BYTES && !Number.isNaN(until), 'not a value for a table');
@@ -179,7 +180,8 @@ export class Journal implements Disposable {
         if (entries.has(key)) this.#change(() => files.change(name, key, undefined, 0));
       },
       keys: () => {
-        const [keys, time] = [[] as string[], now()];
+        const keys = [] as string[];
+        const time = now();
         for (const [key, { until }] of entries) if (until > time) keys.push(key);
         return keys;
       },

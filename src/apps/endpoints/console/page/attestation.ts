@@ -41,7 +41,8 @@ export async function publicKeyIn(attestation: ArrayBuffer | Uint8Array): Promis
     };
   if (algorithm === -8) return { algorithm, key: ED25519_PREFIX + textOf(bytesAt(cose, -2)) };
   if (algorithm !== -257) throw new Error('unknown algorithm');
-  const [n, e] = [integerAt(cose, -1), integerAt(cose, -2)];
+  const n = integerAt(cose, -1);
+  const e = integerAt(cose, -2);
   const rsa = { name: 'RSASSA-PKCS1-v1_5', hash: 'SHA-256' };
   const key = await crypto.subtle.importKey('jwk', { kty: 'RSA', n, e }, rsa, true, ['verify']);
   return { algorithm, key: textOf(await crypto.subtle.exportKey('spki', key)) };
@@ -74,7 +75,8 @@ function firstMap(bytes: Uint8Array): CborMap {
   };
   const item = (): unknown => {
     const head = take(1)[0]!;
-    const [type, short] = [head >> 5, head & 31];
+    const type = head >> 5;
+    const short = head & 31;
     if (short > 27 || type === 6) throw new Error('unsupported CBOR');
     const number = short < 24 ? short : take(2 ** (short - 24)).reduce((sum, byte) => sum * 256 + byte, 0);
     if (type === 1) return -1 - number;

@@ -27,7 +27,8 @@ export function assetsIn(
   values: FormValues,
   assets: readonly AssetChoice[],
 ): Pick<NewBudget, 'symbols' | 'chains'> {
-  const [symbols, network] = [values.all('symbols'), values.text('network')];
+  const symbols = values.all('symbols');
+  const network = values.text('network');
   if (symbols.length === 0) throw new Error('choose at least one asset');
   const chains = assets.flatMap(({ symbol, chain }) =>
     chain !== undefined && (network === '' ? symbols.includes(symbol) : network === `${chain}`) ? chain : [],
@@ -51,7 +52,8 @@ export const limitFields = ({ perDay, perMonth, monthZone }: Limits = {}): DomCo
 ];
 
 export function limitsIn(values: FormValues): Limits {
-  const [perDay, perMonth] = [values.amount('perDay'), values.amount('perMonth')];
+  const perDay = values.amount('perDay');
+  const perMonth = values.amount('perMonth');
   if ((perDay ?? perMonth) === undefined) throw new Error('give an amount per month or per 24 hours');
   return { perDay, perMonth, monthZone: (perMonth && values.text('monthZone')) || undefined };
 }

@@ -26,7 +26,8 @@ export const bullets = (lines: readonly DomContent[]): DomContent =>
 /** A longer run of warnings, of changes in one part of the policy, or of details is partly collapsed. */
 const MAX_IN_FULL = 40;
 /** How many entries of such a run stay visible. Its last lines say for which rules a change counts. */
-const [FIRST_SHOWN, LAST_SHOWN] = [10, 2];
+const FIRST_SHOWN = 10;
+const LAST_SHOWN = 2;
 
 /**
  * Renders `entries` as list items. The middle of a long run becomes one collapsed text, because an element

@@ -11,7 +11,8 @@ import { readable } from './text.js';
 import { capital, fact } from './words.js';
 
 /** How many rows a list shows at first, and how many more with each tap. */
-const [FIRST_ROWS, MORE_ROWS] = [20, 200];
+const FIRST_ROWS = 20;
+const MORE_ROWS = 200;
 
 interface RowsView {
   rows: WeakRef<readonly PaymentRow[]>;

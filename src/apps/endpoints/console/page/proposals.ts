@@ -195,7 +195,8 @@ export const addToken = (pageContext: PageContext, policy: PolicyView): Promise<
     ],
     (values) => {
       const chain = /^sol(ana)?$/i.test(values.text('chain')) ? 'solana' : Number(values.text('chain'));
-      const [symbol, decimals] = [values.text('symbol'), Number(values.text('decimals'))];
+      const symbol = values.text('symbol');
+      const decimals = Number(values.text('decimals'));
       const token: OneEdit = { edit: 'add-token', chain, address: values.address(), symbol, decimals };
       if (!values.has('rule')) return token;
       const limits = { amount: values.amount('amount'), perDay: values.amount('perDay') ?? '' };
@@ -226,7 +227,8 @@ export const addContract = (pageContext: PageContext): Promise<void> =>
   );
 
 async function abiOf(values: FormValues): Promise<string> {
-  const [file, pasted] = [values.get('file') as File, values.text('abi')];
+  const file = values.get('file') as File;
+  const pasted = values.text('abi');
   if (file.name !== '' && pasted !== '') throw new Error('give the ABI as text or as a file, not both');
   if (file.size > MAX_FILE_BYTES) throw new Error('the file has more than 64 MiB: give the ABI alone');
   const abi = withoutCode(file.name === '' ? pasted : await textIn(file));

@@ -75,7 +75,8 @@ export const splitAtAddresses = (line: string): string[] =>
  *   skipped, because quoted text comes from an untrusted author.
  */
 export function moneySegments(line: string, marks: readonly Mark[], isSpelt = false): TextSegment[] {
-  const [first, last] = [line.indexOf('"'), line.lastIndexOf('"')];
+  const first = line.indexOf('"');
+  const last = line.lastIndexOf('"');
   // A truncated line may end inside a quotation, so everything after its first double quote counts as quoted.
   // It may also end inside a marked range, and that mark is then dropped.
   const isCut = line.endsWith('...');

@@ -38,9 +38,11 @@ function recipientFields(all: readonly Recipient[], to: string | undefined): Fie
     maxlength: '200',
     placeholder: 'Name or address',
   });
-  const [payee, status] = [element('select', {}), element('p', { class: 'quiet small', role: 'status' })];
+  const payee = element('select', {});
+  const status = element('p', { class: 'quiet small', role: 'status' });
   const typed = element('input', { ...PLAIN, maxlength: '200', placeholder: '0x…' });
-  const [payeeField, typedField] = [field('Recipient', payee), field('Recipient’s address', typed)];
+  const payeeField = field('Recipient', payee);
+  const typedField = field('Recipient’s address', typed);
   const showTyped = (): void => {
     typedField.hidden = payee.value !== OTHER;
   };
@@ -145,7 +147,8 @@ export async function askToSend(
 ): Promise<void> {
   const { key, name } = account;
   const { recipients } = await ask<{ recipients: Recipient[] }>('/payments/recipients');
-  const [to, sum] = [recipientFields(recipients, failed?.to), amountFields(balances, failed)];
+  const to = recipientFields(recipients, failed?.to);
+  const sum = amountFields(balances, failed);
   const reference: Fields<object> = failed
     ? { content: undefined, read: () => ({ id: failed.id, retry: true }) }
     : invoiceFields();
@@ -159,11 +162,9 @@ export async function askToSend(
     content: [to.content, sum.content, reference.content, field('Note (optional; approvers see it)', noted)],
     verb: 'Review',
     async act() {
-      const [recipient, { chainName, ...exact }, note] = [
-        to.read(),
-        sum.read(),
-        noted.value.trim() || undefined,
-      ];
+      const recipient = to.read();
+      const { chainName, ...exact } = sum.read();
+      const note = noted.value.trim() || undefined;
       const order = { key, to: recipient, ...exact, ...reference.read(), note };
       const review = await ask<Review>('/payments/review', order);
       return (await confirmToSend(account, review, { note, chainName }, pageContext)) ? undefined : 'stay';

@@ -91,8 +91,10 @@ export async function chartOf(
   const { bars, millis } = SPANS[span];
   // Align the bars with the browser's time zone. The last bar is the one that contains `now`.
   const start = (Math.floor((now - offset * MINUTE) / millis) + 1 - bars) * millis + offset * MINUTE;
-  const [whole, tallies] = [new SigningTally(), Array.from({ length: bars }, () => new SigningTally())];
-  let [count, cutAt] = [0, undefined as string | undefined];
+  const whole = new SigningTally();
+  const tallies = Array.from({ length: bars }, () => new SigningTally());
+  let count = 0;
+  let cutAt = undefined as string | undefined;
   for await (const entry of since(new Date(start).toISOString())) {
     count += 1;
     if (count > most) {

@@ -42,7 +42,9 @@ const shownTo = ({ service, person = '' }: ConsoleCall, entry: StoredHistoryEntr
     : entry;
 
 async function story(call: ConsoleCall): Promise<HistoryDetails> {
-  const [{ context }, { id = '' }, { user }] = [call.service, call.params, call];
+  const { context } = call.service;
+  const { id = '' } = call.params;
+  const { user } = call;
   for await (const entry of entriesOf(context, { id }, user.signal))
     if (entry.id === id) return historyDetailsOf(context, shownTo(call, entry));
   throw new MpcError('USAGE', 'the history of this party has no request with that id', {

@@ -57,7 +57,8 @@ const knownAddresses = memoized((_: PublicStore) => new Map<string, ShownKey['ad
 
 export async function addressesIn(store: PublicStore, key: ListedKey): Promise<ShownKey['addresses']> {
   if (isPending(inForce(key))) return {};
-  const [known, id] = [knownAddresses(store), printId(key.keyId)];
+  const known = knownAddresses(store);
+  const id = printId(key.keyId);
   if (!known.has(id)) {
     await setImmediate();
     const stored = store.key(key.keyId);
@@ -138,7 +139,8 @@ export const KEYS: ConsoleSection = {
       async (call): Promise<KeysView> => {
         const { store } = call.service.context;
         const key = chooseKey(store, call.params.key);
-        const [keys, wallet] = [await show(call.service, key), await walletOf(call.service.context, key)];
+        const keys = await show(call.service, key);
+        const wallet = await walletOf(call.service.context, key);
         return {
           keys,
           wallet,

@@ -39,7 +39,8 @@ export const BALANCES_MILLIS = 30_000;
 const MAX_CHOICES = 100;
 
 /** How many entries a page has. One file shows more of its rows. */
-const [PAGE_SIZE, FILE_PAGE_SIZE] = [25, 100];
+const PAGE_SIZE = 25;
+const FILE_PAGE_SIZE = 100;
 
 const filterSchema = ledgerFilterSchema.omit({ path: true });
 const querySchema = filterSchema.extend({ after: z.string().max(80).optional() });
@@ -189,7 +190,8 @@ async function describeAccount(call: ConsoleCall, listed: ListedKey, query: Quer
   const { service } = call;
   const { self, store, policyApprovals } = service.context;
   const { policy } = policyApprovals.file;
-  const [key, name] = [printId(listed.keyId), nameOf(listed)];
+  const key = printId(listed.keyId);
+  const name = nameOf(listed);
   const address = hasAccount(listed) ? (await addressesIn(store, listed)).ethereum : undefined;
   if (address === undefined) throw new MpcError('USAGE', `the key ${name} signs no Ethereum transactions`);
   // The receiving address needs neither nodes nor peers, so it is shown even if the list fails.

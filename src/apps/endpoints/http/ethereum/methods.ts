@@ -140,7 +140,8 @@ export async function resultOf(
     return result;
   // Tools use the `pending` transaction count as their next nonce. Skip the nonces that the daemon has
   // already assigned, because the node may not have seen them yet.
-  const [pending, ids] = [numberFrom(node, valueIn(result), method), keys.map(({ keyId }) => printId(keyId))];
+  const pending = numberFrom(node, valueIn(result), method);
+  const ids = keys.map(({ keyId }) => printId(keyId));
   return JSON.stringify(hexOf(await transactions.nonces.nextForTool(node, subject, pending, ids)));
 }
 

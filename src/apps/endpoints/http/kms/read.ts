@@ -42,7 +42,8 @@ export async function ListAliases(session: ClientSession, input: unknown): Promi
   const dates = (await session.datesOf(entries)).map(secondsOf);
   const Aliases = entries.map((key, index) => {
     const AliasName = `alias/${key.terms.name}`;
-    const [AliasArn, date] = [ARN + AliasName, dates[index]];
+    const AliasArn = ARN + AliasName;
+    const date = dates[index];
     return { AliasName, AliasArn, TargetKeyId: uuidOf(key), CreationDate: date, LastUpdatedDate: date };
   });
   return { Aliases, ...more };
