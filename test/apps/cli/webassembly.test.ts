@@ -8,7 +8,7 @@ import { DaemonProcesses, resultIn } from '../../support/daemons/daemon-processe
 import { assertReport, programWith, type Report } from '../../support/kernel/library-program.js';
 import { TestNode } from '../../support/network/chain-node.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
-import { LAUNCHER, start, unfolded, withoutMachineCas } from '../../support/processes/command.js';
+import { type Ended, LAUNCHER, start, unfolded, withoutMachineCas } from '../../support/processes/command.js';
 import { reuseProcesses } from '../../support/processes/reused-processes.js';
 import { REPOSITORY } from '../../support/repository.js';
 import { either } from '../../support/torture.js';
@@ -74,6 +74,19 @@ test('without WebAssembly a node can be called', async (t) => {
   const { stdout, stderr } = await start(process.execPath, ['--jitless', '--input-type=module'], options)
     .ended;
   assert.equal(stdout, '5\n', stderr);
+});
+
+test('without WebAssembly a good backup can be read, and does not count as damaged', async () => {
+  const release = join(REPOSITORY, 'test/fixtures/release-0.7.0');
+  const run = (...args: string[]): Promise<Ended> =>
+    start(process.execPath, ['--jitless', LAUNCHER, 'backup', ...args], { env: withoutMachineCas() }).ended;
+  assert.equal((await run('inspect', join(release, 'alice.backup'))).status, 0);
+  const { status, stdout, stderr } = await run(
+    'verify',
+    ...PARTIES.map((self) => join(release, 'backups', self)),
+  );
+  assert.equal(status, 2, stdout + stderr);
+  assert.match(unfolded({ stderr }), /needs WebAssembly/);
 });
 
 test('the systemd unit allows the kernel', async () => {

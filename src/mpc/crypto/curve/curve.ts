@@ -222,7 +222,8 @@ export class Curve {
   }
 
   /**
-   * k_i·P for dozens of k_i that share a table. `typescript` does not blind them, so none may reveal a share.
+   * k_i·P for dozens of k_i that share a table. With `typescript`, their bytes choose the entries that are
+   * read, so they must be used only once (docs/security/side-channels.md).
    */
   multiplesOf(P: Point, scalars: readonly bigint[]): Point[] {
     const reduced = scalars.map((k) => this.mod(k));
@@ -250,7 +251,10 @@ export class Curve {
 
   /** The same points, in a form that is encoded without a division. */
   normalized(points: readonly Point[]): Point[] {
-    return this.sums(points.map((P) => ({ points: [P] })));
+    return this.sums(
+      points.map((P) => ({ points: [P] })),
+      'public',
+    );
   }
 
   /** The sum of `points`; the identity when there are none. */

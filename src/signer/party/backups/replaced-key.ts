@@ -17,6 +17,7 @@ import type { ClaimedSharing } from '../../../mpc/protocol/key-share.js';
 import type { Compute } from '../../../mpc/protocol/session/run.js';
 import { isSameSharing } from '../../../mpc/protocol/stored-sharing.js';
 import type { Keystore, PublicStore } from '../../storage/keystore/keystore.js';
+import { isFaultOfFile } from './faults.js';
 import { recoveryStateOf } from './losses.js';
 import { type BackupFile, recordFound } from './restore.js';
 import { dateInLabel } from './stored-backup.js';
@@ -78,7 +79,7 @@ async function firstProved(
       verdicts.set(backup, true);
       return file;
     } catch (error) {
-      if (!(error instanceof MpcError)) throw error;
+      if (!isFaultOfFile(error)) throw error;
       verdicts.set(backup, false);
     }
   }

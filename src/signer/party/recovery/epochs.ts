@@ -11,6 +11,7 @@ import { inlineCompute } from '../../../mpc/protocol/compute/inline.js';
 import { type ClaimedSharing, isProven, printId } from '../../../mpc/protocol/key-share.js';
 import type { Compute } from '../../../mpc/protocol/session/run.js';
 import { displayPath } from '../../storage/files/files.js';
+import { isFaultOfFile } from '../backups/faults.js';
 import { lacksChainCodeOf } from '../backups/manifest-rank.js';
 import type { BackupFile } from '../backups/restore.js';
 import { addTo, bySharing, ownersOf, readIfBackup } from './files.js';
@@ -109,7 +110,7 @@ export async function verified<F extends BackupFile>(
       await verifyBackup(compute, each.backup);
       valid.push(each);
     } catch (error) {
-      if (!(error instanceof MpcError)) throw error;
+      if (!isFaultOfFile(error)) throw error;
       invalid?.(each, error);
     }
   }

@@ -5,6 +5,7 @@ import { type Backup, parseBackup } from '../../../mpc/backup/backup-file.js';
 import type { ClaimedSharing } from '../../../mpc/protocol/key-share.js';
 import { recordOf } from '../../../mpc/protocol/stored-sharing.js';
 import { isPlainFile, readText } from '../../storage/files/files.js';
+import { isFaultOfFile } from '../backups/faults.js';
 import type { BackupFile } from '../backups/restore.js';
 
 /** Joins the first ten items, and counts the rest. */
@@ -22,7 +23,7 @@ export function readIfBackup(file: string): Backup | undefined {
     // Read only a regular file, because reading a named pipe could block forever.
     return isPlainFile(file) ? readBackup(file) : undefined;
   } catch (error) {
-    if (error instanceof MpcError) return undefined;
+    if (isFaultOfFile(error)) return undefined;
     throw error;
   }
 }

@@ -18,6 +18,7 @@ import { type ClaimedSharing, isProven, printId } from '../../../mpc/protocol/ke
 import { isSameSharing } from '../../../mpc/protocol/stored-sharing.js';
 import { isDeletionDue } from '../../../policy/key-attributes.js';
 import { displayPath, isPlainFile } from '../../storage/files/files.js';
+import { isFaultOfFile } from '../backups/faults.js';
 import {
   type BackupManifest,
   confirmedEpoch,
@@ -120,7 +121,7 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     try {
       return reader(file);
     } catch (error) {
-      if (!(error instanceof MpcError)) throw error;
+      if (!isFaultOfFile(error)) throw error;
       if (/^[^.].*\.(backup|hex|manifest)$/i.test(basename(file)))
         unusable.push({ file, reason: error.message });
       return undefined;
