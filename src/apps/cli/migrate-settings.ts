@@ -1,5 +1,5 @@
 /** Rewrites a settings file that still has `api.nodes`. Like every edit of the settings, it takes no lock. */
-import { accessSync, constants } from 'node:fs';
+import { accessSync, constants, statSync } from 'node:fs';
 import type { ApiNodesError } from '../../signer/config/node-list.js';
 import { withApiNodesMoved } from '../../signer/migrations/files/settings.js';
 import { readText, unlessFileFails, withFile } from '../../signer/storage/files/files.js';
@@ -16,7 +16,9 @@ export function migrateSettings(error: ApiNodesError): () => void {
   const undo = unlessFileFails(() => {
     // A read-only file could still be replaced, but its owner does not want that.
     withFile(path, '', () => accessSync(path, constants.W_OK));
-    return editSettings(path, () => text);
+    // Root passes that check whatever the mode says.
+    const { mode } = withFile(path, '', () => statSync(path));
+    return mode & constants.S_IWUSR ? editSettings(path, () => text) : undefined;
   });
   if (undo === undefined) throw error;
   return () => unlessFileFails(undo);

@@ -59,6 +59,18 @@ test('a read-only file is left to the operator', ({ mock }) => {
   assert.equal(read(), before);
 });
 
+test('root does not replace a file whose mode is read-only', () => {
+  daemons.configure('alice', OLD);
+  const before = read();
+  fs.chmodSync(path, 0o400);
+  try {
+    assert.throws(() => migrateSettings(new ApiNodesError(path)), ApiNodesError);
+  } finally {
+    fs.chmodSync(path, 0o600);
+  }
+  assert.equal(read(), before);
+});
+
 test('a kill at any write leaves the old or the new settings', () => {
   for (let at = 0, isDone = false; !isDone; at += 1) {
     daemons.configure('alice', OLD);
