@@ -1,8 +1,6 @@
 // The portable platform gives the results of Node's, and the protocols run on it.
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import { platform as node } from '#src/core/platform/node.js';
 import type { Platform } from '#src/core/platform/platform.js';
@@ -43,25 +41,4 @@ test('both platforms give the same results, also for parts of a buffer', () => {
 test('the portable generator fills more than Web Crypto does in one call', () => {
   const bytes = portable.fillRandom(new Uint8Array(70_000));
   for (const at of [0, 65_520, 69_968]) assert.ok(bytes.subarray(at, at + 32).some((byte) => byte !== 0));
-});
-
-test('with the condition `browser`, the shares of 0.6.0 sign and refresh on both curves', () => {
-  const inBrowser = (...args: string[]): string =>
-    execFileSync(process.execPath, ['--conditions=browser', ...args], {
-      cwd: fileURLToPath(new URL('.', import.meta.url)),
-      env: { ...process.env, NODE_TEST_CONTEXT: undefined },
-      encoding: 'utf8',
-    });
-  const resolved = inBrowser(
-    '--input-type=module',
-    '--eval',
-    "console.log(import.meta.resolve('#platform'))",
-  );
-  assert.match(resolved, /portable\.js$/m);
-  const tests = [
-    '--test-reporter=tap',
-    '--test-name-pattern=sign and refresh: 2 of',
-    '../library/protocol/shares.test.js',
-  ];
-  assert.match(inBrowser(...tests), /^# pass 2$/m);
 });

@@ -36,7 +36,7 @@ function forbid(owner: object, name: string, exception?: RegExp): void {
   });
 }
 
-for (const name of RSA) forbid(crypto, name, /\/protocol\/backup\/recipient\.js/);
+for (const name of RSA) forbid(crypto, name, /\/mpc\/backup\/recipient\.js/);
 for (const name of OTHERS) forbid(crypto, name, /\/crypto\/math\/rsa-key\.js/);
 // These catch objects that are made with `new`, too.
 forbid(crypto.ECDH, 'convertKey');
