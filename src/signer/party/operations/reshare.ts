@@ -393,7 +393,8 @@ async function reshareKey(
   const { keys, session, name, emit, clock } = context;
   const { store, self } = keys;
   const { terms: attributes, policy, holders, lost, parties, newcomers } = asked;
-  // The session needs all of `holders`, and each has compared this record with its own in `participants`.
+  // The session needs all of `holders`, and each has compared this record with its own in `participants`. A
+  // newcomer has the same record, because the session's name has the request's id, which hashes it.
   const old = acceptUnproven(asked.sharing);
   const { keyId, shid } = old;
   const succession = { old, policy, holders, lost };
