@@ -22,8 +22,12 @@ export function encodingOf(saved: Uint8Array): TextEncoding {
   return 'UTF-8';
 }
 
-/** Whether a file begins as UTF-16 without a byte order mark does: one of its first two bytes is zero. */
-export const lacksByteOrderMark = (saved: Uint8Array): boolean => (saved[0] === 0) !== (saved[1] === 0);
+/**
+ * Whether a file begins as UTF-16 without a byte order mark does: with two characters that each have one zero
+ * byte.
+ */
+export const lacksByteOrderMark = (saved: Uint8Array): boolean =>
+  [0, 2].every((at) => (saved[at] === 0) !== (saved[at + 1] === 0));
 
 export const BYTE_ORDER_MARK_HINT = 'save the file as UTF-8: UTF-16 is read only with a byte order mark';
 

@@ -170,7 +170,7 @@ test('keeps waiting when the daemon is killed and restarted, and then prints the
   assert.equal(resultIn(again).out, 'payment');
   assert.deepEqual(
     eventsIn(again.stdout).map(({ event }) => event),
-    ['signature', 'result'],
+    ['result'],
   );
   assert.equal(readFileSync(join(daemons.cwd, 'payment'), 'utf8').trim(), stdout.trim());
   assert.match(
