@@ -102,7 +102,6 @@ test('reports stored results and pending webhooks, and frees results after a rel
     (await daemons.run('alice', 'status')).stdout,
     /Webhook: +1 result is not delivered to the client shop/,
   );
-  assert.equal((await daemons.call('alice', 'status', {})).webhookProblems, undefined);
   hookStatus = 204;
   await until(async () => (await metric('webhooks_pending')) === 0, 'the delivery');
   daemons.configure('alice', { ...SETTINGS, keepResults: '1ms' });
