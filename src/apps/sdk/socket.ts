@@ -8,18 +8,26 @@ import { detachOperation, requestOperation } from '../endpoints/control/operatio
 import { type Endpoint, WAIT_AGAIN } from './endpoint.js';
 import { PAYMENT_ANSWERS } from './payment-answers.js';
 
+/** An aborted call rejects with the signal's own reason, as it does over HTTPS. */
+const abortable = <T>(signal: AbortSignal | undefined, call: Promise<T>): Promise<T> =>
+  call.catch((cause: unknown) => {
+    signal?.throwIfAborted();
+    throw cause;
+  });
+
 export const socketEndpoint = (socket: string): Endpoint => ({
-  publicKey: (key, path, signal) => runCommand({ socket, signal }, 'public-key', { key, path }),
-  keys: (after, signal) => runCommand({ socket, signal }, 'keys', { after }),
+  publicKey: (key, path, signal) =>
+    abortable(signal, runCommand({ socket, signal }, 'public-key', { key, path })),
+  keys: (after, signal) => abortable(signal, runCommand({ socket, signal }, 'keys', { after })),
   sign: ({ key, items, ...requestOptions }, signal) =>
     requestOperation({ socket, signal }, 'sign', { key, items } as never, requestOptions),
   detach: ({ key, items, ...requestOptions }, signal) =>
     detachOperation({ socket, signal }, 'sign', { key, items } as never, requestOptions),
   wait: async (id, signal) =>
     resultOfEnded<'sign'>(await waitForEnd({ socket, signal, hint: WAIT_AGAIN }, id)),
-  request: (id, signal) => runCommand({ socket, signal }, 'request-state', { id }),
-  requests: (filter, signal) => runCommand({ socket, signal }, 'lasting-requests', filter),
-  cancel: (id, reason, signal) => runCommand({ socket, signal }, 'cancel', { id, reason }),
+  request: (id, signal) => abortable(signal, runCommand({ socket, signal }, 'request-state', { id })),
+  requests: (filter, signal) => abortable(signal, runCommand({ socket, signal }, 'lasting-requests', filter)),
+  cancel: (id, reason, signal) => abortable(signal, runCommand({ socket, signal }, 'cancel', { id, reason })),
   payments: (command, params, signal) =>
-    ask({ socket, signal }, { do: command, ...params }, PAYMENT_ANSWERS[command]),
+    abortable(signal, ask({ socket, signal }, { do: command, ...params }, PAYMENT_ANSWERS[command])),
 });

@@ -87,6 +87,11 @@ test('aborting the signal ends the wait but leaves the request open, and `cancel
   for (const { service, key } of endpoints) {
     const { id } = await key.sign({ message: 'left' }, { detach: true, note: 'a note' });
     await assert.rejects(service.wait(id, { signal: AbortSignal.timeout(50) }), { name: 'TimeoutError' });
+    // This one is aborted before the daemon has said what kind of request it is.
+    const early = new AbortController();
+    const unanswered = service.wait(id, { signal: early.signal });
+    early.abort();
+    await assert.rejects(unanswered, { name: 'AbortError' });
     const { state, note, key: keyId, ended } = await service.request(id);
     assert.deepEqual([state, note, keyId, ended], ['waiting', 'a note', key.id, undefined]);
     const waiting = assert.rejects(service.wait(id), { name: 'MpcError', message: /wrong amount/ });
