@@ -1,7 +1,7 @@
 /**
  * The simulated machine of one party. It has a persistent disk, on which daemons are started and killed. The
- * daemon is real, except for the dependencies that src/signer/daemon/host.ts normally provides: time, network, disk
- * and randomness come from the simulated world.
+ * daemon is real, except for the dependencies that src/signer/daemon/host.ts normally provides: time,
+ * network, disk and randomness come from the simulated world.
  */
 
 import { whenAborted } from '#src/core/abort-signal.js';
@@ -58,7 +58,9 @@ const KEEP_MILLIS = 100 * 86_400_000;
 /** The state that survives when a machine stops. */
 export interface Disk {
   readonly files: Map<string, Uint8Array>;
-  /** The records of the audit log. Their hash chain is not simulated, but tested in test/signer/storage/audit. */
+  /**
+   * The records of the audit log. Their hash chain is not simulated, but tested in test/signer/storage/audit.
+   */
   readonly log: AuditEvent[];
   /** The files of the journal. */
   readonly journal: Map<string, Uint8Array>;
@@ -164,8 +166,8 @@ export interface Life extends AssembledDaemon {
   readonly clock: Clock;
   readonly end: AbortController;
   /**
-   * Reloads the files of the deployment, as src/signer/daemon/host.ts does. Returns false if the changes need a
-   * restart.
+   * Reloads the files of the deployment, as src/signer/daemon/host.ts does. Returns false if the changes need
+   * a restart.
    */
   readonly reload: () => boolean;
 }
@@ -380,7 +382,7 @@ export class Machine {
         presignatures,
         requestTimeoutMillis: REQUEST_MILLIS,
         keepResultsMillis: KEEP_MILLIS,
-        backup: undefined,
+        backup: { to: null },
       },
       operationMillis: OPERATION_MILLIS,
       recording: (event) => isAlive() && watcher?.recording?.(event),

@@ -67,6 +67,7 @@ export class BriefNarrator extends Narrator {
           `✓ Key ${this.#name(event.keyId) ?? event.keyId} is held by ${event.parties.join(', ')} now`,
           event.holds ? supersededBackupsLine(event.backedUp) : '  This party has erased its share',
         ];
+      case 'backup-warning':
       case 'freeze':
       case 'setup-void':
         return super.format({ ...event, keyId: this.#name(event.keyId) ?? event.keyId });

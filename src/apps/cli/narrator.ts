@@ -133,6 +133,8 @@ export class Narrator {
         ];
       case 'backup-verified':
         return ['✓ PVE backup verified successfully'];
+      case 'backup-warning':
+        return [`! Warning: a backup of the key ${event.keyId} is missing: ${event.reason}`];
       case 'recovered':
         return [
           event.skipped

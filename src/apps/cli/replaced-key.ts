@@ -30,7 +30,7 @@ export function replacedKeyOfSettings(
   if (recoveryStateOf(store).recoveryKeys.length === 0) return undefined;
   try {
     const setting = loadSetting({ ...settingsSource(options, self), replacesRecoveryKey: true }, 'backup');
-    if (setting === undefined) return undefined;
+    if (!setting?.to) return undefined;
     const recipient = fingerprint(recipientFromText(readRecipientText(setting.to)));
     const error = replacedKeyError(store, recipient);
     return error && { recipient, error };

@@ -5,7 +5,7 @@ import { withHint } from '../../core/with-hint.js';
 import { APPROVALS_FILE } from '../../policy/policy.js';
 import { loadCluster } from '../../signer/config/cluster.js';
 import { loadSettings } from '../../signer/config/settings.js';
-import { defaultBackupFolder } from '../../signer/party/backups/auto-backup.js';
+import { defaultBackupFolder } from '../../signer/party/backups/backup-folder.js';
 import { readConfigurationText } from '../../signer/party/backups/configuration-copies.js';
 import { recoveryStateOf } from '../../signer/party/backups/losses.js';
 import { manifestsOf } from '../../signer/party/backups/manifests.js';

@@ -11,8 +11,8 @@ import { printId } from '../../mpc/protocol/key-share.js';
 import type { CommandParams, CommandResult } from '../../signer/api/schemas.js';
 import { clusterParty, loadCluster, loadParties } from '../../signer/config/cluster.js';
 import { loadSetting } from '../../signer/config/settings.js';
-import { AutoBackup } from '../../signer/party/backups/auto-backup.js';
 import { manifestsOf } from '../../signer/party/backups/manifests.js';
+import { PartyBackups } from '../../signer/party/backups/party-backups.js';
 import { checkDeletionDue, chooseKey } from '../../signer/party/choose-key.js';
 import { CommandLog } from '../../signer/party/key-log.js';
 import { KeyRing } from '../../signer/party/key-ring.js';
@@ -132,7 +132,7 @@ export async function withStoredKeys<T>(
         checkRecipient(store, params as BackupFields, access);
         const cluster = loadCluster(options.config, options);
         const backup = SHARE_CREATING_OPERATIONS.has(name) ? loadSetting(source, 'backup') : undefined;
-        const autoBackup = backup && new AutoBackup(backup, cluster, self);
+        const backups = new PartyBackups(backup, cluster, self);
         // The options for an operation with peers. The networking code for it is imported lazily below, so
         // that other commands do not load that code.
         const party = {
@@ -141,7 +141,7 @@ export async function withStoredKeys<T>(
           locks: locksIn(folderOnDisk(store.folder)),
           store,
           version: programVersion(),
-          autoBackup,
+          backups,
         };
         if (name === 'reshare-all') throw needsDaemon(self, 'give keys other holders');
         if ((approval === 'policy' || approval === 'command') && !options.json)
@@ -155,7 +155,6 @@ export async function withStoredKeys<T>(
                 party,
               )
             : await (await import('../../signer/party/one-shot.js')).runOneShot(name, params, party);
-        for (const { message } of autoBackup?.failures.values() ?? []) warn(`a backup failed: ${message}`);
         return describeOutcome(self, name, outcome);
       },
       async findKey(key, path) {

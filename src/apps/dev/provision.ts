@@ -102,6 +102,7 @@ export async function writeFiles(
       approval: 'auto',
       approveAlso: APPROVE_ALSO_VALUES,
       audit: { facts: true },
+      backup: { to: null },
       nodes,
       api: party === 'alice' ? { address: api, tls: false, insecureSecrets: true } : undefined,
       consoleSend: people && nodes ? [TREASURY.name] : undefined,

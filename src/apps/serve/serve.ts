@@ -31,7 +31,7 @@ import { SteadyClock } from '../../signer/daemon/steady-clock.js';
 import { prepareMigration } from '../../signer/migrations/migrate.js';
 import type { HttpProxy } from '../../signer/network/http-proxy.js';
 import { ownAddressWarning } from '../../signer/network/own-address.js';
-import { AutoBackup } from '../../signer/party/backups/auto-backup.js';
+import { PartyBackups } from '../../signer/party/backups/party-backups.js';
 import { freezesOf } from '../../signer/party/freezes/freezes.js';
 import { type Party, type PartyOptions, withParty } from '../../signer/party/party.js';
 import { locksIn } from '../../signer/party/peer-keys.js';
@@ -145,7 +145,7 @@ export async function serve(options: ServeOptions): Promise<void> {
   acceptedPolicyIn(folderOnDisk(store.folder));
   const locks = locksIn(folderOnDisk(store.folder));
   const migrate = await prepareMigration(store, journal);
-  if (options.settings.backup) new AutoBackup(options.settings.backup, cluster, self);
+  new PartyBackups(options.settings.backup, cluster, self);
   using ports = await reserveEndpoints(options.settings, store);
   // Aborts all remaining work if a graceful stop takes too long, or if a record, such as an audit record,
   // cannot be written to disk.

@@ -35,6 +35,7 @@ import { type Curve, curveByName } from '../crypto/curve/curve.js';
 import { pointField, scalarField } from '../crypto/curve/fields.js';
 import { KEY_ID_BYTES, keyIdOf } from '../crypto/curve/key-id.js';
 import { CURVE_NAMES } from '../crypto/curve/names.js';
+import { MAX_BACKUP_BYTES } from '../protocol/backup-step.js';
 import type { ClaimedSharing, SharingHistory } from '../protocol/key-share.js';
 import { historySchema, sharingFromFile } from '../protocol/stored-sharing.js';
 import { type Ciphertext, type Cut, cover, cutOf, SALT_BYTES, SEED_BYTES, seedAt } from './pve.js';
@@ -77,11 +78,6 @@ const versionFor = (history: SharingHistory | null | undefined): 2 | 3 =>
   history?.network === undefined ? 2 : 3;
 /** The maximum size of a backup in any version of the format. */
 const MAX_BYTES = 1024 * 1024;
-/**
- * The maximum size of a backup in the known versions. It is more than enough for 64 parties with the longest
- * names and 16 trustees with RSA keys.
- */
-const VERSION_MAX_BYTES = 160 * 1024;
 
 type Scheme = Recipient['scheme'];
 
@@ -275,7 +271,7 @@ function decodeFields(bytes: Uint8Array): z.output<FileSchema> {
   const kind = kindSchema.safeParse([curve, scheme]);
   if (!kind.success) throw new UndecodableError('unknown curve or scheme');
   const schema = fileSchemaFor(curveByName(kind.data[0]), kind.data[1]);
-  const fields = decodeAs(schema, bytes, VERSION_MAX_BYTES);
+  const fields = decodeAs(schema, bytes, MAX_BACKUP_BYTES);
   if (version !== (fields.history === undefined ? 1 : versionFor(fields.history)))
     throw new UndecodableError(`history: not as in version ${version}`);
   return fields;

@@ -24,7 +24,7 @@ export interface StoredSharing extends HeldSharing {
   /** Identifiers of the pairwise setups that the participants can use, newest first. */
   readonly setups: readonly Uint8Array[];
   /** Reads this party's share, which the caller disposes. */
-  readonly loadShare: () => KeyShare;
+  readonly loadShare: () => KeyShare | Promise<KeyShare>;
 }
 
 export interface AgreedSharing {
@@ -94,7 +94,7 @@ export async function agreeOnSharing(
   const repeated = everyone && all.some(({ confirmed }) => !confirmed);
   let confirmation: Confirmation | undefined;
   if (repeated && !shared) {
-    using share = chosen.loadShare();
+    using share = await chosen.loadShare();
     confirmation = await confirmShare(run, rounds.confirm, 'holding', share);
   }
 

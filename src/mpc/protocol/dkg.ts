@@ -8,13 +8,20 @@ import { Secret } from '../../core/bytes.js';
 import { type NetworkName, onNetwork } from '../crypto/curve/bitcoin-networks.js';
 import type { Curve } from '../crypto/curve/curve.js';
 import { chainCodeOf } from '../crypto/curve/derivation.js';
+import {
+  announceBackups,
+  announceRounds,
+  type BackupParams,
+  backupRounds,
+  type StoreShare,
+} from './backup-step.js';
 import { type DealingParams, deal, dealingRounds } from './dealing.js';
 import type { KeyShare } from './key-share.js';
 import { makeKeyShare, makeSharing } from './key-share.js';
 import type { AnyRound, Run } from './session/run.js';
 import { shareProofRound, storeAndConfirm } from './share-proof.js';
 
-interface DkgParams extends Omit<DealingParams, 'step'> {
+interface DkgParams extends Omit<DealingParams, 'step'>, BackupParams {
   /** The Bitcoin network of the key. The default is the main network. */
   readonly network?: NetworkName | undefined;
 }
@@ -22,7 +29,9 @@ interface DkgParams extends Omit<DealingParams, 'step'> {
 const proofRound = (curve: Curve) => shareProofRound(curve, 'keygen');
 
 export const dkgRounds = (params: DkgParams): readonly AnyRound[] => [
+  ...announceRounds(params),
   ...Object.values(dealingRounds({ ...params, step: 'keygen' })),
+  ...backupRounds(params),
   proofRound(params.curve),
 ];
 
@@ -30,12 +39,9 @@ export const dkgRounds = (params: DkgParams): readonly AnyRound[] => [
  * Generates a key of epoch 0, which all n parties have confirmed. Calls `store` before it sends the
  * confirmation. The caller disposes the share.
  */
-export async function dkg(
-  run: Run,
-  params: DkgParams,
-  store?: (pending: KeyShare) => Promise<void>,
-): Promise<KeyShare> {
+export async function dkg(run: Run, params: DkgParams, store?: StoreShare<KeyShare>): Promise<KeyShare> {
   const { curve, policy } = params;
+  const backUp = await announceBackups(run, params, 'new key');
   const { share: x, constant: publicKey, publicShares, rid } = await deal(run, { ...params, step: 'keygen' });
   if (publicKey.isIdentity) run.fail('the public key is the identity');
   const sharing = makeSharing(
@@ -48,6 +54,9 @@ export async function dkg(
     },
   );
   const share = makeKeyShare(sharing, run.self, Secret.fromBigint(x, 32));
-  const confirmation = await storeAndConfirm(run, proofRound(curve), 'holding', share, share, store);
+  const confirmation = await storeAndConfirm(run, proofRound(curve), 'holding', share, share, async () => {
+    const backups = await backUp(share);
+    await store?.(share, backups);
+  });
   return { ...share, confirmation };
 }

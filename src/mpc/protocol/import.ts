@@ -8,10 +8,16 @@ import { z } from 'zod';
 import { Secret } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
-import type { Policy } from '../crypto/access/policy.js';
 import { type NetworkName, onNetwork } from '../crypto/curve/bitcoin-networks.js';
 import type { Curve, Point } from '../crypto/curve/curve.js';
 import { chainCodeOf } from '../crypto/curve/derivation.js';
+import {
+  announceBackups,
+  announceRounds,
+  type BackupParams,
+  backupRounds,
+  type StoreShare,
+} from './backup-step.js';
 import { type DealingParams, deal, dealingRounds } from './dealing.js';
 import { type KeyShare, makeKeyShare, makeSharing } from './key-share.js';
 import type { AnyRound, Run } from './session/run.js';
@@ -20,9 +26,8 @@ import { shareProofRound, storeAndConfirm } from './share-proof.js';
 import { epochField } from './stored-sharing.js';
 import { nextEpoch } from './succession.js';
 
-export interface ImportParams {
+export interface ImportParams extends BackupParams {
   readonly curve: Curve;
-  readonly policy: Policy;
   readonly importer: PartyName;
   /** X. */
   readonly publicKey: Point;
@@ -40,6 +45,8 @@ export interface ImportInput {
    * there is none.
    */
   readonly epoch: number;
+  /** The last chance to stop, because the dealing alone gives the key to a quorum of the holders. */
+  readonly beforeDealing?: (() => Promise<void>) | undefined;
 }
 
 const step = 'import';
@@ -62,7 +69,13 @@ const dealingOf = ({ curve, policy, importer, publicKey }: ImportParams): Dealin
 
 export function importRounds(params: ImportParams): readonly AnyRound[] {
   const { known, confirm } = roundsOf(params.curve);
-  return [known, ...Object.values(dealingRounds(dealingOf(params))), confirm];
+  return [
+    known,
+    ...announceRounds(params),
+    ...Object.values(dealingRounds(dealingOf(params))),
+    ...backupRounds(params),
+    confirm,
+  ];
 }
 
 /**
@@ -72,14 +85,16 @@ export function importRounds(params: ImportParams): readonly AnyRound[] {
 export async function importKey(
   run: Run,
   params: ImportParams,
-  { privateKey, epoch: own }: ImportInput,
-  store?: (pending: KeyShare) => Promise<void>,
+  { privateKey, epoch: own, beforeDealing }: ImportInput,
+  store?: StoreShare<KeyShare>,
 ): Promise<KeyShare> {
   const { curve, policy, publicKey } = params;
   const { known, confirm } = roundsOf(curve);
   const told = await run.broadcast(known, { epoch: own });
   const epochs = peerMap(run.parties, (party) => told.get(party)?.epoch ?? own);
   const epoch = await nextEpoch(run, 0, epochs);
+  const backUp = await announceBackups(run, params, 'new key');
+  await beforeDealing?.();
   const { share: x, publicShares, rid } = await deal(run, dealingOf(params), privateKey?.toBigint());
   const sharing = makeSharing(
     { curve, policy, epoch, publicKey, publicShares },
@@ -91,6 +106,9 @@ export async function importKey(
     },
   );
   const share = makeKeyShare(sharing, run.self, Secret.fromBigint(x, 32));
-  const confirmation = await storeAndConfirm(run, confirm, 'holding', share, share, store);
+  const confirmation = await storeAndConfirm(run, confirm, 'holding', share, share, async () => {
+    const backups = await backUp(share);
+    await store?.(share, backups);
+  });
   return { ...share, confirmation };
 }

@@ -9,6 +9,13 @@ import { isConsistent } from '../crypto/access/sharing.js';
 import { onNetwork } from '../crypto/curve/bitcoin-networks.js';
 import type { Curve } from '../crypto/curve/curve.js';
 import { chainCodeOf } from '../crypto/curve/derivation.js';
+import {
+  announceBackups,
+  announceRounds,
+  type BackupScheme,
+  backupRounds,
+  type StoreShare,
+} from './backup-step.js';
 import { deal, dealingRounds } from './dealing.js';
 import type { KeyShare, Sharing } from './key-share.js';
 import { makeKeyShare, makeSharing } from './key-share.js';
@@ -28,10 +35,16 @@ export interface SharingState extends Disposable {
 const proofRound = (curve: Curve) => shareProofRound(curve, 'refresh');
 
 /** The rounds of {@link refresh}, or without `multiplication` those of {@link refreshWithoutSetup}. */
-export const refreshRounds = (sharing: Sharing, multiplication?: Multiplication): readonly AnyRound[] => [
-  ...Object.values(dealingRounds({ ...sharing, step: 'refresh' })),
+export const refreshRounds = (
+  { curve, policy }: Sharing,
+  multiplication?: Multiplication,
+  backups?: BackupScheme,
+): readonly AnyRound[] => [
+  ...announceRounds({ policy, backups }),
+  ...Object.values(dealingRounds({ curve, policy, step: 'refresh' })),
   ...(multiplication === undefined ? [] : setupRounds(multiplication)),
-  proofRound(sharing.curve),
+  ...backupRounds({ policy, backups }),
+  proofRound(curve),
 ];
 
 /** Combines a share and its pairwise setup. Disposing the result disposes both. */
@@ -54,13 +67,18 @@ export async function refresh(
   old: KeyShare,
   multiplication: Multiplication,
   onFailedCheck: OnFailedCheck,
-  store?: (candidate: SharingState) => Promise<void>,
+  store?: StoreShare<SharingState>,
+  backups?: BackupScheme,
 ): Promise<SharingState> {
-  const { curve } = old.sharing;
+  const { curve, policy } = old.sharing;
+  const backUp = await announceBackups(run, { policy, backups }, 'renewal');
   const share = await refreshShare(run, old);
   const pairwise = await disposeOnFailure(share, () => setup(run, multiplication, onFailedCheck));
   const state = sharingState(share, pairwise);
-  const confirmation = await storeAndConfirm(run, proofRound(curve), 'holding', share, state, store);
+  const confirmation = await storeAndConfirm(run, proofRound(curve), 'holding', share, state, async () => {
+    const made = await backUp(share);
+    await store?.(state, made);
+  });
   return sharingState({ ...share, confirmation }, pairwise);
 }
 
@@ -71,11 +89,17 @@ export async function refresh(
 export async function refreshWithoutSetup(
   run: Run,
   old: KeyShare,
-  store?: (candidate: KeyShare) => Promise<void>,
+  store?: StoreShare<KeyShare>,
+  backups?: BackupScheme,
 ): Promise<KeyShare> {
+  const { curve, policy } = old.sharing;
+  const backUp = await announceBackups(run, { policy, backups }, 'renewal');
   const share = await refreshShare(run, old);
-  const round = proofRound(old.sharing.curve);
-  return { ...share, confirmation: await storeAndConfirm(run, round, 'holding', share, share, store) };
+  const confirmation = await storeAndConfirm(run, proofRound(curve), 'holding', share, share, async () => {
+    const made = await backUp(share);
+    await store?.(share, made);
+  });
+  return { ...share, confirmation };
 }
 
 /** x'_i = x_i + Σ (shares of 0), and X'_j likewise. The public key does not change. */

@@ -15,6 +15,13 @@ import { coefficients, isConsistent, publicSummands } from '../crypto/access/sha
 import { onNetwork } from '../crypto/curve/bitcoin-networks.js';
 import type { Curve } from '../crypto/curve/curve.js';
 import { chainCodeOf } from '../crypto/curve/derivation.js';
+import {
+  announceBackups,
+  announceRounds,
+  type BackupScheme,
+  backupRounds,
+  type StoreShare,
+} from './backup-step.js';
 import { deal, dealingRounds } from './dealing.js';
 import { type Confirmation, type KeyShare, makeKeyShare, makeSharing, type Sharing } from './key-share.js';
 import type { AnyRound, Run } from './session/run.js';
@@ -35,7 +42,7 @@ export interface ReshareSteps {
   readonly beforeDealing: () => Promise<void>;
   /** Records the new sharing, without a share. Called before any party has stored a share of it. */
   readonly note: (sharing: Sharing) => void | Promise<void>;
-  readonly store: (share: KeyShare) => Promise<void>;
+  readonly store: StoreShare<KeyShare>;
   /** Called when all new shares are stored and proved. Erases the older shares. */
   readonly confirm: (sharing: Sharing, confirmation: Confirmation) => void | Promise<void>;
 }
@@ -72,13 +79,18 @@ const roundsOf = memoized((curve: Curve) => ({
   confirmed: confirmRound(step, 'confirmed'),
 }));
 
-export function reshareRounds({ old: { curve }, policy }: Succession): readonly AnyRound[] {
+export function reshareRounds(
+  { old: { curve }, policy }: Succession,
+  backups?: BackupScheme,
+): readonly AnyRound[] {
   const { known, old, noted, confirm, confirmed } = roundsOf(curve);
   return [
     known,
+    ...announceRounds({ policy, backups }),
     old,
     ...Object.values(dealingRounds({ step, curve, policy })),
     noted,
+    ...backupRounds({ policy, backups }),
     confirm,
     confirmed,
   ] as readonly AnyRound[];
@@ -95,6 +107,7 @@ export async function reshare(
   held: KeyShare | undefined,
   known: readonly KnownSharing[],
   steps: ReshareSteps,
+  backups?: BackupScheme,
 ): Promise<Sharing> {
   const { old, policy, holders } = succession;
   const { curve, keyId } = old;
@@ -112,6 +125,8 @@ export async function reshare(
   );
   const [inForce] = held === undefined ? [] : own.filter(({ confirmed }) => confirmed);
   const epoch = await nextEpoch(run, old.epoch, epochs, inForce?.sharing.epoch);
+  const purpose = revokes(succession, all) ? 'revocation' : 'renewal';
+  const backUp = await announceBackups(run, { policy, backups }, purpose);
   await confirmShare(run, rounds.old, 'holding', held ?? { sharing: old }, holders);
 
   // The old holders share the key among the new ones.
@@ -138,9 +153,7 @@ export async function reshare(
   // The new shares are stored, proved, and confirmed at all new holders. Only then do the other participants
   // erase their old shares.
   const isHolder = leaves(policy).includes(run.self);
-  const confirmation = isHolder
-    ? await storeShare(Secret.fromBigint(dealt.share, 32))
-    : await confirmShare(run, rounds.confirm, 'holding', { sharing }, sharing.parties);
+  const confirmation = isHolder ? await storeShare(Secret.fromBigint(dealt.share, 32)) : await watch();
   if (isHolder) await steps.confirm(sharing, confirmation);
   await run.confirm(rounds.confirmed, sharing.shid);
   if (!isHolder) await steps.confirm(sharing, confirmation);
@@ -148,7 +161,21 @@ export async function reshare(
 
   async function storeShare(x: Secret): Promise<Confirmation> {
     using share = await disposeOnFailure(x, async () => makeKeyShare(sharing, run.self, x));
-    await steps.store(share);
+    await steps.store(share, await backUp(share));
     return await confirmShare(run, rounds.confirm, 'holding', share, sharing.parties);
   }
+
+  async function watch(): Promise<Confirmation> {
+    await backUp({ sharing });
+    return await confirmShare(run, rounds.confirm, 'holding', { sharing }, sharing.parties);
+  }
+}
+
+/** Whether a party loses its share of the sharing in force, or of a later attempt. */
+function revokes({ old, policy, lost }: Succession, known: readonly KnownSharing[]): boolean {
+  const later = known.map(({ sharing }) => sharing).filter(({ epoch }) => epoch > old.epoch);
+  const holders = leaves(policy);
+  return (
+    lost.length > 0 || [old, ...later].some(({ parties }) => parties.some((each) => !holders.includes(each)))
+  );
 }

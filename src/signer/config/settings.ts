@@ -146,7 +146,11 @@ const commandSchema = (folder: string) =>
 
 const backupSchema = (folder: string) =>
   z.strictObject({
-    to: pathField(folder).describe('the public recovery key, PEM, or the list of trustees'),
+    to: pathField(folder)
+      .nullable()
+      .describe(
+        'the public recovery key, PEM, or the list of trustees. `null` says that no backup is wanted',
+      ),
     folder: pathField(folder)
       .optional()
       .describe(
@@ -239,7 +243,7 @@ export const settingsSchema = (folder: string) =>
       .optional()
       .describe(
         'the daemon backs up every share, and only to this recovery key. `backup setup` writes this setting. ' +
-          'While the folder is missing, backups and refreshes fail',
+          'Without it, or while the folder is missing, the party signs but takes no new share',
       ),
     refreshEvery: millisField(
       (text) => ((parsePeriod(text) ?? 0) >= 1_000 ? parsePeriod(text) : undefined),
@@ -358,7 +362,7 @@ export function loadSettings(
   if (approval.by === 'command' && !only)
     checkNamedProgram(approval, `${displayPath(path)}: approval.command`);
   if (notify !== undefined) checkNamedProgram(notify, `${displayPath(path)}: notify`);
-  if (settings.backup !== undefined && !replacesRecoveryKey) checkRecoveryKey(settings.backup.to);
+  if (settings.backup?.to && !replacesRecoveryKey) checkRecoveryKey(settings.backup.to);
   const warnings = minuteWarnings(json as Record<string, unknown>);
   if (settings.api?.insecureSecrets)
     warnings.push('api.insecureSecrets accepts secrets without TLS: do not use it with real keys');

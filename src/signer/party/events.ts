@@ -227,6 +227,13 @@ export type PartyEvent =
        */
       readonly ownKey: boolean;
     }
+  /** An operation goes on, although a backup of the new sharing is missing. */
+  | {
+      readonly event: 'backup-warning';
+      readonly party: PartyName;
+      readonly keyId: string;
+      readonly reason: string;
+    }
   /** The backup was verified: its built-in proof shows that it contains the share. */
   | {
       readonly event: 'backup-verified';

@@ -13,7 +13,7 @@
  *   for recoveries.
  */
 
-import { equalBytes } from '../../core/bytes.js';
+import { disposeOnFailure, equalBytes } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy, largestQuorum } from '../../mpc/crypto/access/policy.js';
@@ -23,8 +23,7 @@ import {
   agreeOnSharingRounds,
   type StoredSharing,
 } from '../../mpc/protocol/agree-on-sharing.js';
-import type { Confirmation } from '../../mpc/protocol/key-share.js';
-import { printId, type Sharing } from '../../mpc/protocol/key-share.js';
+import { type Confirmation, type KeyShare, printId, type Sharing } from '../../mpc/protocol/key-share.js';
 import type { OnFailedCheck } from '../../mpc/protocol/multiplication/multiplication.js';
 import { type IdleWork, SETUP_FORMS } from '../../mpc/protocol/multiplication/multiplication.js';
 import { type SharingState, sharingState } from '../../mpc/protocol/refresh.js';
@@ -42,6 +41,7 @@ import type {
 } from '../storage/keystore/keystore.js';
 import { recoveryStateOf } from './backups/losses.js';
 import { manifestsOf } from './backups/manifests.js';
+import type { BackupContext } from './backups/stored-backup.js';
 import { ShareEraser } from './erasure.js';
 import type { EventSink, PartyEvent } from './events.js';
 import { Freezer } from './freezes/freezer.js';
@@ -64,6 +64,8 @@ export interface OperationContext {
   readonly name: string;
   readonly emit: EventSink;
   readonly clock: Clock;
+  /** Undefined only in the ceremony, which stores nothing. */
+  readonly backups: { backUpPending(share: KeyShare, context: BackupContext): Promise<void> } | undefined;
   /** Whether every new sharing gets its pairwise setup at once. The default is {@link setsUpAhead}. */
   readonly setsUpAhead?: boolean | undefined;
 }
@@ -302,10 +304,11 @@ export class KeyRing {
    * pairwise setup to use.
    */
   async agree(
-    { session, name }: Pick<OperationContext, 'session' | 'name'>,
+    context: OperationContext,
     keyId: Uint8Array,
     use: KeyUse,
   ): Promise<AgreedSharing & { readonly sharing: Sharing }> {
+    const { session, name } = context;
     const key = this.stored(keyId);
     const { operation, parties, terms, shared } = use;
     const sharings = usableOf(key).map(
@@ -315,7 +318,7 @@ export class KeyRing {
         parties: info.sharing.parties,
         confirmed: info.confirmed,
         pending: isPending(info),
-        loadShare: () => this.store.loadShare(keyId, info.sharing.shid),
+        loadShare: () => this.loadToProve(context, info),
       }),
     );
     // List the setups only once the session is open. A peer may make this operation wait until another one
@@ -339,6 +342,17 @@ export class KeyRing {
     const { sharing } = sharingOf(key, agreed.shid);
     if (agreed.confirmed) this.confirm(sharing, agreed.confirmation);
     return { ...agreed, sharing };
+  }
+
+  /** Loads a share that is proved again, in a later session than the one that made it. */
+  async loadToProve(
+    { session, emit, clock, backups }: OperationContext,
+    info: SharingInfo,
+  ): Promise<KeyShare> {
+    const share = this.store.loadShare(info.sharing.keyId, info.sharing.shid);
+    const context = { store: this.store, compute: session.compute, signal: session.signal, emit, clock };
+    if (isPending(info)) await disposeOnFailure(share, async () => backups?.backUpPending(share, context));
+    return share;
   }
 
   /** Agrees on a sharing with the participants, and reports which one it is. */

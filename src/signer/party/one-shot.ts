@@ -11,7 +11,8 @@ import { riskFlagWords } from '../../policy/content/risk-flag-words.js';
 import { riskFlagsOf } from '../../policy/content/risk-flags.js';
 import { clusterParty } from '../config/cluster.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
-import type { AutoBackup } from './backups/auto-backup.js';
+import type { PartyBackups } from './backups/party-backups.js';
+import { destinationOf } from './backups/stored-backup.js';
 import { storedName } from './choose-key.js';
 import { withCommandGate } from './command-gate.js';
 import type { PartyEvent } from './events.js';
@@ -27,7 +28,7 @@ export interface OneShotOptions extends PartyOptions {
   readonly store: Keystore;
   /** The version of ecdsa-mpc. */
   readonly version: string;
-  readonly autoBackup?: AutoBackup | undefined;
+  readonly backups: PartyBackups;
 }
 
 /**
@@ -73,6 +74,7 @@ export async function runOneShot<N extends OperationName>(
     return { sharing };
   }
   const backupTarget = operation.backupTarget?.(params);
+  if (operation.makesShares && backupTarget === undefined) options.backups.checkDecided();
   using log = new CommandLog(store, options.version, emit);
   const ended = withParty(options, async (party) => {
     party.prepareSetups(hasSetup ? 0 : 1);
@@ -91,8 +93,8 @@ export async function runOneShot<N extends OperationName>(
             emit,
             clock: systemClock,
             keys: new KeyRing(store, log),
-            autoBackup: options.autoBackup,
-            backupTarget: backupTarget && (() => backupTarget),
+            backups: options.backups,
+            backupTarget: backupTarget && destinationOf(backupTarget),
           },
           request,
         ),

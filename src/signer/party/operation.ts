@@ -12,7 +12,7 @@ import type { Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
 import type { Signature } from '../../mpc/crypto/curve/ecdsa.js';
 import type { PartialKeeper } from '../../mpc/protocol/deliver-partials.js';
-import type { KeyShare, Sharing } from '../../mpc/protocol/key-share.js';
+import type { Sharing } from '../../mpc/protocol/key-share.js';
 import type { PartialSignature } from '../../mpc/protocol/partial-signature.js';
 import type { Presignature } from '../../mpc/protocol/presign.js';
 import type { DecodedMessage } from '../../policy/content/message-type.js';
@@ -21,8 +21,8 @@ import type { ClusterConfig } from '../config/cluster.js';
 import type { PartySignature } from '../network/party-signature.js';
 import type { PaymentRequestField, PaymentTerms } from '../storage/audit/fields.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
-import type { AutoBackup } from './backups/auto-backup.js';
-import type { BackupContext, BackupTarget, WrittenBackup } from './backups/stored-backup.js';
+import type { PartyBackups } from './backups/party-backups.js';
+import type { BackupDestination, BackupTarget, WrittenBackup } from './backups/stored-backup.js';
 import type { PartyEvent } from './events.js';
 import type { Gate, GatedRun, SigningDetails } from './gate.js';
 import type { KeyRing, OperationContext } from './key-ring.js';
@@ -191,6 +191,8 @@ export interface KeyHolder {
    * ignores a freeze of the key. The freeze stops the request later, when the parties try to run it.
    */
   readonly isOpen?: boolean | undefined;
+  /** Only a daemon checks its backups before the session, so that nobody approves a request in vain. */
+  readonly backups?: Pick<PartyBackups, 'checkDecided'> | undefined;
   /** Only a daemon has an approval policy. */
   readonly policyApprovals?: ChangeablePolicy | undefined;
   /**
@@ -284,6 +286,7 @@ export interface PresignatureTarget {
 
 /** The context of one run of any operation at one party. */
 export interface KeyContext extends OperationContext {
+  readonly backups: PartyBackups | undefined;
   readonly keys: KeyRing;
   readonly gate: Gate;
   /** Whether other operations may be using the key at the same time: see `KeyUse`. */
@@ -310,14 +313,8 @@ export interface SignInputs {
 }
 
 export interface BackupInputs {
-  /**
-   * Creates the automatic backup of each new share. If there is a `backupTarget`, the automatic backup is
-   * made in addition, and its failure is ignored.
-   */
-  readonly autoBackup?: AutoBackup | undefined;
-  /** Returns the destination that the user has chosen for the backup of a new share. */
-  readonly backupTarget?: ((share: KeyShare) => BackupTarget) | undefined;
-  readonly beforeBackup?: BackupContext['beforeBackup'];
+  /** The destination that the user has chosen for the backup of a new share. */
+  readonly backupTarget?: BackupDestination | undefined;
 }
 
 export interface ImportInputs extends BackupInputs {

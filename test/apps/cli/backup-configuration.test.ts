@@ -16,7 +16,7 @@ import { isProven, printId } from '#src/mpc/protocol/key-share.js';
 import { loadCluster } from '#src/signer/config/cluster.js';
 import { savedSettings } from '#src/signer/config/saved-settings.js';
 import { loadSettings } from '#src/signer/config/settings.js';
-import { backupStem } from '#src/signer/party/backups/auto-backup.js';
+import { backupStem } from '#src/signer/party/backups/backup-folder.js';
 import { sha256Of } from '#src/signer/party/backups/configuration-copies.js';
 import { recoveryStateOf } from '#src/signer/party/backups/losses.js';
 import { manifestName, readManifest } from '#src/signer/party/backups/manifest-file.js';
@@ -153,7 +153,7 @@ test('a recovery needs only the folder, asks first, and says what must be set ag
   );
   const { approval, keepResultsMillis, backup } = loadSettings({ stateFolder: join(cwd, 'state/alice') });
   assert.deepEqual(
-    [approval.by, keepResultsMillis, read(backup!.to)],
+    [approval.by, keepResultsMillis, read(backup!.to!)],
     ['policy', 9 * 86_400_000, files.recoveryKey],
   );
   assert.deepEqual(contentOf(copy), before);

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
 import { printId } from '#src/mpc/protocol/key-share.js';
-import { backupStem } from '#src/signer/party/backups/auto-backup.js';
+import { backupStem } from '#src/signer/party/backups/backup-folder.js';
 import { type BackupManifest, manifestName, manifestText } from '#src/signer/party/backups/manifest-file.js';
 import { runDrill } from '#src/signer/party/recovery/drill.js';
 import { readBackupFolder } from '#src/signer/party/recovery/folder.js';

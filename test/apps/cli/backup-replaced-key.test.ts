@@ -14,9 +14,9 @@ import { fingerprint } from '#src/mpc/backup/recipient.js';
 import { recipientFromText } from '#src/mpc/backup/trustees-file.js';
 import { inlineCompute } from '#src/mpc/protocol/compute/inline.js';
 import { loadCluster } from '#src/signer/config/cluster.js';
-import { AutoBackup } from '#src/signer/party/backups/auto-backup.js';
 import { recoveryStateOf } from '#src/signer/party/backups/losses.js';
 import { manifestName } from '#src/signer/party/backups/manifest-file.js';
+import { PartyBackups } from '#src/signer/party/backups/party-backups.js';
 import { newerBackupOf } from '#src/signer/party/backups/replaced-key.js';
 import { Keystore } from '#src/signer/storage/keystore/keystore.js';
 import {
@@ -135,7 +135,8 @@ test('an operation without a daemon makes no automatic backup to a recovery key 
   const store = Keystore.inMemory('alice');
   await noted({ ...manifest, 'b.backup': toB }, B, store);
   const folder = folderOf();
-  const auto = new AutoBackup({ to: join(folderOf({ a: publicPemOf(A) }), 'a'), folder }, cluster, 'alice');
+  const auto = new PartyBackups({ to: join(folderOf({ a: publicPemOf(A) }), 'a'), folder }, cluster, 'alice')
+    .auto!;
   const { signal } = new AbortController();
   const context = { store, signal, clock: systemClock, compute: inlineCompute(randomBytes), emit() {} };
   await assert.rejects(auto.backUp(shareOf(current), context), /may have been replaced/);

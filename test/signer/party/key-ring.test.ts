@@ -7,6 +7,7 @@ import { readdirSync, renameSync, rmSync } from 'node:fs';
 import { after, describe, test } from 'node:test';
 import { randomBytes, Secret, toHex } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
+import { generateRecipientKey, recipientFromPem } from '#src/mpc/backup/recipient.js';
 import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import { makeKeyShare, makeSharing, type Sharing } from '#src/mpc/protocol/key-share.js';
@@ -284,8 +285,11 @@ describe('an interrupted refresh', async () => {
     const fails = (): never => {
       throw new MpcError('FILE', 'the disk is full');
     };
+    const { publicPem, privatePem } = await generateRecipientKey('p256');
+    privatePem.dispose();
+    const recipient = recipientFromPem(publicPem);
     const outcomes = await homes.command(({ self, keys, work }) => {
-      const backupTarget = self === 'alice' ? fails : undefined;
+      const backupTarget = self === 'alice' ? { recipient, fileOf: fails } : undefined;
       return keys.refresh({ ...work, backupTarget }, 'refresh', sharing.keyId);
     });
     assert.equal(errorAt(outcomes, 'alice').code, 'FILE');

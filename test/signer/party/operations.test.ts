@@ -84,6 +84,7 @@ const at = <T>(
         session: homes.session(self, party),
         keys,
         name: 'test',
+        backups: undefined,
         emit: () => {},
         clock: systemClock,
       },

@@ -116,7 +116,7 @@ export class Site {
           knownHosts: null,
           settings: { approval: settings.approval.by },
           omitted: {},
-          recoveryKey: readFileSync(settings.backup!.to, 'utf8'),
+          recoveryKey: readFileSync(settings.backup!.to!, 'utf8'),
         };
       },
     };

@@ -80,9 +80,13 @@ export class DaemonProcesses {
     return join(this.stateOf(self), CONTROL_SOCKET);
   }
 
-  /** Writes the settings that the daemon of `self` reads at its next start. */
+  /** Writes the settings that the daemon of `self` reads at its next start. By default it wants no backup. */
   configure(self: PartyName, settings: object): void {
-    writeFileSync(join(this.stateOf(self), SETTINGS_FILE), JSON.stringify(settings), { mode: 0o600 });
+    writeFileSync(
+      join(this.stateOf(self), SETTINGS_FILE),
+      JSON.stringify({ backup: { to: null }, ...settings }),
+      { mode: 0o600 },
+    );
   }
 
   /** Makes all later processes of `self` use another build, which `launcher` starts, or this one again. */

@@ -183,7 +183,7 @@ export class Daemons {
         keepResultsMillis,
         paymentTimeoutMillis: settings.paymentTimeoutMillis ?? requestTimeoutMillis,
         ...(settings.isManual && { approval: { by: 'manual' } }),
-        backup: settings.backup,
+        backup: 'backup' in settings ? settings.backup : { to: null },
         ...(settings.refreshEveryMillis && { refreshEveryMillis: settings.refreshEveryMillis }),
         audit: { facts },
       },

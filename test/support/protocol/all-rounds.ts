@@ -1,7 +1,8 @@
 /** The rounds of all protocols. signer/released-protocol.test.ts checks that none is missing. */
-import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
+import { allOf, parsePolicy } from '#src/mpc/crypto/access/policy.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import { agreeOnSharingRounds } from '#src/mpc/protocol/agree-on-sharing.js';
+import { announceRounds, type BackupScheme, backupRounds } from '#src/mpc/protocol/backup-step.js';
 import { dkgRounds } from '#src/mpc/protocol/dkg.js';
 import { importRounds } from '#src/mpc/protocol/import.js';
 import { pendingRounds } from '#src/mpc/protocol/pending.js';
@@ -21,6 +22,8 @@ const curve = curveByName('P-256');
 const parties = ['alice', 'bob', 'charlie'];
 const policy = parsePolicy({ threshold: 2, of: parties }, parties);
 
+const withBackups = { policy: allOf(parties), backups: {} as BackupScheme };
+
 /** Every round of every protocol, for one curve and policy. */
 export const rounds: readonly AnyRound[] = [
   confirmRound('agree', 'confirm'),
@@ -31,6 +34,8 @@ export const rounds: readonly AnyRound[] = [
   ...agreeOnSharingRounds(curve),
   ...pendingRounds(curve),
   ...dkgRounds({ curve, policy }),
+  ...announceRounds(withBackups),
+  ...backupRounds(withBackups),
   ...importRounds({ curve, policy, importer: 'alice', publicKey: curve.G, chainCode: null }),
   ...(['paillier', 'ot'] as const).flatMap((name) => {
     const multiplication = testMultiplication(curve, 0, name);

@@ -16,6 +16,7 @@ import { noMultiplication } from '#src/mpc/protocol/multiplication/none.js';
 import type { Presignature } from '#src/mpc/protocol/presign.js';
 import { withSession } from '#src/mpc/protocol/session/session.js';
 import type { ClusterConfig } from '#src/signer/config/cluster.js';
+import { PartyBackups } from '#src/signer/party/backups/party-backups.js';
 import { type KeyLog, NO_LOG } from '#src/signer/party/key-log.js';
 import { KeyRing, type KeyUse, type PrecomputingSetup } from '#src/signer/party/key-ring.js';
 import type { RunContext } from '#src/signer/party/operation.js';
@@ -48,7 +49,7 @@ export interface KeyKind {
 }
 
 /** The context that all operations of one command share. */
-export type Work = Pick<RunContext, 'session' | 'emit' | 'gate' | 'backupTarget'>;
+export type Work = Pick<RunContext, 'session' | 'emit' | 'gate' | 'backups' | 'backupTarget'>;
 
 /** The message to sign, the parties that sign it, and the parties that receive the signature. */
 export interface SigningRequest {
@@ -219,7 +220,16 @@ export class Homes {
         const outcome = await outcomeOf(
           act({
             ...{ self: party.self, keystore: seen, keys: new TestKeys(seen) },
-            work: { gate: async () => {}, session: this.session(party.self, party), emit: () => {} },
+            work: {
+              gate: async () => {},
+              session: this.session(party.self, party),
+              emit: () => {},
+              backups: new PartyBackups(
+                { to: null, folder: join(this.folderOf(party.self), 'backups') },
+                { path: '' },
+                party.self,
+              ),
+            },
           }),
         );
         if ('error' in outcome) {

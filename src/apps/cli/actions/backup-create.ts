@@ -12,7 +12,7 @@ import { isSameSharing } from '../../../mpc/protocol/stored-sharing.js';
 import type { KeyDescription } from '../../../signer/api/schemas.js';
 import { loadCluster } from '../../../signer/config/cluster.js';
 import { type BackupSettings, loadSetting } from '../../../signer/config/settings.js';
-import { defaultBackupFolder, freeBackupFile } from '../../../signer/party/backups/auto-backup.js';
+import { defaultBackupFolder, freeBackupFile } from '../../../signer/party/backups/backup-folder.js';
 import { manifestName } from '../../../signer/party/backups/manifest-file.js';
 import { validManifest } from '../../../signer/party/backups/manifests.js';
 import { readRecipientText } from '../../../signer/party/backups/recipient-text.js';

@@ -1,6 +1,6 @@
 /** `ecdsa-mpc backup prune --copies FOLDER...`: deletes a party's superseded backups. */
 import { MpcError, type PartyName } from '../../../core/errors.js';
-import { defaultBackupFolder } from '../../../signer/party/backups/auto-backup.js';
+import { defaultBackupFolder } from '../../../signer/party/backups/backup-folder.js';
 import { listed } from '../../../signer/party/recovery/files.js';
 import { isBlocked, pruneFolder } from '../../../signer/party/recovery/prune.js';
 import { displayPath } from '../../../signer/storage/files/files.js';

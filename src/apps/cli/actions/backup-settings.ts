@@ -12,7 +12,7 @@ import { isTrusteesText, recipientFromText } from '../../../mpc/backup/trustees-
 import { setAt } from '../../../policy/authoring/json-edits.js';
 import type { ClusterConfig } from '../../../signer/config/cluster.js';
 import { loadSettings, SETTINGS_FILE } from '../../../signer/config/settings.js';
-import { defaultBackupFolder } from '../../../signer/party/backups/auto-backup.js';
+import { defaultBackupFolder } from '../../../signer/party/backups/backup-folder.js';
 import { copyRecoveryKey } from '../../../signer/party/backups/recipient-copy.js';
 import { readRecipientText } from '../../../signer/party/backups/recipient-text.js';
 import { inFile } from '../../../signer/party/recovery/files.js';
@@ -74,7 +74,10 @@ export async function planBackups(
   const folder = named ?? backup?.folder ?? defaultBackupFolder(cluster, self);
   const setsFolder = named !== undefined && named !== backup?.folder;
   const isReadOnly = path !== undefined && ![path, realpathSync(path)].map(dirname).every(isWritable);
-  if (isReadOnly && (setsFolder || !backup || (await readPublicKey(backup.to)).recipient !== key.recipient))
+  if (
+    isReadOnly &&
+    (setsFolder || !backup?.to || (await readPublicKey(backup.to)).recipient !== key.recipient)
+  )
     throw new MpcError('FILE', `${displayPath(path)} is in a read-only folder`, {
       hint: `add "backup": ${JSON.stringify({ to: resolve(file), folder })} where that file is managed, and repeat the command`,
     });

@@ -8,7 +8,8 @@ import { asMpcError, MpcError, type PartyName } from '../../../core/errors.js';
 import { WorkerPool } from '../../../mpc/protocol/compute/pool.js';
 import type { CommandResult } from '../../../signer/api/schemas.js';
 import { clusterParty, loadCluster } from '../../../signer/config/cluster.js';
-import { AutoBackup } from '../../../signer/party/backups/auto-backup.js';
+import type { AutoBackup } from '../../../signer/party/backups/auto-backup.js';
+import { PartyBackups } from '../../../signer/party/backups/party-backups.js';
 import type { PartyEvent } from '../../../signer/party/events.js';
 import { backUpAll } from '../../../signer/service/backups/backup-all.js';
 import { displayPath } from '../../../signer/storage/files/files.js';
@@ -138,7 +139,7 @@ function inStateFolder(
     const undo = write();
     let auto: AutoBackup;
     try {
-      auto = new AutoBackup(readFiles(options, self).settings.backup!, cluster, self);
+      auto = new PartyBackups(readFiles(options, self).settings.backup, cluster, self).auto!;
     } catch (error) {
       undo();
       throw error;

@@ -204,6 +204,7 @@ class Ceremony {
     return {
       keys: this.keys,
       gate: EPHEMERAL_GATE,
+      backups: undefined,
       setsUpAhead: true,
       session: this.#session,
       name: `ceremony ${name}`,

@@ -122,6 +122,12 @@ export const isSatisfied = (node: PolicyNode, present: ReadonlySet<PartyName>): 
     ? present.has(node.name)
     : node.children.filter((child) => isSatisfied(child, present)).length >= node.threshold;
 
+/** The parties without which the others are no quorum. */
+export const indispensable = (policy: Policy): PartyName[] =>
+  leaves(policy).filter(
+    (party, _, all) => !isSatisfied(policy, new Set(all.filter((each) => each !== party))),
+  );
+
 /** The largest number of parties in a quorum from which no party can be left out. */
 export function largestQuorum(node: PolicyNode): number {
   if (node.kind === 'leaf') return 1;

@@ -162,7 +162,7 @@ export class BackupKeeper implements Disposable {
       this.#runningProbe = undefined;
       if (this.#signal.aborted) return;
       try {
-        context.backups.auto?.prepareFolder();
+        if (folder !== undefined) context.backups.folder.prepare();
         // Detect that a disk was mounted or unmounted at this path. The path exists in both cases, so compare
         // the folder's device and inode numbers. A different folder may lack backups, so all keys are queued.
         const identity = folder && folderIdentity(folder);

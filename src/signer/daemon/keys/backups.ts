@@ -10,16 +10,14 @@ import { fingerprint, type Recipient } from '../../../mpc/backup/recipient.js';
 import { printId, type Sharing } from '../../../mpc/protocol/key-share.js';
 import type { ClusterConfig } from '../../config/cluster.js';
 import type { BackupSettings } from '../../config/settings.js';
-import { AutoBackup } from '../../party/backups/auto-backup.js';
+import { PartyBackups } from '../../party/backups/party-backups.js';
 import { checkNotReplaced } from '../../party/backups/replaced-key.js';
 import type { BackupTarget } from '../../party/backups/stored-backup.js';
 import type { OperatorFiles } from '../../party/recovery/configuration-file.js';
 import type { PublicStore } from '../../storage/keystore/keystore.js';
 import type { Recording } from '../recorder.js';
 
-export class Backups {
-  /** Writes the automatic backups. Undefined if the settings name no recovery key. */
-  readonly auto: AutoBackup | undefined;
+export class Backups extends PartyBackups {
   readonly #log: Pick<Recording, 'record' | 'sync'>;
 
   /** Throws `FILE` or `BACKUP` if the configured recovery key is missing or invalid. */
@@ -31,8 +29,8 @@ export class Backups {
     /** The files for the backup folder's configuration file. Without them, that file is not written. */
     readonly files?: OperatorFiles,
   ) {
+    super(backupSettings, cluster, self);
     this.#log = log;
-    this.auto = backupSettings && new AutoBackup(backupSettings, cluster, self);
   }
 
   /**
@@ -55,7 +53,7 @@ export class Backups {
    * Checks the recovery key, and records in the audit log that a share is about to be backed up. If this
    * function throws, the caller must not write the backup.
    */
-  readonly before = ({ keyId, epoch }: Sharing, recipient: Recipient, store: PublicStore): void => {
+  override readonly before = ({ keyId, epoch }: Sharing, recipient: Recipient, store: PublicStore): void => {
     this.check({ recipient });
     checkNotReplaced(store, fingerprint(recipient));
     this.#log.record({ event: 'backup', key: printId(keyId), epoch, recipient: fingerprint(recipient) });

@@ -62,7 +62,7 @@ const UNUSED_MILLIS = 6 * 3_600_000;
 type RefillerContext = Pick<
   DaemonContext,
   | ('self' | 'cluster' | 'store' | 'keys' | 'settings' | 'locks' | 'pool' | 'running' | 'clock' | 'random')
-  | ('record' | 'isUp' | 'post' | 'during' | 'pipelineDepth')
+  | ('record' | 'isUp' | 'post' | 'during' | 'pipelineDepth' | 'backups')
 >;
 
 interface RefillerListeners {
@@ -393,6 +393,7 @@ export class PoolRefiller implements Disposable {
         shared: true,
         emit: () => {},
         clock,
+        backups: this.#context.backups,
       };
       const { presignatures, epoch } = await makePresignatures(context, kind, count);
       try {

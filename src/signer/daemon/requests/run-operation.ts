@@ -22,7 +22,7 @@ import type { AttemptGate } from './gate.js';
  * operator, whichever party made the request.
  */
 const isForEveryOperator = (event: PartyEvent): boolean =>
-  reportsNewShares(event) || event.event === 'backup' || event.event === 'backup-verified';
+  reportsNewShares(event) || ['backup', 'backup-verified', 'backup-warning'].includes(event.event);
 
 export interface OperationAttempt {
   /** The attempt number of the first request in the group. */
@@ -131,9 +131,8 @@ export async function runOperation(
         backupTarget,
         privateKey,
         maker,
-        autoBackup: context.backups.auto,
+        backups: context.backups,
         handOver: context.handOver,
-        beforeBackup: context.backups.before,
         majority: () => majorityInputs(context, first),
       },
       requests.length === 1 ? first.content : operation.together!(requests.map(({ content }) => content)),

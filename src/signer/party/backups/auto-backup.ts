@@ -5,93 +5,67 @@
  * A backup manifest is a file next to the backups that records a key's current sharing and attributes (name,
  * message types and state).
  */
-import { dirname, join, resolve } from 'node:path';
+import { dirname } from 'node:path';
 import { equalBytes } from '../../../core/bytes.js';
 import { Semaphore } from '../../../core/condition.js';
-import { MpcError, type PartyName } from '../../../core/errors.js';
+import { MpcError } from '../../../core/errors.js';
 import { verifyBackup } from '../../../mpc/backup/backup.js';
 import { parseBackup } from '../../../mpc/backup/backup-file.js';
 import { fingerprint, type Recipient } from '../../../mpc/backup/recipient.js';
 import { recipientFromText } from '../../../mpc/backup/trustees-file.js';
 import { type KeyShare, printId, type Sharing } from '../../../mpc/protocol/key-share.js';
 import { isSameSharing } from '../../../mpc/protocol/stored-sharing.js';
-import type { ClusterConfig } from '../../config/cluster.js';
-import type { BackupSettings } from '../../config/settings.js';
-import { checkWritable, exists, isPlainFile, makeFolder, readText } from '../../storage/files/files.js';
+import { isPlainFile, readText } from '../../storage/files/files.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
+import { type BackupFolder, backupStem, freeBackupFile } from './backup-folder.js';
 import { recoveryStateOf } from './losses.js';
 import { manifestsOf } from './manifests.js';
 import { readRecipientText } from './recipient-text.js';
 import { checkNotReplaced } from './replaced-key.js';
-import { type BackupContext, backUpStored, type WrittenBackup } from './stored-backup.js';
-
-export const defaultBackupFolder = (cluster: Pick<ClusterConfig, 'path'>, self: PartyName): string =>
-  resolve(dirname(cluster.path), 'backups', self);
-
-/** Returns the file name of a share's backup, without the extension. `shid` is the id of the sharing. */
-export const backupStem = (self: PartyName, { keyId, epoch, shid }: Sharing): string =>
-  [self, printId(keyId).slice(0, 8), `epoch-${epoch}`, printId(shid).slice(0, 8)].join('-');
-
-/**
- * Returns a path that does not exist yet. A backup is never overwritten, because the existing file may be for
- * an earlier recovery key.
- */
-export function freeBackupFile(folder: string, stem: string): string {
-  for (let count = 1; ; count++) {
-    const file = join(folder, `${stem}${count === 1 ? '' : `-${count}`}.backup`);
-    if (!exists(file)) return file;
-  }
-}
+import {
+  type BackupContext,
+  backUpStored,
+  type VerifiedBackup,
+  type WrittenBackup,
+} from './stored-backup.js';
 
 export class AutoBackup {
   readonly folder: string;
+  readonly recipient: Recipient;
   /** The fingerprint of the recovery key. */
   readonly fingerprint: string;
   /** The error of each key whose last backup failed, by key id in hex. */
   readonly failures = new Map<string, MpcError>();
   failed: () => void = () => {};
-  readonly #recipient: Recipient;
-  readonly #isDefault: boolean;
+  readonly #folder: BackupFolder;
   readonly #backupLock = new Semaphore(1);
   /** The files that {@link verifyKey} has found to be invalid. */
   readonly #invalid = new Set<string>();
 
   /** Throws `FILE` or `BACKUP` if the recovery key cannot be loaded. The folder need not exist. */
-  constructor({ to, folder }: BackupSettings, cluster: Pick<ClusterConfig, 'path'>, self: PartyName) {
-    this.#recipient = recipientFromText(readRecipientText(to));
-    this.fingerprint = fingerprint(this.#recipient);
-    this.folder = folder ?? defaultBackupFolder(cluster, self);
-    this.#isDefault = folder === undefined;
-  }
-
-  /**
-   * Throws `FILE` unless backups can be written. Creates the default folder if it is missing, but not a
-   * folder that the settings name. Such a folder may be missing because its disk is not mounted. Creating it
-   * would put the backups on the wrong disk.
-   */
-  prepareFolder(): void {
-    if (this.#isDefault) makeFolder(this.folder);
-    checkWritable(this.folder);
+  constructor(to: string, folder: BackupFolder) {
+    this.recipient = recipientFromText(readRecipientText(to));
+    this.fingerprint = fingerprint(this.recipient);
+    this.folder = folder.path;
+    this.#folder = folder;
   }
 
   /**
    * Checks that a backup of the key can be created. If not, adds the error to {@link failures}, and throws
-   * `FILE` or `CONFIG`.
+   * `FILE` or `CONFIG`. `keyId` is undefined for a key that does not exist yet.
    */
-  checkFolder(store: Keystore, keyId: Uint8Array): void {
+  checkFolder(store: Keystore, keyId: Uint8Array | undefined): void {
     try {
       checkNotReplaced(store, this.fingerprint);
-      if (manifestsOf(store).hanging === this.folder)
-        throw new MpcError('FILE', `${this.folder} does not answer`, { hint: 'check its mount' });
-      this.prepareFolder();
+      this.#folder.check(store);
     } catch (error) {
       if (isBackupFailure(error)) this.#fail(keyId, error);
       throw error;
     }
   }
 
-  /** Returns the backup of `share` in the folder, and creates it if it does not exist. */
-  async backUp(share: KeyShare, context: BackupContext): Promise<WrittenBackup> {
+  /** Returns the backup of `share` in the folder, and writes `made`, or a new one, if there is none. */
+  async backUp(share: KeyShare, context: BackupContext, made?: VerifiedBackup): Promise<WrittenBackup> {
     using _lock = await this.#backupLock.enter(context.signal);
     this.checkFolder(context.store, share.sharing.keyId);
     try {
@@ -99,23 +73,10 @@ export class AutoBackup {
       this.#invalid.delete(file);
       return (
         this.find(context.store, share.sharing) ??
-        (await backUpStored(share, { recipient: this.#recipient, file }, context))
+        (await backUpStored(share, { recipient: this.recipient, file }, context, made))
       );
     } catch (error) {
       if (isBackupFailure(error)) this.#fail(share.sharing.keyId, error);
-      throw error;
-    }
-  }
-
-  /**
-   * Like {@link backUp}, but returns undefined on failure, for operations that continue without the backup.
-   * The error is in {@link failures}.
-   */
-  async tryBackUp(share: KeyShare, context: BackupContext): Promise<WrittenBackup | undefined> {
-    try {
-      return await this.backUp(share, context);
-    } catch (error) {
-      if (isBackupFailure(error)) return undefined;
       throw error;
     }
   }
@@ -185,8 +146,8 @@ export class AutoBackup {
     return undefined;
   }
 
-  #fail(keyId: Uint8Array, error: MpcError): void {
-    this.failures.set(printId(keyId), error);
+  #fail(keyId: Uint8Array | undefined, error: MpcError): void {
+    if (keyId !== undefined) this.failures.set(printId(keyId), error);
     this.failed();
   }
 }
@@ -198,5 +159,5 @@ export class AutoBackup {
  * - The settings were reloaded with another recovery key while the backup was being made.
  * - The party was recovered from backups that use another recovery key (see replaced-key.ts).
  */
-const isBackupFailure = (error: unknown): error is MpcError =>
+export const isBackupFailure = (error: unknown): error is MpcError =>
   error instanceof MpcError && ['FILE', 'BACKUP', 'CONFIG'].includes(error.code);

@@ -8,7 +8,7 @@ import type { z } from 'zod';
 import { equalBytes, type Secret } from '../../../core/bytes.js';
 import type { Clock } from '../../../core/clock.js';
 import { MpcError, type PartyName } from '../../../core/errors.js';
-import type { BackupSubject } from '../../../mpc/backup/backup-file.js';
+import { type BackupSubject, backupToText } from '../../../mpc/backup/backup-file.js';
 import { fingerprint, type Recipient } from '../../../mpc/backup/recipient.js';
 import { recipientFromText } from '../../../mpc/backup/trustees-file.js';
 import { isConsistent } from '../../../mpc/crypto/access/sharing.js';
@@ -30,7 +30,7 @@ import { checkComplete, checkParties } from '../choose-key.js';
 import type { EventSink } from '../events.js';
 import { networkOfSharing, otherNetwork } from '../key-network.js';
 import type { backupField } from './backup-field.js';
-import { BackupMaker, backupText } from './backup-maker.js';
+import { BackupMaker } from './backup-maker.js';
 import { recoveryStateOf } from './losses.js';
 import { manifestsOf } from './manifests.js';
 import { recoveredAttributes } from './recovered-attributes.js';
@@ -50,6 +50,18 @@ export function newTarget({ to, file }: z.output<typeof backupField>): BackupTar
   return { recipient: recipientFromText(to), file };
 }
 
+/** Where the user wants the backups of new shares. */
+export interface BackupDestination {
+  readonly recipient: Recipient;
+  /** Returns a file that does not exist yet. */
+  readonly fileOf: (sharing: Sharing) => string;
+}
+
+export const destinationOf = ({ recipient, file }: BackupTarget): BackupDestination => ({
+  recipient,
+  fileOf: () => file,
+});
+
 export interface BackupContext {
   readonly clock: Clock;
   readonly store: Keystore;
@@ -66,34 +78,62 @@ export interface WrittenBackup {
   readonly bytes: number;
 }
 
-/** Creates and verifies a backup of the share, writes it to its file, and records it in the key store. */
-export async function backUpStored(
+/** A backup that is not written yet. */
+export interface VerifiedBackup {
+  readonly recipient: Recipient;
+  readonly label: string;
+  readonly bytes: Uint8Array;
+  readonly madeAt: string;
+}
+
+export async function createVerified(
   share: KeyShare,
-  { recipient, file }: BackupTarget,
+  recipient: Recipient,
   { store, compute, signal, emit, clock, beforeBackup }: BackupContext,
-): Promise<WrittenBackup> {
+): Promise<VerifiedBackup> {
   const { sharing, self } = share;
-  const { keyId, epoch, shid } = sharing;
   beforeBackup?.(sharing, recipient, store);
   const now = clock.now();
   const label = `backup-${self}-${Math.floor(now.getTime() / 1000)}`;
   const maker = new BackupMaker({ key: Promise.resolve({ recipient }), compute, label: () => label, signal });
   const made = await maker.create(share);
-  const bytes = made.bytes.length;
-  emit({ event: 'backup', party: self, epoch, label, scheme: made.scheme, bytes, ownKey: made.ownKey });
+  const { scheme, bytes, ownKey } = made;
+  emit({ event: 'backup', party: self, epoch: sharing.epoch, label, scheme, bytes: bytes.length, ownKey });
   await maker.verify(made, self, sharing);
-  const text = backupText(made);
+  return { recipient, label, bytes, madeAt: now.toISOString() };
+}
+
+/** Writes a new file, and reads it back. Throws `FILE` or `BACKUP`. */
+export function writeBackupFile(file: string, bytes: Uint8Array): void {
+  const text = backupToText(bytes);
   writeNewFile(file, text, PUBLIC);
   if (readText(file) !== text)
     throw new MpcError('BACKUP', `${displayPath(file)} differs from what was written`, {
       hint: 'check the disk that holds the file',
     });
+}
+
+/**
+ * Writes a verified backup of the share to its file, and records it in the key store. Uses `made` if that is
+ * encrypted to the target's recipient, and otherwise creates one.
+ */
+export async function backUpStored(
+  share: KeyShare,
+  { recipient, file }: BackupTarget,
+  context: BackupContext,
+  made?: VerifiedBackup,
+): Promise<WrittenBackup> {
+  const { store, emit } = context;
+  const { sharing, self } = share;
+  const { keyId, epoch, shid } = sharing;
+  const isUsable = made !== undefined && equalBytes(made.recipient.encoded, recipient.encoded);
+  const { label, bytes, madeAt } = isUsable ? made : await createVerified(share, recipient, context);
+  writeBackupFile(file, bytes);
   emit({ event: 'backup-verified', party: self, epoch, label });
   recoveryStateOf(store).setSource(dirname(file), false);
-  const madeAt = now.toISOString();
   store.recordBackup(keyId, { label, epoch, shid, file, recipient: fingerprint(recipient), madeAt });
   manifestsOf(store).update(keyId);
-  return { label, file, bytes };
+  return { label, file, bytes: bytes.length };
 }
 
 /** Returns the sharing to back up, which is the newest confirmed one. Throws `USAGE` if there is none. */

@@ -11,7 +11,7 @@ import { isDeletionDue } from '../../../policy/key-attributes.js';
 import { partiesOf } from '../../config/cluster.js';
 import { displayPath } from '../../storage/files/files.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
-import { backupStem } from '../backups/auto-backup.js';
+import { backupStem } from '../backups/backup-folder.js';
 import { type BackupTarget, newTarget } from '../backups/stored-backup.js';
 import { chooseKey } from '../choose-key.js';
 import type { BackupInputs, KeyHolder } from '../operation.js';
@@ -157,6 +157,6 @@ export function backupsOf(
   const { recipient } = newTarget({ to, file: join(folder, `${self}-new.backup`) });
   return {
     recipient,
-    backupTarget: ({ sharing }) => ({ recipient, file: join(folder, `${backupStem(self, sharing)}.backup`) }),
+    backupTarget: { recipient, fileOf: (sharing) => join(folder, `${backupStem(self, sharing)}.backup`) },
   };
 }

@@ -63,15 +63,16 @@ export async function refreshAllOnce(
   params: BatchOperationParams,
   options: OneShotOptions,
 ): Promise<BatchOperationOutcome> {
-  const { cluster, self, store, emit, signal, autoBackup } = options;
+  const { cluster, self, store, emit, signal, backups } = options;
   const tally = new KeyTally(self, emit);
   const backupTarget = backupsOf(params, self)?.backupTarget;
+  if (backupTarget === undefined) backups.checkDecided();
   const { keys, unfinished } = chooseKeys(params, options, clock.now(), tally);
   const planned = keys.flatMap((stored): PlannedRefresh[] => {
     const key = { ...batchKeyOf(stored), keyId: printId(stored.keyId) };
     try {
       const request = refresh.requestOf({ key: key.keyId }, { cluster, store, clock, random: randomBytes });
-      const participants = refresh.participants(request, options);
+      const participants = refresh.participants(request, { cluster, store });
       return [{ key, request, participants, whyDone: unfinished?.whyDone(stored) }];
     } catch (cause) {
       tally.markFailed(key, asMpcError(cause));
@@ -108,7 +109,7 @@ export async function refreshAllOnce(
             clock,
             keys: ring,
             backupTarget,
-            autoBackup,
+            backups,
           };
           const command = { operation: 'refresh', key: key.keyId, parties: participants.parties } as const;
           const outcome = await party.runWithSessions(

@@ -23,6 +23,7 @@ import { checkKinds, defaultKindsOn } from '../../../policy/content/content.js';
 import type { DisplayField } from '../../../policy/content/message-type.js';
 import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '../../../policy/key-attributes.js';
 import { partiesOf } from '../../config/cluster.js';
+import { newShareBackups, storeWithBackups } from '../backups/new-share.js';
 import { gated } from '../gate.js';
 import { checkNetwork, networkText } from '../key-network.js';
 import type { CallableOperation, ImportInputs, KeyContext, KeyHolder } from '../operation.js';
@@ -42,7 +43,6 @@ import { openSession } from '../session.js';
 import { describeSharing } from '../sharing-facts.js';
 import { inForce, isPending } from '../sharings.js';
 import { attributesText, completePendingKey, finishKey, partiesUnder } from './keygen.js';
-import { backUpNewShare } from './new-share.js';
 import { keyResult } from './results.js';
 
 /** A private key: 32 bytes, in JSON as hex. */
@@ -142,12 +142,13 @@ export const importKey: CallableOperation<
     };
   },
 
-  participants(asked, { cluster, store }) {
+  participants(asked, { cluster, store, backups }) {
     const { importer, policy, name, kinds } = asked;
     const { curve, keyId } = keyOf(asked);
     checkKinds(kinds, curve.name);
     checkNetwork(asked, curve.name);
     checkScheme(asked, store);
+    backups?.checkDecided();
     const parties = partiesUnder(policy);
     const unknownParties = parties.filter((party) => !partiesOf(cluster).includes(party));
     if (unknownParties.length > 0)
@@ -312,7 +313,8 @@ async function shareImportedKey(
   const { self, store } = keys;
   const { importer, policy, chainCode, network } = asked;
   const { curve, publicKey, keyId } = keyOf(asked);
-  const params = { curve, policy, importer, publicKey, chainCode, network };
+  const backups = newShareBackups(context);
+  const params = { curve, policy, importer, publicKey, chainCode, network, backups };
   const stored = store.key(keyId);
   // Never import a key again once it is confirmed. Otherwise a peer could claim that it has no share, and so
   // force a second import with another chain code or other attributes.
@@ -331,18 +333,19 @@ async function shareImportedKey(
       chainCode: chainCode === null ? 'new' : toHex(chainCode),
     },
   };
-  using made = await openSession(session, plan, async (run) => {
+  using share = await openSession(session, plan, async (run) => {
     if (importer === self && privateKey === undefined) throw noPrivateKey(self);
-    await context.gate();
-    return await importSession(run, params, { privateKey, epoch }, async (pending) => {
-      // An earlier attempt may have stored other attributes.
-      if (stored !== undefined) store.changeAttributes(keyId, attributes);
-      store.addSharing(pending, 'import', undefined, attributes);
-      await backUpNewShare(context, pending);
+    const input = { privateKey, epoch, beforeDealing: () => context.gate() };
+    return await importSession(run, params, input, async (pending, made) => {
+      await storeWithBackups(backups, pending, made, () => {
+        // An earlier attempt may have stored other attributes.
+        if (stored !== undefined) store.changeAttributes(keyId, attributes);
+        store.addSharing(pending, 'import', undefined, attributes);
+      });
     });
   });
-  keys.confirm(made.sharing, made.confirmation);
-  return made.sharing;
+  keys.confirm(share.sharing, share.confirmation);
+  return share.sharing;
 }
 
 const alreadyHeld = (party: PartyName, keyId: Uint8Array): MpcError =>

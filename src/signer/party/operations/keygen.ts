@@ -31,6 +31,7 @@ import { checkKinds, defaultKindsOn } from '../../../policy/content/content.js';
 import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '../../../policy/key-attributes.js';
 import { partiesOf } from '../../config/cluster.js';
 import type { ListedKey, ListedSharing, SharingInfo } from '../../storage/keystore/keystore.js';
+import { newShareBackups, storeWithBackups } from '../backups/new-share.js';
 import { gated } from '../gate.js';
 import { checkNetwork, networkText } from '../key-network.js';
 import { setsUpAhead } from '../key-ring.js';
@@ -49,7 +50,6 @@ import {
 import { listOf, openSession, type SessionContext } from '../session.js';
 import { describeSharing } from '../sharing-facts.js';
 import { isPending, newestOf } from '../sharings.js';
-import { backUpNewShare } from './new-share.js';
 import { keyResult } from './results.js';
 
 const params = z.strictObject({
@@ -106,7 +106,7 @@ export const keygen: CallableOperation<
     };
   },
 
-  participants(asked, { cluster, store }) {
+  participants(asked, { cluster, store, backups }) {
     const { name, curve, policy, kinds } = asked;
     checkKinds(kinds, curve);
     checkNetwork(asked, curve);
@@ -117,6 +117,7 @@ export const keygen: CallableOperation<
     const isNameConflict = (key: ListedKey) => key.terms.name === name && !isPending(newestOf(key));
     if (name !== null && store.find(name).some(isNameConflict))
       throw nameTaken(`${store.party} has a key named ${name} already`);
+    backups?.checkDecided();
     return { parties: partiesUnder(policy), curve: curveByName(curve), policy, hasSetup: false };
   },
 
@@ -176,7 +177,7 @@ export async function finishKey(context: KeyContext, sharing: Sharing): Promise<
   const { keys, session, name } = context;
   const { keyId, parties } = sharing;
   const use = { operation: 'keygen', parties };
-  const { setup } = await keys.agree({ session, name: `${name} agree` }, keyId, use);
+  const { setup } = await keys.agree({ ...context, name: `${name} agree` }, keyId, use);
   if (setup !== undefined) return;
   if (setsUpAhead(context, sharing)) return (await keys.setUp(context, sharing, parties))[Symbol.dispose]();
   // Programs expect both events after every new key.
@@ -202,10 +203,11 @@ export interface CompletionCriteria {
  * key, and returns its sharing. Returns undefined if there is no such key.
  */
 export async function completePendingKey(
-  { keys, session, name, gate }: KeyContext,
+  context: KeyContext,
   attributes: KeyAttributes,
   { operation, keyId, network, ...wanted }: CompletionCriteria,
 ): Promise<Sharing | undefined> {
+  const { keys, session, name, gate } = context;
   // A peer can propose any sharing for confirmation. Accept only a sharing that was created by the same
   // operation (`keygen` or `import`) with the same parameters. In particular, never confirm a sharing that
   // comes from a refresh or has other parties.
@@ -238,7 +240,7 @@ export async function completePendingKey(
       holds: (wanted) => find(wanted) !== undefined,
       loadShare: async (wanted) => {
         await gate();
-        return keys.store.loadShare(find(wanted)!.sharing.keyId, wanted);
+        return await keys.loadToProve(context, find(wanted)!);
       },
     }),
   );
@@ -255,19 +257,22 @@ async function generate(
 ): Promise<Sharing> {
   const { keys, session, name, maker } = context;
   const parties = partiesUnder(session.policy);
+  const backups = newShareBackups(context);
+  const params = { curve: session.curve, policy: session.policy, network, backups };
   const plan = {
     id: `${name} keygen`,
     operation: 'keygen',
     parties,
-    rounds: dkgRounds(session),
+    rounds: dkgRounds(params),
     terms: { terms: attributesText(attributes), network: network ?? MAIN_NETWORK },
   };
   using share = await openSession(session, plan, (run) =>
-    dkg(run, { ...session, network }, async (pending) => {
+    dkg(run, params, async (pending, made) => {
       maker?.begins(pending.sharing.keyId);
       await context.gate();
-      keys.store.addSharing(pending, 'keygen', undefined, attributes);
-      await backUpNewShare(context, pending);
+      await storeWithBackups(backups, pending, made, () =>
+        keys.store.addSharing(pending, 'keygen', undefined, attributes),
+      );
     }),
   );
   keys.confirm(share.sharing, share.confirmation);

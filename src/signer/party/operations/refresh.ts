@@ -6,6 +6,7 @@
 import { z } from 'zod';
 import { equalBytes } from '../../../core/bytes.js';
 import { MpcError, type PartyName } from '../../../core/errors.js';
+import type { SharingBackups } from '../../../mpc/protocol/backup-step.js';
 import { type KeyShare, printId, type Sharing } from '../../../mpc/protocol/key-share.js';
 import {
   refreshRounds,
@@ -14,6 +15,7 @@ import {
 } from '../../../mpc/protocol/refresh.js';
 import type { PairwiseSetup } from '../../../mpc/protocol/setup.js';
 import { backupField } from '../backups/backup-field.js';
+import { newShareBackups, storeWithBackups } from '../backups/new-share.js';
 import { newTarget, type WrittenBackup } from '../backups/stored-backup.js';
 import { checkParties, chooseKey } from '../choose-key.js';
 import { gated } from '../gate.js';
@@ -30,7 +32,6 @@ import {
 import { openSession } from '../session.js';
 import { describeSharing } from '../sharing-facts.js';
 import { newestOf } from '../sharings.js';
-import { backUpNewShare } from './new-share.js';
 import { knownSharingsOf, outsidersOf } from './reshare.js';
 import { madeBackupField, resultOf, sharingFields } from './results.js';
 
@@ -99,7 +100,7 @@ export const refresh: CallableOperation<
 
   backupTarget: ({ backup }) => backup && newTarget(backup),
 
-  participants({ key }, { cluster, store }) {
+  participants({ key }, { cluster, store, backups }) {
     const stored = store.key(key);
     if (stored === undefined) throw new NotHolderError(`${store.party} has no key ${printId(key)}`);
     const { sharing } = newestOf(stored);
@@ -111,6 +112,7 @@ export const refresh: CallableOperation<
     const outsiders = outsidersOf(stored, parties).join(', ');
     if (outsiders !== '')
       throw refused(`${outsiders} may have a share from an interrupted resharing: run reshare first`);
+    backups?.checkDecided();
     return { parties, curve, policy, sharing, hasSetup: false };
   },
 
@@ -176,13 +178,13 @@ async function renewShares(
   if (keys.stored(keyId).sharings.length > MAX_INTERRUPTED_REFRESHES) throw tooManyInterrupted(keys.self);
   using old = keys.store.loadShare(keyId, shid);
   let backup: WrittenBackup | undefined;
-  const store = async (share: KeyShare, setup?: PairwiseSetup): Promise<void> => {
-    // Back up the share before storing it. Once the share is stored, any later use of the key may make it the
-    // current share, even if this refresh fails.
-    backup = await backUpNewShare(context, share, { isRequired: true });
-    await context.gate();
-    using stored = setup && toStore(session, setup);
-    keys.store.addSharing(share, 'refresh', stored);
+  const backups = newShareBackups(context, keyId);
+  const store = async (share: KeyShare, made: SharingBackups, setup?: PairwiseSetup): Promise<void> => {
+    backup = await storeWithBackups(backups, share, made, async () => {
+      await context.gate();
+      using stored = setup && toStore(session, setup);
+      keys.store.addSharing(share, 'refresh', stored);
+    });
   };
   const multiplication = setsUpAhead(context, sharing) ? session.multiplication : undefined;
   const plan = {
@@ -194,15 +196,17 @@ async function renewShares(
     sharings: knownSharingsOf(keys.stored(keyId))
       .map((known) => known.sharing)
       .toSorted((a, b) => b.epoch - a.epoch),
-    rounds: refreshRounds(sharing, multiplication),
+    rounds: refreshRounds(sharing, multiplication, backups),
   };
   using share = await openSession(session, plan, async (run) => {
-    // Check the backup folder now, so that a missing folder gives a clear failure. Later, a party may already
-    // have committed to the refresh (`context.gate()`), and the outcome would be unknown.
-    if (context.backupTarget === undefined) context.autoBackup?.checkFolder(keys.store, keyId);
-    if (multiplication === undefined) return await refreshWithoutSetup(run, old, store);
-    const state = await refreshSession(run, old, multiplication, keys.onFailedSetup(keyId, run), (made) =>
-      store(made.share, made.setup),
+    if (multiplication === undefined) return await refreshWithoutSetup(run, old, store, backups);
+    const state = await refreshSession(
+      run,
+      old,
+      multiplication,
+      keys.onFailedSetup(keyId, run),
+      ({ share, setup }, made) => store(share, made, setup),
+      backups,
     );
     state.setup[Symbol.dispose]();
     return state.share;

@@ -42,6 +42,7 @@ import {
 import { partiesOf } from '../../config/cluster.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { backupField } from '../backups/backup-field.js';
+import { newShareBackups, storeWithBackups } from '../backups/new-share.js';
 import { newTarget, type WrittenBackup } from '../backups/stored-backup.js';
 import { checkComplete, chooseKey } from '../choose-key.js';
 import { carryFreezes } from '../freezes/carry.js';
@@ -64,7 +65,6 @@ import { inForce } from '../sharings.js';
 import { keptState, stateField, textOf } from './attributes.js';
 import { checkChanges, checkHeld, holderFields, lostBy, policyAfter } from './holder-changes.js';
 import { finishKey } from './keygen.js';
-import { backUpNewShare } from './new-share.js';
 import { madeBackupField, resultOf, sharingFields } from './results.js';
 
 const params = z.strictObject({
@@ -399,13 +399,14 @@ async function reshareKey(
   const { keyId, shid } = old;
   const succession = { old, policy, holders, lost };
   const stored = store.key(keyId);
+  const backups = newShareBackups(context, stored && keyId);
   let backup: WrittenBackup | undefined;
   const plan = {
     id: name,
     operation: 'reshare',
     parties,
     keyId,
-    rounds: reshareRounds(succession),
+    rounds: reshareRounds(succession, backups),
     terms: {
       from: printId(shid),
       holders: listOf(holders),
@@ -416,25 +417,33 @@ async function reshareKey(
   await carryFreezes(context, { sharing: old, holders, newcomers: newcomers.map(({ party }) => party) });
   using held = holders.includes(self) ? store.loadShare(keyId, shid) : undefined;
   const sharing = await openSession(session, plan, (run) =>
-    reshareSession(run, succession, held, sharingsToReport(store, keyId), {
-      beforeDealing: () => context.gate(),
-      note: async (successor) => {
-        await context.handOver?.(old, successor);
-        if (stored !== undefined) store.addSuccessor(successor);
+    reshareSession(
+      run,
+      succession,
+      held,
+      sharingsToReport(store, keyId),
+      {
+        beforeDealing: () => context.gate(),
+        note: async (successor) => {
+          await context.handOver?.(old, successor);
+          if (stored !== undefined) store.addSuccessor(successor);
+        },
+        store: async (share, made) => {
+          backup = await storeWithBackups(backups, share, made, () => {
+            const number = Math.min(attributes.number, maxRevisionAt(clock.now()));
+            // This party is rejoining the key: it brings no share, but still has the key stored. It may have
+            // missed changes of the attributes, so use the attributes from the request.
+            if (stored !== undefined && held === undefined)
+              keys.changeAttributes(keyId, { ...attributes, number });
+            store.addSharing(share, 'reshare', undefined, { ...attributes, number });
+          });
+        },
+        confirm: (successor, confirmation) => {
+          if (store.key(keyId) !== undefined) keys.confirm(successor, confirmation);
+        },
       },
-      store: async (share) => {
-        const number = Math.min(attributes.number, maxRevisionAt(clock.now()));
-        // This party is rejoining the key: it brings no share, but still has the key stored. It may have
-        // missed changes of the attributes, so use the attributes from the request.
-        if (stored !== undefined && held === undefined)
-          keys.changeAttributes(keyId, { ...attributes, number });
-        store.addSharing(share, 'reshare', undefined, { ...attributes, number });
-        backup = await backUpNewShare(context, share);
-      },
-      confirm: (successor, confirmation) => {
-        if (store.key(keyId) !== undefined) keys.confirm(successor, confirmation);
-      },
-    }),
+      backups,
+    ),
   );
   const { epoch, publicKey } = describeSharing(sharing);
   const isHolder = sharing.parties.includes(self);

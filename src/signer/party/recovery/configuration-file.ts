@@ -56,7 +56,7 @@ export function readOperatorFiles(
     cluster: readText(path),
     knownHosts: knownHostsPath === undefined ? null : readText(knownHostsPath),
     ...savedSettings(Object(json)),
-    recoveryKey: settings.backup === undefined ? null : publicKeysIn(readRecipientText(settings.backup.to)),
+    recoveryKey: settings.backup?.to ? publicKeysIn(readRecipientText(settings.backup.to)) : null,
   };
 }
 

@@ -34,7 +34,7 @@ export async function backUpAllAtDaemon(
       hint: 'give the --settings and --config that the daemon was started with',
     });
   try {
-    auto.prepareFolder();
+    context.backups.folder.prepare();
   } catch (cause) {
     throw new MpcError('CONFIG', `the daemon cannot use the backup folder: ${asMpcError(cause).message}`, {
       hint: `under systemd, add ReadWritePaths=-${folder} to the unit, and restart the daemon`,

@@ -12,6 +12,7 @@ import type { OperationResult } from '../../api/schemas.js';
 import type { Daemon } from '../../daemon/daemon.js';
 import type { DurableOptions } from '../../daemon/requests/durable/durable-requests.js';
 import type { OwnRequest } from '../../daemon/requests/own-request.js';
+import { destinationOf } from '../../party/backups/stored-backup.js';
 import { commandEvent } from '../../party/one-shot.js';
 import type { RequesterContext } from '../../party/operation.js';
 import { type OperationName, operationOf } from '../../party/operations/table.js';
@@ -77,7 +78,7 @@ export async function handleRequest<N extends OperationName>(
   requester.checkRead?.(request.messages);
 
   // 4. Ask. Record the request and send it to each participant, whose rules or approvers decide on it.
-  const backupTarget = target && (() => target);
+  const backupTarget = target && destinationOf(target);
   limits.signal.throwIfAborted();
   // A durable request must outlive its caller, so it does not use the caller's signal.
   const signal = requester.durable ? context.signal : limits.signal;

@@ -162,13 +162,16 @@ test('a daemon does not start without its recovery key', async () => {
   });
 });
 
-test('a daemon with a missing backup folder still reshares and signs, notifies its peers, and catches up later', async () => {
+test('a daemon with a missing backup folder still replaces a holder and signs, notifies its peers, and catches up later', async () => {
   const { daemons, sharing } = await shared.make();
   const mount = join(folder, 'mount');
   const { daemon, context, keystore } = await daemons.start('alice', { backup: { to, folder: mount } });
   const bob = await daemons.start('bob');
   await daemons.start('charlie');
-  await daemon.ask(operationOf('reshare').requestOf({}, { ...context, client: undefined }), nobody());
+  const reshare = (changes: object): Promise<unknown> =>
+    daemon.ask(operationOf('reshare').requestOf(changes, { ...context, client: undefined }), nobody());
+  await assert.rejects(reshare({}), { code: 'FILE' });
+  await reshare({ lost: ['charlie'] });
   assertSigned(sharing, await ask(daemons, 'alice', sharing));
   const whyNot = () => bob.daemon.coverage.whyNotRenewed(bob.keystore.list()[0]!);
   assert.match(daemon.backups.problems().join(), /mount does not exist/);

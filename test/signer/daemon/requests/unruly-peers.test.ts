@@ -349,6 +349,7 @@ test('presignatures that are created under the id of a request do not block that
   const { presignatures } = await bob.context.during(sharing, never, (session) => {
     const context = {
       keys: bob.context.keys,
+      backups: bob.context.backups,
       session: { ...session, progress: () => {} },
       name: `presign ${describeRequest('alice', content).id}`,
       emit: () => {},

@@ -8,6 +8,7 @@ import { pause } from '../../../../core/clock.js';
 import { Condition } from '../../../../core/condition.js';
 import { formatDuration, MAX_DURATION_MILLIS } from '../../../../core/duration.js';
 import { asMpcError, invariant, MpcError } from '../../../../core/errors.js';
+import { recipientFromText } from '../../../../mpc/backup/trustees-file.js';
 import { newTarget } from '../../../party/backups/stored-backup.js';
 import type { NewKeyListener, OperationOutcome } from '../../../party/operation.js';
 import type { OperationRequest } from '../../../party/operations/table.js';
@@ -162,7 +163,10 @@ export class RequestResumer {
       emit: () => {},
       signal: context.signal,
       isResumed: true,
-      backupTarget: backup && (() => newTarget(backup)),
+      backupTarget: backup && {
+        recipient: recipientFromText(backup.to),
+        fileOf: () => newTarget(backup).file,
+      },
       maker: owner !== undefined && content.operation === 'keygen' ? makerOf(owner) : undefined,
     };
     // Ignore the caller's time limit if this party may already have sent its partial signature. The signature
