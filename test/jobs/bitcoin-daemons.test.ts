@@ -42,7 +42,9 @@ test('a party signs multisig and P2PKH only if it allows other-scripts, and ordi
   }));
   await daemons.startAll();
   writeFileSync(join(cwd, 'old.key'), own.privateExtendedKey, { mode: 0o600 });
-  resultIn(await daemons.run('alice', 'import', 'old.key', '--json', '--name=old', '--kinds=bitcoin'));
+  resultIn(
+    await daemons.run('alice', 'import', 'old.key', '--yes', '--json', '--name=old', '--kinds=bitcoin'),
+  );
   const signing = (psbt: string, other: string) => {
     writeFileSync(join(cwd, 'payment.psbt'), psbt);
     const options = ['--kind=bitcoin', '--message-file=payment.psbt', '--format=signed', '--json'];

@@ -53,8 +53,12 @@ export interface PrivateKeyFile extends Disposable {
   readonly network?: WrittenNetwork;
   /** The default message types for the key, if the file format shows what the key is used for. */
   readonly kinds?: readonly MessageTypeName[];
-  /** A warning that the user must see before they destroy the original key file. */
-  readonly warning?: string | undefined;
+  /** Set if the file may control coins that the parties could not spend or find. Says why, and what to do. */
+  readonly strandsCoins?: string | undefined;
+  /** Set if the file holds an Ed25519 seed, of which the parties get only the scalar. */
+  readonly isSeed?: boolean;
+  /** Set if the file's format shows that its addresses need ECDSA. */
+  readonly isForEcdsa?: boolean;
 }
 
 const SUPPORTED_FORMATS_HINT =
@@ -95,7 +99,7 @@ export async function readPrivateKey(path: string, prompt: Prompt | undefined): 
       const { key, curve } = await opensshKey(text, (attempt) =>
         decryptWithPassphrase(ask, 'the OpenSSH key', attempt),
       );
-      return found(key, { curve, warning: curve === 'Ed25519' ? SEED_WARNING : undefined });
+      return found(key, { curve, isSeed: curve === 'Ed25519' });
     }
     if (!text.includes('-----BEGIN '))
       return await opensslKey(
@@ -144,7 +148,7 @@ async function decryptWithPassphrase<T>(
 
 const found = (
   privateKey: Secret,
-  more: Pick<PrivateKeyFile, 'curve' | 'chainCode' | 'network' | 'kinds' | 'warning'> = {},
+  more: Omit<PrivateKeyFile, 'privateKey' | typeof Symbol.dispose> = {},
 ): PrivateKeyFile => ({
   privateKey,
   ...more,
@@ -177,7 +181,7 @@ async function opensslKey(
   const { asymmetricKeyType: type = 'unknown', asymmetricKeyDetails } = key;
   if (type === 'ed25519') {
     using seed = Secret.own(Buffer.from(key.export({ format: 'jwk' }).d ?? '', 'base64url'));
-    return found(scalarOfSeed(seed.bytes), { curve: 'Ed25519', warning: SEED_WARNING });
+    return found(scalarOfSeed(seed.bytes), { curve: 'Ed25519', isSeed: true });
   }
   if (type !== 'ec') throw unreadable(`the key is for ${type.toUpperCase()}, not for ECDSA or Ed25519`);
   const { namedCurve = 'a curve without a name' } = asymmetricKeyDetails ?? {};
@@ -218,9 +222,6 @@ function openKey(
   return isEncrypted ? 'encrypted' : undefined;
 }
 
-export const SEED_WARNING =
-  'only the one key of this seed is imported. Keys that a wallet derives from the seed do not come along, and an export gives no seed back';
-
 const COPY_PAIR_HINT = 'copy the whole key as solana-keygen or the wallet has written it';
 
 /** Parses the format of solana-keygen: the seed and the public key, as a JSON list of 64 bytes. */
@@ -250,15 +251,18 @@ function solanaKey(bytes: Uint8Array): PrivateKeyFile {
   const x = scalarOfSeed(pair.bytes.subarray(0, 32));
   const publicKey = curveByName('Ed25519').multiplyBase(x.toBigint()).toUncompressed();
   if (equalBytes(publicKey, pair.bytes.subarray(32)))
-    return found(x, { curve: 'Ed25519', kinds: ['solana'], warning: SEED_WARNING });
+    return found(x, { curve: 'Ed25519', kinds: ['solana'], isSeed: true });
   x.dispose();
   throw unreadable('the key pair is damaged: its public key is not that of its seed', COPY_PAIR_HINT);
 }
 
-const MASTER_KEY_WARNING =
-  "this is a master key. Most wallets keep their coins below hardened steps, such as m/84'/0'/0', and " +
-  'ecdsa-mpc cannot sign for those. If yours does, import the extended private key of the account, or move ' +
-  'the coins before you destroy the key';
+/** The depth of an account in BIP-44, BIP-49, BIP-84 and BIP-86. The steps down to it are hardened. */
+const ACCOUNT_DEPTH = 3;
+
+const aboveAccount = (depth: number): string =>
+  `this is ${depth === 0 ? 'a master key' : `a key at depth ${depth}`}, and not the key of an account. Most ` +
+  "wallets keep their coins below hardened steps, such as m/84'/0'/0', for which the parties cannot sign. " +
+  'Import the extended private key of the account instead, unless this file is from `backup export`';
 
 async function extendedKey(text: string): Promise<PrivateKeyFile> {
   const { HDKey } = await import('@scure/bip32');
@@ -267,8 +271,13 @@ async function extendedKey(text: string): Promise<PrivateKeyFile> {
     const key = HDKey.fromExtendedKey(text, NETWORKS[network][/^[xt]/.test(text) ? 'xpub' : 'zpub']);
     const privateKey = Secret.own(Uint8Array.from(key.privateKey!));
     key.wipePrivateData();
-    const warning = key.depth === 0 ? MASTER_KEY_WARNING : undefined;
-    return found(privateKey, { curve: 'secp256k1', chainCode: toHex(key.chainCode!), network, warning });
+    return found(privateKey, {
+      curve: 'secp256k1',
+      chainCode: toHex(key.chainCode!),
+      network,
+      strandsCoins: key.depth < ACCOUNT_DEPTH ? aboveAccount(key.depth) : undefined,
+      isForEcdsa: /^[zv]/.test(text),
+    });
   } catch {
     throw unreadable(
       'the extended private key is damaged',
@@ -277,7 +286,7 @@ async function extendedKey(text: string): Promise<PrivateKeyFile> {
   }
 }
 
-const UNCOMPRESSED_WARNING =
+const UNCOMPRESSED =
   'this WIF key is uncompressed: its old wallet has a different Bitcoin address than ecdsa-mpc, which uses ' +
   'the compressed public key. To spend from the old address, have a wallet watch it and write the PSBT; ' +
   'that payment needs other-scripts';
@@ -287,7 +296,7 @@ function bitcoinKey(word: string): PrivateKeyFile {
   return found(privateKey, {
     curve: 'secp256k1',
     network,
-    warning: isCompressed ? undefined : UNCOMPRESSED_WARNING,
+    strandsCoins: isCompressed ? undefined : UNCOMPRESSED,
   });
 }
 
@@ -321,5 +330,5 @@ async function ethereumKey(json: unknown, ask: Prompt): Promise<PrivateKeyFile> 
       return undefined;
     }
   });
-  return found(Secret.own(privateKey), { curve: 'secp256k1' });
+  return found(Secret.own(privateKey), { curve: 'secp256k1', isForEcdsa: true });
 }

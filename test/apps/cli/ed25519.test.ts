@@ -218,7 +218,7 @@ test('imports keys of OpenSSL, OpenSSH and Solana, and plain hex only with --see
   writeFileSync(pathOf('id.json'), JSON.stringify([...solana.seed, ...bare.point]));
   assert.match(await refusal('import', 'id.json'), /its public key is not that of its seed/);
   writeFileSync(pathOf('id.json'), JSON.stringify([...solana.seed, ...solana.point]));
-  await run('import', 'id.json', '--name=solana');
+  assert.match(await run('import', 'id.json', '--name=solana'), /✓ Imported\. Keep id\.json offline/);
   assert.equal(await pemOf('solana'), solana.publicPem);
   assert.equal(
     await run('keys', 'export-public', 'solana', '--format=solana'),

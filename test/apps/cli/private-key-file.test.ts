@@ -210,7 +210,7 @@ test('reads compressed and test network WIF keys, and warns about uncompressed o
   for (const text of [WIF.compressed, `p2wpkh:${WIF.compressed}`, testnet, WIF.uncompressed]) {
     assert.deepEqual(await read(text), expected);
     using file = await readPrivateKey(join(cwd, 'read'), undefined);
-    assert.equal(/a different Bitcoin address/.test(file.warning ?? ''), text === WIF.uncompressed);
+    assert.equal(/a different Bitcoin address/.test(file.strandsCoins ?? ''), text === WIF.uncompressed);
   }
   for (const slip of [WIF.compressed.replace('wd', 'dw'), WIF.compressed.slice(0, -1)])
     assert.equal(await refusal(slip), 'FILE: the WIF key has a wrong checksum');
@@ -283,12 +283,12 @@ test('a file with two private keys is refused, also if one of them is quoted', a
     assert.match(await refusal(first + make()), /the file has 2 private keys/);
 });
 
-test('WIF keys and extended keys name their network, and a master key has a warning', async () => {
+test('WIF keys and extended keys name their network, and a key above an account may strand coins', async () => {
   const seed = new Uint8Array(32).fill(7);
   const factsIn = async (text: string) => {
     writeFileSync(join(cwd, 'network'), text);
     using file = await readPrivateKey(join(cwd, 'network'), undefined);
-    return [file.network, toHex(file.privateKey.bytes), /master key/.test(file.warning ?? '')];
+    return [file.network, toHex(file.privateKey.bytes), file.strandsCoins !== undefined];
   };
   for (const [prefix, network, version] of [
     ['xprv', 'mainnet', 0x0488ade4],
@@ -296,13 +296,13 @@ test('WIF keys and extended keys name their network, and a master key has a warn
     ['tprv', 'testnet', 0x04358394],
     ['vprv', 'testnet', 0x045f18bc],
   ] as const)
-    for (const path of ['m', "m/84'/1'/0'"]) {
+    for (const path of ['m', "m/84'", "m/84'/1'", "m/84'/1'/0'", "m/48'/1'/0'/2'"]) {
       const key = HDKey.fromMasterSeed(seed, { private: version, public: 0 }).derive(path);
       assert.ok(key.privateExtendedKey.startsWith(prefix));
       assert.deepEqual(await factsIn(key.privateExtendedKey), [
         network,
         toHex(key.privateKey!),
-        path === 'm',
+        !path.includes("/1'/0'"),
       ]);
     }
   assert.deepEqual(await factsIn(wifOf(TEST_NETWORK).encode(seed)), ['testnet', toHex(seed), false]);

@@ -22,6 +22,7 @@ import { clusterFolders } from '../../support/processes/cluster-folder.js';
 import { command } from '../../support/processes/command.js';
 import { reuseProcesses } from '../../support/processes/reused-processes.js';
 import { lacksWallets, startWallets } from '../../support/programs/bitcoin-wallets.js';
+import { NO_TERMINAL, Terminal } from '../../support/programs/terminal.js';
 import { either, TORTURE } from '../../support/torture.js';
 import { until } from '../../support/until.js';
 
@@ -162,12 +163,42 @@ test('refuses other message types, ECDSA signature formats, and SSH and JWK expo
   assert.match(spawnSync('ssh-add', ['-L'], { env, encoding: 'utf8' }).stdout, /has no identities/);
 });
 
+test('a key that may strand coins is imported only with a confirmation, and its file is to be kept', async () => {
+  const master = HDKey.fromMasterSeed(randomBytes(32));
+  const segwit = HDKey.fromMasterSeed(randomBytes(32), { private: 0x04b2430c, public: 0 });
+  write('master.key', master.privateExtendedKey);
+  write('segwit.key', segwit.derive("m/84'/0'/0'").privateExtendedKey);
+  const before = await run('keys');
+  for (const file of ['master.key', 'segwit.key']) {
+    const refused = await daemons.run('alice', 'import', file, '--curve=BIP-340', '--json');
+    assert.equal(errorIn(refused).code, 'USAGE');
+    assert.match(refused.stderr, /add --yes/);
+  }
+  assert.equal(await run('keys'), before);
+  assert.match(await run('import', 'master.key', '--yes'), /✓ Imported\. Keep master\.key offline[^\n]*\n$/);
+});
+
+test('on a terminal, the import of a master key asks first', { skip: NO_TERMINAL }, async () => {
+  write('asked.key', HDKey.fromMasterSeed(randomBytes(32)).privateExtendedKey);
+  for (const [answer, status] of [
+    ['no', 2],
+    ['yes', 0],
+  ] as const) {
+    const terminal = new Terminal(daemons.cwd, 'import asked.key --self alice');
+    await terminal.answer('Type "yes"', answer);
+    assert.equal(await terminal.ends(), status, terminal.text);
+  }
+});
+
 test('BIP-86: an imported account has the addresses of its wallet', async () => {
   write(
     'account.key',
     'xprv9xgqHN7yz9MwCkxsBPN5qetuNdQSUttZNKw1dcYTV4mkaAFiBVGQziHs3NRSWMkCzvgjEe3n9xV8oYywvM8at9yRqyaZVz6TYYhX98VjsUk',
   );
-  await run('import', 'account.key', '--curve=BIP-340', '--name=account');
+  assert.match(
+    await run('import', 'account.key', '--curve=BIP-340', '--name=account'),
+    /shows the wallet's first address, and all shares have backups .* destroy account\.key/,
+  );
   for (const [path, internal, address] of [
     ['0/0', 'cc8a4bc64d897bdd', 'bc1p5cyxnuxmeuwuvkwfem96lqzszd02n6xdcjrs20cac6yqjjwudpxqkedrcr'],
     ['0/1', '83dfe85a3151d251', 'bc1p4qhjn9zdvkux4e44uhx8tc55attvtyu358kutcqkudyccelu0was9fqzwh'],
@@ -246,7 +277,7 @@ test('the export with --xprv has the private keys of all addresses of the wallet
     networks.regtest.bip32,
   );
   assert.deepEqual([publicExtendedKey, privateKey?.length], [key.xpub, 32]);
-  assert.match(await refusal('import', 'wallet', '--curve=BIP-340'), new RegExp(key.id));
+  assert.match(await refusal('import', 'wallet', '--curve=BIP-340', '--yes'), new RegExp(key.id));
 });
 
 test('rules check the recipient, and the daily spend total excludes the change output', async () => {

@@ -11,9 +11,10 @@ import { inFile } from '../../../signer/party/recovery/files.js';
 import { parseNetwork } from '../../../signer/party/request-fields.js';
 import { requireDaemon } from '../daemon.js';
 import { runOperation } from '../daemon-or-store.js';
+import { confirmImport, importedLine, risksOf } from '../import-risks.js';
 import { type CommandContext, parseJson, type SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
-import { type PrivateKeyFile, readPrivateKey, SEED_WARNING } from '../private-key-file.js';
+import { type PrivateKeyFile, readPrivateKey } from '../private-key-file.js';
 import { terminalPrompt } from '../prompt.js';
 import { printResult } from '../ui.js';
 
@@ -25,6 +26,7 @@ interface ImportOptions extends SharedOptions {
   readonly policy?: string;
   readonly kinds?: readonly MessageTypeName[];
   readonly network?: string;
+  readonly yes?: boolean;
 }
 
 export async function importKey(
@@ -40,11 +42,10 @@ export async function importKey(
     // Check for the daemon first, so that the user does not type a passphrase in vain.
     await requireDaemon(options, self);
     using read = await inFile(file, () => readPrivateKey(file, terminalPrompt(context.signal)));
-    const { chainCode, warning = options.seed ? SEED_WARNING : undefined } = read;
+    const { chainCode } = read;
     const kinds = options.kinds ?? read.kinds;
     const curve = curveOf(file, read.curve, options.curve);
     using privateKey = scalarOf(file, read, curve, options);
-    if (warning !== undefined) process.stderr.write(`warning: ${warning}\n`);
     const params = {
       ...{ privateKey, chainCode, name, curve },
       isScalar: curve === 'Ed25519' || undefined,
@@ -52,13 +53,10 @@ export async function importKey(
       kinds: kinds && [...kinds],
       network: networkOf(file, read.network, named),
     };
+    const risks = risksOf(read, curve, options.seed === true);
+    await confirmImport(risks, options.yes === true, context.signal);
     const result = await runOperation('import', params, { self, options, context, emit });
-    if (result !== undefined)
-      printResult(
-        result,
-        [`✓ Imported. Once all shares have backups off their machines, destroy ${file} and every other copy`],
-        options,
-      );
+    if (result !== undefined) printResult(result, [importedLine(file, risks)], options);
   });
 }
 

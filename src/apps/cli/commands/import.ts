@@ -14,7 +14,9 @@ export function importCommand(context: CommandContext): Command {
         'regardless of any policy.\n\n' +
         'Accepted formats are OpenSSL (PKCS #8 or SEC 1, PEM or DER), OpenSSH, 64 hex digits, an ' +
         'Ethereum keystore (version 3), a Solana key pair, WIF, and extended private keys (xprv, zprv, ' +
-        'tprv, vprv). The command asks for the passphrase of an encrypted file.',
+        'tprv, vprv). The command asks for the passphrase of an encrypted file.\n\n' +
+        'It also asks before it imports a key whose coins the parties may be unable to spend, such as the ' +
+        'master key of a wallet.',
     )
     .argument('<file>', 'the private key')
     .option('--name <name>', 'a name for the key, accepted wherever a key id is')
@@ -40,6 +42,7 @@ export function importCommand(context: CommandContext): Command {
     )
     .addOption(kindsOption('bytes; bitcoin on BIP-340; solana for a Solana key pair'))
     .addOption(networkOption('testnet for a test network key, otherwise mainnet'))
+    .option('--yes', 'import a master key, or another key that may strand coins, without asking')
     .addOption(noteOption())
     .action(async (file: string, _options, self: Command) =>
       (await import('../actions/import.js')).importKey(file, self.optsWithGlobals(), context),
