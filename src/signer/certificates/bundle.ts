@@ -7,6 +7,7 @@
  * - the party's certificate, unless that certificate was issued on another machine
  * - the cluster file, with a *pin* for every party: the fingerprint of its public key. A party whose
  *   certificate is on another machine keeps the pin that it has, which may be that of its certificate
+ * - the date, so that a party can refuse an older bundle than the one that it has installed
  *
  * A bundle is not secret. The cluster file is the same in all bundles, so the parties can compare its SHA-256
  * to verify that nothing was replaced in transit. That hash must cover the CA, too. A pinned certificate
@@ -32,7 +33,7 @@ import {
   readCertificate,
 } from './files.js';
 import { certificateAt, type InstalledCertificate, install } from './install.js';
-import { installedBundles, installedNote } from './installed-bundles.js';
+import { dateToRecord, installedBundles, installedNote } from './installed-bundles.js';
 import {
   checkNotReplaced,
   isLeftOver,
@@ -41,11 +42,13 @@ import {
   replacedNote,
 } from './replaced-keys.js';
 import { isAsRestored, unmarkRestored } from './restored.js';
+import { checkNoRollback } from './rollback.js';
 
 /** The schema of a `NAME.bundle` file. */
 export const bundleSchema = z.strictObject({
-  version: z.literal(1),
+  version: z.literal(2),
   party: z.string(),
+  created: z.iso.datetime(),
   /** Text of the cluster file. */
   cluster: z.string(),
   /** The CA's certificate in PEM. */
@@ -53,6 +56,11 @@ export const bundleSchema = z.strictObject({
   /** The party's certificate in PEM, or null if it was issued on another machine. */
   certificate: z.string().nullable(),
 });
+
+/** Versions up to 0.7 wrote no date. */
+const undatedBundleSchema = bundleSchema.extend({ version: z.literal(1), created: z.undefined().optional() });
+
+type Bundle = z.output<typeof bundleSchema | typeof undatedBundleSchema>;
 
 const RECREATE_HINT = 'have `certs sign` create the bundle again';
 
@@ -80,7 +88,7 @@ export interface CreatedBundles {
  * pins of all parties are known. A pin is known if the certificate is on this machine, or if the cluster file
  * has it. Throws `CERTIFICATE` rather than pin a key that has been replaced.
  */
-export function makeBundles(cluster: ClusterConfig, folder = '.'): CreatedBundles {
+export function makeBundles(cluster: ClusterConfig, folder = '.', now = new Date()): CreatedBundles {
   const ca = readCertificate(cluster, cluster.caCertPath);
   const certificates = new Map(
     cluster.parties.flatMap(({ name, certPath }) => {
@@ -119,8 +127,9 @@ export function makeBundles(cluster: ClusterConfig, folder = '.'): CreatedBundle
   const files = partiesOf(cluster).map((party) => {
     const path = resolve(folder, `${party}.bundle`);
     const bundle: z.output<typeof bundleSchema> = {
-      version: 1,
+      version: 2,
       party,
+      created: now.toISOString(),
       cluster: text,
       ca: ca.toString(),
       certificate: certificates.get(party)?.toString() ?? null,
@@ -137,11 +146,13 @@ export function makeBundles(cluster: ClusterConfig, folder = '.'): CreatedBundle
 
 export const isBundle = (file: string): boolean => readText(file).trimStart().startsWith('{');
 
-const parseBundle = (text: string, shown: string): z.output<typeof bundleSchema> =>
-  parseFields(bundleSchema, parseJson(text, shown), shown, errorTexts);
+function parseBundle(text: string, shown: string): Bundle {
+  const json = parseJson(text, shown);
+  const schema = Object(json).version === 1 ? undatedBundleSchema : bundleSchema;
+  return parseFields<Bundle>(schema, json, shown, errorTexts);
+}
 
-const readBundle = (file: string): z.output<typeof bundleSchema> =>
-  parseBundle(readText(file), displayPath(resolve(file)));
+const readBundle = (file: string): Bundle => parseBundle(readText(file), displayPath(resolve(file)));
 
 export interface BundlePreview extends Pick<InstalledBundle, 'clusterHash' | 'changes'> {
   /** The parties that the bundle takes out of the cluster. */
@@ -150,7 +161,7 @@ export interface BundlePreview extends Pick<InstalledBundle, 'clusterHash' | 'ch
 
 /**
  * Says what the bundle with the content `text` would change, so that the operator can decide on it first.
- * Throws `CERTIFICATE` if it goes back to a key that this machine has seen replaced.
+ * Throws `CERTIFICATE` if it would undo a change of the cluster.
  */
 export function previewBundle(clusterPath: string, text: string, self: PartyName): BundlePreview {
   const bundle = parseBundle(text, 'the bundle');
@@ -159,18 +170,12 @@ export function previewBundle(clusterPath: string, text: string, self: PartyName
   parseJson(bundle.cluster, 'the cluster file in the bundle');
   const installed = loadCluster(clusterPath);
   const bundled = parseCluster(bundle.cluster, clusterPath);
-  const returning = bundled.parties
-    .filter(({ publicKey }) => !installed.parties.some((each) => each.publicKey === publicKey))
-    .find(({ publicKey }) => publicKey && isReplaced(installed, publicKey));
-  if (returning !== undefined)
-    throw certificateError(
-      `the bundle pins a key of ${returning.name} that has been replaced, and may be stolen`,
-      'it is an old bundle, or its machine has missed a change: copy this cluster.json there, and repeat the change',
-    );
   const next = withLocalAddress({ config: bundled, text: bundle.cluster }, installed, self);
+  const changes = clusterChanges({ config: installed, text: readText(installed.path) }, next);
+  checkNoRollback(installed, { ...bundle, hash: sha256(text), cluster: bundled, changes });
   return {
     clusterHash: sha256(bundle.cluster),
-    changes: clusterChanges({ config: installed, text: readText(installed.path) }, next),
+    changes,
     removed: partiesOf(installed).filter((name) => !partiesOf(bundled).includes(name)),
   };
 }
@@ -203,6 +208,13 @@ export interface InstalledBundle extends InstalledCertificate {
   readonly warnings: readonly string[];
 }
 
+export interface InstallOptions {
+  /** The party that the bundle must be for. */
+  readonly self?: PartyName | undefined;
+  /** Whether the operator wants the bundle even if it undoes a change of the cluster. */
+  readonly allowRollback?: boolean | undefined;
+}
+
 /**
  * Installs the certificates and the cluster file of a bundle. First checks that the bundle's party can run
  * with these files on this machine. If `self` is omitted, the party is taken from the bundle. It is safe to
@@ -212,13 +224,13 @@ export interface InstalledBundle extends InstalledCertificate {
  * differs only in pins or formatting. The party's own address stays if it was edited on this machine, and
  * so does a certificate that was renewed after the bundle was made.
  *
- * If the bundle is invalid, or belongs to another party or CA, changes nothing and throws `CONFIG`,
- * `CERTIFICATE` or `USAGE`. If a file cannot be written, changes nothing and throws `FILE`.
+ * If the bundle is invalid, belongs to another party or CA, or would undo a change, changes nothing and
+ * throws `CONFIG`, `CERTIFICATE` or `USAGE`. If a file cannot be written, changes nothing and throws `FILE`.
  */
 export function installBundle(
   clusterPath: string,
   file: string,
-  self?: PartyName,
+  { self, allowRollback }: InstallOptions = {},
   now = new Date(),
 ): InstalledBundle {
   const shown = displayPath(resolve(file));
@@ -259,6 +271,11 @@ export function installBundle(
           certificate: certificateIn(bundle.certificate, `the certificate in ${shown}`, RECREATE_HINT),
         };
   const next = withLocalAddress({ config: cluster, text: bundle.cluster }, installedCluster, bundle.party);
+  const hash = sha256(readText(file));
+  const changes = clusterChanges(old, next);
+  if (!allowRollback) checkNoRollback(installedCluster, { ...bundle, hash, cluster, changes });
+  const previous = allowRollback ? undefined : installedBundles(installedCluster, bundle.party).at(-1);
+  const created = dateToRecord(bundle, previous, now);
   const certificate = laterOf(issued.certificate, certificateAt(cluster, certPath), cluster, authority, now);
   // A bundle that goes back to a replaced key may be an old one, and says nothing against the newer key.
   const successions = installedCluster.parties.flatMap((party): KeySuccession[] => {
@@ -279,7 +296,7 @@ export function installBundle(
       ...replacedNote(cluster, successions),
       ...(old.text === next.text ? [] : [{ path: cluster.path, publicText: next.text, preservedPath }]),
       // This comes last. Otherwise, after a crash, the old address would look like a local edit.
-      installedNote(cluster, bundle.party, { hash: sha256(readText(file)), address }),
+      installedNote(cluster, bundle.party, { hash, address, created }),
     ],
   );
   unmarkRestored(cluster.path);
@@ -287,7 +304,7 @@ export function installBundle(
   return {
     ...installed,
     clusterHash: sha256(bundle.cluster),
-    changes: clusterChanges(old, next),
+    changes,
     keptAddress: listening === address ? undefined : { listening, dialled: address },
     warnings: warningsAbout(installedCluster, cluster, installed, certificate !== issued.certificate),
   };

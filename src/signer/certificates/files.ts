@@ -224,7 +224,7 @@ export function checkPartyCertificate(
 export function readPrivateKey(
   cluster: ClusterConfig,
   path: string,
-  hint = replaceHint(cluster, path),
+  hint = `put a usable copy of the key there; if there is none, move the file and its certificate away, and run ${invocation(cluster, 'certs')} on the CA's machine`,
 ): KeyObject {
   const pem = readPem(path, {
     code: 'CERTIFICATE',
@@ -249,6 +249,6 @@ export function checkKeyMatches(
   if (certificate.checkPrivateKey(key)) return;
   throw certificateError(
     `${displayPath(keyPath)} is not the key of ${displayPath(certPath)}`,
-    'restore the matching files, or delete both and create new ones',
+    'restore the matching files, or move both away and create new ones',
   );
 }

@@ -184,7 +184,7 @@ function inspectPair(
     else if (!isP256(read))
       throw certificateError(
         `${displayPath(keyPath)} is not a P-256 key`,
-        `delete the key and run ${invocation(cluster, 'certs')}, or put its certificate beside it`,
+        `move the key away and run ${invocation(cluster, 'certs')}, or put its certificate beside it`,
       );
     return read;
   });

@@ -129,7 +129,7 @@ test('names every setting that a bundle changes, and warns of another threshold'
       tokens,
     });
   });
-  const { stdout, stderr } = await run('bob', 'certs', 'install', 'bob.bundle');
+  const { stdout, stderr } = await run('bob', 'certs', 'install', at('alice', 'bob.bundle'));
   assert.match(stdout, /^earlier file kept as cluster-until-\d{8}T\d{6}Z\.json: /);
   assert.deepEqual(stdout.match(/(?<=^changed ).*/gm), [
     'the signing policy (threshold) of new keys, from "3 of 3 (alice, bob, carol)" to "2 of 2 (alice, bob)"',
@@ -233,7 +233,7 @@ test('a disk that fails at any step leaves all files as they were, or installs t
     rmSync(at('copy'), { recursive: true, force: true });
     cpSync(at('bob'), at('copy'), { recursive: true });
     const { calls, error } = onFaultyDisk(
-      () => installBundle(at('copy', 'cluster.json'), at('alice', 'bob.bundle'), 'bob', now),
+      () => installBundle(at('copy', 'cluster.json'), at('alice', 'bob.bundle'), { self: 'bob' }, now),
       { at: failingCall, kind: 'fails' },
     );
     return { calls, error, files: filesIn('copy') };
@@ -293,14 +293,15 @@ test('rebuilds a lost CA machine from the CA key and the files of another party'
 });
 
 test('refuses a bundle with which the party could not run, and changes nothing', async () => {
-  const bundle = JSON.parse(readFileSync(at('bob', 'bob.bundle'), 'utf8'));
+  const certificate = readFileSync(at('bob', 'certs', 'bob-cert.pem'), 'utf8');
+  const bundle = { ...JSON.parse(readFileSync(at('bob', 'new.bundle'), 'utf8')), certificate };
   const install = async (fields: object, message: RegExp) => {
     writeFileSync(at('bob', 'other.bundle'), JSON.stringify({ ...bundle, ...fields }));
     await refuses('bob', ['certs', 'install', 'other.bundle'], message);
     rmSync(at('bob', 'other.bundle'));
   };
   await refuses('bob', ['certs', 'install', 'bob.bundle', '--self', 'alice'], /bob\.bundle is not for alice/);
-  await install({ version: 2 }, /other\.bundle: version is 2/);
+  await install({ version: 3 }, /other\.bundle: version is 3/);
   await install({ party: 'alice' }, /is bob's, not alice's/);
   await install({ party: 'carol' }, /"carol" is not a party of/);
   await install({ cluster: '{}' }, /ca_cert is missing/);

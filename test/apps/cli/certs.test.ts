@@ -149,7 +149,8 @@ test('sign does not pin a replaced key again, unless --public-key names it', asy
   const current = join(bob, 'certs', 'bob.csr');
   await says(spare, 'sign', current);
   await says(alice, 'install', join(spare, 'alice.bundle'));
-  const old = await command(['certs', 'install', 'alice.bundle'], { cwd: alice });
+  const old = await command(['certs', 'install', 'alice.bundle', '--allow-rollback'], { cwd: alice });
+  assert.equal(old.status, 0, old.stderr);
   assert.match(old.stderr, /pins a key of bob that has been replaced/);
   assert.equal((await command(['certs', 'install', join(spare, 'alice.bundle')], { cwd: alice })).stderr, '');
 

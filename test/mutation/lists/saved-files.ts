@@ -47,4 +47,32 @@ export const mutants: readonly Mutant[] = [
     test: 'signer/storage/keystore/saved-passphrase',
     named: 'a folder that was created from the raw bytes of a file opens with that file',
   },
+  {
+    name: 'a master key is imported unasked',
+    file: 'apps/cli/private-key-file',
+    edits: [['key.depth < ACCOUNT_DEPTH', 'false']],
+    test: 'apps/cli/taproot',
+    named: 'a key that may strand coins',
+  },
+  {
+    name: 'a bundle pins a replaced TLS key again',
+    file: 'signer/certificates/rollback',
+    edits: [['if (replaced !== undefined)', 'if (false)']],
+    test: 'signer/certificates/rollback',
+    named: 'does not pin a replaced key again',
+  },
+  {
+    name: 'an older bundle is installed',
+    file: 'signer/certificates/rollback',
+    edits: [['!isSuperseded ||', 'true ||']],
+    test: 'signer/certificates/rollback',
+    named: 'neither brings back a party nor drops one',
+  },
+  {
+    name: 'a bundle brings back a party that was removed by hand',
+    file: 'signer/certificates/rollback',
+    edits: [['return returning &&', 'return undefined &&']],
+    test: 'signer/certificates/rollback',
+    named: 'removed by hand',
+  },
 ];

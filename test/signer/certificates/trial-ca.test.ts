@@ -362,7 +362,7 @@ test('reports a CA certificate that is not a root CA, and files that are not cer
 
   writeFileSync(cluster.caCertPath, ca);
   writeFileSync(file(cluster, 'alice-key.pem'), 'nothing');
-  await bothRefuse(cluster, /alice-key\.pem is not a PEM private key/, /delete/);
+  await bothRefuse(cluster, /alice-key\.pem is not a PEM private key/, /move the file/);
 });
 
 test('the error for a missing file names the command that creates it', () => {

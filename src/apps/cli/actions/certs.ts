@@ -189,6 +189,7 @@ function printNextStep(cluster: ClusterConfig, signed: SignedCertificate): void 
 interface InstallOptions extends SharedOptions {
   readonly cluster?: string;
   readonly reload?: boolean;
+  readonly allowRollback?: boolean;
 }
 
 export async function install(file: string, options: InstallOptions): Promise<void> {
@@ -216,11 +217,12 @@ export function installOnce(file: string, self: PartyName, options: SharedOption
 }
 
 /** Installs a certificate or a bundle. Returns the party that the certificate belongs to. */
-function installFile(file: string, options: SharedOptions): PartyName {
+function installFile(file: string, options: InstallOptions): PartyName {
   // A bundle says which party it is for. That party must match --self, but only if the user has typed --self.
   // A value that the command has inferred is ignored.
-  const named = options.isSelfImplied ? undefined : options.self;
-  const bundle = isBundle(file) ? installBundle(options.config, file, named) : undefined;
+  const self = options.isSelfImplied ? undefined : options.self;
+  const { allowRollback } = options;
+  const bundle = isBundle(file) ? installBundle(options.config, file, { self, allowRollback }) : undefined;
   const installed =
     bundle ?? installCertificate(loadParties(options.config), partyOf(options, `install ${file}`), file);
   if (options.json) printJson({ event: 'certs-install', ...installed });

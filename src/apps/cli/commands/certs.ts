@@ -111,10 +111,12 @@ function installCommand(): Command {
         'picks up a bundle on reload, and a certificate within a minute. A renewal with the same key ' +
         'needs only the certificate.\n\n' +
         "A bundle also replaces the cluster file, but keeps this party's address if you have edited it. " +
-        'Compare the "Cluster" line with the other operators over a separate channel.',
+        'Compare the "Cluster" line with the other operators over a separate channel. A bundle is refused ' +
+        'if it pins a replaced key again, or if it is older than the installed one and changes anything.',
     )
     .argument('<file>', 'bundle or certificate')
     .option('--cluster <sha256>', 'install the bundle only if it has this "Cluster" fingerprint')
+    .option('--allow-rollback', 'install the bundle even if it brings back replaced keys or removed parties')
     .option('--reload', "then reload this party's daemon, if it is running")
     .action(async (file: string, _options, self: Command) =>
       (await actions()).install(file, self.optsWithGlobals()),

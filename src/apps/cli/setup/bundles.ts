@@ -70,7 +70,7 @@ export async function checkLeavers(
 }
 
 export function installOwnBundle(machine: Machine, file: string): void {
-  const { warnings } = installBundle(machine.options.config, file, machine.self);
+  const { warnings } = installBundle(machine.options.config, file, { self: machine.self });
   warnings.forEach(warn);
   printLine(`✓ Installed the bundle of ${machine.self}`);
 }
