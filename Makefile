@@ -8,7 +8,10 @@ override CONFIG := $(value CONFIG)
 ifdef MESSAGE
 override MESSAGE := $(value MESSAGE)
 endif
-export CONFIG MESSAGE
+ifdef POLICY
+override POLICY := $(value POLICY)
+endif
+export CONFIG MESSAGE POLICY
 
 # Cases of each test of `make fuzz`.
 FUZZ_RUNS := 10000
@@ -18,7 +21,7 @@ SEEDS := 100000
 FROM := 1
 
 PROGRAM := node scripts/ecdsa-mpc.js
-OPTIONS = --config="$$CONFIG" $${MESSAGE:+--message="$$MESSAGE"} $(ARGS)
+OPTIONS = --config="$$CONFIG" $${MESSAGE:+--message="$$MESSAGE"} $${POLICY:+--policy="$$POLICY"} $(ARGS)
 # Several terminals may start at once: one sets up, the others wait for it.
 ALONE := node scripts/alone.js
 
@@ -47,9 +50,10 @@ help:
 	@echo 'make reference     write the tables of docs/reference/cli.md anew'
 	@echo 'make package       write ecdsa-mpc-VERSION.tgz, to be installed on machines without network'
 	@echo 'make build         install and compile, without checking types'
-	@echo 'make clean         delete what was built, and the certificates in certs/; backups stay'
+	@echo 'make clean         delete what was built; keys, certificates and backups stay'
 	@echo
 	@echo 'with CONFIG=cluster.json MESSAGE="Hello, MPC World!" ARGS="--receiver all"; SAVE_BACKUP=1 saves backups'
+	@echo 'for 2 of 3, add POLICY='\''{"threshold":2,"of":["alice","bob","charlie"]}'\'
 
 # These targets check the types anyway, and one pass costs less than two.
 check test-slow torture: BUILD_FLAGS := --check
@@ -149,6 +153,7 @@ package:
 	@$(ALONE) node scripts/build.js
 	@node scripts/package.js
 
+# certs/ stays. Its keys cannot be built again, and a state folder that needs them may be anywhere.
 clean:
 	rm -rf dist coverage
-	rm -f certs/*.pem certs/*.pem.new certs/*.csr ecdsa-mpc-*.tgz
+	rm -f ecdsa-mpc-*.tgz

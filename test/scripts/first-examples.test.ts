@@ -75,6 +75,8 @@ test('every command of docs/start/ceremony.md starts a ceremony', async () => {
   const inBlocks = page.blocks('').flatMap((block) => block.trim().split('\n'));
   const inText = matches(page.text, /`((?:make|npx|ecdsa-mpc) [^`]+)`/g);
   const commands = new Set([...inBlocks, ...inText]);
+  // The last line of the ceremony names this command.
+  assert.ok(commands.delete('ecdsa-mpc setup'));
   assert.ok(commands.size >= 9);
   for (const command of commands) await assertStarts(command);
 });

@@ -4,7 +4,7 @@ import { delimiter, join } from 'node:path';
 import { type Running, start, withoutMachineCas } from '../support/processes/command.js';
 
 /** The variables that an outer make, npm or test runner has set. */
-const OUTER = /^(MAKE.*|MFLAGS|MESSAGE|CONFIG|ARGS|SEEDS?|SIZE|REF|npm_.*|TORTURE|NODE_TEST_CONTEXT)$/;
+const OUTER = /^(MAKE.*|MFLAGS|MESSAGE|POLICY|CONFIG|ARGS|SEEDS?|SIZE|REF|npm_.*|TORTURE|NODE_TEST_CONTEXT)$/;
 
 /** Starts a line in a process group of its own. `make` skips the build, which other tests are using. */
 export function shell(line: string, cwd: string): Running {

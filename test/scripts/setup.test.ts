@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
 import { start } from '../support/processes/command.js';
 import { REPOSITORY } from '../support/repository.js';
@@ -67,6 +67,7 @@ const make = (args: readonly string[], env: Readonly<Record<string, string>> = {
   const {
     MESSAGE: _message,
     CONFIG: _config,
+    POLICY: _policy,
     MAKEFLAGS: _flags,
     MFLAGS: _older,
     MAKELEVEL: _level,
@@ -85,6 +86,33 @@ test('make passes a message and a path on unchanged, whatever characters they co
   const given = await make(['run-alice', `MESSAGE=${message}`, 'CONFIG=a b.json']);
   assert.deepEqual(given, { status: 0, stdout: expected, stderr: '' });
   assert.equal((await make(['run-alice'], { MESSAGE: message, CONFIG: 'a b.json' })).stdout, expected);
+});
+
+test('make passes a signing policy on unchanged', async () => {
+  const policy = '{"threshold": 2, "of": ["alice", "bob", "charlie"]}';
+  const { stdout } = await make(['demo', `POLICY=${policy}`]);
+  assert.equal(stdout, `demo\n--config=cluster.json\n--policy=${policy}\n`);
+});
+
+test('`make clean` deletes what was built, and no key, certificate or backup', async () => {
+  const built = ['dist/main.js', 'coverage/index.html', 'ecdsa-mpc-0.8.0.tgz'];
+  // There is no state folder here, because it may be anywhere.
+  const kept = [
+    ...['rootCA.pem', 'rootCA-key.pem', 'bob-key.pem', 'bob-key.pem.new', 'bob.csr'].map(
+      (name) => `certs/${name}`,
+    ),
+    ...['backups/bob/bob.backup', 'backup-bob.hex', 'backup-bob.key.pem', 'recovery-bob.key.pem'],
+  ];
+  for (const path of [...built, ...kept]) {
+    mkdirSync(dirname(join(cwd, path)), { recursive: true });
+    writeFileSync(join(cwd, path), '');
+  }
+  const { status, stderr } = await make(['-C', cwd, '-f', join(REPOSITORY, 'Makefile'), 'clean']);
+  assert.equal(status, 0, stderr);
+  assert.deepEqual(
+    [...built, ...kept].filter((path) => existsSync(join(cwd, path))),
+    kept,
+  );
 });
 
 test('make starts ecdsa-mpc with the given arguments, and otherwise with its defaults', async () => {

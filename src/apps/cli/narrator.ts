@@ -19,6 +19,10 @@ export interface DoneEvent extends CeremonyDone {
 
 const RULE = '='.repeat(54);
 
+/** The last line of a ceremony. */
+export const NEXT_STEP_LINE =
+  'This key was only for the ceremony. For a key that lasts, run `ecdsa-mpc setup` in a new folder on each machine: see docs/deploy/production.md';
+
 export const STEP_TITLES: Readonly<Record<StepName, string>> = {
   policy: 'Agreeing on the access structure',
   keygen: 'Performing threshold ECDSA DKG',

@@ -58,6 +58,7 @@ export const stateFolder = ({ state, config }: SharedOptions, self: PartyName): 
 /** Values of the options of `run` and `demo`. */
 export interface CeremonyOptions extends SharedOptions {
   readonly message: string;
+  readonly policy?: string;
   readonly quorum?: readonly string[];
   readonly receiver?: string;
   readonly backupKey?: string;
@@ -239,6 +240,10 @@ export const networkOption = (otherwise: string): Option =>
  */
 export const ceremonyOptions = (): Option[] => [
   new Option('--message <text>', 'message to sign, the same for every party').default('Hello, MPC World!'),
+  new Option(
+    '--policy <json>',
+    'signing policy, in the format of the cluster file; only its parties take part (default: the policy in that file)',
+  ),
   quorumOption(),
   receiverOption(),
   new Option(

@@ -93,9 +93,9 @@ export interface Party {
    * `connectTimeoutMillis`, throws `UNREACHABLE` with the names of the missing peers.
    *
    * If a peer aborts the command in the meantime, returns early without an error. The next session that is
-   * opened then fails with that peer's reason.
+   * opened then fails with that peer's reason. `stopWaiting` also ends the wait without an error.
    */
-  connect(peers: readonly PartyName[]): Promise<number>;
+  connect(peers: readonly PartyName[], stopWaiting?: AbortSignal): Promise<number>;
   /**
    * Runs `body` within `limits`. `body` gets a context for opening sessions with the curve and signing policy
    * of `key`. Many calls may run concurrently. If a peer is disconnected, messages to it wait until it
@@ -212,8 +212,9 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
       compute,
       background,
       prepareSetups: (count) => primes.prepare(count * primesPerSetup(cluster)),
-      async connect(peers) {
-        const connected = connect(transport, peers, options, abortedByPeer.signal);
+      async connect(peers, stopWaiting) {
+        using early = anyOf(abortedByPeer.signal, stopWaiting);
+        const connected = connect(transport, peers, options, early.signal);
         const [millis] = await Promise.all([connected, loadMultiplication()]);
         return millis;
       },
@@ -353,7 +354,7 @@ async function connect(
   transport: TlsTransport,
   peers: readonly PartyName[],
   options: PartyOptions,
-  abortedByPeer: AbortSignal,
+  early: AbortSignal,
 ): Promise<number> {
   const { self, emit, connectTimeoutMillis } = options;
   const start = performance.now();
@@ -371,9 +372,9 @@ async function connect(
     if (peers.includes(peer)) emit({ event: 'link', party: self, peer, up });
   });
   try {
-    await transport.ready(AbortSignal.any([options.signal, timer.signal, abortedByPeer]), peers);
+    await transport.ready(AbortSignal.any([options.signal, timer.signal, early]), peers);
   } catch (error) {
-    if (options.signal.aborted || !abortedByPeer.aborted) throw error;
+    if (options.signal.aborted || !early.aborted) throw error;
   } finally {
     clearTimeout(giveUp);
     clearInterval(report);

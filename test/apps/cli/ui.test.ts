@@ -461,6 +461,8 @@ test('prints the summary of a demo', () => {
     '  Backup:      alice, 14000 bytes, verified, recovered',
     '  Backup:      bob, 14000 bytes, verified',
     '  Timings:     connect 2.1s, keygen 90ms, total 38s',
+    '',
+    'This key was only for the ceremony. For a key that lasts, run `ecdsa-mpc setup` in a new folder on each machine: see docs/deploy/production.md',
   ]);
 });
 

@@ -12,9 +12,10 @@ import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { type ErrorCode, exitStatus, MpcError, type PartyName } from '../../../core/errors.js';
 import { loadIdentity } from '../../../signer/certificates/identity.js';
-import { type ClusterConfig, loadCluster } from '../../../signer/config/cluster.js';
+import { type ClusterConfig, partiesOf } from '../../../signer/config/cluster.js';
 import type { PartyEvent } from '../../../signer/party/events.js';
 import { resolveQuorum } from '../../../signer/party/quorum.js';
+import { loadCeremonyCluster, participantsOf } from '../ceremony/cluster.js';
 import { createDisplay, type DemoDisplay, summary } from '../ceremony/demo-display.js';
 import { certifyExample, temporaryExample } from '../example-cluster.js';
 import type { DoneEvent } from '../narrator.js';
@@ -44,11 +45,9 @@ export async function demo(
     configNamed || existsSync(options.config) ? options.config : await exampleInstead(options.config);
   const cluster = await loadChecked(config, options, signal);
   signal.throwIfAborted();
-  const display = createDisplay(
-    cluster.parties.map(({ name }) => name),
-    options,
-  );
-  const processes = cluster.parties.map(({ name }) => new PartyProcess(name, options, cluster, display));
+  const names = participantsOf(cluster);
+  const display = createDisplay(names, options);
+  const processes = names.map((name) => new PartyProcess(name, options, cluster, display));
   const done = await finish(processes, signal).finally(() => display.end());
   if (!options.json) for (const line of summary(done)) printLine(line);
 }
@@ -71,11 +70,10 @@ async function loadChecked(
   options: CeremonyOptions,
   signal: AbortSignal,
 ): Promise<ClusterConfig> {
-  const cluster = loadCluster(config, options);
-  const names = cluster.parties.map(({ name }) => name);
-  resolveQuorum(names, cluster.policy, options.quorum, options.receiver);
+  const cluster = loadCeremonyCluster(config, options);
+  resolveQuorum(partiesOf(cluster), cluster.policy, options.quorum, options.receiver);
   await certifyExample(cluster, signal);
-  for (const name of names) loadIdentity(cluster, name);
+  for (const name of participantsOf(cluster)) loadIdentity(cluster, name);
   return cluster;
 }
 
@@ -224,17 +222,14 @@ class PartyProcess {
   }
 }
 
-function partyArguments(
-  name: PartyName,
-  options: CeremonyOptions,
-  { path, parties }: ClusterConfig,
-): string[] {
-  const { message, multiplication, quorum, receiver, backupKey, timeout, connectTimeout } = options;
+function partyArguments(name: PartyName, options: CeremonyOptions, cluster: ClusterConfig): string[] {
+  const { message, multiplication, policy, quorum, receiver, backupKey, timeout, connectTimeout } = options;
   // Divide the cores among the parties. More threads than cores would not finish sooner, and each thread has
   // to load and compile the code.
-  const threads = options.threads ?? Math.max(1, Math.floor(availableParallelism() / parties.length));
+  const threads =
+    options.threads ?? Math.max(1, Math.floor(availableParallelism() / participantsOf(cluster).length));
   return [
-    ...[`--self=${name}`, '--json', `--config=${path}`, `--log-level=${options.logLevel}`],
+    ...[`--self=${name}`, '--json', `--config=${cluster.path}`, `--log-level=${options.logLevel}`],
     `--message=${message}`,
     `--threads=${threads}`,
     ...(multiplication === undefined ? [] : [`--multiplication=${multiplication}`]),
@@ -242,6 +237,7 @@ function partyArguments(
     ...(options.settings === undefined ? [] : [`--settings=${options.settings}`]),
     ...(timeout === undefined ? [] : [`--timeout=${timeout}ms`]),
     ...(connectTimeout === undefined ? [] : [`--connect-timeout=${connectTimeout}ms`]),
+    ...(policy === undefined ? [] : [`--policy=${policy}`]),
     ...(quorum === undefined ? [] : [`--quorum=${quorum.join(',')}`]),
     ...(receiver === undefined ? [] : [`--receiver=${receiver}`]),
     ...(backupKey === undefined ? [] : [`--backup-key=${backupKey}`]),

@@ -4,7 +4,6 @@
  */
 
 import type { PartyName } from '../../../core/errors.js';
-import { loadCluster } from '../../../signer/config/cluster.js';
 import type { TlsKeyLock } from '../../../signer/network/locks.js';
 import {
   checkWritable,
@@ -18,16 +17,19 @@ import {
 } from '../../../signer/storage/files/files.js';
 import { folderOnDisk } from '../../../signer/storage/files/folder.js';
 import { eraseFile } from '../../../signer/storage/files/private.js';
+import { loadCeremonyCluster } from '../ceremony/cluster.js';
 import { type RunResult, runParty } from '../ceremony/run.js';
 import { certifyExample } from '../example-cluster.js';
+import { NEXT_STEP_LINE } from '../narrator.js';
 import { type CeremonyOptions, type CommandContext, stateFolder } from '../options.js';
 import { choosePartyArithmetic, partySetting } from '../party-arithmetic.js';
 import { asParty, partyOptions, requireSelf } from '../party-command.js';
-import type { OutputSink } from '../ui.js';
+import { type OutputSink, printLine } from '../ui.js';
 
 export async function run(options: CeremonyOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options, ', or run all parties on this machine: ecdsa-mpc demo');
   await asParty(self, { ...options, verbose: true }, (emit) => takePart(self, options, context, emit));
+  if (!options.json) printLine(`[${self}] ${NEXT_STEP_LINE}`);
 }
 
 /** A party of the ceremony seldom has a state folder, and should not wait for the code that reads one. */
@@ -43,7 +45,7 @@ async function takePart(
   context: CommandContext,
   emit: OutputSink,
 ): Promise<void> {
-  const cluster = loadCluster(options.config, options);
+  const cluster = loadCeremonyCluster(options.config, options);
   await choosePartyArithmetic(options, stateFolder(options, self), 'typescript');
   await certifyExample(cluster, context.signal);
   const saving = isSet(process.env.SAVE_BACKUP);

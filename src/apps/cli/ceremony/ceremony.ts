@@ -16,7 +16,6 @@ import { formatPolicy } from '../../../mpc/crypto/access/policy.js';
 import { messageDigest } from '../../../mpc/crypto/curve/digest.js';
 import type { KeyShare, Sharing } from '../../../mpc/protocol/key-share.js';
 import { confirmRound } from '../../../mpc/protocol/session/run.js';
-import { partiesOf } from '../../../signer/config/cluster.js';
 import {
   type BackupMaker,
   backupText,
@@ -41,6 +40,7 @@ import { explainPolicy, type Quorum } from '../../../signer/party/quorum.js';
 import { listOf, openSession, type SessionContext } from '../../../signer/party/session.js';
 import { describeSharing } from '../../../signer/party/sharing-facts.js';
 import { Keystore } from '../../../signer/storage/keystore/keystore.js';
+import { participantsOf } from './cluster.js';
 
 export interface CeremonyInput extends Quorum {
   readonly self: PartyName;
@@ -61,7 +61,7 @@ export interface CeremonyResult {
 }
 
 /**
- * Runs the ceremony with all parties of the cluster. Wipes all of its secrets when it ends, also after a
+ * Runs the ceremony with all parties of the signing policy. Wipes all of its secrets when it ends, also after a
  * failure.
  */
 export async function ceremony(
@@ -119,7 +119,7 @@ class Ceremony {
   async #agree(): Promise<void> {
     const { cluster, policy } = this.#session;
     const round = confirmRound('agree', 'confirm');
-    const plan = { id: 'ceremony', operation: 'ceremony', parties: partiesOf(cluster), rounds: [round] };
+    const plan = { id: 'ceremony', operation: 'ceremony', parties: participantsOf(cluster), rounds: [round] };
     const { quorum, receivers } = this.input;
     const terms = { quorum: listOf(quorum), receiver: listOf(receivers), message: toHex(this.#digest) };
     await openSession(this.#session, { ...plan, terms }, (run) => run.confirm(round, run.sid));

@@ -5,7 +5,7 @@
 import { formatDuration } from '../../../core/duration.js';
 import type { PartyName } from '../../../core/errors.js';
 import type { PartyEvent, StepMillis } from '../../../signer/party/events.js';
-import { type DoneEvent, Narrator, STEP_TITLES } from '../narrator.js';
+import { type DoneEvent, Narrator, NEXT_STEP_LINE, STEP_TITLES } from '../narrator.js';
 import type { CeremonyOptions } from '../options.js';
 import { PLAIN_MILLIS, progressText, StepTimer, stillWorkingLine, TERMINAL_MILLIS } from '../step-timer.js';
 import { printLine } from '../ui.js';
@@ -144,6 +144,8 @@ export function summary(done: readonly DoneEvent[]): string[] {
       ({ party, backup }) => `  Backup:      ${party}, ${backup.bytes} bytes, ${backupState(backup)}`,
     ),
     `  Timings:     ${slowestTimingsText(done)}`,
+    '',
+    NEXT_STEP_LINE,
   ];
 }
 

@@ -5,11 +5,11 @@
  */
 
 import { arithmeticName } from '../../../core/arithmetic-choice.js';
-import { type Secret, toHex } from '../../../core/bytes.js';
+import { equalBytes, type Secret, toHex } from '../../../core/bytes.js';
 import { systemClock } from '../../../core/clock.js';
 import { MpcError, type PartyName } from '../../../core/errors.js';
 import type { Recipient } from '../../../mpc/backup/recipient.js';
-import { formatPolicy } from '../../../mpc/crypto/access/policy.js';
+import { formatPolicy, policyBytes } from '../../../mpc/crypto/access/policy.js';
 import { messageDigest } from '../../../mpc/crypto/curve/digest.js';
 import { isEcdsa } from '../../../mpc/crypto/curve/names.js';
 import { clusterParty, partiesOf } from '../../../signer/config/cluster.js';
@@ -17,6 +17,7 @@ import type { RecoveryKey } from '../../../signer/party/backups/backup-maker.js'
 import type { CeremonyDone } from '../../../signer/party/events.js';
 import { type Party, type PartyOptions, withParty } from '../../../signer/party/party.js';
 import { resolveQuorum } from '../../../signer/party/quorum.js';
+import { participantsOf } from './cluster.js';
 
 export interface RunOptions extends PartyOptions {
   /** The text to sign, as UTF-8. */
@@ -42,6 +43,8 @@ export interface RunResult {
 
 /** The number of pairwise setups in a ceremony: one after key generation, and one in the refresh. */
 const SETUPS = 2;
+
+const POLICY_SUBJECT = 'ceremony policy';
 
 type CeremonyModules = Awaited<ReturnType<typeof loadSteps>>;
 
@@ -69,6 +72,33 @@ async function newRecoveryKey({ compute, background }: Party): Promise<RecoveryK
 }
 
 /**
+ * Waits for the other participants, and returns how many milliseconds that took.
+ *
+ * A peer with another policy may be waiting for a party that this one leaves out, and that nobody starts. So
+ * this party tells its policy. That ends the peer's wait, and the first step names the difference to both.
+ */
+async function connect(party: Party, self: PartyName): Promise<number> {
+  const { cluster } = party;
+  const policy = policyBytes(cluster.policy);
+  const disagreement = new AbortController();
+  party.setPeerHandler({
+    control(_from, subject, body) {
+      if (subject === POLICY_SUBJECT && !equalBytes(body, policy)) disagreement.abort();
+    },
+    link: () => {},
+    lost: () => {},
+    refuse: () => undefined,
+  });
+  const participants = participantsOf(cluster);
+  const peers = participants.filter((name) => name !== self);
+  const millis = await party.connect(peers, disagreement.signal);
+  // The first step reports a peer that cannot be reached.
+  if (participants.length < cluster.parties.length)
+    for (const peer of peers) party.sendControlMessage(peer, POLICY_SUBJECT, policy).catch(() => {});
+  return millis;
+}
+
+/**
  * Runs the ceremony as one party: waits for all peers, and then runs every step. On failure, notifies the
  * peers and throws {@link MpcError}. Wipes every secret except the recovery key in the result.
  */
@@ -82,8 +112,16 @@ export async function runParty(options: RunOptions): Promise<RunResult> {
         hint: `name P-256 or secp256k1 there; a stored key can be made with: ecdsa-mpc keygen --curve ${cluster.curve}`,
       },
     );
-  const parties = partiesOf(cluster);
-  const quorum = resolveQuorum(parties, cluster.policy, options.quorum, options.receiver);
+  const parties = participantsOf(cluster);
+  if (!parties.includes(clusterParty(cluster, self).name))
+    throw new MpcError(
+      'USAGE',
+      `--policy leaves out ${self}, and only its parties take part in the ceremony`,
+      {
+        hint: `start only ${parties.join(', ')}, or name ${self} in the policy of every party`,
+      },
+    );
+  const quorum = resolveQuorum(partiesOf(cluster), cluster.policy, options.quorum, options.receiver);
   const recipient = options.backupKeyPem === undefined ? undefined : await recipientOf(options.backupKeyPem);
   emit({
     event: 'start',
@@ -107,10 +145,7 @@ export async function runParty(options: RunOptions): Promise<RunResult> {
     // first awaited.
     key.catch(() => {});
     try {
-      const [connectMillis, steps] = await Promise.all([
-        party.connect(parties.filter((name) => name !== self)),
-        loadSteps(),
-      ]);
+      const [connectMillis, steps] = await Promise.all([connect(party, self), loadSteps()]);
       const { done, backupHex } = await runSteps(steps, party, key);
       const { privatePem } = await key;
       return {

@@ -7,7 +7,7 @@ export function demoCommand(context: CommandContext): Command {
   return addCeremonyOptions(new Command('demo'))
     .summary('run all parties of the cluster file on this machine')
     .description(
-      'Run the ceremony with every party of the cluster file as a separate process on this machine. If a party ' +
+      'Run the ceremony with every party of the signing policy as a separate process on this machine. If a party ' +
         "fails, all stop, and the command exits with that party's status. Without --config or a cluster.json, " +
         'four example parties run with temporary certificates.',
     )
