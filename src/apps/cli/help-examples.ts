@@ -122,7 +122,10 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   # At the party, with a copy of the public key
   $ ecdsa-mpc backup setup recovery.pub.pem`,
   'backup keygen': '$ ecdsa-mpc backup keygen --type p256 --out recovery-alice',
-  'backup setup': '$ ecdsa-mpc backup setup recovery-alice.pub.pem --folder /mnt/backups/alice',
+  'backup setup': `
+  $ ecdsa-mpc backup setup recovery-alice.pub.pem --folder /mnt/backups/alice
+  # For keys that you can afford to lose
+  $ ecdsa-mpc backup setup --none`,
   'backup create': `
   $ ecdsa-mpc backup create --all
   $ ecdsa-mpc backup create --key treasury --to recovery-alice.pub.pem \\

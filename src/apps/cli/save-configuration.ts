@@ -36,11 +36,13 @@ export function saveConfiguration(store: Keystore, options: SharedOptions): void
     const files = readOperatorFiles(cluster, settings);
     // A freeze works with invalid or missing files. These must not replace a configuration that counts.
     if (policy !== null) policyHashOf(policy);
-    if (files.recoveryKey === null) checkWithoutSetup(store);
+    if (settings.backup === undefined) checkWithoutSetup(store);
     manifests.configuration.use(
       configurationText(store.party, files, policy, savedProhibitions(store, journal)),
     );
-    const folder = settings.backup && (settings.backup.folder ?? defaultBackupFolder(cluster, store.party));
+    const folder = settings.backup?.to
+      ? (settings.backup.folder ?? defaultBackupFolder(cluster, store.party))
+      : undefined;
     if (folder !== undefined) recoveryStateOf(store).setSource(folder, false);
     Array.from(manifests.saveConfiguration(folder));
     if (manifests.configurationProblem !== undefined) warn(manifests.configurationProblem);

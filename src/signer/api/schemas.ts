@@ -176,7 +176,7 @@ export const COMMANDS = {
   'backup-all': {
     route: 'socket',
     waitsFor: 'configuration backup',
-    params: z.strictObject({ recipient: z.string(), folder: z.string() }),
+    params: z.strictObject({ recipient: z.string().nullable(), folder: z.string() }),
     result: z.strictObject({
       event: z.literal('backup-all'),
       party,

@@ -378,7 +378,7 @@ function readSettingsFile(path: string): unknown {
  * Returns the setting `field`, and throws `CONFIG` if its value is invalid. A file that cannot be read
  * counts as one without this setting, so that it stops no command that needs nothing else from it.
  */
-export function settingIfReadable<F extends 'arithmetic' | 'listen'>(
+export function settingIfReadable<F extends 'arithmetic' | 'backup' | 'listen'>(
   { stateFolder, file }: SettingsSource,
   field: F,
 ): Settings[F] | undefined {

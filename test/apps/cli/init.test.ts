@@ -42,6 +42,7 @@ test('creates a cluster file, TLS key, state folder and settings for the first p
     'certs install zoe.bundle',
     'serve --self zoe',
     'backup setup FILE --self zoe',
+    'backup setup --none --self zoe',
     'console --self zoe',
   ])
     assert.ok(stdout.includes(`\n  ecdsa-mpc ${next}`), next);
@@ -159,4 +160,14 @@ test('does not tell a party that joins a cluster to create a CA', async () => {
   writeFileSync(join(cwd, 'joined.json'), JSON.stringify({ ca_cert: 'ca.pem', parties }));
   const { stdout, stderr } = await run('init', '--self=new', '--config=joined.json', '--listen=[::1]:8001');
   assert.match(stdout, /next:\n {2}ecdsa-mpc certs sign .*\n.*--reload/, stderr);
+});
+
+test('--no-backup records that no backup is wanted, and excludes --backup-to', async () => {
+  mkdirSync(join(cwd, 'bare'));
+  const init = ['init', '--self=alice', '--config=bare/cluster.json', '--no-backup'];
+  assert.equal((await run(...init, '--backup-to=recovery.pub.pem')).status, 2);
+  assert.deepEqual(readdirSync(join(cwd, 'bare')), []);
+  assert.doesNotMatch((await run(...init)).stdout, /backup setup/);
+  assert.deepEqual(JSON.parse(read('bare/state/alice/settings.json')).backup, { to: null });
+  assert.ok(!existsSync(join(cwd, 'bare/backups')));
 });

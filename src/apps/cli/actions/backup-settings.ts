@@ -1,5 +1,5 @@
 /**
- * Validates and writes the `backup` setting, for `backup setup` and `init --backup-to`.
+ * Validates and writes the `backup` setting, for `backup setup`, `init` and `setup`.
  *
  * The public recovery key is copied into the folder of the settings file, and the setting refers to the copy.
  * The original may be on a removable disk, and the daemon would not start without that disk.
@@ -41,13 +41,21 @@ interface RecoveryKey {
   readonly recipient: string;
 }
 
+/** Stands for `"to": null`, which says that no backup is wanted. */
+const NO_RECOVERY_KEY = { text: null, recipient: null } as const;
+
 /** A change of the `backup` setting that has been validated, but not written yet. */
-export interface BackupPlan extends RecoveryKey {
+export type BackupPlan = PlannedFiles & (RecoveryKey | typeof NO_RECOVERY_KEY);
+
+interface PlannedFiles {
   readonly state: string;
   readonly settingsFile: string;
   readonly control: string;
   readonly folder: string;
+  /** False if the party wants no backup, and has not named a folder for those of its peers. */
+  readonly needsFolder: boolean;
   readonly setsFolder: boolean;
+  readonly hadRecoveryKey: boolean;
   /**
    * True if the settings file cannot be written. `planBackups` allows this only if the file already has the
    * planned recovery key and backup folder.
@@ -61,9 +69,27 @@ export async function planBackups(
   options: BackupSetupOptions,
   cluster: ClusterConfig,
   self: PartyName,
-): Promise<BackupPlan> {
-  if (options.folder === '') throw new MpcError('USAGE', '--folder is empty', { hint: 'name a folder' });
+): Promise<BackupPlan & RecoveryKey> {
   const key = await readPublicKey(file);
+  return { ...key, ...(await planFiles({ file, ...key }, options, cluster, self)) };
+}
+
+/** Like {@link planBackups}, for a party that wants no backup. */
+export async function planNoBackups(
+  options: BackupSetupOptions,
+  cluster: ClusterConfig,
+  self: PartyName,
+): Promise<BackupPlan> {
+  return { ...NO_RECOVERY_KEY, ...(await planFiles(null, options, cluster, self)) };
+}
+
+async function planFiles(
+  key: { readonly file: string; readonly recipient: string } | null,
+  options: BackupSetupOptions,
+  cluster: ClusterConfig,
+  self: PartyName,
+): Promise<PlannedFiles> {
+  if (options.folder === '') throw new MpcError('USAGE', '--folder is empty', { hint: 'name a folder' });
   const state = stateFolder(options, self);
   const { path, control, backup } = loadSettings({
     stateFolder: state,
@@ -74,21 +100,26 @@ export async function planBackups(
   const folder = named ?? backup?.folder ?? defaultBackupFolder(cluster, self);
   const setsFolder = named !== undefined && named !== backup?.folder;
   const isReadOnly = path !== undefined && ![path, realpathSync(path)].map(dirname).every(isWritable);
-  if (
-    isReadOnly &&
-    (setsFolder || !backup?.to || (await readPublicKey(backup.to)).recipient !== key.recipient)
-  )
+  const hasKey = async (): Promise<boolean> =>
+    key && backup?.to ? (await readPublicKey(backup.to)).recipient === key.recipient : key === backup?.to;
+  if (isReadOnly && (setsFolder || !(await hasKey())))
     throw new MpcError('FILE', `${displayPath(path)} is in a read-only folder`, {
-      hint: `add "backup": ${JSON.stringify({ to: resolve(file), folder })} where that file is managed, and repeat the command`,
+      hint: `add "backup": ${JSON.stringify({ to: key && resolve(key.file), folder })} where that file is managed, and repeat the command`,
     });
   if (named !== undefined) checkFolder(exists(named) ? named : dirname(named));
-  else if (backup?.folder === undefined || exists(folder)) checkFolder(nearestExisting(folder));
-  else
+  else if (key !== null) checkCurrentFolder(folder, backup?.folder === undefined);
+  const settingsFile = path ?? resolve(state, SETTINGS_FILE);
+  const needsFolder = key !== null || named !== undefined;
+  const hadRecoveryKey = typeof backup?.to === 'string';
+  return { state, settingsFile, control, folder, needsFolder, setsFolder, hadRecoveryKey, isReadOnly };
+}
+
+function checkCurrentFolder(folder: string, isDefault: boolean): void {
+  if (!isDefault && !exists(folder))
     throw new MpcError('FILE', `the backup folder ${displayPath(folder)} does not exist`, {
       hint: 'mount it, or name a folder to create with --folder',
     });
-  const settingsFile = path ?? resolve(state, SETTINGS_FILE);
-  return { ...key, state, settingsFile, control, folder, setsFolder, isReadOnly };
+  checkFolder(nearestExisting(folder));
 }
 
 /**
@@ -97,12 +128,13 @@ export async function planBackups(
  */
 export function writeBackupSettings(plan: BackupPlan, created: (path: string) => void): () => void {
   const { folder, settingsFile } = plan;
-  if (!exists(folder)) {
+  if (plan.needsFolder && !exists(folder)) {
     makeFolder(folder);
     created(folder);
   }
   if (plan.isReadOnly) return () => {};
-  const { to, added } = copyRecoveryKey(plan.text, dirname(settingsFile));
+  const { to, added } =
+    plan.text === null ? { to: null, added: [] } : copyRecoveryKey(plan.text, dirname(settingsFile));
   const undo = editSettings(settingsFile, (text) => {
     const withKey = setAt(text, ['backup', 'to'], to);
     return plan.setsFolder ? setAt(withKey, ['backup', 'folder'], folder) : withKey;

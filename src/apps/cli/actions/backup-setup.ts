@@ -1,6 +1,6 @@
 /**
- * `ecdsa-mpc backup setup`: turns on automatic backups, and backs up every share. The command works whether
- * or not the daemon is running.
+ * `ecdsa-mpc backup setup`: turns on automatic backups, and backs up every share, or records that no backup
+ * is wanted. The command works whether or not the daemon is running.
  */
 
 import { systemClock } from '../../../core/clock.js';
@@ -26,6 +26,7 @@ import {
   type BackupPlan,
   type BackupSetupOptions,
   planBackups,
+  planNoBackups,
   warnOfSameFileSystem,
   writeBackupSettings,
 } from './backup-settings.js';
@@ -39,22 +40,28 @@ type SettingsWriter = () => () => void;
 const MAX_NAMED = 20;
 
 export async function setup(
-  file: string,
-  options: BackupSetupOptions,
+  file: string | undefined,
+  options: BackupSetupOptions & { readonly none?: boolean },
   context: CommandContext,
 ): Promise<void> {
+  if ((file === undefined) !== (options.none === true))
+    throw new MpcError('USAGE', `give either a public recovery key or --none${file ? ', not both' : ''}`, {
+      hint: '`ecdsa-mpc backup keygen` creates a recovery key; --none says that no backup is wanted',
+    });
   const self = requireSelf(options);
   const say = (line: string): void => (options.json ? undefined : printLine(line));
   await asParty(self, options, async () => {
     const cluster = loadCluster(options.config, options);
     clusterParty(cluster, self);
-    const plan = await planBackups(file, options, cluster, self);
+    const plan = await (file === undefined
+      ? planNoBackups(options, cluster, self)
+      : planBackups(file, options, cluster, self));
     const { folder, recipient } = plan;
     const created: string[] = [];
     const write: SettingsWriter = () => {
       const undo = writeBackupSettings(plan, (path) => created.push(path));
       for (const path of created) say(`created ${path === folder ? 'the folder ' : ''}${displayPath(path)}`);
-      say(`Backing up to the recovery key SHA-256 ${recipient}`);
+      if (recipient !== null) say(`Backing up to the recovery key SHA-256 ${recipient}`);
       return undo;
     };
     const { backedUp, left } = (await isDaemonRunning(plan.control))
@@ -66,8 +73,9 @@ export async function setup(
     const total = backedUp.length + left.length;
     if (total > 0)
       say(`${backedUp.length} of ${total} ${total === 1 ? 'key has' : 'keys have'} a verified backup`);
-    say(`Every new share of ${self} will be backed up in ${displayPath(folder)}`);
-    const sameFileSystem = warnOfSameFileSystem(plan);
+    if (recipient === null) for (const line of declinedLines(plan, self)) say(line);
+    else say(`Every new share of ${self} will be backed up in ${displayPath(folder)}`);
+    const sameFileSystem = recipient !== null && warnOfSameFileSystem(plan);
     if (options.json)
       printJson({
         event: 'result',
@@ -86,6 +94,13 @@ export async function setup(
       });
   });
 }
+
+const declinedLines = ({ hadRecoveryKey, folder }: BackupPlan, self: PartyName): string[] => [
+  `No new share of ${self} will be backed up. The other parties and their approvers see that`,
+  ...(hadRecoveryKey
+    ? [`The backups in ${displayPath(folder)} stay. Each can be used until its key is refreshed or reshared`]
+    : []),
+];
 
 function warnIfOverruled(event: PartyEvent): void {
   if (event.event !== 'recovery-key-overruled') return;
@@ -137,20 +152,17 @@ function inStateFolder(
   const { signal } = context;
   return withStore(options, { self, ...context }, async (store, cluster) => {
     const undo = write();
-    let auto: AutoBackup;
+    let auto: AutoBackup | undefined;
     try {
-      auto = new PartyBackups(readFiles(options, self).settings.backup, cluster, self).auto!;
+      auto = new PartyBackups(readFiles(options, self).settings.backup, cluster, self).auto;
     } catch (error) {
       undo();
       throw error;
     }
     const pool = new WorkerPool();
     try {
-      const result = await backUpAll(
-        auto,
-        { store, compute: pool.compute, signal, emit() {}, clock: systemClock },
-        warnIfOverruled,
-      );
+      const backupContext = { store, compute: pool.compute, signal, emit() {}, clock: systemClock };
+      const result = await backUpAll(auto, backupContext, warnIfOverruled);
       (await import('../save-configuration.js')).saveConfiguration(store, options);
       return result;
     } finally {

@@ -28,9 +28,11 @@ import { editSettings } from '../settings-file.js';
 import { withStore } from '../store.js';
 import { printJson, printLine } from '../ui.js';
 import {
+  type BackupPlan,
   checkFolder,
   nearestExisting,
   planBackups,
+  planNoBackups,
   warnOfSameFileSystem,
   writeBackupSettings,
 } from './backup-settings.js';
@@ -44,6 +46,8 @@ interface InitOptions extends ConsoleOptions {
   readonly listen?: string;
   readonly webhookFile?: string;
   readonly backupTo?: string;
+  /** False with --no-backup. */
+  readonly backup?: boolean;
   readonly approval?: 'manual' | 'policy';
 }
 
@@ -94,8 +98,7 @@ export async function createParty(options: InitOptions, context: CommandContext)
     throw new MpcError('USAGE', `--listen ${quoted(options.listen)} is not HOST:PORT`, {
       hint: `write for example 0.0.0.0:${party.port}`,
     });
-  const backups =
-    options.backupTo === undefined ? undefined : await planBackups(options.backupTo, options, cluster, self);
+  const backups = await chosenBackups(options, cluster, self);
   using webhook =
     options.webhookFile === undefined ? undefined : await askForWebhook(options.webhookFile, context.signal);
   const consoleFlag = options.console ?? options.consoleCert ?? options.consoleKey ?? options.consoleListen;
@@ -123,13 +126,23 @@ export async function createParty(options: InitOptions, context: CommandContext)
     if (options[field] !== undefined)
       editSettings(settingsFile, (settings) => setAt(settings, [field], options[field]));
   if (webConsole !== undefined) writeConsole(options, webConsole);
-  if (backups !== undefined) {
-    writeBackupSettings(backups, onCreated);
+  if (backups !== undefined) writeBackupSettings(backups, onCreated);
+  if (backups?.recipient === null) print(`no share of ${self} will be backed up`);
+  else if (backups !== undefined) {
     print(`every share will be backed up to the recovery key SHA-256 ${backups.recipient}`);
     warnOfSameFileSystem(backups);
   }
   if (webhook !== undefined) onCreated(saveWebhook(webhook, settingsFile, self));
   return { cluster, files, hadCertificate: hasCertificate };
+}
+
+async function chosenBackups(
+  options: InitOptions,
+  cluster: ClusterConfig,
+  self: PartyName,
+): Promise<BackupPlan | undefined> {
+  if (options.backupTo !== undefined) return await planBackups(options.backupTo, options, cluster, self);
+  return options.backup === false ? await planNoBackups(options, cluster, self) : undefined;
 }
 
 function printNextCommands(options: InitOptions, cluster: ClusterConfig, hasCertificate: boolean): void {
@@ -149,15 +162,21 @@ function printNextCommands(options: InitOptions, cluster: ClusterConfig, hasCert
         ['certs sign certs/*.csr', "where the CA's key is, with the CSRs of all parties"],
         [`certs install ${self}.bundle`, 'here, with the bundle that `certs sign` has created'],
       ];
+  const hasDecided = settingIfReadable(settingsSource(options, self), 'backup') !== undefined;
+  const backupSteps = [
+    [
+      `backup setup FILE --self ${self}`,
+      'with a public key from `backup keygen`; or, to do without backups:',
+    ],
+    [`backup setup --none --self ${self}`, 'no key can be created before one of these two'],
+  ];
   const next = [
     ...(hasCertificate ? [] : certificateSteps),
     [
       `serve --self ${self}`,
       `the daemon${options.passphraseFile ? ', with the same --passphrase-file' : ''}`,
     ],
-    ...(options.backupTo === undefined
-      ? [[`backup setup FILE --self ${self}`, 'before the first key, with a public key from `backup keygen`']]
-      : []),
+    ...(hasDecided ? [] : backupSteps),
     ...(isReplacement
       ? [
           [`approvals setup --self ${self}`, 'if the other parties have approvers: to take their policy'],

@@ -48,14 +48,15 @@ function setupCommand(context: CommandContext): Command {
         'Run the command at every party, with or without a running daemon. The exit status is 5 if a ' +
         'key is left without a backup.\n\n' +
         'It is safe to repeat. With another recovery key or folder, every share is backed up again, and ' +
-        'earlier backups stay.',
+        'earlier backups stay. A party takes no new share until it has a recovery key, or has said --none.',
     )
-    .argument('<file>', 'PEM public recovery key, or JSON list of trustees')
+    .argument('[file]', 'PEM public recovery key, or JSON list of trustees')
+    .option('--none', 'do without backups of new shares; existing backups stay')
     .option(
       '--folder <folder>',
       'where to write the backups, created if its parent exists; by default the configured folder, or backups/PARTY beside the cluster file',
     )
-    .action(async (file: string, _options, self: Command) =>
+    .action(async (file: string | undefined, _options, self: Command) =>
       (await import('../actions/backup-setup.js')).setup(file, self.optsWithGlobals(), context),
     );
 }

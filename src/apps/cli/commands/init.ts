@@ -37,6 +37,12 @@ export function initCommand(context: CommandContext): Command {
       '--backup-to <file>',
       'back up every share to this PEM public recovery key or JSON list of trustees, as `backup setup` does',
     )
+    .addOption(
+      new Option(
+        '--no-backup',
+        'do without backups, as `backup setup --none` does; with neither option, the party takes no share until `backup setup`',
+      ).conflicts('backupTo'),
+    )
     .option(
       '--webhook-file <file>',
       'post notifications to the chat webhook whose URL is in this file; - asks for it',

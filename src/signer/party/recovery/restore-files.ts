@@ -112,16 +112,19 @@ export class FileRestorer {
     const { settings, recoveryKey } = this.#configuration;
     const folder = dirname(this.#paths.settings);
     makeFolder(folder);
+    const isDeclined = Object(settings.backup).to === null;
     const backup =
       recoveryKey === null
-        ? undefined
+        ? isDeclined
+          ? settings.backup
+          : undefined
         : { ...Object(settings.backup), to: copyRecoveryKey(recoveryKey, folder).to };
     this.#write(this.#paths.settings, `${JSON.stringify({ ...settings, backup }, null, 2)}\n`, SECRET);
   }
 
   #listMissingSettings(): void {
     const { settings, omitted, recoveryKey } = this.#configuration;
-    const { folder }: { folder?: string } = Object(settings.backup);
+    const { to, folder }: { to?: string | null; folder?: string } = Object(settings.backup);
     for (const [name, value] of Object.entries(omitted))
       this.toSetAgain.push(
         // The operator must not be told to set a script that a forger has put there.
@@ -129,7 +132,8 @@ export class FileRestorer {
           ? (HOW_TO_SET.get(name) ?? `the setting ${name}`)
           : `the setting "${name}": ${JSON.stringify(value)}, and the files that it names`,
       );
-    if (recoveryKey === null) this.toSetAgain.push('automatic backups: ecdsa-mpc backup setup PUBLIC-KEY');
+    if (recoveryKey === null && to !== null)
+      this.toSetAgain.push('automatic backups: ecdsa-mpc backup setup PUBLIC-KEY');
     else if (folder !== undefined && !exists(resolve(dirname(this.#paths.settings), folder)))
       this.toSetAgain.push(`the backup folder ${folder}: mount or create it`);
     this.toSetAgain.push('API clients, if there were any, with new secrets: ecdsa-mpc clients add');

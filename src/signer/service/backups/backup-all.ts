@@ -21,20 +21,20 @@ type BackupAllReport = CommandResult<'backup-all'>;
 
 /**
  * Runs `backup-all` in a daemon. Throws `CONFIG` unless the daemon is configured with the given recovery key
- * and folder, and can write to that folder.
+ * and folder, and can write to that folder. A `recipient` of null expects that no backup is wanted.
  */
 export async function backUpAllAtDaemon(
   { context, daemon }: ServiceParts,
   { recipient, folder }: CommandParams<'backup-all'>,
   { signal, emit }: User,
 ): Promise<BackupAllReport> {
-  const { auto, before: beforeBackup } = context.backups;
-  if (auto?.fingerprint !== recipient || auto.folder !== folder)
+  const { auto, isDeclined, before: beforeBackup } = context.backups;
+  if ((isDeclined ? null : auto?.fingerprint) !== recipient || context.backups.folder.path !== folder)
     throw new MpcError('CONFIG', 'the daemon reads other settings', {
       hint: 'give the --settings and --config that the daemon was started with',
     });
   try {
-    context.backups.folder.prepare();
+    if (auto !== undefined) context.backups.folder.prepare();
   } catch (cause) {
     throw new MpcError('CONFIG', `the daemon cannot use the backup folder: ${asMpcError(cause).message}`, {
       hint: `under systemd, add ReadWritePaths=-${folder} to the unit, and restart the daemon`,
@@ -59,12 +59,13 @@ export async function backUpAllAtDaemon(
  * `emit`.
  */
 export async function backUpAll(
-  auto: AutoBackup,
+  auto: AutoBackup | undefined,
   context: BackupContext,
   emit: EventSink,
   done?: (keyId: Uint8Array) => void,
 ): Promise<BackupAllReport> {
   const { store, signal } = context;
+  if (auto === undefined) return { event: 'backup-all', party: store.party, backedUp: [], left: [] };
   const recipient = auto.fingerprint;
   for (const noted of recoveryStateOf(store).recoveryKeys)
     if (noted !== recipient) emit({ event: 'recovery-key-overruled', party: store.party, noted, recipient });
