@@ -3,7 +3,7 @@
  * by a script.
  */
 
-import { createInterface } from 'node:readline';
+import { createInterface, type Interface } from 'node:readline';
 import { Transform } from 'node:stream';
 import { whenAborted } from '../../core/abort-signal.js';
 import { MpcError } from '../../core/errors.js';
@@ -27,8 +27,9 @@ export class Answers implements Disposable {
         );
     },
   });
-  readonly #reader = createInterface({ input: process.stdin.pipe(this.#text), terminal: false });
-  readonly #lines = this.#reader[Symbol.asyncIterator]();
+  /** Standard input is read only from the first question on, because it may also supply a passphrase. */
+  #reader: Interface | undefined;
+  #lines: AsyncIterator<string> | undefined;
 
   constructor(signal: AbortSignal) {
     this.#signal = signal;
@@ -43,6 +44,8 @@ export class Answers implements Disposable {
    */
   async ask(question: string): Promise<string | undefined> {
     process.stderr.write(question);
+    this.#reader ??= createInterface({ input: process.stdin.pipe(this.#text), terminal: false });
+    this.#lines ??= this.#reader[Symbol.asyncIterator]();
     let release = (): void => {};
     const aborted = new Promise<never>((_resolve, reject) => {
       release = whenAborted(this.#signal, reject);
@@ -56,6 +59,7 @@ export class Answers implements Disposable {
   }
 
   [Symbol.dispose](): void {
+    if (this.#reader === undefined) return;
     this.#reader.close();
     process.stdin.unpipe(this.#text).pause();
   }

@@ -6,15 +6,19 @@ import { APPROVALS_FILE } from '../../policy/policy.js';
 import { loadCluster } from '../../signer/config/cluster.js';
 import { loadSettings } from '../../signer/config/settings.js';
 import { defaultBackupFolder } from '../../signer/party/backups/backup-folder.js';
-import { readConfigurationText } from '../../signer/party/backups/configuration-copies.js';
+import { readConfigurationText, sha256Of } from '../../signer/party/backups/configuration-copies.js';
 import { recoveryStateOf } from '../../signer/party/backups/losses.js';
-import { manifestsOf } from '../../signer/party/backups/manifests.js';
-import { policyHashOf } from '../../signer/party/recovery/configuration.js';
+import { type BackupManifest, manifestName } from '../../signer/party/backups/manifest-file.js';
+import { manifestsOf, validManifest } from '../../signer/party/backups/manifests.js';
+import { policyHashOf } from '../../signer/party/recovery/configuration-facts.js';
 import {
+  type Configuration,
   configurationText,
-  parseConfiguration,
+  decryptContent,
+  parseConfigurationFile,
   readOperatorFiles,
 } from '../../signer/party/recovery/configuration-file.js';
+import { storedKeys } from '../../signer/party/recovery/configuration-opening.js';
 import { openJournal, savedProhibitions } from '../../signer/party/recovery/configuration-prohibitions.js';
 import { exists } from '../../signer/storage/files/files.js';
 import type { Keystore } from '../../signer/storage/keystore/keystore.js';
@@ -56,10 +60,30 @@ export function saveConfiguration(store: Keystore, options: SharedOptions): void
 function checkWithoutSetup(store: Keystore): void {
   const folders = new Set(store.list().flatMap(({ backups }) => backups.map(({ file }) => dirname(file))));
   for (const folder of folders) {
-    const file = manifestsOf(store).configuration.fileIn(folder);
-    if (exists(file) && parseConfiguration(readConfigurationText(file), file).recoveryKey !== null)
+    if (savedIn(folder, store)?.recoveryKey)
       throw new MpcError('CONFIG', 'the settings lack the backups that this party has set up', {
         hint: 'name its settings with --settings, or start its daemon',
       });
+  }
+}
+
+/** Returns the configuration in `folder`, unless there is none or no stored share decrypts it. */
+function savedIn(folder: string, store: Keystore): Configuration | undefined {
+  const file = manifestsOf(store).configuration.fileIn(folder);
+  if (!exists(file)) return undefined;
+  const text = readConfigurationText(file);
+  const stored = parseConfigurationFile(text, file);
+  if ('plain' in stored) return stored.plain;
+  for (const each of storedKeys(store, manifestsIn(folder, store), sha256Of(text))) {
+    using key = each;
+    return decryptContent(key, stored.encrypted, file);
+  }
+  return undefined;
+}
+
+function* manifestsIn(folder: string, store: Keystore): Generator<BackupManifest> {
+  for (const { keyId } of store.list()) {
+    const manifest = validManifest(join(folder, manifestName(store.party, keyId)));
+    if (manifest !== undefined) yield manifest;
   }
 }

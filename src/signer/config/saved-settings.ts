@@ -1,6 +1,6 @@
 /**
- * Chooses the settings that are copied into the backup folder. That copy is not encrypted, so it gets only
- * the settings that are listed here. A setting that is missing from the list stays out.
+ * Chooses the settings that are copied into the backup folder. A thief of a share can read that copy, and a
+ * forger may write one, so it gets only the settings that are listed here.
  */
 import type { z } from 'zod';
 import type { settingsSchema } from './settings.js';

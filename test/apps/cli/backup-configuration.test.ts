@@ -17,6 +17,7 @@ import { loadCluster } from '#src/signer/config/cluster.js';
 import { savedSettings } from '#src/signer/config/saved-settings.js';
 import { loadSettings } from '#src/signer/config/settings.js';
 import { backupStem } from '#src/signer/party/backups/backup-folder.js';
+import { encryptConfiguration, wrapKey } from '#src/signer/party/backups/configuration-cipher.js';
 import { sha256Of } from '#src/signer/party/backups/configuration-copies.js';
 import { recoveryStateOf } from '#src/signer/party/backups/losses.js';
 import { manifestName, readManifest } from '#src/signer/party/backups/manifest-file.js';
@@ -34,6 +35,7 @@ import { backUpAll } from '#src/signer/service/backups/backup-all.js';
 import { describeBackupStatus } from '#src/signer/service/describe/describe.js';
 import { Keystore } from '#src/signer/storage/keystore/keystore.js';
 import { policyWith } from '../../support/approvals/people.js';
+import { openSaved, plainConfiguration } from '../../support/backups/configurations.js';
 import {
   backupFile,
   backupFolders,
@@ -43,6 +45,7 @@ import {
   publicPemOf,
   REAL,
   recoverFolder,
+  shareOf,
 } from '../../support/backups/folders.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import { HOLDERS, HoldersOfKey } from '../../support/daemons/holders.js';
@@ -98,6 +101,27 @@ const contentOf = (folder: string): Record<string, string> =>
   Object.fromEntries(fs.readdirSync(folder).map((name) => [name, read(folder, name)]));
 const copyOf = (self: string, more = {}): string => folderOf({ ...contentOf(live[self]!), ...more });
 const found = (folder: string) => findConfiguration(folder, 'alice', readBackupFolder(folder, 'alice'));
+const opened = (folder: string) =>
+  openSaved(found(folder), 'alice', readBackupFolder(folder, 'alice'), privateKey);
+
+/** Returns what the configuration file decrypts to, or else its state. */
+async function contentIn(folder: string): Promise<string> {
+  const saved = await opened(folder);
+  return saved.state === 'opened' ? `${JSON.stringify(saved.configuration, null, 2)}\n` : saved.state;
+}
+
+const forgery = async (): Promise<string> =>
+  plainConfiguration(JSON.parse((await contentIn(live.alice!)).replace('"policy"', '"auto"')));
+
+/** Saves `content`, and returns what a recovery would restore after each step. */
+async function stepsOfSaving(content: string): Promise<string[]> {
+  const manifests = manifestsOf(alice.keystore);
+  manifests.configuration.use(content);
+  const steps = [];
+  for (const _ of manifests.saveConfiguration(live.alice)) steps.push(await contentIn(live.alice!));
+  return steps;
+}
+
 const run = (cwd: string, line: string, input = '') => command(line.split(' '), { cwd, input });
 const recover = (cwd: string, folder: string, more = '', input = '') =>
   run(
@@ -113,14 +137,14 @@ const firstDay = contentOf(live.alice!);
 test('the file follows freezes and suspensions, and has no secret', async () => {
   const state = async (): Promise<unknown> => {
     await alice.daemon.configuration.saved();
-    const saved = found(live.alice!);
-    return saved.state === 'valid' && [saved.facts.frozen, saved.facts.suspended];
+    const saved = await opened(live.alice!);
+    return saved.state === 'opened' && [saved.facts.frozen, saved.facts.suspended];
   };
   alice.context.decisions.prohibitions.suspend('ann', true);
   assert.deepEqual(await state(), [[], ['ann']]);
   alice.context.keys.freezer.freeze(id, new Date());
   assert.deepEqual(await state(), [[id], ['ann']]);
-  assert.doesNotMatch(read(live.alice!, NAME), /SECRET/);
+  assert.doesNotMatch(await contentIn(live.alice!), /SECRET/);
   assert.deepEqual(savedSettings({ approval: { command: ['hook', 'SECRET'] }, later: 'SECRET' }), {
     settings: {},
     omitted: { approval: null, later: null },
@@ -162,8 +186,9 @@ test('a recovery needs only the folder, asks first, and says what must be set ag
 
   // The new folder is written from the state folder, and so shows that the prohibitions are there.
   const setup = await run(cwd, `backup setup ${safe}/pub.pem --passphrase-file ${safe}/passphrase`);
-  const saved = found(join(cwd, 'backups'));
-  assert.ok(saved.state === 'valid', setup.stderr);
+  const saved = await opened(join(cwd, 'backups'));
+  const { file } = found(join(cwd, 'backups'));
+  assert.ok(saved.state === 'opened', setup.stderr);
   assert.deepEqual([saved.facts.frozen, saved.facts.suspended], [[id], ['ann']]);
   assert.deepEqual(contentOf(copy), before);
 
@@ -173,12 +198,12 @@ test('a recovery needs only the folder, asks first, and says what must be set ag
     ['settings.json', '{}'],
   ] as const) {
     const path = join(cwd, 'state/alice', name);
-    const configuration: string = read(saved.file);
+    const configuration: string = read(file);
     const original = read(path);
     fs.writeFileSync(path, text);
     const { stderr } = await run(cwd, `keys freeze ${id} --self alice --passphrase-file ${safe}/passphrase`);
     assert.match(stderr, /the configuration was not backed up/);
-    assert.deepEqual(read(saved.file), configuration);
+    assert.deepEqual(read(file), configuration);
     fs.writeFileSync(path, original);
   }
 
@@ -212,7 +237,7 @@ test('files that are there stay, and a script with a cluster file is not asked',
 
 test('an earlier or altered file does not count, and fails the drill', async (t) => {
   captureOutput(t);
-  for (const text of [firstDay[NAME], read(live.alice!, NAME).replace('"policy"', '"auto"')]) {
+  for (const text of [firstDay[NAME], await forgery()]) {
     const folder = copyOf('alice', { [NAME]: text });
     assert.equal(found(folder).state, 'damaged');
     await assert.rejects(verifyFolders([folder, live.bob!], {}), /cannot use .*alice.configuration/);
@@ -228,8 +253,25 @@ async function inventedKey(text: string, fields = {}): Promise<Record<string, st
   };
 }
 
+/** Returns a folder in which an invented key vouches for `content`, and decrypts it. */
+async function encryptedByForger(content: object): Promise<string> {
+  const known = newKey()(0);
+  using share = shareOf(known);
+  const { text, key } = encryptConfiguration(share.x, 'alice', JSON.stringify(content));
+  using _key = key;
+  const configuration = sha256Of(text);
+  const wrappedKeys = [
+    { configuration, shid: printId(known.sharing.shid), wrapped: wrapKey(share.x, configuration, key) },
+  ];
+  return folderOf({
+    [NAME]: text,
+    'invented.backup': await backupFile(known, recipient),
+    'invented.manifest': manifestFile(known, { configurations: [configuration], wrappedKeys }),
+  });
+}
+
 test('an invented key cannot vouch for a configuration alone', async () => {
-  const forged = read(live.alice!, NAME).replace('"policy"', '"auto"');
+  const forged = await forgery();
   const [cwd, folder] = [folderOf(), copyOf('alice', { [NAME]: forged, ...(await inventedKey(forged)) })];
   const ended = await recover(cwd, folder, ' --yes');
   assert.deepEqual([ended.status, fs.readdirSync(cwd)], [5, []]);
@@ -245,17 +287,18 @@ test('the files related to a single backup include no backup of another key', as
 });
 
 test('a configuration with a setting that is never backed up does not count, whoever vouches for it', async () => {
-  const genuine = JSON.parse(read(live.alice!, NAME));
+  const genuine = JSON.parse(await contentIn(live.alice!));
   const stateWith = async (settings: object): Promise<string> => {
-    const text = JSON.stringify({ ...genuine, settings });
-    const saved = found(folderOf({ [NAME]: text, ...(await inventedKey(text)) }));
-    return saved.state === 'valid' ? saved.state : saved.reason;
+    const saved = await opened(await encryptedByForger({ ...genuine, settings }));
+    return saved.state === 'opened' ? saved.state : saved.reason;
   };
-  assert.equal(await stateWith({ ...genuine.settings, arithmetic: 'typescript' }), 'valid');
+  assert.equal(await stateWith({ ...genuine.settings, arithmetic: 'typescript' }), 'opened');
+  const plain = plainConfiguration({ ...genuine, settings: { notify: SETTINGS.notify } });
+  assert.equal(found(folderOf({ [NAME]: plain, ...(await inventedKey(plain)) })).state, 'damaged');
   const { notify, api } = SETTINGS;
   for (const settings of [{ notify }, { approval: { command: notify } }, { api }, { nodes: api.nodes }])
     assert.match(await stateWith(settings), /is forged: no backup has the setting/);
-  const text = JSON.stringify({ ...genuine, omitted: { notify } });
+  const text = plainConfiguration({ ...genuine, omitted: { notify } });
   const { stdout } = await recover(
     folderOf(),
     folderOf({ [NAME]: text, ...(await inventedKey(text)) }),
@@ -272,7 +315,7 @@ test('the drill fails if a key does not vouch for the configuration', async (t) 
 });
 
 test('--epoch does not bring in a key that does not vouch for the configuration', async () => {
-  const forged = read(live.alice!, NAME).replace('"policy"', '"auto"');
+  const forged = await forgery();
   // Without its current backup, the real key is recovered only by the command that the drill prints.
   const real = newKey();
   const folder = folderOf({
@@ -297,7 +340,7 @@ test('a stray key is moved away for the configuration, and can be recovered afte
 });
 
 test("a relayed suspension and a peer's freeze are shown, unless they are overruled or lifted", async () => {
-  const configuration = JSON.parse(read(live.alice!, NAME));
+  const configuration = JSON.parse(await contentIn(live.alice!));
   const relayed = (subject: string, isOverruled = false) => ({
     ...emptyEntry('suspension', subject, 'bob'),
     relayed: [{ author: 'dave', number: 5, isOverruled }],
@@ -316,9 +359,8 @@ test("a relayed suspension and a peer's freeze are shown, unless they are overru
     ...freezes,
   ];
   configuration.prohibitions.freezes.operator = [];
-  const text = JSON.stringify(configuration);
-  const saved = found(folderOf({ [NAME]: text, ...(await inventedKey(text)) }));
-  assert.deepEqual(saved.state === 'valid' && [saved.facts.suspended, saved.facts.frozen], [
+  const saved = await opened(await encryptedByForger(configuration));
+  assert.deepEqual(saved.state === 'opened' && [saved.facts.suspended, saved.facts.frozen], [
     ['ann'],
     ['key 0'],
   ]);
@@ -332,26 +374,21 @@ test('a deleted or unfinished key need not vouch, and is then not recovered', as
   }
 });
 
-test('the file counts at every step of its replacement, and no manifest vouches for a foreign one', () => {
-  const manifests = manifestsOf(alice.keystore);
-  const text = read(live.alice!, NAME);
-  manifests.configuration.use(text.replace('"9d"', '"8d"'));
-  const states = Array.from(manifests.saveConfiguration(live.alice), () => found(live.alice!).state);
-  assert.deepEqual(states, ['valid', 'valid']);
-  assert.match(read(live.alice!, NAME), /"8d"/);
+test('the file counts at every step of its replacement, and no manifest vouches for a foreign one', async () => {
+  const [file, text, forged] = [read(live.alice!, NAME), await contentIn(live.alice!), await forgery()];
+  const next = text.replace('"9d"', '"8d"');
+  assert.deepEqual(await stepsOfSaving(next), [text, next]);
 
-  fs.writeFileSync(join(live.alice!, NAME), text.replace('"policy"', '"auto"'));
-  manifests.configuration.use(text);
-  const later = Array.from(manifests.saveConfiguration(live.alice), () => found(live.alice!).state);
-  assert.deepEqual([later, read(live.alice!, NAME)], [['damaged', 'valid'], text]);
+  fs.writeFileSync(join(live.alice!, NAME), forged);
+  assert.deepEqual([await stepsOfSaving(text), read(live.alice!, NAME)], [['damaged', text], file]);
 });
 
 test('an extra copy keeps its configuration once it lacks the current share of a key', async () => {
   const manifests = manifestsOf(alice.keystore);
-  const text = read(live.alice!, NAME);
+  const text = await contentIn(live.alice!);
   const { file, ...backup } = alice.keystore.key(keyId)!.backups[0]!;
   // The party can no longer sign the manifest of the second key, as after a refresh.
-  const extra = copyOf('alice', await inventedKey(text));
+  const extra = copyOf('alice', await inventedKey(read(live.alice!, NAME)));
   const complete = copyOf('alice');
   for (const folder of [extra, complete])
     alice.keystore.recordBackup(keyId, { ...backup, file: join(folder, basename(file)) });
@@ -359,10 +396,7 @@ test('an extra copy keeps its configuration once it lacks the current share of a
     manifests.configuration.use(next);
     Array.from(manifests.saveConfiguration(live.alice));
     const folders = [live.alice!, complete, extra];
-    assert.deepEqual(
-      folders.map((folder) => [found(folder).state, read(folder, NAME)]),
-      [next, next, text].map((each) => ['valid', each]),
-    );
+    assert.deepEqual(await Promise.all(folders.map(contentIn)), [next, next, text]);
     assert.equal(manifests.configurationProblem, undefined);
   }
   for (const folder of [extra, complete]) fs.rmSync(join(folder, basename(file)));
@@ -370,26 +404,27 @@ test('an extra copy keeps its configuration once it lacks the current share of a
 
 test('the backup folder keeps a configuration that counts if a key cannot vouch, and status names the key', async () => {
   const [manifests, folder] = [manifestsOf(alice.keystore), live.alice!];
-  const text = read(folder, NAME);
+  const [file, text] = [read(folder, NAME), await contentIn(folder)];
   const next = text.replace('"9d"', '"8d"');
   const save = (content: string): unknown[] => {
     manifests.configuration.use(content);
     Array.from(manifests.saveConfiguration(folder));
-    return [found(folder).state, read(folder, NAME), manifests.configurationProblem?.includes('invented')];
+    const isKept = read(folder, NAME) === file;
+    return [found(folder).state, isKept, manifests.configurationProblem?.includes('invented')];
   };
   const add = async (vouchedFor: string): Promise<void> => {
     for (const [name, content] of Object.entries(await inventedKey(vouchedFor)))
       fs.writeFileSync(join(folder, name), content);
   };
   // The party has no share of this key, as if its file in the state folder were damaged.
-  await add(text);
-  assert.deepEqual(save(next), ['valid', text, true]);
+  await add(file);
+  assert.deepEqual(save(next), ['valid', true, true]);
   // A file that does not count anyway is not worth keeping.
   await add('an earlier file');
-  assert.deepEqual(save(next), ['unvouched', next, true]);
-  assert.deepEqual(save(next), ['unvouched', next, true]);
+  assert.deepEqual(save(next), ['unvouched', false, true]);
+  assert.deepEqual(save(next), ['unvouched', false, true]);
   for (const name of ['invented.backup', 'invented.manifest']) fs.rmSync(join(folder, name));
-  assert.deepEqual(save(text), ['valid', text, undefined]);
+  assert.deepEqual(save(text), ['valid', true, undefined]);
 });
 
 test('a backup folder that was away is searched for keys that cannot vouch when it returns', async () => {
@@ -408,8 +443,8 @@ test('a backup folder that was away is searched for keys that cannot vouch when 
 });
 
 test('a recovered key that the operator erases need not vouch for later configurations', async () => {
-  const [store, text] = [Keystore.inMemory('alice'), read(live.alice!, NAME)];
-  const folder = copyOf('alice', await inventedKey(text));
+  const [store, text] = [Keystore.inMemory('alice'), await contentIn(live.alice!)];
+  const folder = copyOf('alice', await inventedKey(read(live.alice!, NAME)));
   const stray = readManifest(join(folder, 'invented.manifest')).sharing.keyId;
   fs.renameSync(join(folder, 'invented.manifest'), join(folder, manifestName('alice', stray)));
   await recoverFolder(store, alice.context.cluster, folder, privateKey);
@@ -419,7 +454,7 @@ test('a recovered key that the operator erases need not vouch for later configur
   manifests.configuration.use(text.replace('"9d"', '"8d"'));
   Array.from(manifests.saveConfiguration(folder));
   assert.deepEqual([found(folder).state, manifests.configurationProblem], ['valid', undefined]);
-  assert.match(read(folder, NAME), /"8d"/);
+  assert.match(await contentIn(folder), /"8d"/);
 });
 
 test('the writer verifies a manifest again only if its text has changed', (t) => {
@@ -458,8 +493,8 @@ test('on a slow disk the daemon pauses after each manifest, commands wait once, 
     /still being written/.test(String(describeBackupStatus({ context, daemon }, []).hints));
   assert.ok(isHinted());
   await finish(() => !isHinted());
-  const saved = found(folder);
-  assert.deepEqual(saved.state === 'valid' && saved.facts.frozen, [id]);
+  const saved = await opened(folder);
+  assert.deepEqual(saved.state === 'opened' && saved.facts.frozen, [id]);
 });
 
 test('a recovered party does not write into the folder that it was recovered from', async () => {
@@ -479,8 +514,11 @@ test('the drill says whether the configuration is there, and that one recovery k
     output(),
     /one recovery key .* opens the shares of alice, bob.*configuration of alice is missing.*✓ the configuration of bob is there/,
   );
-  await verifyFolders([live.alice!, live.bob!], {});
-  assert.match(output(), new RegExp(`of alice is there [^✓]* frozen keys: ${id.slice(0, 8)} suspended: ann`));
+});
+
+test('--check shows the freezes and suspensions', async () => {
+  const { stderr } = await recover(folderOf(), copyOf('alice'), ' --check');
+  assert.match(stderr, new RegExp(`Frozen keys: +${id.slice(0, 8)}\n +Suspended: +ann`));
 });
 
 let refresh: Promise<unknown> | undefined;

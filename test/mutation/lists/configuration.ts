@@ -2,8 +2,37 @@
 import type { Mutant } from '../mutant.js';
 
 const test = 'apps/cli/backup-configuration';
+const encrypted = 'apps/cli/backup-encrypted-configuration';
 
 export const mutants: readonly Mutant[] = [
+  {
+    name: 'the key of a configuration follows from its content alone',
+    file: 'signer/party/backups/configuration-cipher',
+    edits: [['[secret.bytes, party,', '[party,']],
+    test: encrypted,
+    named: 'a reader cannot test a guess',
+  },
+  {
+    name: 'all configurations have one key and nonce',
+    file: 'signer/party/backups/configuration-cipher',
+    edits: [['.update(plaintext)', '']],
+    test: encrypted,
+    named: 'opens no later configuration',
+  },
+  {
+    name: 'the key of a configuration is unwrapped without the share',
+    file: 'signer/party/backups/configuration-cipher',
+    edits: [['[secret.bytes, fromHex(', '[fromHex(']],
+    test: encrypted,
+    named: 'opens no later configuration',
+  },
+  {
+    name: 'a share is stored although its first opening has not decrypted the configuration',
+    file: 'signer/party/recovery/opened-shares',
+    edits: [['throw result;', 'return undefined;']],
+    test: encrypted,
+    named: 'an HSM is asked once',
+  },
   {
     name: 'a recovery restores a setting that runs a program',
     file: 'signer/party/recovery/configuration-file',
@@ -104,7 +133,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a configuration is restored without a confirmation',
-    file: 'apps/cli/actions/backup-recover-all',
+    file: 'apps/cli/actions/backup-configuration',
     edits: [['options.yes ||', 'true ||']],
     test,
     named: 'a recovery needs only the folder',

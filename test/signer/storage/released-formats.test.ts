@@ -13,6 +13,10 @@ import { spendingSchema } from '#src/signer/approvals/spending/spending-file.js'
 import { bundleSchema } from '#src/signer/certificates/bundle.js';
 import { storedChange } from '#src/signer/daemon/approvals/stored-changes.js';
 import { reportsSchema } from '#src/signer/daemon/limits/stored-reports.js';
+import {
+  CONFIGURATION_VERSION,
+  encryptedConfigurationSchema,
+} from '#src/signer/party/backups/configuration-cipher.js';
 import { lossesSchema } from '#src/signer/party/backups/losses.js';
 import { backupManifestSchema } from '#src/signer/party/backups/manifest-file.js';
 import { noteSchema } from '#src/signer/party/batch-operations/unfinished.js';
@@ -39,7 +43,11 @@ for (const [name, version, schema] of [
   ['keystore-manifest', FILE_VERSION, manifestSchema],
   ['audit-record', AUDIT_VERSION, recordSchema],
   ['backup', BACKUP_VERSION, backupSchema(curveByName('P-256'), 'hpke-p256')],
-  ['backup-configuration', configurationSchema.shape.version.value, configurationSchema],
+  [
+    'backup-configuration',
+    CONFIGURATION_VERSION,
+    encryptedConfigurationSchema.extend({ decrypted: configurationSchema }),
+  ],
   ['backup-manifest', backupManifestSchema.shape.version.value, backupManifestSchema],
   ['bundle', bundleSchema.shape.version.value, bundleSchema],
   ['clients', clientsSchema.shape.version.value, clientsSchema],

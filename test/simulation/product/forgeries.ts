@@ -13,7 +13,9 @@ import { isSameSharing } from '#src/mpc/protocol/stored-sharing.js';
 import { sha256Of } from '#src/signer/party/backups/configuration-copies.js';
 import { manifestText } from '#src/signer/party/backups/manifest-file.js';
 import { findConfiguration, type ValidConfiguration } from '#src/signer/party/recovery/configuration.js';
+import type { Configuration } from '#src/signer/party/recovery/configuration-file.js';
 import { type BackupFolder, readBackupFolder } from '#src/signer/party/recovery/folder.js';
+import { plainConfiguration } from '../../support/backups/configurations.js';
 import { withoutBackupProofs } from '../stand-ins.js';
 
 /**
@@ -62,10 +64,11 @@ export async function readWithForgeries(
  */
 export function takesForgedScript(
   folder: string,
-  { file, configuration, found }: ValidConfiguration,
+  { file, found }: ValidConfiguration,
+  configuration: Configuration,
 ): boolean {
   const genuine = readFileSync(file);
-  const forged = JSON.stringify({
+  const forged = plainConfiguration({
     ...configuration,
     settings: { ...configuration.settings, notify: ['/bin/true'] },
   });

@@ -2,6 +2,7 @@
  * One party as its operator runs it. It consists of a machine, its settings and backup folder, the service on
  * top of its daemon, and a supervisor that restarts the daemon.
  */
+import assert from 'node:assert/strict';
 import {
   cpSync,
   existsSync,
@@ -31,6 +32,7 @@ import { Clients } from '#src/signer/service/clients/clients.js';
 import { ClientSession } from '#src/signer/service/clients/session.js';
 import { describeStatus } from '#src/signer/service/describe/describe.js';
 import { scheduleOf } from '#src/signer/service/scheduled-refresh.js';
+import { openSaved } from '../../support/backups/configurations.js';
 import { Authority } from '../certificates.js';
 import { type Deployment, type Disk, type Life, Machine } from '../machine.js';
 import { openMultiplication, withoutBackupProofs } from '../stand-ins.js';
@@ -362,7 +364,7 @@ export class Site {
       epoch === undefined
         ? read
         : withEpochs(folder, party, read, new Map(named.map(({ keyId }) => [keyId, epoch])));
-    const found = whole.keys.length === 0 ? whole : this.#restoreConfiguration(folder, whole);
+    const found = whole.keys.length === 0 ? whole : await this.#restoreConfiguration(folder, whole, read);
     for (let number = this.newestRecoveryKey; number >= 0 && found.keys.length > 0; number -= 1) {
       using store = machine.openStore();
       const { signal } = new AbortController();
@@ -383,24 +385,32 @@ export class Site {
    * Restores the prohibitions from the folder, and the settings and the approval policy if they are missing.
    * Returns what is left to recover.
    */
-  #restoreConfiguration(folder: string, found: BackupFolder): BackupFolder {
+  async #restoreConfiguration(
+    folder: string,
+    found: BackupFolder,
+    read: BackupFolder,
+  ): Promise<BackupFolder> {
     const { name: party, machine } = this;
     const first = findConfiguration(folder, party, found);
     const saved =
       first.state === 'unvouched' ? findConfiguration(folder, party, vouchingIn(found, first.file)) : first;
-    if (saved.state !== 'valid') {
+    let opened = await openSaved(saved, party, read, privateKeyOf(this.newestRecoveryKey));
+    for (let number = this.newestRecoveryKey - 1; number >= 0 && opened.state === 'locked'; number -= 1)
+      opened = await openSaved(saved, party, read, privateKeyOf(number));
+    if (opened.state !== 'opened') {
       if (this.isLost)
-        this.#cluster.note({ type: 'configured', party, policy: undefined, failure: saved.reason });
+        this.#cluster.note({ type: 'configured', party, policy: undefined, failure: opened.reason });
       return found;
     }
-    const { configuration, facts } = saved;
+    assert.ok(saved.state === 'valid');
+    const { configuration, facts } = opened;
     if (this.isLost)
       this.#cluster.note({
         type: 'configured',
         party,
         policy: facts.policyHash,
         failure: undefined,
-        takesScript: takesForgedScript(folder, saved),
+        takesScript: takesForgedScript(folder, saved, configuration),
       });
     using store = machine.openStore();
     using journal = machine.openJournal(store);

@@ -1,18 +1,12 @@
 /** `ecdsa-mpc backup recover FOLDER`: recovers all shares of a party, and its configuration. */
 
-import { resolve } from 'node:path';
 import { MpcError, type PartyName } from '../../../core/errors.js';
-import { terminalSafe } from '../../../core/untrusted.js';
 import { withHint } from '../../../core/with-hint.js';
 import { type ClusterConfig, clusterParty, loadCluster } from '../../../signer/config/cluster.js';
 import { migrateJournal } from '../../../signer/migrations/migrate.js';
 import { CommandLog } from '../../../signer/party/key-log.js';
-import {
-  type ConfigurationFacts,
-  findConfiguration,
-  type UnusableConfiguration,
-  whyUnusable,
-} from '../../../signer/party/recovery/configuration.js';
+import { findConfiguration } from '../../../signer/party/recovery/configuration.js';
+import type { ConfigurationFacts } from '../../../signer/party/recovery/configuration-facts.js';
 import { openJournal } from '../../../signer/party/recovery/configuration-prohibitions.js';
 import { withEpochs } from '../../../signer/party/recovery/epochs.js';
 import {
@@ -22,7 +16,7 @@ import {
   noBackups,
   readBackupFolder,
 } from '../../../signer/party/recovery/folder.js';
-import { FileRestorer } from '../../../signer/party/recovery/restore-files.js';
+import { OpenedShares } from '../../../signer/party/recovery/opened-shares.js';
 import {
   checkEpochsUsable,
   checkRecovery,
@@ -33,7 +27,7 @@ import {
   recoveryKeysUsed,
 } from '../../../signer/party/recovery/shares.js';
 import { displayPath, exists } from '../../../signer/storage/files/files.js';
-import type { Keystore } from '../../../signer/storage/keystore/keystore.js';
+import { isStateFolder, type Keystore } from '../../../signer/storage/keystore/keystore.js';
 import { Answers } from '../answers.js';
 import { warn } from '../backup-warnings.js';
 import { findDaemon } from '../daemon.js';
@@ -44,6 +38,7 @@ import { replacedKeyOfSettings } from '../replaced-key.js';
 import { withStore } from '../store.js';
 import { printJson, printLine } from '../ui.js';
 import { programVersion } from '../version.js';
+import { checkConfiguration, confirmConfiguration } from './backup-configuration.js';
 import { describeManifest, firstOf, type RecoverOptions, readRecoveryKey } from './backup-files.js';
 import { onlyParty, openAllWithTrustees } from './backup-trustees.js';
 
@@ -95,28 +90,38 @@ export async function recoverFolder(
     using answers = new Answers(context.signal);
     await openAllWithTrustees(folder, backups, answers, take);
   };
-  const job = { found, key, askTrustees, signal: context.signal, tell: report };
-  if (saved.state !== 'valid') reportUnusable(saved, options, hasCluster || check);
-  else if (saved.warning !== undefined) warn(saved.warning);
+  using early = new OpenedShares(key, context.signal);
+  const job = { found, key, askTrustees, early, signal: context.signal, tell: report };
+  const opening = { folder, party, saved, whole, shares: early, used, signal: context.signal };
   if (check) {
-    const configuration = saved.state === 'valid' ? saved.facts : undefined;
-    if (configuration !== undefined) showConfiguration(configuration, used);
+    const configuration = await checkConfiguration(opening, options);
     return finish(party, await checkRecovery(job), found, options, { configuration });
   }
-  const files =
-    saved.state === 'valid' ? new FileRestorer(saved, stateFolder(options, party), options) : undefined;
-  const cluster = files?.cluster ?? loadCluster(options.config, options);
-  clusterParty(cluster, party);
-  checkTrusted(cluster, party, options.trust);
+  const checkCluster = (cluster: ClusterConfig): ClusterConfig => {
+    clusterParty(cluster, party);
+    checkTrusted(cluster, party, options.trust);
+    return cluster;
+  };
+  // Check what can be checked before trustees are asked.
+  const given = hasCluster
+    ? checkCluster(loadCluster(options.config, { ...options, withoutHosts: true }))
+    : undefined;
   // Without a cluster file or a state folder there is no daemon, and the search for one would fail.
   if ((hasCluster || hasStateFolder(options, party)) && (await findDaemon(options, party)) !== undefined)
     throw new MpcError('FILE', `the daemon of ${party} is running, and has locked the state folder`, {
       hint: 'stop the daemon, recover, and start it again',
     });
-  if (files !== undefined) await confirmConfiguration(files, used, options, context.signal);
+  // A stored share may decrypt the configuration. But a new state folder is created only after the question.
+  const isStoreFirst = hasCluster && isStateFolder(stateFolder(options, party));
+  let files = isStoreFirst ? undefined : await confirmConfiguration(opening, options, checkCluster);
+  const cluster = given ?? files!.cluster;
   const beforeOpen = async (): Promise<void> => files?.restoreCluster();
   await withStore(options, { self: party, create: true, cluster, beforeOpen, ...context }, async (store) => {
     checkEpochsUsable(store, found, options.epoch);
+    if (isStoreFirst) {
+      files = await confirmConfiguration({ ...opening, store }, options, checkCluster);
+      files?.restoreCluster();
+    }
     using log = new CommandLog(store, programVersion(), () => {});
     if (files !== undefined) {
       using journal = openJournal(store);
@@ -133,25 +138,6 @@ export async function recoverFolder(
       toSetAgain: files?.toSetAgain,
     });
   });
-}
-
-/**
- * Warns that the folder has no configuration that counts. Throws instead if the recovery cannot go on without
- * one.
- */
-function reportUnusable(saved: UnusableConfiguration, { config }: RecoverOptions, canGoOn: boolean): void {
-  const files = 'cluster.json, settings.json and approvals.json';
-  if (!canGoOn)
-    throw new MpcError(
-      saved.state === 'missing' ? 'FILE' : 'BACKUP',
-      `${displayPath(config)} does not exist, and ${whyUnusable(saved)}`,
-      {
-        hint: `use a current copy of the folder, or provide ${files} yourself; see docs/operate/recovery.md`,
-      },
-    );
-  warn(
-    `${whyUnusable(saved)}; so it restores no freeze and no suspension, and ${files} must come from elsewhere`,
-  );
 }
 
 /**
@@ -248,50 +234,4 @@ function finish(
       hint: 'put intact copies into the folder, and repeat the command; `ecdsa-mpc reshare --lost PARTY` at another party gives a new share without a backup',
     },
   );
-}
-
-/**
- * Shows the configuration, and asks for a confirmation if a file would be restored. Throws `USAGE` unless it
- * is confirmed. `used` are the fingerprints of the recovery keys that open the backups.
- */
-async function confirmConfiguration(
-  files: FileRestorer,
-  used: readonly string[],
-  options: RecoverOptions,
-  signal: AbortSignal,
-): Promise<void> {
-  for (const path of files.differingFiles())
-    warn(
-      `${displayPath(path)} stays, and differs from its backup: to restore that instead, move the file away and repeat the command`,
-    );
-  if (!files.lacksFiles) return;
-  showConfiguration(files.facts, used);
-  // A script that provides the cluster file itself expects no question.
-  if (options.yes || (exists(resolve(options.config)) && !process.stdin.isTTY)) return;
-  using answers = new Answers(signal);
-  if ((await answers.ask('Compare these with another party. Type "yes" to restore them: ')) === 'yes') return;
-  throw new MpcError('USAGE', 'the configuration is not confirmed; nothing was written', {
-    hint: 'type "yes", or add --yes in a script',
-  });
-}
-
-/** Prints the facts on standard error. `used` are the recovery keys that open the backups. */
-function showConfiguration(facts: ConfigurationFacts, used: readonly string[]): void {
-  const { approval, policyHash, clusterHash, recoveryKey, frozen, suspended, knownHostsHash, settings } =
-    facts;
-  const lines = [
-    ['Approval mode', approval],
-    ['Approval policy', policyHash ?? 'none'],
-    ['Cluster', `SHA-256 ${clusterHash}`],
-    ['Recovery key', recoveryKey === undefined ? 'none' : `SHA-256 ${recoveryKey}`],
-    ['Frozen keys', frozen.map((key) => key.slice(0, 8)).join(', ') || 'none'],
-    ['Suspended', suspended.join(', ') || 'nobody'],
-    ['Known hosts', knownHostsHash === undefined ? 'none' : `SHA-256 ${knownHostsHash}`],
-    ['Settings', JSON.stringify({ ...settings, approval: undefined })],
-  ].map(([label, value]) => `  ${`${label}:`.padEnd(16)} ${terminalSafe(value!)}\n`);
-  process.stderr.write(`The backup folder has this configuration:\n${lines.join('')}`);
-  if (recoveryKey !== undefined && !used.includes(recoveryKey))
-    warn(
-      `that is not the recovery key that you have just used (SHA-256 ${used.join(', ')}): whoever has it can open all new backups`,
-    );
 }

@@ -19,7 +19,7 @@ import {
   type DrillResult,
   runDrill,
 } from '../../../signer/party/recovery/drill.js';
-import { inFile, labelOf, listed, readBackup } from '../../../signer/party/recovery/files.js';
+import { inFile, labelOf, readBackup } from '../../../signer/party/recovery/files.js';
 import { readPem } from '../../../signer/storage/files/files.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
@@ -160,21 +160,13 @@ export async function verifyFolders(
 }
 
 function configurationLines(configurations: readonly ConfigurationResult[]): string[] {
-  const lines = configurations.flatMap((each) => {
-    const { party, restores, approval, policyHash, frozen = [], suspended = [], warning, reason } = each;
+  return configurations.flatMap(({ party, restores, encrypted, warning, reason }) => {
     if (!restores)
       return `warning: the configuration of ${party} is missing, so a recovery needs other files: ${reason}`;
+    const form = encrypted ? 'encrypted' : 'from before version 0.8, and not encrypted';
     return [
-      `✓ the configuration of ${party} is there (approval mode ${approval}, approval policy ${policyHash?.slice(0, 8) ?? 'none'})`,
-      ...(frozen.length > 0 ? [`  frozen keys: ${listed(frozen.map((key) => key.slice(0, 8)))}`] : []),
-      ...(suspended.length > 0 ? [`  suspended: ${listed(suspended)}`] : []),
+      `✓ the configuration of ${party} is there (${form}; \`backup recover --check\` shows it)`,
       ...(warning === undefined ? [] : [`  warning: ${warning}`]),
     ];
   });
-  const policies = new Set(
-    configurations.flatMap(({ restores, policyHash }) => (restores ? [policyHash] : [])),
-  );
-  return policies.size > 1
-    ? [...lines, 'warning: the folders have different approval policies, so a copy may be old']
-    : lines;
 }

@@ -1,9 +1,10 @@
 /**
  * Writes the party's configuration file into its backup folders. signer/party/recovery/configuration-file.ts
- * defines the content.
+ * defines the content, and configuration-cipher.ts encrypts it.
  *
- * The file counts only if the manifest of every key vouches for it, by naming its hash. A machine can be lost
- * at any moment, so the file is replaced in three steps, after each of which it still counts:
+ * The file counts only if the manifest of every key vouches for it, by naming its hash. Each also holds
+ * the file's key. A machine can be lost at any moment, so the file is replaced in three steps, after each of
+ * which it still counts and opens:
  *
  * 1. Every manifest vouches for both the old file and the new one.
  * 2. The file is replaced.
@@ -11,8 +12,10 @@
  */
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
+import type { Secret } from '../../../core/bytes.js';
 import type { PartyName } from '../../../core/errors.js';
 import { savedText } from '../../../core/saved-text.js';
+import { type KeyShare, printId } from '../../../mpc/protocol/key-share.js';
 import {
   fileStamp,
   isPlainFile,
@@ -21,9 +24,12 @@ import {
   readBytes,
   unlessFileFails,
 } from '../../storage/files/files.js';
+import type { Keystore } from '../../storage/keystore/keystore.js';
+import { encryptConfiguration, unwrapKey, wrapKey } from './configuration-cipher.js';
+import { type BackupManifest, MAX_WRAPPED_KEYS, type WrappedKey } from './manifest-file.js';
 
 /** The maximum size of the file. It has room for the largest approval policy and thousands of freezes. */
-const MAX_BYTES = 64 * 1024 * 1024;
+const MAX_BYTES = 96 * 1024 * 1024;
 
 export const configurationName = (party: PartyName): string => `${party}.configuration`;
 
@@ -35,39 +41,85 @@ export const sha256Of = (content: string | Uint8Array): string =>
 /** Reads a configuration file, in any supported encoding. Throws `FILE` if it cannot be read. */
 export const readConfigurationText = (file: string): string => savedText(readBytes(file, {}, MAX_BYTES));
 
+/** Returns the key of the configuration file `hash`, if a share in the store unwraps it from `manifest`. */
+export function unwrapWithStore(store: Keystore, manifest: BackupManifest, hash: string): Secret | undefined {
+  const { keyId } = manifest.sharing;
+  for (const { configuration, shid, wrapped } of manifest.wrappedKeys ?? []) {
+    if (configuration !== hash) continue;
+    const stored = store.key(keyId)?.sharings.find(({ sharing }) => printId(sharing.shid) === shid);
+    if (stored === undefined) continue;
+    using share = store.loadShare(keyId, stored.sharing.shid);
+    const key = unwrapKey(share.x, hash, wrapped);
+    if (key !== undefined) return key;
+  }
+  return undefined;
+}
+
 export class ConfigurationCopies {
   /** Whether manifests may still lack the hash of the current configuration. */
   isPending = false;
-  readonly #party: PartyName;
+  readonly #store: Keystore;
   #current: { readonly text: string; readonly hash: string } | undefined;
   /**
    * The hashes of the files that this party is known to have written. Anybody with access to the folder may
    * have written any other file, so no manifest must vouch for it.
+   *
+   * An encrypted file comes with its key, which is wrapped under the store's secret so that it is of no use
+   * once the store is closed.
    */
-  readonly #own = new Set<string>();
+  readonly #own = new Map<string, string | undefined>();
   /**
    * The hash of each folder's file, and the file's metadata when it was read. The file can have megabytes,
    * and every manifest needs its hash.
    */
   readonly #seen = new Map<string, { readonly stamp: string; readonly hash: string }>();
 
-  constructor(party: PartyName) {
-    this.#party = party;
+  constructor(store: Keystore) {
+    this.#store = store;
   }
 
-  use(text: string): void {
+  use(content: string): void {
+    using secret = this.#secret();
+    const { text, key } = encryptConfiguration(secret, this.#store.party, content);
+    using _key = key;
     const hash = sha256Of(text);
     this.isPending ||= hash !== (this.#current?.hash ?? hash);
     this.#current = { text, hash };
-    this.#own.add(hash);
+    this.#own.set(hash, wrapKey(secret, hash, key));
+  }
+
+  /** Takes the files that `manifest` vouches for as this party's own. The current share must have signed it. */
+  learnFrom(manifest: BackupManifest): void {
+    for (const hash of manifest.configurations ?? []) {
+      if (this.#own.get(hash) !== undefined) continue;
+      using key = unwrapWithStore(this.#store, manifest, hash);
+      using secret = this.#secret();
+      this.#own.set(hash, key && wrapKey(secret, hash, key));
+    }
   }
 
   /**
-   * Returns the hashes that a manifest in `folder` must vouch for. `vouched` are the hashes in the manifest
-   * that it replaces, if that one was signed with the current share.
+   * Returns the keys of the files `hashes` for a manifest of `share`. `earlier` are those of the manifest that
+   * it replaces.
+   *
+   * As long as a file stays, the shares that could open it still can, so that a recovery of an earlier epoch
+   * does not need the newest backup. Their thief learns nothing new by that.
    */
-  hashesFor(folder: string, vouched: readonly string[]): string[] {
-    for (const hash of vouched) this.#own.add(hash);
+  wrapKeys(hashes: readonly string[], share: KeyShare, earlier: readonly WrappedKey[] = []): WrappedKey[] {
+    const shid = printId(share.sharing.shid);
+    using secret = this.#secret();
+    const current = hashes.flatMap((hash) => {
+      const own = this.#own.get(hash);
+      if (own === undefined) return [];
+      using key = unwrapKey(secret, hash, own)!;
+      return { configuration: hash, shid, wrapped: wrapKey(share.x, hash, key) };
+    });
+    const kept = earlier.filter((each) => each.shid !== shid && hashes.includes(each.configuration));
+    return [...current, ...kept].slice(0, MAX_WRAPPED_KEYS);
+  }
+
+  /** Returns the hashes that a manifest in `folder` must vouch for. */
+  hashesFor(folder: string): string[] {
     const hashes = [this.#hashIn(folder), this.#current?.hash].flatMap((hash) =>
       hash !== undefined && this.#own.has(hash) ? hash : [],
     );
@@ -103,7 +155,11 @@ export class ConfigurationCopies {
   }
 
   fileIn(folder: string): string {
-    return join(folder, configurationName(this.#party));
+    return join(folder, configurationName(this.#store.party));
+  }
+
+  #secret(): Secret {
+    return this.#store.deriveKey('backup configuration');
   }
 
   #hashIn(folder: string): string | undefined {

@@ -1,7 +1,8 @@
 /**
  * The format of a backup manifest (docs/security/protocol.md §10). A manifest is a file next to the backups.
  * It records a key's current sharing (the sharing "in force"), and the key's attributes (name, message types
- * and state). It also vouches for the folder's configuration file (see configuration-copies.ts).
+ * and state). It also vouches for the folder's configuration file, and holds that file's key (see
+ * configuration-copies.ts).
  *
  * The party signs the manifest, using its share as the private key. Anyone can check that signature against
  * the party's entry in the sharing's `publicShares`, without decrypting a backup.
@@ -30,10 +31,22 @@ import { attributesSchema, type KeyAttributes } from '../../../policy/key-attrib
 import { jsonIn, newerVersion, readText } from '../../storage/files/files.js';
 
 const FORMAT = 'ecdsa-mpc backup manifest';
-const VERSION = 2;
+const VERSION = 3;
+
+/** Two are for the current share, while the configuration file is being replaced. */
+export const MAX_WRAPPED_KEYS = 8;
 
 const idField = z.string().regex(/^[0-9a-f]{64}$/);
 const proofField = z.string().regex(/^[0-9a-f]{130}$/);
+
+const wrappedKeySchema = z.strictObject({
+  /** The SHA-256 of the configuration file. */
+  configuration: idField,
+  /** The sharing whose share unwraps the key. */
+  shid: idField,
+  wrapped: z.string().regex(/^[0-9a-f]{120}$/),
+});
+export type WrappedKey = Readonly<z.output<typeof wrappedKeySchema>>;
 
 export const backupManifestSchema = z.strictObject({
   format: z.literal(FORMAT),
@@ -44,13 +57,15 @@ export const backupManifestSchema = z.strictObject({
   pending: z.enum(['keygen', 'import', 'reshare']).nullable(),
   siblings: z.array(idField),
   configurations: z.array(idField).max(2),
+  wrappedKeys: z.array(wrappedKeySchema).max(MAX_WRAPPED_KEYS),
   sharing: z.string(),
   confirmation: z.strictObject({ sid: idField, proofs: z.array(proofField).max(MAX_PARTIES) }).nullable(),
   signature: proofField.nullable(),
 });
 const anyVersion = z.union([
   backupManifestSchema,
-  backupManifestSchema.omit({ configurations: true }).extend({ version: z.literal(1) }),
+  backupManifestSchema.omit({ wrappedKeys: true }).extend({ version: z.literal(2) }),
+  backupManifestSchema.omit({ configurations: true, wrappedKeys: true }).extend({ version: z.literal(1) }),
 ]);
 type BackupManifestFields = z.output<typeof anyVersion>;
 
@@ -89,6 +104,8 @@ export interface BackupManifest {
    * is being replaced.
    */
   readonly configurations?: readonly string[];
+  /** The keys of those files. A file of version 1 is not encrypted, and has none. */
+  readonly wrappedKeys?: readonly WrappedKey[];
 }
 
 export const manifestName = (party: PartyName, keyId: Uint8Array): string =>
@@ -134,6 +151,7 @@ export function manifestText(manifest: BackupManifest, share?: KeyShare): string
     pending,
     siblings,
     configurations: manifest.configurations ?? [],
+    wrappedKeys: manifest.wrappedKeys ?? [],
     sharing: toHex(recordOf(sharing)),
     confirmation: confirmation && { sid: toHex(confirmation.sid), proofs: confirmation.proofs.map(toHex) },
     signature: null,
@@ -163,14 +181,25 @@ export function readManifest(file: string): BackupManifest {
   if (confirmation !== null && !verifyConfirmation(sharing, confirmation))
     throw invalid('its confirmation is wrong');
   const configurations = fields.version === 1 ? [] : fields.configurations;
-  const manifest = { party, written, sharing, confirmation, attributes, pending, siblings, configurations };
+  const wrappedKeys = fields.version === VERSION ? fields.wrappedKeys : [];
+  const manifest = {
+    party,
+    written,
+    sharing,
+    confirmation,
+    attributes,
+    pending,
+    siblings,
+    configurations,
+    wrappedKeys,
+  };
   // A party that has left the key has no share to sign with, so anyone could have written its manifest. That
   // manifest must therefore contain nothing except what the confirmation proves.
   const isProved = hasLeft(manifest)
     ? isConfirmed(manifest) &&
       attributes === null &&
       pending === null &&
-      siblings.length + configurations.length === 0
+      siblings.length + configurations.length + wrappedKeys.length === 0
     : isSigned(fields, sharing);
   if (!isProved) throw invalid('its signature is wrong');
   return asRead(manifest);

@@ -79,7 +79,7 @@ class BackupManifestWriter {
 
   constructor(store: Keystore) {
     this.#store = store;
-    this.configuration = new ConfigurationCopies(store.party);
+    this.configuration = new ConfigurationCopies(store);
   }
 
   /**
@@ -268,10 +268,12 @@ class BackupManifestWriter {
     const content = isReplaced ? manifest : signedNow;
     if (content === undefined) return void this.#lagging.add(folder);
     this.configuration.addIfMissing(folder);
-    const configurations = this.configuration.hashesFor(folder, signedNow?.configurations ?? []);
+    if (signedNow !== undefined) this.configuration.learnFrom(signedNow);
+    const configurations = this.configuration.hashesFor(folder);
     if (!isReplaced && isDeepStrictEqual(configurations, content.configurations)) return;
     using share = this.#store.loadShare(sharing.keyId, sharing.shid);
-    const updated = { ...content, sharing, written, configurations };
+    const wrappedKeys = this.configuration.wrapKeys(configurations, share, existing?.wrappedKeys);
+    const updated = { ...content, sharing, written, configurations, wrappedKeys };
     const text = manifestText(updated, share);
     putInPlace(file, text, PUBLIC);
     this.#known.set(file, { hash: sha256Of(text), manifest: asRead(updated) });

@@ -1,32 +1,24 @@
 /**
- * Finds the configuration file in a backup folder, and decides whether it counts.
+ * Finds the configuration file in a backup folder, and decides whether it counts. That needs no secret.
  *
  * It counts only if the newest manifest of every recovered key vouches for it. One manifest is not enough:
  * anybody can back up an invented key to a public recovery key, and a thief may have an old share.
  */
 import { join } from 'node:path';
 import { MpcError, type PartyName } from '../../../core/errors.js';
-import { fingerprint } from '../../../mpc/backup/recipient.js';
-import { recipientFromText } from '../../../mpc/backup/trustees-file.js';
-import { parseAcceptedPolicy } from '../../../policy/parse.js';
 import { displayPath, isPlainFile } from '../../storage/files/files.js';
 import { configurationName, readConfigurationText, sha256Of } from '../backups/configuration-copies.js';
 import { isRetired } from '../backups/manifest-file.js';
-import {
-  covers,
-  entryKey,
-  isProhibitionInForce,
-  type ProhibitionEntry,
-} from '../freezes/prohibition-entry.js';
-import { type Configuration, parseConfiguration } from './configuration-file.js';
+import { parseConfigurationFile, type StoredConfiguration } from './configuration-file.js';
 import { listed } from './files.js';
 import { type BackupFolder, epochOf, type KeyBackups } from './folder.js';
 
 export interface ValidConfiguration {
   readonly state: 'valid';
   readonly file: string;
-  readonly configuration: Configuration;
-  readonly facts: ConfigurationFacts;
+  /** The SHA-256 of the file, in hex. */
+  readonly hash: string;
+  readonly stored: StoredConfiguration;
   /** The folder, without the keys that must not be recovered together with this configuration. */
   readonly found: BackupFolder;
   /** Says why the file may be outdated or forged, although it counts. */
@@ -34,8 +26,11 @@ export interface ValidConfiguration {
 }
 
 export interface UnusableConfiguration {
-  /** `unvouched` means that the file may be intact, but that a key does not vouch for it. */
-  readonly state: 'missing' | 'damaged' | 'unvouched';
+  /**
+   * The file may be intact if it is `unvouched`, because a key does not vouch for it, or `locked`, because no
+   * share that decrypts it was opened.
+   */
+  readonly state: 'missing' | 'damaged' | 'unvouched' | 'locked';
   readonly file: string;
   readonly reason: string;
 }
@@ -47,12 +42,12 @@ export function findConfiguration(folder: string, party: PartyName, found: Backu
   const file = join(folder, configurationName(party));
   const all = [join(folder, party, configurationName(party)), file]
     .filter((each) => isPlainFile(each))
-    .map((each) => checkFile(each, party, found));
+    .map((each) => checkFile(each, found));
   const reason = `${displayPath(folder)} has no ${configurationName(party)}`;
   return all.find(({ state }) => state === 'valid') ?? all[0] ?? { state: 'missing', file, reason };
 }
 
-function checkFile(file: string, party: PartyName, found: BackupFolder): FoundConfiguration {
+function checkFile(file: string, found: BackupFolder): FoundConfiguration {
   try {
     const text = readConfigurationText(file);
     const hash = sha256Of(text);
@@ -65,16 +60,14 @@ function checkFile(file: string, party: PartyName, found: BackupFolder): FoundCo
       return { state: 'damaged', file, reason: 'it is not the configuration that the manifests vouch for' };
     const needed = others.filter((key) => !isRetired(key.manifest));
     if (!isVouchedFor || needed.length > 0) return { state: 'unvouched', file, reason: whyUnvouched(needed) };
-    const configuration = parseConfiguration(text, file);
-    if (configuration.party !== party)
-      return { state: 'damaged', file, reason: `it is the configuration of ${configuration.party}` };
+    const stored = parseConfigurationFile(text, file);
     // Leave the retired keys out. Otherwise an old manifest of a real key could be replayed to excuse
     // that key from vouching.
     const keys = found.keys.filter((key) => !others.includes(key));
     const skipped = others.map(({ keyId, manifest }) => ({ file: manifest!.file, keyId, reason: RETIRED }));
     const rest = { ...found, keys, skipped: [...found.skipped, ...skipped], ignored: found.ignored - 1 };
     const warning = whyDoubtful(file, keys);
-    return { state: 'valid', file, configuration, facts: factsOf(configuration), found: rest, warning };
+    return { state: 'valid', file, hash, stored, found: rest, warning };
   } catch (error) {
     if (!(error instanceof MpcError)) throw error;
     return { state: 'damaged', file, reason: error.message };
@@ -104,49 +97,7 @@ function whyDoubtful(file: string, keys: readonly KeyBackups[]): string | undefi
   return `${displayPath(file)} may be outdated or forged: the folder has later backups than manifests of ${named(ahead)}. A failed refresh or an earlier recovery with --epoch explains that; otherwise copy the folder again, and overwrite existing files`;
 }
 
-export const whyUnusable = ({ state, file, reason }: UnusableConfiguration): string =>
-  state === 'missing' ? reason : `${displayPath(file)} does not count: ${reason}`;
-
-/** What an operator compares before a configuration is restored. All hashes are SHA-256, in hex. */
-export interface ConfigurationFacts {
-  readonly approval: string;
-  readonly policyHash: string | undefined;
-  readonly clusterHash: string;
-  /** The fingerprint of the recovery key to which new backups are encrypted. */
-  readonly recoveryKey: string | undefined;
-  readonly frozen: readonly string[];
-  readonly suspended: readonly string[];
-  readonly knownHostsHash: string | undefined;
-  readonly settings: Configuration['settings'];
+export function whyUnusable({ state, file, reason }: UnusableConfiguration): string {
+  if (state === 'missing') return reason;
+  return `${displayPath(file)} ${state === 'locked' ? 'cannot be decrypted' : 'does not count'}: ${reason}`;
 }
-
-function factsOf(configuration: Configuration): ConfigurationFacts {
-  const { settings, cluster, approvalPolicy, recoveryKey, prohibitions, knownHosts } = configuration;
-  const { operator, standing } = prohibitions.freezes;
-  const entries = new Map(prohibitions.statements.map((each) => [entryKey(each), each]));
-  // A suspension from before a new CA, or by a party that has left, may be known only as a relayed one.
-  const isRelayed = (entry: ProhibitionEntry): boolean =>
-    entry.relayed.some(({ author, number, isOverruled }) => {
-      const original = entries.get(entryKey({ ...entry, author }));
-      return !isOverruled && !(original && covers(original, number));
-    });
-  const suspensions = prohibitions.statements.filter(
-    (each) => each.of === 'suspension' && (isProhibitionInForce(each) || isRelayed(each)),
-  );
-  const freezes = prohibitions.statements.filter(
-    (each) => each.of === 'operator-freeze' && isProhibitionInForce(each),
-  );
-  const frozen = [...operator, ...standing.map(({ freeze }) => freeze)].map(({ key }) => key);
-  return {
-    approval: typeof settings.approval === 'string' ? settings.approval : 'manual',
-    policyHash: approvalPolicy === null ? undefined : policyHashOf(approvalPolicy),
-    clusterHash: sha256Of(cluster),
-    recoveryKey: recoveryKey === null ? undefined : fingerprint(recipientFromText(recoveryKey)),
-    frozen: [...new Set([...frozen, ...freezes.map(({ subject }) => subject)])],
-    suspended: [...new Set(suspensions.map(({ subject }) => subject))],
-    knownHostsHash: knownHosts === null ? undefined : sha256Of(knownHosts),
-    settings,
-  };
-}
-
-export const policyHashOf = (text: string): string => parseAcceptedPolicy(text, 'the approval policy').hash;

@@ -62,10 +62,8 @@ export interface ConfigurationResult {
   readonly party: PartyName;
   readonly file: string;
   readonly restores: boolean;
-  readonly approval?: string;
-  readonly policyHash?: string | undefined;
-  readonly frozen?: readonly string[];
-  readonly suspended?: readonly string[];
+  /** False for a file of the releases 0.5 to 0.7, which anybody can read. */
+  readonly encrypted?: boolean;
   readonly warning?: string | undefined;
   readonly reason?: string;
 }
@@ -197,8 +195,7 @@ function checkConfiguration(
   if (saved.state === 'damaged' || saved.state === 'unvouched')
     run.problems.set(file, { file, reason: saved.reason });
   if (saved.state !== 'valid') return { party, file, restores: false, reason: whyUnusable(saved) };
-  const { approval, policyHash, frozen, suspended } = saved.facts;
-  return { party, file, restores: true, approval, policyHash, frozen, suspended, warning: saved.warning };
+  return { party, file, restores: true, encrypted: 'encrypted' in saved.stored, warning: saved.warning };
 }
 
 async function evaluateKey(key: FoundKey, run: DrillRun): Promise<DrillResult> {

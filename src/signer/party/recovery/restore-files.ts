@@ -34,8 +34,9 @@ import { readConfigurationText } from '../backups/configuration-copies.js';
 import { recoveryStateOf } from '../backups/losses.js';
 import { copyRecoveryKey } from '../backups/recipient-copy.js';
 import type { KeyLog } from '../key-log.js';
-import { type ConfigurationFacts, policyHashOf, type ValidConfiguration } from './configuration.js';
+import { type ConfigurationFacts, policyHashOf } from './configuration-facts.js';
 import type { Configuration } from './configuration-file.js';
+import type { OpenedConfiguration } from './configuration-opening.js';
 import { restoreProhibitions } from './configuration-prohibitions.js';
 
 interface RestoreOptions extends ClusterOverrides {
@@ -57,7 +58,7 @@ export class FileRestorer {
   /** What the operator must set again, because the backup folder does not have it. */
   readonly toSetAgain: string[] = [];
 
-  constructor({ configuration, facts }: ValidConfiguration, state: string, options: RestoreOptions) {
+  constructor({ configuration, facts }: OpenedConfiguration, state: string, options: RestoreOptions) {
     this.#configuration = configuration;
     this.#paths = {
       cluster: resolve(options.config),

@@ -8,7 +8,7 @@ import { MpcError, type PartyName, throwIfAborted } from '../../../core/errors.j
 import { withHint } from '../../../core/with-hint.js';
 import { recoverShare } from '../../../mpc/backup/backup.js';
 import type { Backup } from '../../../mpc/backup/backup-file.js';
-import { isTrusteeBackup, type TrusteeBackup } from '../../../mpc/backup/opening.js';
+import { isTrusteeBackup } from '../../../mpc/backup/opening.js';
 import { fingerprint, type RecipientPrivateKey } from '../../../mpc/backup/recipient.js';
 import type { Compute } from '../../../mpc/protocol/session/run.js';
 import { isSameSharing, recordOf } from '../../../mpc/protocol/stored-sharing.js';
@@ -23,6 +23,7 @@ import { replaces } from '../backups/stored-backup.js';
 import { type KeyLog, NO_LOG } from '../key-log.js';
 import { KeyRing } from '../key-ring.js';
 import { allOf, type BackupFolder, epochOf, type FileProblem, type KeyBackups } from './folder.js';
+import type { AskTrustees, OpenedShares } from './opened-shares.js';
 
 interface ShareDestination {
   /** Whether the store already has the backup's share, or a share that has replaced it. */
@@ -41,11 +42,10 @@ export interface RecoveryJob {
   readonly found: BackupFolder;
   /** The private recovery key, or undefined if trustees open the backups. */
   readonly key: RecipientPrivateKey | undefined;
-  /** Called if there is no `key`. It passes each share that the trustees open to `take`. */
-  readonly askTrustees?: (
-    backups: readonly TrusteeBackup[],
-    take: (backup: Backup, share: Secret) => void,
-  ) => Promise<void>;
+  /** Called if there is no `key`. */
+  readonly askTrustees?: AskTrustees;
+  /** The backups that were opened earlier, for the configuration. */
+  readonly early?: OpenedShares;
   readonly signal: AbortSignal;
   /** Runs the computations that verify backups without decrypting them. */
   readonly compute?: Compute;
@@ -140,7 +140,7 @@ function reasonCannotOpen(backup: Backup, key: RecipientPrivateKey | undefined):
 }
 
 async function recoverAll(
-  { found, key, askTrustees, signal, compute, tell: report }: RecoveryJob,
+  { found, key, askTrustees, early, signal, compute, tell: report }: RecoveryJob,
   destination: ShareDestination,
 ): Promise<RecoveryOutcome> {
   const errors = new Map<Backup, MpcError>();
@@ -203,13 +203,14 @@ async function recoverAll(
       await setImmediate();
       throwIfAborted(signal);
       attempt(backup, () => {
-        using share = recoverShare(backup, key);
+        using share = early?.copyOf(backup) ?? recoverShare(backup, key);
         take(backup, share);
       });
     }
   else if (openable.size > 0)
-    await askTrustees?.([...openable.keys()].filter(isTrusteeBackup), (backup, share) =>
-      attempt(backup, () => take(backup, share)),
+    await (early?.wereTrusteesAsked ? early.replay : askTrustees)?.(
+      [...openable.keys()].filter(isTrusteeBackup),
+      (backup, share) => attempt(backup, () => take(backup, share)),
     );
 
   const left = [...found.damaged];

@@ -1,0 +1,130 @@
+/** The part of `ecdsa-mpc backup recover FOLDER` that decrypts the configuration, shows it and asks about it. */
+
+import { MpcError } from '../../../core/errors.js';
+import { terminalSafe } from '../../../core/untrusted.js';
+import type { ClusterConfig } from '../../../signer/config/cluster.js';
+import {
+  type FoundConfiguration,
+  type UnusableConfiguration,
+  whyUnusable,
+} from '../../../signer/party/recovery/configuration.js';
+import type { ConfigurationFacts } from '../../../signer/party/recovery/configuration-facts.js';
+import {
+  type OpenedConfiguration,
+  openConfiguration,
+  type ShareSources,
+} from '../../../signer/party/recovery/configuration-opening.js';
+import type { AskTrustees } from '../../../signer/party/recovery/opened-shares.js';
+import { FileRestorer } from '../../../signer/party/recovery/restore-files.js';
+import { displayPath, exists } from '../../../signer/storage/files/files.js';
+import { Answers } from '../answers.js';
+import { warn } from '../backup-warnings.js';
+import { stateFolder } from '../options.js';
+import type { RecoverOptions } from './backup-files.js';
+import { openAllWithTrustees } from './backup-trustees.js';
+
+interface ConfigurationOpening extends Omit<ShareSources, 'askTrustees'> {
+  readonly folder: string;
+  readonly saved: FoundConfiguration;
+  /** The fingerprints of the recovery keys that open the backups. */
+  readonly used: readonly string[];
+  readonly signal: AbortSignal;
+}
+
+/** Shows the configuration, for `--check`. Returns undefined if the folder has none that can be used. */
+export async function checkConfiguration(
+  opening: ConfigurationOpening,
+  options: RecoverOptions,
+): Promise<ConfigurationFacts | undefined> {
+  using answers = new Answers(opening.signal);
+  const opened = await open(opening, options, answers);
+  if (opened !== undefined) showConfiguration(opened.facts, opening.used);
+  return opened?.facts;
+}
+
+/**
+ * Shows the configuration, and asks for a confirmation if a file would be restored. Throws `USAGE` unless it
+ * is confirmed. Returns undefined if the recovery goes on without a configuration. Writes nothing.
+ */
+export async function confirmConfiguration(
+  opening: ConfigurationOpening,
+  options: RecoverOptions,
+  checkCluster: (cluster: ClusterConfig) => void,
+): Promise<FileRestorer | undefined> {
+  using answers = new Answers(opening.signal);
+  const opened = await open(opening, options, answers);
+  if (opened === undefined) return undefined;
+  const files = new FileRestorer(opened, stateFolder(options, opening.party), options);
+  checkCluster(files.cluster);
+  for (const path of files.differingFiles())
+    warn(
+      `${displayPath(path)} stays, and differs from its backup: to restore that instead, move the file away and repeat the command`,
+    );
+  if (!files.lacksFiles) return files;
+  showConfiguration(files.facts, opening.used);
+  // A script that provides the cluster file itself expects no question.
+  if (options.yes || (exists(options.config) && !process.stdin.isTTY)) return files;
+  let answer = await answers.ask('Compare these with another party. Type "yes" to restore them: ');
+  // Neither a mistyped word nor the lines of a trustee who was not needed must waste the trustees' answers.
+  while (opening.shares.wereTrusteesAsked && answer !== undefined && !['yes', 'no'].includes(answer))
+    answer = await answers.ask(/[0-9a-f]{12}/.test(answer) ? '' : 'Type "yes" or "no": ');
+  if (answer === 'yes') return files;
+  throw new MpcError('USAGE', 'the configuration is not confirmed; nothing was written', {
+    hint: 'type "yes", or add --yes in a script',
+  });
+}
+
+async function open(
+  opening: ConfigurationOpening,
+  options: RecoverOptions,
+  answers: Answers,
+): Promise<OpenedConfiguration | undefined> {
+  const { folder, saved } = opening;
+  const askTrustees: AskTrustees = (backups, take) => openAllWithTrustees(folder, backups, answers, take);
+  if (saved.state === 'valid' && saved.warning !== undefined) warn(saved.warning);
+  const opened =
+    saved.state === 'valid' ? await openConfiguration(saved, { ...opening, askTrustees }) : saved;
+  if (opened.state === 'opened') return opened;
+  reportUnusable(opened, options);
+  return undefined;
+}
+
+/**
+ * Warns that the folder has no configuration that can be used. Throws instead if the recovery cannot go on without
+ * one.
+ */
+function reportUnusable(saved: UnusableConfiguration, { config, check }: RecoverOptions): void {
+  const files = 'cluster.json, settings.json and approvals.json';
+  if (!check && !exists(config))
+    throw new MpcError(
+      saved.state === 'missing' ? 'FILE' : 'BACKUP',
+      `${displayPath(config)} does not exist, and ${whyUnusable(saved)}`,
+      {
+        hint: `use a current copy of the folder, or provide ${files} yourself; see docs/operate/recovery.md`,
+      },
+    );
+  warn(
+    `${whyUnusable(saved)}; so it restores no freeze and no suspension, and ${files} must come from elsewhere`,
+  );
+}
+
+/** Prints the facts on standard error. `used` are the recovery keys that open the backups. */
+function showConfiguration(facts: ConfigurationFacts, used: readonly string[]): void {
+  const { approval, policyHash, clusterHash, recoveryKey, frozen, suspended, knownHostsHash, settings } =
+    facts;
+  const lines = [
+    ['Approval mode', approval],
+    ['Approval policy', policyHash ?? 'none'],
+    ['Cluster', `SHA-256 ${clusterHash}`],
+    ['Recovery key', recoveryKey === undefined ? 'none' : `SHA-256 ${recoveryKey}`],
+    ['Frozen keys', frozen.map((key) => key.slice(0, 8)).join(', ') || 'none'],
+    ['Suspended', suspended.join(', ') || 'nobody'],
+    ['Known hosts', knownHostsHash === undefined ? 'none' : `SHA-256 ${knownHostsHash}`],
+    ['Settings', JSON.stringify({ ...settings, approval: undefined })],
+  ].map(([label, value]) => `  ${`${label}:`.padEnd(16)} ${terminalSafe(value!)}\n`);
+  process.stderr.write(`The backup folder has this configuration:\n${lines.join('')}`);
+  if (recoveryKey !== undefined && !used.includes(recoveryKey))
+    warn(
+      `that is not the recovery key that you have just used (SHA-256 ${used.join(', ')}): whoever has it can open all new backups`,
+    );
+}
