@@ -1,8 +1,8 @@
 /**
  * Runs a cluster of daemons on this machine, and generates load through the first daemon's control socket,
  * with one request for each signature. The daemons have the settings that `init` writes, except that they
- * approve automatically or by an approval policy. Linux only, because their CPU time, memory and open files
- * are read from /proc.
+ * approve automatically or by an approval policy, and want no backup. Linux only, because their CPU time,
+ * memory and open files are read from /proc.
  */
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -164,7 +164,10 @@ export class Daemons implements AsyncDisposable {
         [...nodeOptions, launcherOf(root), '--config', clusterFileOf(party), '--self', party, ...args],
         { cwd, env },
       );
-    await Promise.all(of.map((party) => run(party, ['init']).ended));
+    // Versions before 0.8.0 lack this option, and take shares without it.
+    const { stdout: help } = await run('alice', ['init', '--help']).ended;
+    const init = help.includes('--no-backup') ? ['init', '--no-backup'] : ['init'];
+    await Promise.all(of.map((party) => run(party, init).ended));
     const ports = await freePorts('127.0.0.1', parties + 1);
     for (const [i, party] of of.entries()) {
       const name = join('state', party, 'settings.json');

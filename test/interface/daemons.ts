@@ -93,7 +93,12 @@ export class Daemons {
       bob: { approval: { command: ['../../approve'], input: 'messages', timeout: '10m' }, approveAlso },
       charlie: { approval: 'auto', approveAlso },
     }[self];
-    this.product.write(`state/${self}/settings.json`, { presignatures: 0, ...own, ...changes });
+    this.product.write(`state/${self}/settings.json`, {
+      presignatures: 0,
+      backup: { to: null },
+      ...own,
+      ...changes,
+    });
   }
 
   #count(self: Party, event: string): number {

@@ -63,6 +63,8 @@ export async function storedKeysAndBackups(product: Product): Promise<void> {
     Promise.all(['alice', 'bob'].map((self) => run(`${line} --self ${self} ${PATIENT}`)));
   await writeCluster(product, 'stored/cluster.json', ['alice', 'bob']);
   await run('certs');
+  for (const self of ['alice', 'bob'])
+    product.write(`stored/state/${self}/settings.json`, { backup: { to: null } });
   const [{ keyId, publicKey }] = await both('keygen --name stored');
   product.name(keyId, '<key stored>');
   product.name(publicKey, '<public key of stored>');

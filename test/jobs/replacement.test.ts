@@ -30,12 +30,13 @@ async function prepare(
     multiplication: 'ot',
     policy: { threshold: 2, of: parties },
   });
-  await command(['backup', 'keygen', '--type=p256', '--out=recovery-alice'], { cwd });
+  for (const self of parties)
+    await command(['backup', 'keygen', '--type=p256', `--out=recovery-${self}`], { cwd });
   mkdirSync(join(cwd, 'backups'));
-  const settingsOf = () => ({
+  const settingsOf = (self: string) => ({
     approval: 'auto',
     presignatures: 0,
-    backup: { to: '../../recovery-alice.pub.pem', folder: '../../backups' },
+    backup: { to: `../../recovery-${self}.pub.pem`, folder: '../../backups' },
   });
   return { daemons: await DaemonProcesses.prepare(cwd, parties, settingsOf), settingsOf };
 }

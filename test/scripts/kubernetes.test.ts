@@ -69,7 +69,7 @@ test('the pod waits for confirmation that it is new, starts, reloads, restarts, 
     mkdir /srv/parties; cd /srv/parties
     export ECDSA_MPC_PASSPHRASE_FILE=$PWD/passphrase
     ecdsa-mpc init --self alice --passphrase-file passphrase --parties alice=mpc-a.example.org:8001,bob=127.0.0.6:8002
-    ecdsa-mpc init --self bob
+    ecdsa-mpc init --self bob --no-backup
     ecdsa-mpc certs
     ecdsa-mpc backup keygen --type p256
 

@@ -12,6 +12,7 @@ import { before, test } from 'node:test';
 import { freezeChallenge } from '#src/signer/approvals/people/freeze.js';
 import { freePort } from '../../signer/network/node.js';
 import { Authenticator, PEOPLE } from '../../support/approvals/approvals.js';
+import { NO_BACKUP } from '../../support/backups/settings.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { WEB_DOMAIN, writeWebCertificate } from '../../support/network/web-certificate.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
@@ -152,7 +153,7 @@ test('setup fails and changes nothing if passkeys cannot work', async () => {
   await run('bob', setup, /bob serves no console/);
   await run('alice', setup, /bob serves no console/);
   await run('bob', 'console setup https://127.0.0.1:9443', /IP address/);
-  assert.equal(settingsOf('bob'), '{}');
+  assert.equal(settingsOf('bob'), JSON.stringify(NO_BACKUP));
   await run('bob', `console setup ${OLD.bob}`);
   await run('bob', setup, /restart the daemon/);
   await restart('bob');

@@ -13,6 +13,7 @@ import { connect, SchnorrSignature } from '#src/apps/sdk/connect.js';
 import { Secret } from '#src/core/bytes.js';
 import { addressOf } from '#src/policy/content/solana/address.js';
 import { withClaim } from '#src/policy/content/ssh/login.js';
+import { writeRecoveryKey } from '../../support/backups/settings.js';
 import { DaemonProcesses, errorIn, resultIn } from '../../support/daemons/daemon-processes.js';
 import { loseAndRecover } from '../../support/daemons/lost-share.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
@@ -59,11 +60,8 @@ async function assertSigns(key: string, pem: string, ...more: readonly string[])
 before(async () => {
   const policy = { threshold: 2, of: PARTIES };
   const { cwd } = await makeFolder('ed25519', PARTIES, { multiplication: 'ot', policy });
-  const safe = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-  writeFileSync(join(cwd, 'safe.pem'), safe.privateKey.export({ type: 'pkcs8', format: 'pem' }));
-  writeFileSync(join(cwd, 'safe.pub.pem'), safe.publicKey.export({ type: 'spki', format: 'pem' }));
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
-    backup: { to: join(cwd, 'safe.pub.pem') },
+    backup: { to: writeRecoveryKey(cwd, self) },
     approval: 'auto',
     approveAlso: ['import', 'reshare', 'delete', 'unbound-logins'],
     sshAgent: self === 'alice' ? { socket: 'agent.sock' } : undefined,
@@ -256,7 +254,7 @@ test('export writes the scalar, warns that it is not a seed, and imports again a
         'backup',
         'create',
         '--key=lost',
-        '--to=safe.pub.pem',
+        `--to=${self}.pub.pem`,
         `--out=${self}.backup`,
         '--json',
       ),
@@ -267,7 +265,14 @@ test('export writes the scalar, warns that it is not a seed, and imports again a
     { cwd },
   );
   assert.equal(verified.status, 0, verified.stderr);
-  const files = ['alice.backup', 'bob.backup', '--recovery-key=safe.pem', '--out=whole'];
+  const files = [
+    'alice.backup',
+    'bob.backup',
+    '--out=whole',
+    '--recovery-key',
+    'alice.key.pem',
+    'bob.key.pem',
+  ];
   const extended = await command(['backup', 'export', ...files, '--xprv'], { cwd });
   assert.match(extended.stderr, /a key on Ed25519 has no extended private key/);
   const exported = await command(['backup', 'export', ...files], { cwd, input: `${keyId.slice(0, 8)}\n` });

@@ -19,6 +19,7 @@ import type { KeyDescription } from '#src/signer/api/schemas.js';
 import { makeCertificates } from '#src/signer/certificates/trial-ca.js';
 import { loadCluster } from '#src/signer/config/cluster.js';
 import { Keystore } from '#src/signer/storage/keystore/keystore.js';
+import { declineBackups } from '../../support/backups/settings.js';
 import {
   clusterFolders,
   clusterJson,
@@ -68,6 +69,7 @@ async function makeState(party: string): Promise<void> {
   using passphrase = secretOf(PASSPHRASE);
   const options = { folder: stateOf(party), party, passphrase, create: true, scrypt: COST };
   using _keystore = await Keystore.open(options);
+  declineBackups(join(stateOf(party), 'settings.json'));
 }
 
 before(async () => {
@@ -146,7 +148,10 @@ test('without a state folder, commands fail before they ask for a passphrase', a
 });
 
 test('keygen: all parties keep a share of one key, ready for use', async () => {
-  const all = await together(PARTIES, ['keygen']);
+  // charlie has no state folder yet that could hold the settings.
+  declineBackups(path('settings.json'));
+  const all = await together(PARTIES, ['keygen'], { charlie: ['--settings=settings.json'] });
+  renameSync(path('settings.json'), join(stateOf('charlie'), 'settings.json'));
   key = resultOf(all[0]!);
   for (const [index, events] of all.entries()) {
     assert.deepEqual(

@@ -41,7 +41,7 @@ const daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
   approval: 'policy',
   presignatures: 0,
   nodes: [node.address],
-  backup: self === 'charlie' ? backup : undefined,
+  ...(self === 'charlie' && { backup }),
 }));
 const policyPath = (self: string): string => join(daemons.stateOf(self), 'approvals.json');
 for (const self of PARTIES) writeFileSync(policyPath(self), JSON.stringify(file, null, 2), { mode: 0o600 });

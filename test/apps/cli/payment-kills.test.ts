@@ -3,15 +3,15 @@
 // are asked. It makes 300 payments, in the long form only: the moments of its kills cannot be repeated,
 // unlike those in simulation/product.
 import assert from 'node:assert/strict';
-import { generateKeyPairSync, randomInt } from 'node:crypto';
-import { rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { randomInt } from 'node:crypto';
+import { rmSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Address, parseUnits } from 'viem';
 import { asMpcError } from '#src/core/errors.js';
 import { hasEnded, type Payment } from '#src/signer/public-types/payment.js';
 import { CONSOLES, PEOPLE, policyFile } from '../../support/approvals/approvals.js';
+import { writeRecoveryKey } from '../../support/backups/settings.js';
 import { standIn } from '../../support/chain/artifacts.js';
 import { Chain, call, newAddress } from '../../support/chain/chain.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
@@ -31,17 +31,13 @@ const usdc = await chain.deploy(standIn('Usdc'));
 const tokens = [{ chain: 1, address: usdc.address, symbol: 'USDC', decimals: 6 }];
 const policy = { threshold: 2, of: NAMES };
 const { cwd } = await clusterFolders()('kills', NAMES, { multiplication: 'ot', policy, tokens });
-const safe = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-writeFileSync(join(cwd, 'safe.key'), safe.privateKey.export({ type: 'pkcs8', format: 'pem' }), {
-  mode: 0o600,
-});
-writeFileSync(join(cwd, 'safe.pem'), safe.publicKey.export({ type: 'spki', format: 'pem' }));
-const SETTINGS = {
+const recoveryKeys = new Map(NAMES.map((self) => [self, writeRecoveryKey(cwd, self)]));
+const settingsOf = (self: string): object => ({
   approval: 'policy',
-  backup: { to: join(cwd, 'safe.pem') },
+  backup: { to: recoveryKeys.get(self) },
   nodes: [{ chain: 1, url: chain.node.url }],
-};
-const daemons = await DaemonProcesses.prepare(cwd, NAMES, () => SETTINGS);
+});
+const daemons = await DaemonProcesses.prepare(cwd, NAMES, settingsOf);
 
 const transfers = ['ETH', 'USDC'].flatMap((asset) =>
   [
@@ -104,8 +100,8 @@ async function run(self: string, ...args: readonly string[]): Promise<void> {
 async function replaceMachine(self: string): Promise<void> {
   rmSync(daemons.stateOf(self), { recursive: true });
   (await openKeystore(daemons.stateOf(self), { party: self }))[Symbol.dispose]();
-  daemons.configure(self, SETTINGS);
-  await run(self, 'backup', 'recover', 'share.backup', '--recovery-key=safe.key');
+  daemons.configure(self, settingsOf(self));
+  await run(self, 'backup', 'recover', 'share.backup', `--recovery-key=${self}.key.pem`);
 }
 
 test('each id is paid once, although it is repeated at other parties, daemons are killed, and a machine is lost', {
@@ -114,7 +110,7 @@ test('each id is paid once, although it is repeated at other parties, daemons ar
   await daemons.startAll();
   for (const self of NAMES) await daemons.call(self, 'install-approvals', POLICY);
   await daemons.request('alice', 'keygen', { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] });
-  await run('bob', 'backup', 'create', '--to=safe.pem', '--out=share.backup');
+  await run('bob', 'backup', 'create', '--to=bob.pub.pem', '--out=share.backup');
   const account = (await daemons.call('alice', 'public-key', {})).ethereum as Address;
   await chain.node.fund(account, 10n ** 22n);
   await chain.send(call(usdc, 'mint', [account, 10n ** 12n]));

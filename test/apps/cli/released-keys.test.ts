@@ -5,7 +5,8 @@ import { chmodSync, cpSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { resultIn } from '../../support/daemons/daemon-processes.js';
+import { declineBackups } from '../../support/backups/settings.js';
+import { errorIn, resultIn } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders, eventsIn, type PrintedResult } from '../../support/processes/cluster-folder.js';
 import { command, type Ended } from '../../support/processes/command.js';
 import { reuseProcesses } from '../../support/processes/reused-processes.js';
@@ -43,6 +44,8 @@ test('a key of version 0.1.0 signs, is refreshed, and derives keys after that', 
   const early = await run('alice', derive);
   assert.match(early.stderr, /no keys can be derived .*\nhint: refresh the key first/);
 
+  assert.equal(errorIn(await run('alice', ['refresh'])).code, 'CONFIG');
+  for (const party of PARTIES) declineBackups(join(cwd, 'state', party, 'settings.json'));
   const { epoch, publicKey } = await together(PARTIES, 'refresh');
   assert.deepEqual([epoch, publicKey], [1, first.publicKey]);
   const [derived] = eventsIn((await run('bob', derive)).stdout) as unknown as [PrintedResult];

@@ -4,7 +4,7 @@ import '../../support/shortcuts.js';
 import '../../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { createPrivateKey, generateKeyPairSync, randomBytes } from 'node:crypto';
+import { createPrivateKey, randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
@@ -15,6 +15,7 @@ import { signPsbt } from '#src/apps/sdk/bitcoinjs.js';
 import { connect, type Key } from '#src/apps/sdk/connect.js';
 import { toHex } from '#src/core/bytes.js';
 import { policyWith } from '../../support/approvals/people.js';
+import { writeRecoveryKey } from '../../support/backups/settings.js';
 import { DaemonProcesses, errorIn } from '../../support/daemons/daemon-processes.js';
 import { loseAndRecover } from '../../support/daemons/lost-share.js';
 import { finalised } from '../../support/input/psbts.js';
@@ -70,6 +71,7 @@ async function draft(): Promise<Psbt> {
     .addOutput({ ...outputFieldsOf(await key.derive('1/0')), value: 29_000n });
 }
 
+const RECOVERY_KEYS = ['--recovery-key', 'alice.key.pem', 'bob.key.pem'];
 const SIGN = ['sign', '--key=vault', '--message-file=payment.psbt'];
 
 async function assertPays(...more: readonly string[]): Promise<void> {
@@ -80,11 +82,8 @@ async function assertPays(...more: readonly string[]): Promise<void> {
 before(async () => {
   const policy = { threshold: 2, of: PARTIES };
   const { cwd } = await makeFolder('taproot', PARTIES, { multiplication: 'ot', policy });
-  const safe = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-  writeFileSync(join(cwd, 'safe.pem'), safe.privateKey.export({ type: 'pkcs8', format: 'pem' }));
-  writeFileSync(join(cwd, 'safe.pub.pem'), safe.publicKey.export({ type: 'spki', format: 'pem' }));
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
-    backup: { to: join(cwd, 'safe.pub.pem') },
+    backup: { to: writeRecoveryKey(cwd, self) },
     presignatures: 0,
     arithmetic: self === 'alice' ? 'typescript' : 'openssl',
     audit: { facts: true },
@@ -244,18 +243,18 @@ test('the key signs payments after a resharing to a nested signing policy', LONG
 
 test('backups are verified and recovered, and their export is imported as the same key', async () => {
   for (const self of ['alice', 'bob'])
-    await runAt(self, 'backup', 'create', '--key=vault', '--to=safe.pub.pem', `--out=${self}.backup`);
+    await runAt(self, 'backup', 'create', '--key=vault', `--to=${self}.pub.pem`, `--out=${self}.backup`);
   const { cwd } = daemons;
   const files = ['alice.backup', 'bob.backup'];
   const verified = await command(['backup', 'verify', ...files, `--public-key=${toHex(key.point)}`], { cwd });
   assert.equal(verified.status, 0, verified.stderr);
 
   const elsewhere = '--state=state/recovered';
-  await runAt('bob', 'backup', 'recover', 'bob.backup', '--recovery-key=safe.pem', elsewhere);
+  await runAt('bob', 'backup', 'recover', 'bob.backup', '--recovery-key=bob.key.pem', elsewhere);
   const recovered = JSON.parse(await runAt('bob', 'keys', `--key=${key.id}`, '--json', elsewhere));
   assert.deepEqual([recovered.bitcoin, recovered.descriptors], [key.bitcoinAddress, key.descriptors]);
 
-  const exported = await command(['backup', 'export', ...files, '--recovery-key=safe.pem', '--out=whole'], {
+  const exported = await command(['backup', 'export', ...files, ...RECOVERY_KEYS, '--out=whole'], {
     cwd,
     input: `${key.id.slice(0, 8)}\n`,
   });
@@ -268,7 +267,7 @@ test('backups are verified and recovered, and their export is imported as the sa
 });
 
 test('the export with --xprv has the private keys of all addresses of the wallet', async () => {
-  const files = ['alice.backup', 'bob.backup', '--recovery-key=safe.pem', '--out=wallet', '--xprv'];
+  const files = ['alice.backup', 'bob.backup', ...RECOVERY_KEYS, '--out=wallet', '--xprv'];
   const input = `${key.id.slice(0, 8)}\n`;
   const exported = await command(['backup', 'export', ...files], { cwd: daemons.cwd, input });
   assert.equal(exported.status, 0, exported.stderr);

@@ -75,6 +75,13 @@ test('old passkeys approve under the old rule, except for that of the suspended 
   await assertPaid(await paid, dollars(5_000n));
 });
 
+test('takes no new share until the operators have decided on backups', async () => {
+  const { code, message } = await cluster.try('alice', 'keygen', { name: 'early' });
+  assert.equal(code, 'CONFIG');
+  assert.match(message, /backup setup/);
+  for (const self of PARTIES) await cluster.run(`backup setup --none --self ${self}`);
+});
+
 test('creates an Ed25519 key under the old rule for new keys, and signs with it and with an old key', async () => {
   await cluster.atRest();
   const made = cluster.call('alice', 'keygen', { name: 'new', curve: 'Ed25519', kinds: ['text'] });

@@ -46,7 +46,8 @@ describe('the `ot` setups that 0.7.0 has stored', { skip: LACKS_RELEASES }, () =
     const launcher = join(buildRelease('0.7.0', 'program'), 'scripts/ecdsa-mpc.js');
     const { cwd } = await makeFolder('setups', PARTIES, { multiplication: 'ot' });
     // Without a pool, each signature needs its setup.
-    daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ approval: 'auto', presignatures: 0 }));
+    const settings = { approval: 'auto', presignatures: 0, backup: undefined };
+    daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => settings);
     for (const self of PARTIES) daemons.install(self, launcher);
     await daemons.startAll();
     assert.equal((await daemons.status('alice')).version, '0.7.0');

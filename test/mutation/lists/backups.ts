@@ -170,8 +170,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a refresh continues after its backup has failed',
-    file: 'signer/party/operations/refresh',
-    edits: [['isRequired: true', 'isRequired: false']],
+    file: 'signer/party/backups/new-share',
+    edits: [['isRequired || !isBackupFailure(error)', '!isBackupFailure(error)']],
     test: 'signer/daemon/keys/backups',
     named: 'fails after the folder was checked',
   },

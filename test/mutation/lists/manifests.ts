@@ -239,7 +239,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'automatic backups go to a replaced recovery key',
     file: 'signer/party/backups/auto-backup',
-    edits: [['checkNotReplaced(store, this.fingerprint); if (manifestsOf', 'if (manifestsOf']],
+    edits: [['checkNotReplaced(store, this.fingerprint); this.#folder', 'this.#folder']],
     test: replacedKey,
     named: 'makes no automatic backup',
   },

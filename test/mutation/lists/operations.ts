@@ -203,8 +203,8 @@ export const mutants: readonly Mutant[] = [
     file: 'signer/party/operations/keygen',
     edits: [
       [
-        'rounds: dkgRounds(session), terms: { terms: attributesText(attributes), network: network ?? MAIN_NETWORK },',
-        'rounds: dkgRounds(session),',
+        'rounds: dkgRounds(params), terms: { terms: attributesText(attributes), network: network ?? MAIN_NETWORK },',
+        'rounds: dkgRounds(params),',
       ],
       [
         'rounds: pendingRounds(session.curve), terms: { terms: attributesText(attributes), network: network ?? MAIN_NETWORK },',

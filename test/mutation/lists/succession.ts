@@ -97,7 +97,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a refresh without a pairwise setup ignores a failed proof',
     file: 'mpc/protocol/refresh',
-    edits: [['share, share, store)', 'share, share, store).catch(() => undefined)']],
+    edits: [['await store?.(share, made); });', 'await store?.(share, made); }).catch(() => undefined);']],
     test: 'adversary/stand-in',
     named: 'an impostor cannot take part in a refresh that makes no pairwise setup',
   },

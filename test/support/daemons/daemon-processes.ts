@@ -24,6 +24,7 @@ import type { OperationName, ParamsOf } from '#src/signer/party/operations/table
 import { AUDIT_FILE } from '#src/signer/storage/audit/log.js';
 import type { AuditRecord } from '#src/signer/storage/audit/record.js';
 import { type AuditVerification, verifyLogs } from '#src/signer/storage/audit/verify.js';
+import { NO_BACKUP } from '../backups/settings.js';
 import { eventsIn, type PrintedResult } from '../processes/cluster-folder.js';
 import { type CommandOptions, type Ended, type Running, startCommand } from '../processes/command.js';
 import { runReused } from '../processes/reused-processes.js';
@@ -80,13 +81,14 @@ export class DaemonProcesses {
     return join(this.stateOf(self), CONTROL_SOCKET);
   }
 
-  /** Writes the settings that the daemon of `self` reads at its next start. By default it wants no backup. */
+  /**
+   * Writes the settings that the daemon of `self` reads at its next start. By default it wants no backup.
+   * `backup: undefined` leaves that setting out, as a release before 0.8.0 needs it.
+   */
   configure(self: PartyName, settings: object): void {
-    writeFileSync(
-      join(this.stateOf(self), SETTINGS_FILE),
-      JSON.stringify({ backup: { to: null }, ...settings }),
-      { mode: 0o600 },
-    );
+    writeFileSync(join(this.stateOf(self), SETTINGS_FILE), JSON.stringify({ ...NO_BACKUP, ...settings }), {
+      mode: 0o600,
+    });
   }
 
   /** Makes all later processes of `self` use another build, which `launcher` starts, or this one again. */

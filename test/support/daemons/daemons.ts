@@ -89,7 +89,7 @@ export interface DaemonSettings {
   readonly policy?: string;
   /** Whether the audit log records notes and decoded fields. */
   readonly facts?: boolean;
-  /** The backup settings. By default, refreshed shares are not backed up. */
+  /** The backup settings. By default the party wants no backup. */
   readonly backup?: BackupSettings;
   /** The operator's files. By default, the backup folder gets no configuration file. */
   readonly files?: DaemonParts['files'];

@@ -6,8 +6,8 @@ import { until } from '../until.js';
 import { type DaemonProcesses, resultIn } from './daemon-processes.js';
 
 /**
- * Backs up a key at `self`, deletes the key's files, and recovers the share. The recovery key must be in
- * `safe.pem` and `safe.pub.pem`. Returns when the restarted daemon knows the key's name again.
+ * Backs up a key at `self`, deletes the key's files, and recovers the share. The recovery key must come from
+ * `writeRecoveryKey`. Returns when the restarted daemon knows the key's name again.
  */
 export async function loseAndRecover(daemons: DaemonProcesses, self: string, keyId: string): Promise<void> {
   const file = `lost-${keyId}.backup`;
@@ -17,7 +17,7 @@ export async function loseAndRecover(daemons: DaemonProcesses, self: string, key
       'backup',
       'create',
       `--key=${keyId}`,
-      '--to=safe.pub.pem',
+      `--to=${self}.pub.pem`,
       `--out=${file}`,
       '--json',
     ),
@@ -27,7 +27,13 @@ export async function loseAndRecover(daemons: DaemonProcesses, self: string, key
   const lost = readdirSync(state).filter((name) => name.startsWith(keyId));
   assert.notDeepEqual(lost, []);
   for (const name of lost) rmSync(join(state, name));
-  const { status, stderr } = await daemons.run(self, 'backup', 'recover', file, '--recovery-key=safe.pem');
+  const { status, stderr } = await daemons.run(
+    self,
+    'backup',
+    'recover',
+    file,
+    `--recovery-key=${self}.key.pem`,
+  );
   assert.equal(status, 0, stderr);
   await daemons.startAll();
   await until(

@@ -9,6 +9,7 @@ import { after } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { PartyName } from '#src/core/errors.js';
 import { isStateFolder, type StoredKey } from '#src/signer/storage/keystore/keystore.js';
+import { declineBackups } from '../backups/settings.js';
 import { copyFolder } from '../storage/copy-folder.js';
 import { contents, openKeystore, PASSPHRASE } from '../storage/stored-keys.js';
 import { type Chance, either, TORTURE } from '../torture.js';
@@ -104,6 +105,8 @@ async function within(millis: number, event: Promise<unknown>): Promise<void> {
 const argsOf = (self: PartyName, args: readonly string[]): string[] => [
   ...args,
   `--self=${self}`,
+  // A party may have no state folder that could hold the settings.
+  '--settings=settings.json',
   '--json',
   '--timeout=5m',
   '--connect-timeout=2m',
@@ -126,6 +129,7 @@ export class KilledParties {
     this.#cwd = cwd;
     this.#chance = chance;
     writeFileSync(join(cwd, 'passphrase'), `${PASSPHRASE}\n`, { mode: 0o600 });
+    declineBackups(join(cwd, 'settings.json'));
   }
 
   stateOf(self: PartyName): string {

@@ -82,7 +82,11 @@ export class PaymentUpgrade<Id extends string> implements Disposable {
     this.#node = await StandInNode.start();
     const [policy, nodes] = [{ threshold: 2, of: PARTIES }, [this.#node.address]];
     const { cwd } = await makeFolder(basename(release), PARTIES, { multiplication: 'ot', policy, tokens });
-    this.daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ ...SETTINGS, nodes }));
+    this.daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({
+      ...SETTINGS,
+      nodes,
+      backup: undefined,
+    }));
     for (const self of PARTIES)
       this.daemons.install(self, join(release, self === 'alice' ? 'faulty.js' : 'scripts/ecdsa-mpc.js'));
     await this.daemons.startAll();

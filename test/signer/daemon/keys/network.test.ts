@@ -13,6 +13,7 @@ import { crypto, networks, Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { connect } from '#src/apps/sdk/connect.js';
 import { decode, encode, type PlainData } from '#src/core/codec.js';
 import { parseBackup } from '#src/mpc/backup/backup-file.js';
+import { writeRecoveryKey } from '../../../support/backups/settings.js';
 import { DaemonProcesses } from '../../../support/daemons/daemon-processes.js';
 import { freePort } from '../../../support/network/ports.js';
 import { clusterFolders } from '../../../support/processes/cluster-folder.js';
@@ -37,10 +38,9 @@ before(async () => {
     approval: 'auto',
     audit: { facts: true },
     approveAlso: ['import', 'reshare'],
-    backup: { to: join(cwd, 'recovery.pub.pem') },
+    backup: { to: writeRecoveryKey(cwd, self) },
     api: self === 'alice' ? { address: `127.0.0.1:${port}` } : undefined,
   }));
-  await run('alice', 'backup', 'keygen', '--type=p256', '--out=recovery');
   await daemons.startAll();
 });
 
@@ -60,7 +60,7 @@ async function refused(why: RegExp, self: string, ...args: string[]): Promise<vo
 const shown = async (self: string, key: string) =>
   JSON.parse(await run(self, 'keys', `--key=${key}`, '--json'));
 const backUp = (self: string, key: string, file: string) =>
-  run(self, 'backup', 'create', `--key=${key}`, '--to=recovery.pub.pem', `--out=${file}`);
+  run(self, 'backup', 'create', `--key=${key}`, `--to=${self}.pub.pem`, `--out=${file}`);
 const backupIn = (file: string): string => readFileSync(join(daemons.cwd, file), 'utf8');
 
 function fileWith(name: string, text: string): string {
@@ -116,7 +116,7 @@ test('a key keeps its network through an attribute change, a refresh, a resharin
   assert.match(await run('charlie', 'backup', 'inspect', 'trial.backup'), /^Network: +regtest$/m);
   assertBound('trial.backup');
   const elsewhere = '--state=state/recovered';
-  await run('charlie', 'backup', 'recover', 'trial.backup', '--recovery-key=recovery.key.pem', elsewhere);
+  await run('charlie', 'backup', 'recover', 'trial.backup', '--recovery-key=charlie.key.pem', elsewhere);
   assert.deepEqual(
     {
       ...JSON.parse(await run('charlie', 'keys', `--key=${first.keyId}`, '--json', elsewhere)),
@@ -246,7 +246,7 @@ test('if a key was imported for two networks, neither a resharing nor a recovery
     'backup',
     'recover',
     'old.backup',
-    '--recovery-key=recovery.key.pem',
+    '--recovery-key=bob.key.pem',
   );
 });
 

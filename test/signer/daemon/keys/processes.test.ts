@@ -3,10 +3,11 @@
 import '../../../support/shortcuts.js';
 import '../../../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
-import { mkdirSync, readdirSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import type { PartyName } from '#src/core/errors.js';
+import { writeRecoveryKey } from '../../../support/backups/settings.js';
 import { assertSigned, DaemonProcesses } from '../../../support/daemons/daemon-processes.js';
 import { freePort } from '../../../support/network/ports.js';
 import { clusterFolders } from '../../../support/processes/cluster-folder.js';
@@ -19,7 +20,7 @@ const PARTIES = ['alice', 'bob', 'charlie'];
 const makeFolder = clusterFolders();
 let daemons: DaemonProcesses;
 let monitor: string;
-/** alice's backup settings. The other parties start without any. */
+/** alice's backup settings. The other parties want no backup at first. */
 let backup: { readonly to: string; readonly folder: string };
 
 /** Runs a command, asserts that it succeeds, and returns its output. */
@@ -62,7 +63,11 @@ test('refresh and reshare print the path of the backup that was written to the c
 test('`status` and the metrics of a daemon say whose backups are missing', async () => {
   const line = async () => /^Backups: +(.+)$/m.exec((await daemons.run('alice', 'status')).stdout)?.[1];
   assert.equal(await line(), 'MISSING for treasury (bob, charlie)');
-  for (const self of ['bob', 'charlie']) await run(self, 'backup', 'setup', backup.to);
+  for (const self of ['bob', 'charlie']) {
+    const to = writeRecoveryKey(daemons.cwd, self);
+    rmSync(join(daemons.cwd, `${self}.key.pem`));
+    await run(self, 'backup', 'setup', to);
+  }
   await until(async () => (await daemons.status('alice')).backups.complete === 1, 'alice knows it');
   assert.equal(await line(), 'all shares of the key have a backup');
   const metrics = await (await fetch(`http://${monitor}/metrics`)).text();
