@@ -3,13 +3,15 @@
  * each of them.
  */
 
-import { fromHex, Secret, toHex } from '../../core/bytes.js';
+import { concatBytes, fromHex, Secret, toHex } from '../../core/bytes.js';
 import { invariant, MpcError } from '../../core/errors.js';
 import type { Backup } from '../../mpc/backup/backup-file.js';
 import type { Point } from '../../mpc/crypto/curve/curve.js';
 import { privateKeyPem } from '../../mpc/crypto/curve/pem.js';
 import { reducedScalar } from '../../mpc/crypto/schnorr/seed.js';
+import type { SharingHistory } from '../../mpc/protocol/key-share.js';
 import { networkOf } from '../../policy/content/networks.js';
+import { isForBitcoin } from '../../signer/party/key-network.js';
 import { wifLine } from './wif-key.js';
 
 export type KeyFormat = 'pem' | 'hex' | 'wif' | 'xprv';
@@ -26,49 +28,72 @@ const SCALAR_NOTE =
   'one derives a different key. Import it with --curve Ed25519 --scalar';
 const TAPROOT_NOTE =
   'The file has the internal key of Taproot, as a key on secp256k1. Import it with --curve BIP-340';
-const NO_CHAIN_CODE_NOTE =
-  'The file does not cover derived keys, such as the addresses of a wallet: use --xprv for that';
+const BOTH_FORMS_NOTE =
+  'The last line of the file is the extended private key. Give that to a wallet: only it covers the derived addresses';
+const NO_CHAIN_CODE_NOTE = 'The file does not cover derived keys';
 
 /**
  * Chooses the file format for a key. The default is PEM, or hex for Ed25519. Throws `USAGE` if the key cannot
  * be written in that form.
+ *
+ * Nothing in a backup says whether derived addresses are in use. So by default, the extended private key
+ * follows the PEM, where the readers of PEM ignore it (RFC 7468 §2).
  */
 export async function formOf(
-  { curve, publicKey, history }: Backup['subject'],
+  subject: Backup['subject'],
   format: KeyFormat | undefined,
 ): Promise<KeyFileForm> {
-  const isForWallets = curve.name === 'secp256k1' || curve.name === 'BIP-340';
-  const notes = curve.name === 'BIP-340' ? [TAPROOT_NOTE] : [];
+  const { curve, publicKey, history } = subject;
+  const isForWallets = isForBitcoin(curve.name);
   const hint = format === 'xprv' ? 'leave out --xprv' : 'leave out --format';
   if (curve.name === 'Ed25519' && format === 'pem')
     throw new MpcError('USAGE', 'a key on Ed25519 has no seed, which PEM needs', { hint });
   if (format === 'wif' && !isForWallets)
     throw new MpcError('USAGE', `WIF is for Bitcoin, which has no keys on ${curve.name}`, { hint });
-  if (format !== 'xprv') {
-    if (curve.name === 'Ed25519') return { write: (x) => scalarFile(x, publicKey), note: SCALAR_NOTE };
-    if (isForWallets && history !== undefined) notes.push(NO_CHAIN_CODE_NOTE);
-    const write = {
-      pem: (x: Secret) => privateKeyPem(curve, x),
-      hex: hexLine,
-      wif: (x: Secret) => wifLine(x, networkOf(history ?? {}).prefixes.wif),
-    }[format ?? 'pem'];
-    return { write, note: notes.join('. ') || undefined };
-  }
-  if (!isForWallets)
+  if (format === 'xprv' && !isForWallets)
     throw new MpcError('USAGE', `a key on ${curve.name} has no extended private key`, { hint });
-  if (history === undefined)
+  if (format === 'xprv' && history === undefined)
     throw new MpcError('USAGE', 'these backups have no chain code, and so their key has no derived keys', {
       hint,
     });
+  const notes = curve.name === 'BIP-340' ? [TAPROOT_NOTE] : [];
+  if (history !== undefined && isForWallets && (format ?? 'xprv') === 'xprv') {
+    const extended = await extendedKeyWriter(history);
+    if (format === 'xprv') return { write: extended, note: notes[0] };
+    const write = (x: Secret): Secret => {
+      using pem = privateKeyPem(curve, x);
+      using line = extended(x);
+      return Secret.own(concatBytes(pem.bytes, line.bytes));
+    };
+    return { write, note: [...notes, BOTH_FORMS_NOTE].join('. ') };
+  }
+  if (curve.name === 'Ed25519') notes.push(SCALAR_NOTE);
+  if (history !== undefined)
+    notes.push(
+      isForWallets
+        ? `${NO_CHAIN_CODE_NOTE}, such as the addresses of a wallet: use --xprv for that`
+        : `${NO_CHAIN_CODE_NOTE}: keep the backups, which have the chain code`,
+    );
+  const write = {
+    pem: (x: Secret) => privateKeyPem(curve, x),
+    hex: hexLine,
+    wif: (x: Secret) => wifLine(x, networkOf(history ?? {}).prefixes.wif),
+  }[format === 'hex' || format === 'wif' ? format : 'pem'];
+  return {
+    write: curve.name === 'Ed25519' ? (x) => scalarFile(x, publicKey) : write,
+    note: notes.join('. ') || undefined,
+  };
+}
+
+async function extendedKeyWriter(history: SharingHistory): Promise<KeyFileForm['write']> {
   const { HDKey } = await import('@scure/bip32');
   const versions = networkOf(history).xpub;
-  const write = (x: Secret): Secret => {
+  return (x) => {
     const key = new HDKey({ versions, privateKey: Uint8Array.from(x.bytes), chainCode: history.chainCode });
     const file = lineOf(key.privateExtendedKey);
     key.wipePrivateData();
     return file;
   };
-  return { write, note: notes[0] };
 }
 
 /** Encodes a secret as hex followed by a newline. It uses no string, because a string cannot be wiped. */

@@ -109,7 +109,10 @@ export async function readPrivateKey(path: string, prompt: Prompt | undefined): 
         lacksByteOrderMark(bytes) ? BYTE_ORDER_MARK_HINT : hintFor(word),
       );
     using pem = Secret.own(new TextEncoder().encode(text));
-    return await opensslKey(pem.bytes, true, ask, hintFor(word));
+    const [, extended] = /PRIVATEKEY-----([xt]prv.*)$/.exec(word) ?? [];
+    if (extended === undefined) return await opensslKey(pem.bytes, true, ask, hintFor(word));
+    using key = await opensslKey(pem.bytes, true, ask, hintFor(word));
+    return await withChainCode(key, extended);
   } finally {
     bytes.fill(0);
     forgetLastMatch();
@@ -284,6 +287,18 @@ async function extendedKey(text: string): Promise<PrivateKeyFile> {
       `copy the whole text that begins with ${text.slice(0, 4)}`,
     );
   }
+}
+
+/**
+ * Reads the default file of `backup export`, in which an extended private key follows the PEM. Its addresses
+ * have no hardened steps, so it strands no coins.
+ */
+async function withChainCode({ privateKey }: PrivateKeyFile, extended: string): Promise<PrivateKeyFile> {
+  using other = await extendedKey(extended);
+  const { curve, chainCode, network } = other;
+  if (equalBytes(privateKey.bytes, other.privateKey.bytes))
+    return found(privateKey.clone(), { curve: curve!, chainCode: chainCode!, network: network! });
+  throw unreadable('the file has 2 private keys', 'give a file with only the key that you mean');
 }
 
 const UNCOMPRESSED =

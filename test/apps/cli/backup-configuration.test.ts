@@ -64,7 +64,10 @@ const shared = new HoldersOfKey();
 after(() => shared[Symbol.dispose]());
 const recoveryKey = await newRecoveryKey('hpke-p256');
 const { recipient, privateKey } = recoveryKey;
+const ofBob = await newRecoveryKey('hpke-p256');
 const safe = folderOf({
+  'bob.key.pem': ofBob.privatePem,
+  'bob.pub.pem': publicPemOf(ofBob),
   'key.pem': recoveryKey.privatePem,
   'pub.pem': publicPemOf(recoveryKey),
   passphrase: PASSPHRASE,
@@ -90,7 +93,7 @@ for (const self of HOLDERS)
   await holders.daemons.start(self, {
     policy,
     files,
-    backup: { to: join(safe, 'pub.pem'), folder: live[self]! },
+    backup: { to: join(safe, self === 'bob' ? 'bob.pub.pem' : 'pub.pem'), folder: live[self]! },
   });
 const alice = holders.at('alice');
 const { keyId } = holders.sharing;
@@ -505,15 +508,12 @@ test('a recovered party does not write into the folder that it was recovered fro
   assert.deepEqual(contentOf(copy), before);
 });
 
-test('the drill says whether the configuration is there, and that one recovery key opens a quorum', async (t) => {
+test('the drill says whether the configuration is there', async (t) => {
   const output = captureOutput(t);
   const without = copyOf('alice');
   fs.rmSync(join(without, NAME));
   await verifyFolders([without, live.bob!], {});
-  assert.match(
-    output(),
-    /one recovery key .* opens the shares of alice, bob.*configuration of alice is missing.*✓ the configuration of bob is there/,
-  );
+  assert.match(output(), /configuration of alice is missing.*✓ the configuration of bob is there/);
 });
 
 test('--check shows the freezes and suspensions', async () => {
@@ -535,17 +535,22 @@ test('with copies of two days, the drill names the common epoch, and its command
     said,
     /the newest epoch that a quorum has is epoch 0, of alice, bob.* --self alice --trust bob ecdsa/,
   );
-  const flags = /( --self bob --trust alice --epoch \S+)/.exec(said)![1]!;
+  const asBob = ` --recovery-key ${safe}/bob.key.pem`;
+  const flags = asBob + /( --self bob --trust alice --epoch \S+)/.exec(said)![1]!;
   const cwd = folderOf();
   assert.match(
     (await recover(cwd, newer, `${flags} --yes --json`)).stdout,
     /"event":"backup-opened".*"epoch":0/,
   );
-  assert.equal((await recover(cwd, newer)).status, 0);
+  assert.equal((await recover(cwd, newer, asBob)).status, 0);
   assert.match(unfolded(await recover(cwd, newer, flags)), /has a share of epoch 1.*move .* away/s);
 
   const exported = (more: string) =>
-    run(cwd, `backup export ${old} ${newer} ${more} --recovery-key ${safe}/key.pem`, `${id.slice(0, 8)}\n`);
+    run(
+      cwd,
+      `backup export ${old} ${newer} ${more} --recovery-key ${safe}/key.pem ${safe}/bob.key.pem`,
+      `${id.slice(0, 8)}\n`,
+    );
   assert.match(unfolded(await exported('--out x --key payroll')), /no key called .payroll./);
   await exported('--out key.hex --format hex');
   await exported(`--out key.pem --key ${id.slice(0, 8)}`);

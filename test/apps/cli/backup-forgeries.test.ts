@@ -327,7 +327,8 @@ test("recovery from a single file marks the attributes from an old share's manif
 
 test('no forged manifest makes the drill skip a key, or overlook its backups', async (t) => {
   const output = captureOutput(t);
-  const proved = (party: string) => backupFile(current, recipient, { party, hasProof: true });
+  const proved = async (party: string) =>
+    backupFile(current, (await newRecoveryKey('hpke-p256')).recipient, { party, hasProof: true });
   const alice = { ...realFiles, 'real.backup': await proved('alice') };
   const bob = { 'real.backup': await proved('bob') };
   const deleted = { ...FORGED, state: 'pending-deletion', deletedAt: '2021-01-01T00:00:00.000Z' } as const;

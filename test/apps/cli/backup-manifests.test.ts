@@ -10,12 +10,13 @@ import { randomBytes } from '#src/core/bytes.js';
 import { makeSharing, printId } from '#src/mpc/protocol/key-share.js';
 import { recoveryStateOf } from '#src/signer/party/backups/losses.js';
 import { manifestName, manifestText, readManifest } from '#src/signer/party/backups/manifest-file.js';
+import { isSuperseded } from '#src/signer/party/backups/manifest-rank.js';
 import { manifestsOf } from '#src/signer/party/backups/manifests.js';
 import { restoreManifest } from '#src/signer/party/backups/restore.js';
 import { backUpStored } from '#src/signer/party/backups/stored-backup.js';
 import { NO_LOG } from '#src/signer/party/key-log.js';
 import { KeyRing } from '#src/signer/party/key-ring.js';
-import { allOf, epochOf, isSuperseded, readBackupFolder } from '#src/signer/party/recovery/folder.js';
+import { allOf, epochOf, readBackupFolder } from '#src/signer/party/recovery/folder.js';
 import { recoverInto } from '#src/signer/party/recovery/shares.js';
 import { Keystore } from '#src/signer/storage/keystore/keystore.js';
 import { HOLDERS, HoldersOfKey } from '../../support/daemons/holders.js';
@@ -34,7 +35,8 @@ after(() => {
   shared[Symbol.dispose]();
   remove();
 });
-const { recipient, privateKey, privatePem } = await newRecoveryKey('hpke-p256');
+const { recipient, privateKey } = await newRecoveryKey('hpke-p256');
+const ofBob = await newRecoveryKey('hpke-p256');
 const holders = await shared.start();
 const { keyId } = holders.sharing;
 const NAME = manifestName('alice', keyId);
@@ -49,7 +51,11 @@ function copyOf(folder?: string): string {
 async function backUp(self: string, folder: string): Promise<void> {
   const { epoch, shid } = holders.key(self)!.sharings[0]!.sharing;
   using share = holders.at(self).keystore.loadShare(keyId, shid);
-  await backUpStored(share, { recipient, file: join(folder, `${epoch}.backup`) }, holders.at(self).context);
+  const target = {
+    recipient: self === 'bob' ? ofBob.recipient : recipient,
+    file: join(folder, `${epoch}.backup`),
+  };
+  await backUpStored(share, target, holders.at(self).context);
 }
 
 // Set up a key whose current epoch is 1, followed by two failed refreshes.
@@ -250,7 +256,7 @@ test('a party that has left a key does not recover its old share', async () => {
 test('recovery from a single file warns if the party has left the key', async () => {
   const { cwd } = await makeCluster('left', HOLDERS);
   writeFileSync(join(cwd, 'passphrase'), 'a passphrase for tests', { mode: 0o600 });
-  writeFileSync(join(cwd, 'key.pem'), privatePem, { mode: 0o600 });
+  writeFileSync(join(cwd, 'key.pem'), ofBob.privatePem, { mode: 0o600 });
   const flags = ['--self=bob', '--recovery-key=key.pem', '--passphrase-file=passphrase'];
   const { stderr } = await command(['backup', 'recover', join(bob, '1.backup'), ...flags], { cwd });
   assert.match(stderr, /superseded: its manifest says that bob no longer holds the key/);

@@ -37,6 +37,8 @@ type Files = Record<string, string>;
 const makeCluster = clusterFolders();
 const folderOf = backupFolders();
 const recoveryKey = await newRecoveryKey('hpke-p256');
+const recoveryKeys = new Map([['alice', recoveryKey]]);
+for (const party of ['bob', 'charlie']) recoveryKeys.set(party, await newRecoveryKey('hpke-p256'));
 const sharingAt = newKey();
 const [first, second, current, failed] = [sharingAt(0), sharingAt(1), sharingAt(2), sharingAt(3)];
 const MANIFEST = manifestName('alice', current.sharing.keyId);
@@ -46,7 +48,10 @@ const nameOf = ({ sharing }: Known, party = 'alice'): string => `${backupStem(pa
 async function backupsOf(party: string, sharings: readonly Known[], hasProof = false): Promise<Files> {
   const files: Files = {};
   for (const known of sharings)
-    files[nameOf(known, party)] = await backupFile(known, recoveryKey.recipient, { party, hasProof });
+    files[nameOf(known, party)] = await backupFile(known, recoveryKeys.get(party)!.recipient, {
+      party,
+      hasProof,
+    });
   return files;
 }
 

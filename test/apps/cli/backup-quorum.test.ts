@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { toHex } from '#src/core/bytes.js';
 import { backupToText } from '#src/mpc/backup/backup-file.js';
+import { fingerprint } from '#src/mpc/backup/recipient.js';
 import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
 import { publicKeyPem } from '#src/mpc/crypto/curve/pem.js';
 import { command } from '../../support/processes/command.js';
@@ -32,11 +33,14 @@ const keys = (...parties: string[]): string[] => [
   ...parties.map((party) => `${party}.pem`),
 ];
 
+const fingerprints = new Map<string, string>();
+
 before(async () => {
   for (const shared of shares) {
     const { party } = shared.subject;
     const { recipient, privatePem } = await newRecoveryKey('hpke-p256');
     writeFileSync(pathOf(`${party}.backup`), backupToText(backupOf(shared, recipient)));
+    fingerprints.set(party, fingerprint(recipient));
     writeFileSync(pathOf(`${party}.pem`), privatePem);
   }
   writeFileSync(pathOf('public.pem'), publicKeyPem(curve, publicKey));
@@ -47,14 +51,19 @@ test('verify says that the backups of a quorum rebuild the key', async () => {
   const files = backups('alice', 'dave', 'bob');
   const { status, stdout, stderr } = await verify(...files, '--public-key', 'public.pem');
   assert.deepEqual([status, stderr], [0, '']);
-  assert.equal(
-    stdout,
-    `✓ Together the backups rebuild the key ${hex} (epoch 1): alice + bob + dave\n  checked against: public key\n`,
-  );
+  const named = ['alice', 'bob', 'dave'].map((party) => ({ party, recoveryKey: fingerprints.get(party) }));
+  assert.deepEqual(stdout.trimEnd().split('\n'), [
+    `✓ Together the backups rebuild the key ${hex} (epoch 1): alice + bob + dave`,
+    '  checked against: public key',
+    ...named.map(
+      ({ party, recoveryKey }) =>
+        `  the backup of ${party} opens with the recovery key SHA-256 ${recoveryKey}`,
+    ),
+  ]);
   const json = JSON.parse((await verify(...files, '--json')).stdout);
   assert.deepEqual(json, {
     ...{ verified: true, against: 'itself', quorum: ['alice', 'bob', 'dave'] },
-    ...{ publicKey: hex, epoch: 1 },
+    ...{ publicKey: hex, epoch: 1, recoveryKeys: named },
   });
 });
 
@@ -89,7 +98,7 @@ test('export writes the whole key, with which OpenSSL signs under the same publi
   const { status, stdout, stderr } = await exportKey(`${digits}\n`, ...all);
   assert.equal(status, 0, stderr);
   assert.match(stderr, /Whoever has this file can sign alone, for ever/);
-  assert.match(stdout, new RegExp(`^✓ The key ${toHex(keyId)} is in whole.pem\n.*--xprv.*\n$`));
+  assert.match(stdout, new RegExp(`^✓ The key ${toHex(keyId)} is in whole.pem\n.*extended private key.*\n$`));
   assert.equal(statSync(pathOf('whole.pem')).mode & 0o777, 0o600);
 
   const openssl = (...args: string[]): string =>

@@ -217,13 +217,16 @@ test('recovery with the old key prints no warning if the settings name the key o
 test('the drill passes, and says that a party has replaced its recovery key, or has gone back to it', async (t) => {
   const output = captureOutput(t);
   const bob = folderOf({
-    'bob.backup': await backupFile(current, A.recipient, { party: 'bob', hasProof: true }),
+    'bob.backup': await backupFile(current, (await newRecoveryKey('hpke-p256')).recipient, {
+      party: 'bob',
+      hasProof: true,
+    }),
   });
   const drill = async (files: Record<string, string>): Promise<string> => {
     await verifyFolders([folderOf({ ...manifest, ...files }), bob], {});
     return output();
   };
-  assert.doesNotMatch(await drill({ 'b.backup': toB }), /recovery key/);
+  assert.doesNotMatch(await drill({ 'b.backup': toB }), /replaced|gone back/);
   const first = { 'old.backup': await backupFile(old, A.recipient) };
   const replaced = await drill({ ...first, 'b.backup': toB });
   assert.ok(

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { toHex } from '#src/core/bytes.js';
 import { backupToText } from '#src/mpc/backup/backup-file.js';
-import { recipientFromPem } from '#src/mpc/backup/recipient.js';
+import { fingerprint, recipientFromPem } from '#src/mpc/backup/recipient.js';
 import { publicKeyPem } from '#src/mpc/crypto/curve/pem.js';
 import { command, type Ended } from '../../support/processes/command.js';
 import { reuseProcesses } from '../../support/processes/reused-processes.js';
@@ -101,6 +101,7 @@ test('verify says what the backup was verified against', async () => {
   assert.deepEqual(json, {
     verified: true,
     against: 'public key',
+    recoveryKey: fingerprint(recipientFromPem(read('safe.pub.pem'))),
     ...{ party: 'alice', publicKey, epoch: 1, label: 'backup-alice-1' },
   });
 });

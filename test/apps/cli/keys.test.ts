@@ -352,7 +352,7 @@ test('backup create: writes a verified backup of the current share, which `keys`
   );
   assert.match(
     stdout,
-    /^✓ The backup opens to alice's share .*\(epoch 0\)\n {2}checked against: public key\n$/,
+    /^✓ The backup opens to alice's share .*\(epoch 0\)\n {2}checked against: public key\n {2}it opens with the recovery key /,
   );
   assert.match((await run('alice', 'keys')).stdout, /\nBackup: +first\.backup \(made 20[\d-]+\)\n$/);
   await fails(run('alice', ...args), 2, /first\.backup exists already/, /another file/);
@@ -373,7 +373,7 @@ test('backup create: encrypts to trustees, whose key files are named relative to
   assert.equal(made.status, 0, made.stderr);
   assert.match(made.stdout, /Key backed up with PVE \(trustees\)/);
   const { stdout } = await run('bob', 'backup', 'verify', 'trustees.backup', '--public-key=public.pem');
-  assert.match(stdout, /checked against: public key\n$/);
+  assert.match(stdout, /checked against: public key\n {2}it opens with the trustees /);
 });
 
 test('refresh: backs up the new share first, and marks the earlier backups as superseded', async () => {

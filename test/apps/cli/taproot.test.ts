@@ -263,7 +263,7 @@ test('backups are verified and recovered, and their export is imported as the sa
   assert.equal(toHex(schnorr.getPublicKey(Buffer.from(d, 'base64url'))), toHex(key.internalKey!));
   assert.match(await refusal('import', 'whole'), /has this private key on BIP-340/);
   assert.match(await refusal('import', 'whole', '--curve=BIP-340'), new RegExp(key.id));
-  assert.match(exported.stdout, /does not cover derived keys.*--xprv/);
+  assert.match(readFileSync(pathOf('whole'), 'utf8'), /-----\ntprv\w+\n$/);
 });
 
 test('the export with --xprv has the private keys of all addresses of the wallet', async () => {

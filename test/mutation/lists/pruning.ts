@@ -46,7 +46,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the backups of other parties are deleted',
     file,
-    edits: [['subject?.party !== party', 'subject === undefined']],
+    edits: [['subject?.party !== owner', 'subject === undefined']],
     test,
     named: onlySuperseded,
   },
@@ -60,7 +60,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the backup of a failed refresh stands in for the current one',
     file,
-    edits: [['isSameSharing(backup.subject, manifest.sharing)', 'true']],
+    edits: [['isSameSharing(backup.subject, sharing)', 'true']],
     test,
     named: incomplete,
   },
@@ -81,7 +81,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'one manifest hides the backups of another key with a similar id',
     file: 'signer/party/recovery/listing',
-    edits: [['keys.get(id)?.epoch ?? Infinity', 'Infinity']],
+    edits: [['confirmed.get(id) ?? Infinity', 'Infinity']],
     test,
     named: 'reads a backup if any manifest that fits its name may need it',
   },

@@ -1,8 +1,8 @@
 /** Backup folders that a test composes file by file, with real and with forged sharings of one key. */
 
 import { createPublicKey } from 'node:crypto';
-import { mkdtempSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { after, type TestContext } from 'node:test';
 import { concatBytes, randomBytes, Secret } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
@@ -192,8 +192,10 @@ export function backupFolders(): (files?: Readonly<Record<string, string>>) => s
   after(remove);
   return (files = {}) => {
     const folder = mkdtempSync(join(root, 'folder-'));
-    for (const [name, text] of Object.entries(files))
+    for (const [name, text] of Object.entries(files)) {
+      mkdirSync(dirname(join(folder, name)), { recursive: true });
       writeFileSync(join(folder, name), text, { mode: 0o600 });
+    }
     return folder;
   };
 }

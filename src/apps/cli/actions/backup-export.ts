@@ -39,7 +39,7 @@ export async function exportKey(
   const keys = recoveryKey.map((key) => readRecoveryKey(key));
   const named = onlyBackups(paths);
   const found = areFolders(named)
-    ? await findInFolders(named, wanted, keys, xprv || format === 'xprv', signal)
+    ? await findInFolders(named, wanted, keys, format === undefined || format === 'xprv', signal)
     : await readFiles(named, wanted);
   const files = found.map(({ file }) => file);
   const backups = found.map(({ backup }) => backup);

@@ -88,7 +88,9 @@ export async function answerFolder(
  * whole keys.
  */
 export function onlyParty(folder: string, flag = '--share-of'): PartyName {
-  const { others } = readBackupFolder(folder, '');
+  const found = readBackupFolder(folder, '');
+  // A party's own folder also has copies of its peers' backups.
+  const others = found.owners.length > 0 ? found.owners : found.others;
   if (others.length === 1) return others[0]!;
   const what = others.length === 0 ? 'no backup that can be read' : `backups of ${others.join(', ')}`;
   throw new MpcError('USAGE', `the folder holds ${what}`, {

@@ -7,19 +7,28 @@ import { randomBytes, toHex } from '../../../core/bytes.js';
 import { MpcError, type PartyName } from '../../../core/errors.js';
 import { savedHex, unwrapped } from '../../../core/saved-text.js';
 import { type Expected, type VerifiedAgainst, verifyBackup } from '../../../mpc/backup/backup.js';
+import type { Backup } from '../../../mpc/backup/backup-file.js';
+import { fingerprint } from '../../../mpc/backup/recipient.js';
+import { recipientFromText } from '../../../mpc/backup/trustees-file.js';
 import { quorumOf } from '../../../mpc/backup/whole-key.js';
 import type { Curve, Point } from '../../../mpc/crypto/curve/curve.js';
 import { groupNameOf, publicKeyFromPem } from '../../../mpc/crypto/curve/pem.js';
 import { compressed } from '../../../mpc/crypto/curve/public-key.js';
 import { inlineCompute } from '../../../mpc/protocol/compute/inline.js';
 import type { ClaimedSharing } from '../../../mpc/protocol/key-share.js';
+import { readRecipientText } from '../../../signer/party/backups/recipient-text.js';
 import {
   type ConfigurationResult,
   type DrillJob,
   type DrillResult,
   runDrill,
 } from '../../../signer/party/recovery/drill.js';
-import { inFile, labelOf, readBackup } from '../../../signer/party/recovery/files.js';
+import {
+  describeRecoveryKey,
+  distinctRecoveryKeys,
+  recoveryKeyOfBackup,
+} from '../../../signer/party/recovery/drill-recovery-keys.js';
+import { inFile, labelOf, listed, readBackup } from '../../../signer/party/recovery/files.js';
 import { readPem } from '../../../signer/storage/files/files.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
@@ -29,6 +38,8 @@ interface BackupVerifyOptions extends SharedOptions {
   readonly publicKey?: string;
   readonly shareOf?: PartyName;
   readonly publicShare?: string;
+  /** The files of the public recovery keys, or of trustees, to which the backups must be encrypted. */
+  readonly recoveryKey?: readonly string[];
 }
 
 export async function verify(paths: readonly string[], options: BackupVerifyOptions): Promise<void> {
@@ -39,15 +50,18 @@ export async function verify(paths: readonly string[], options: BackupVerifyOpti
     throw new MpcError('USAGE', '--share-of and --public-share are for one backup', {
       hint: 'compare several with --public-key',
     });
+  const recoveryKeys = options.recoveryKey && (await Promise.all(options.recoveryKey.map(fingerprintIn)));
   if (hasFolders) {
     const { json, publicKey: wanted } = options;
     return await verifyFolders(files, {
       json,
+      recoveryKeys,
       isWanted: wanted === undefined ? undefined : (sharing) => isKey(sharing, wanted),
     });
   }
   const verifyFile = async (file: string) => {
     const backup = readBackup(file);
+    checkRecoveryKey(backup, recoveryKeys);
     const expected = expectation(backup.subject.curve, options);
     return { backup, against: await verifyBackup(inlineCompute(randomBytes), backup, expected) };
   };
@@ -57,13 +71,37 @@ export async function verify(paths: readonly string[], options: BackupVerifyOpti
 
   const [{ backup, against }] = verified as [(typeof verified)[number]];
   const note = `checked against: ${AGAINST[against]}`;
-  if (!several) return printOutcome(backup, options, { verified: true, against }, note);
+  if (!several) {
+    const named = recoveryKeyOfBackup(backup);
+    printOutcome(backup, options, { verified: true, against, ...named }, note);
+    return options.json ? undefined : printLine(`  it opens with ${describeRecoveryKey(named)}`);
+  }
+  const named = distinctRecoveryKeys(verified.map((each) => recoveryKeyOfBackup(each.backup)));
   const quorum = quorumOf(verified.map((each) => each.backup));
   const { publicKey, epoch } = backup.subject;
   const hex = toHex(publicKey.toUncompressed());
-  if (options.json) return printJson({ verified: true, against, quorum, publicKey: hex, epoch });
+  if (options.json)
+    return printJson({ verified: true, against, quorum, publicKey: hex, epoch, recoveryKeys: named });
   printLine(`✓ Together the backups rebuild the key ${hex} (epoch ${epoch}): ${quorum.join(' + ')}`);
   printLine(`  ${note}`);
+  for (const each of named)
+    printLine(`  the backup of ${each.party} opens with ${describeRecoveryKey(each)}`);
+}
+
+async function fingerprintIn(file: string): Promise<string> {
+  const text = readRecipientText(file);
+  return fingerprint(await inFile(file, () => recipientFromText(text)));
+}
+
+/** Throws `BACKUP` unless the backup is encrypted to one of the `demanded` recovery keys, if there are any. */
+function checkRecoveryKey(backup: Backup, demanded: readonly string[] | undefined): void {
+  const named = recoveryKeyOfBackup(backup);
+  if (demanded === undefined || demanded.includes(named.recoveryKey)) return;
+  throw new MpcError(
+    'BACKUP',
+    `the backup is encrypted to ${describeRecoveryKey(named)}, not to SHA-256 ${demanded.join(' or ')}`,
+    { hint: `check which key is right; to change it, run \`ecdsa-mpc backup setup\` at ${named.party}` },
+  );
 }
 
 const AGAINST: Readonly<Record<VerifiedAgainst, string>> = {
@@ -132,31 +170,59 @@ function pointOfHex(curve: Curve, hex: string): Point | undefined {
 /** Runs the restore drill and prints its results. Throws `BACKUP` if it fails. */
 export async function verifyFolders(
   folders: readonly string[],
-  { json, isWanted }: Pick<DrillJob, 'isWanted'> & { readonly json?: boolean | undefined },
+  {
+    json,
+    isWanted,
+    recoveryKeys: demanded,
+  }: Pick<DrillJob, 'isWanted' | 'recoveryKeys'> & { readonly json?: boolean | undefined },
 ): Promise<void> {
   const say = (line: string): void => (json ? undefined : printLine(line));
   const onKey = (verdict: DrillResult): void => {
-    const { rebuilds, needed, parties, epoch, reason, warnings, earlier } = verdict;
+    const {
+      rebuilds,
+      needed,
+      parties,
+      epoch,
+      reason,
+      warnings,
+      earlier,
+      sharedRecoveryKey: shared,
+    } = verdict;
     if (rebuilds)
       say(`✓ ${labelOf(verdict)}: the backups of ${parties!.join(', ')} rebuild it (epoch ${epoch})`);
     else say(needed ? `✗ ${labelOf(verdict)}: ${reason}` : `- ${labelOf(verdict)}: skipped, ${reason}`);
+    if (shared !== undefined)
+      say(
+        `✗ ${labelOf(verdict)}: one recovery key (SHA-256 ${shared.fingerprint}) opens the shares of ${shared.holders.join(', ')}, so its owner has the whole key`,
+      );
     if (earlier !== undefined)
       say(`  the newest epoch that a quorum has is epoch ${earlier.epoch}, of ${earlier.parties.join(', ')}`);
     for (const warning of warnings) say(`  warning: ${warning}`);
   };
   const { keys, damaged, configurations, commands, rebuilt, error } = await runDrill(folders, {
     isWanted,
+    recoveryKeys: demanded,
     onKey,
   });
   const needed = keys.filter((key) => key.needed);
-  for (const line of configurationLines(configurations)) say(line);
+  const recoveryKeys = distinctRecoveryKeys(keys.flatMap((key) => key.recoveryKeys ?? []));
+  for (const each of recoveryKeys) say(`Backups of ${each.party} open with ${describeRecoveryKey(each)}`);
+  for (const line of [...configurationLines(configurations), ...peerCopyLines(keys)]) say(line);
   if (commands.length > 0)
     say('If you have no newer copies, recover the earlier epochs, one party on each machine:');
   for (const command of commands) say(`  ${command}`);
   for (const { file, reason } of damaged) say(`✗ ${file}: ${reason}`);
   say(`These folders rebuild ${rebuilt.size} of ${needed.length} ${needed.length === 1 ? 'key' : 'keys'}`);
-  if (json) printJson({ verified: error === undefined, keys, damaged, configurations, commands });
+  if (json)
+    printJson({ verified: error === undefined, keys, recoveryKeys, damaged, configurations, commands });
   if (error !== undefined) throw error;
+}
+
+function peerCopyLines(keys: readonly DrillResult[]): string[] {
+  return [...new Set(keys.flatMap(({ fromPeers = [] }) => fromPeers))].toSorted().map((party) => {
+    const labels = keys.filter(({ fromPeers }) => fromPeers?.includes(party)).map(labelOf);
+    return `warning: ${party} would come back only from a peer's copy, and so without its configuration and key attributes, for ${listed(labels)}`;
+  });
 }
 
 function configurationLines(configurations: readonly ConfigurationResult[]): string[] {

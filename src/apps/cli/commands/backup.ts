@@ -103,14 +103,18 @@ function verifyCommand(): Command {
   return new Command('verify')
     .summary('verify that backups are recoverable; needs no secret')
     .description(
-      'Verify, without any secret, that the recovery key can decrypt a backup to the right share. Use ' +
+      'Verify, without any secret, that a backup decrypts to the right share, and name its recovery key. Use ' +
         'the options to compare it with values that you trust.\n\n' +
         'With several files, the command also says whether they are enough to rebuild the key. With the ' +
         'backup folders of a quorum, it runs a restore drill: it fails if any key could not be rebuilt, ' +
-        'and says whether each folder has its configuration. No key is actually rebuilt.',
+        'or if one recovery key opens a quorum. It also says whether each folder has its configuration. No key is actually rebuilt.',
     )
     .argument('<files...>', 'backup files, or backup folders')
     .option('--public-key <key>', 'expected public key: a PEM file, or hex as `keys` prints it')
+    .option(
+      '--recovery-key <files...>',
+      'expected recovery keys: PEM public keys, or JSON lists of trustees; a backup to any other key does not count',
+    )
     .option('--share-of <name>', 'the party whose share the backup must contain')
     .option(
       '--public-share <hex>',
@@ -126,7 +130,7 @@ function pruneCommand(context: CommandContext): Command {
   return new Command('prune')
     .summary('delete old backups, after checking the off-site copies')
     .description(
-      "Delete this party's superseded backups, but only if the copies of the backup folders pass " +
+      "Delete this party's superseded backups, and those that it keeps for its peers, but only if the copies of the backup folders pass " +
         '`backup verify`. The command needs no secret, and the daemon may be running.\n\n' +
         'A key keeps its old backups unless both the copies and this folder have valid backups of its ' +
         'current shares. The exit status is 5 if any check fails.',
@@ -148,7 +152,9 @@ function recoverCommand(context: CommandContext): Command {
         'prints their instructions and asks for their answers.\n\n' +
         'From a folder, it recovers all keys of this party, with freezes and suspensions. It also ' +
         'offers to restore a missing cluster file, settings and approval policy, and creates a TLS key ' +
-        'and a CSR if there is no TLS key.',
+        'and a CSR if there is no TLS key.\n\n' +
+        "If the others cannot sign without this party, a peer's backup folder has its shares too. They sign " +
+        'nothing until you have confirmed their attributes.',
     )
     .argument('<file>', 'backup file, or a folder of backups')
     .option('--recovery-key <file>', 'PEM private recovery key, without passphrase; not for trustees')
@@ -209,8 +215,8 @@ function exportCommand({ signal }: CommandContext): Command {
       'Rebuild the private key offline from the backups of a quorum, and write it unencrypted to a ' +
         'new file (mode 0600). Anyone who has the file can sign alone, permanently: a refresh does not ' +
         'revoke it. You are asked to confirm.\n\n' +
-        'The default format is PKCS #8 PEM, or a hex scalar for Ed25519, whose shared keys have no ' +
-        'seed. From folders, the command uses the newest epoch that a quorum has.',
+        'The default format is PKCS #8 PEM. For secp256k1 and BIP-340, a last line has the extended private ' +
+        'key, which covers the derived keys. An Ed25519 key has no seed, and is written as a hex scalar. From folders, the command uses the newest epoch that a quorum has.',
     )
     .argument('<files...>', 'backup files, one per party, or backup folders')
     .addOption(keyOption())
@@ -224,14 +230,14 @@ function exportCommand({ signal }: CommandContext): Command {
     .addOption(
       new Option(
         '--format <format>',
-        'PEM, 64 hex digits as for Ethereum wallets, WIF for Bitcoin, or as --xprv',
+        'only the key itself, without derived keys: PEM, 64 hex digits as for Ethereum wallets, or WIF; or as --xprv',
       )
         .choices(['pem', 'hex', 'wif', 'xprv'])
         .conflicts('xprv'),
     )
     .option(
       '--xprv',
-      'write an extended private key, which also covers derived keys; for secp256k1 and BIP-340',
+      'write only the extended private key, which also covers derived keys; for secp256k1 and BIP-340',
     )
     .action(async (files: string[], _options, self: Command) =>
       (await import('../actions/backup-export.js')).exportKey(files, self.optsWithGlobals(), signal),

@@ -7,8 +7,9 @@
  * holder that the holder has stored its share.
  */
 import { equalBytes } from '../../../core/bytes.js';
-import { type ClaimedSharing, isProven } from '../../../mpc/protocol/key-share.js';
+import { type ClaimedSharing, isProven, printId } from '../../../mpc/protocol/key-share.js';
 import { isSameSharing } from '../../../mpc/protocol/stored-sharing.js';
+import { isDeletionDue } from '../../../policy/key-attributes.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { type BackupManifest, confirmedEpoch, isConfirmed } from './manifest-file.js';
 
@@ -31,6 +32,17 @@ export function isNewer(one: BackupManifest, other: BackupManifest): boolean {
 export const lacksChainCodeOf = (sharing: ClaimedSharing, confirmed: ClaimedSharing): boolean =>
   isProven(confirmed) &&
   !(isProven(sharing) && equalBytes(confirmed.history.chainCode, sharing.history.chainCode));
+
+export const isDeleted = ({ attributes }: BackupManifest): boolean =>
+  attributes !== null && isDeletionDue(attributes, new Date());
+
+/** Whether the manifest proves that `sharing` can never become the current sharing again. */
+export function isSuperseded(sharing: ClaimedSharing, manifest: BackupManifest | undefined): boolean {
+  if (!manifest || !isConfirmed(manifest) || isSameSharing(sharing, manifest.sharing)) return false;
+  if (lacksChainCodeOf(sharing, manifest.sharing)) return true;
+  const { epoch } = manifest.sharing;
+  return sharing.epoch === epoch ? !manifest.siblings.includes(printId(sharing.shid)) : sharing.epoch < epoch;
+}
 
 /**
  * Returns the manifest of a key that can be trusted, or undefined if none can. `records` lists the sharings

@@ -7,26 +7,26 @@ import { MpcError, type PartyName } from '../../../core/errors.js';
 import { fingerprint } from '../../../mpc/backup/recipient.js';
 import { quorumOf } from '../../../mpc/backup/whole-key.js';
 import { isSatisfied } from '../../../mpc/crypto/access/policy.js';
+import type { SharedRecoveryKey } from '../../../mpc/protocol/backup-step.js';
 import { type ClaimedSharing, printId } from '../../../mpc/protocol/key-share.js';
 import type { Compute } from '../../../mpc/protocol/session/run.js';
 import { isSameSharing } from '../../../mpc/protocol/stored-sharing.js';
 import { type BackupManifest, hasLeft, isConfirmed } from '../backups/manifest-file.js';
-import { isNewer, trustedManifest } from '../backups/manifest-rank.js';
+import { isDeleted, isNewer, isSuperseded, trustedManifest } from '../backups/manifest-rank.js';
 import type { RecoveryKeyUse } from '../backups/replaced-key.js';
 import type { BackupFile } from '../backups/restore.js';
 import { findConfiguration, whyUnusable } from './configuration.js';
-import { BackupEpochs, type CopiedBackup, isOfOtherImport, isQuorum, verified } from './epochs.js';
-import { bySharing, labelOf, listed, ownersOf, subjectOf } from './files.js';
 import {
-  allOf,
-  type BackupFolder,
-  epochOf,
-  type FileProblem,
-  isDeleted,
-  isSuperseded,
-  manifestFacts,
-  readAllParties,
-} from './folder.js';
+  describeRecoveryKey,
+  distinctRecoveryKeys,
+  type NamedRecoveryKey,
+  recoveryKeyOfBackup,
+  replacedKeysOf,
+  sharedAmong,
+} from './drill-recovery-keys.js';
+import { BackupEpochs, type CopiedBackup, isOfOtherImport, verified } from './epochs.js';
+import { bySharing, type FileProblem, labelOf, listed, ownersOf, subjectOf } from './files.js';
+import { allOf, type BackupFolder, epochOf, manifestFacts, readAllParties } from './folder.js';
 
 interface FoundKey {
   readonly sharing: ClaimedSharing;
@@ -51,6 +51,12 @@ export interface DrillResult {
   readonly epoch?: number;
   /** The parties that have a verified backup of `epoch`. */
   readonly parties?: readonly PartyName[];
+  /** Those of `parties` whose backup is only a peer's copy. */
+  readonly fromPeers?: readonly PartyName[];
+  /** The recovery keys that open these backups. */
+  readonly recoveryKeys?: readonly NamedRecoveryKey[];
+  /** Set if one recovery key opens a quorum. The drill then fails. */
+  readonly sharedRecoveryKey?: SharedRecoveryKey | undefined;
   readonly reason?: string;
   readonly warnings: readonly string[];
   /** If the folders do not rebuild the key: the newest superseded epoch that a quorum has. */
@@ -78,6 +84,11 @@ export interface RebuiltKey {
 export interface DrillJob {
   /** Limits the drill to one key. The drill fails if the folders have no backup of that key. */
   readonly isWanted?: ((sharing: ClaimedSharing) => boolean) | undefined;
+  /**
+   * The fingerprints of the recovery keys that the user demands. Other backups do not count, and the drill
+   * fails if a party has only such backups of a key.
+   */
+  readonly recoveryKeys?: readonly string[] | undefined;
   /** Runs the computations that verify backups. */
   readonly compute?: Compute | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -93,13 +104,15 @@ export interface Drill {
   readonly commands: readonly string[];
   /** The keys that the folders rebuild, by key id in hex. */
   readonly rebuilt: ReadonlyMap<string, RebuiltKey>;
-  /** Set if a key cannot be rebuilt, or if a file that may be needed is damaged. */
+  /** Set if a key cannot be rebuilt, one recovery key opens a quorum, or a file that may be needed is unusable. */
   readonly error: MpcError | undefined;
 }
 
 /** A drill that is under way, with its findings so far. */
 interface DrillRun extends DrillJob {
   readonly problems: Map<string, FileProblem>;
+  /** The files that are peers' copies. */
+  readonly copies: Set<string>;
   readonly rebuilt: Map<string, RebuiltKey>;
   readonly configurations: ConfigurationResult[];
   readonly epochs: () => BackupEpochs;
@@ -107,12 +120,18 @@ interface DrillRun extends DrillJob {
   readonly fallbacks: Map<PartyName, { readonly folder: string; readonly epochs: Set<string> }>;
 }
 
+const FOLDERS_HINT =
+  "name current copies of the folders of a quorum; to replace a damaged file, move it away at its party and run `ecdsa-mpc backup create --all` there, or `ecdsa-mpc refresh --all` for a peer's copy";
+const SHARED_KEY_HINT =
+  'give each party its own recovery key with `ecdsa-mpc backup setup`, run `ecdsa-mpc refresh --all`, and delete the old backups with `ecdsa-mpc backup prune`';
+
 export async function runDrill(folders: readonly string[], job: DrillJob): Promise<Drill> {
   const { isWanted, onKey } = job;
   let epochs: BackupEpochs | undefined;
   const run: DrillRun = {
     ...job,
     problems: new Map(),
+    copies: new Set(),
     rebuilt: new Map(),
     configurations: [],
     epochs: () => (epochs ??= new BackupEpochs(folders)),
@@ -128,19 +147,17 @@ export async function runDrill(folders: readonly string[], job: DrillJob): Promi
   const damaged = [...run.problems.values()];
   const needed = keys.filter((key) => key.needed);
   const failed = needed.filter(({ rebuilds }) => !rebuilds);
+  const exposed = needed.filter(({ sharedRecoveryKey }) => sharedRecoveryKey !== undefined);
   const failures = [
     ...(needed.length > 0
       ? []
       : [`the folders hold no backup of ${isWanted ? 'that public key' : 'a key in use'}`]),
     ...(failed.length > 0 ? [`the folders do not rebuild ${listed(failed.map(labelOf))}`] : []),
     ...(damaged.length > 0 ? [`cannot use ${listed(damaged.map(({ file }) => file))}`] : []),
+    ...(exposed.length > 0 ? [`one recovery key opens a quorum of ${listed(exposed.map(labelOf))}`] : []),
   ];
-  const error =
-    failures.length === 0
-      ? undefined
-      : new MpcError('BACKUP', failures.join('; '), {
-          hint: 'name current copies of the folders of a quorum; to replace a damaged file, move it away at its party and run `ecdsa-mpc backup create --all` there',
-        });
+  const hint = exposed.length > 0 ? SHARED_KEY_HINT : FOLDERS_HINT;
+  const error = failures.length === 0 ? undefined : new MpcError('BACKUP', failures.join('; '), { hint });
   const { configurations, rebuilt } = run;
   return { keys, damaged, configurations, commands: commandsOf(run), rebuilt, error };
 }
@@ -168,11 +185,14 @@ function readFolders(folders: readonly string[], run: DrillRun): FoundKey[] {
   for (const folder of folders) {
     const all = readAllParties(folder);
     for (const each of all.problems) problems.set(each.file, each);
-    for (const [party, found] of all.parties) {
+    for (const { party, folder: path, found } of all.parties) {
+      for (const file of found.copies) run.copies.add(file);
       for (const each of found.damaged) problems.set(each.file, each);
-      if (found.keys.length > 0) run.configurations.push(checkConfiguration(folder, party, found, run));
+      if (found.keys.flatMap(allOf).some(({ file }) => !found.copies.has(file)))
+        run.configurations.push(checkConfiguration(path, party, found, run));
       for (const manifest of found.manifests.values()) keyOf(manifest.sharing).manifests.push(manifest);
-      for (const each of found.keys.flatMap(allOf)) keyOf(each.backup.subject).files.push(each);
+      for (const each of [...found.keys, ...found.unused].flatMap(allOf))
+        keyOf(each.backup.subject).files.push(each);
       for (const [id, uses] of found.uses)
         keys.get(id)?.uses.set(party, [...(keys.get(id)!.uses.get(party) ?? []), ...uses]);
     }
@@ -202,7 +222,7 @@ async function evaluateKey(key: FoundKey, run: DrillRun): Promise<DrillResult> {
   const { sharing, files, manifests } = key;
   const newest = trustedManifest(manifests, files.map(subjectOf));
   const keyId = printId(sharing.keyId);
-  const whyNotNeeded = newest && run.isWanted === undefined ? whyUnused(newest, key) : undefined;
+  const whyNotNeeded = run.isWanted === undefined ? whyUnused(newest, key, run) : undefined;
   const verdict = {
     keyId,
     name: newest?.attributes?.name ?? undefined,
@@ -219,7 +239,8 @@ async function evaluateKey(key: FoundKey, run: DrillRun): Promise<DrillResult> {
     const valid = await verified(group, run, ({ file }, { message }) =>
       run.problems.set(file, { file, keyId, reason: message }),
     );
-    const backups = valid.map(({ backup }) => backup);
+    const counted = demandedAmong(valid, run);
+    const backups = counted.map(({ backup }) => backup);
     if (backups.length === 0) continue;
     try {
       quorumOf(backups);
@@ -229,7 +250,8 @@ async function evaluateKey(key: FoundKey, run: DrillRun): Promise<DrillResult> {
       continue;
     }
     const { subject } = backups[0]!;
-    const parties = ownersOf(valid);
+    const parties = ownersOf(counted);
+    const withOwnBackup = ownersOf(counted.filter(({ file }) => !run.copies.has(file)));
     const behind = subject.parties.filter(
       (party) => !parties.includes(party) && files.some(({ backup }) => backup.subject.party === party),
     );
@@ -239,36 +261,67 @@ async function evaluateKey(key: FoundKey, run: DrillRun): Promise<DrillResult> {
       rebuilds: true,
       epoch: subject.epoch,
       parties,
-      warnings: [
-        ...warningsOn(key, subject, parties, newest),
-        ...replacedKeysOf(key),
-        ...sharedRecoveryKeysOf(valid),
-      ],
+      fromPeers: parties.filter((party) => !withOwnBackup.includes(party)),
+      recoveryKeys: distinctRecoveryKeys(backups.map(recoveryKeyOfBackup)),
+      sharedRecoveryKey: sharedAmong(valid.map(({ backup }) => backup)),
+      warnings: [...warningsOn(key, subject, parties, newest, run), ...replacedKeysOf(key.uses)],
     };
   }
   const failed = { ...verdict, reason: reason ?? 'no backup of its current shares is valid' };
-  const isUsable = (file: BackupFile): boolean => !isOfOtherImport(file, newest?.sharing);
+  const isUsable = (file: BackupFile): boolean =>
+    !isOfOtherImport(file, newest?.sharing) && isDemanded(file, run);
   const earlier = await run.epochs().newestQuorum(keyId, { ...run, isUsable });
   if (earlier === undefined) return failed;
   noteFallback(earlier, key, run);
   return { ...failed, earlier: { epoch: epochOf(earlier[0]!), parties: ownersOf(earlier) } };
 }
 
-/** Notes that a party needs --epoch if its own manifest would make a recovery skip its backup in `files`. */
+const isDemanded = ({ backup }: BackupFile, { recoveryKeys }: DrillJob): boolean =>
+  recoveryKeys?.includes(fingerprint(backup.recipient)) ?? true;
+
+/** Returns the backups that count. Notes those of the parties that have only others as problems. */
+function demandedAmong(files: readonly BackupFile[], run: DrillRun): BackupFile[] {
+  const counted = files.filter((each) => isDemanded(each, run));
+  const parties = ownersOf(counted);
+  for (const { file, backup } of files) {
+    if (parties.includes(backup.subject.party)) continue;
+    const reason = `it is encrypted to ${describeRecoveryKey(recoveryKeyOfBackup(backup))}, which --recovery-key does not name`;
+    run.problems.set(file, { file, keyId: printId(backup.subject.keyId), reason });
+  }
+  return counted;
+}
+
+/** Notes that a party needs --epoch if a manifest would make a recovery skip its backup in `files`. */
 function noteFallback(
   files: readonly CopiedBackup[],
   { manifests }: FoundKey,
-  { fallbacks }: DrillRun,
+  { fallbacks, copies }: DrillRun,
 ): void {
-  for (const { folder, backup } of files) {
-    const { party, keyId, epoch } = backup.subject;
+  // A party's own folder is the better source, because it has the configuration.
+  const rankOf = ({ file }: CopiedBackup): number => Number(copies.has(file));
+  for (const party of ownersOf(files)) {
+    const { folder, file, backup } = files
+      .filter((each) => each.backup.subject.party === party)
+      .toSorted((a, b) => rankOf(a) - rankOf(b))[0]!;
+    const { keyId, epoch } = backup.subject;
     if (!fallbacks.has(party)) fallbacks.set(party, { folder, epochs: new Set() });
-    if (manifests.some((each) => each.party === party && isSuperseded(backup.subject, each)))
+    if (
+      manifests.some(
+        (each) => (each.party === party || copies.has(file)) && isSuperseded(backup.subject, each),
+      )
+    )
       fallbacks.get(party)!.epochs.add(`${printId(keyId).slice(0, 8)}=${epoch}`);
   }
 }
 
-function whyUnused(newest: BackupManifest, { files, manifests }: FoundKey): string | undefined {
+function whyUnused(
+  newest: BackupManifest | undefined,
+  { files, manifests }: FoundKey,
+  { copies }: DrillRun,
+): string | undefined {
+  if (manifests.length === 0 && files.every(({ file }) => copies.has(file)))
+    return "there are only peers' copies of it, and no manifest";
+  if (newest === undefined) return undefined;
   // A key counts as deleted only if the manifests of a quorum say so. These manifests must belong to the
   // current sharing. Otherwise a thief could fake a deletion by signing manifests with stolen old shares.
   const current = manifests.filter(({ sharing }) => isSameSharing(sharing, newest.sharing));
@@ -292,20 +345,6 @@ function candidates(files: readonly BackupFile[], newest: BackupManifest | undef
 }
 
 /**
- * Returns a warning if the backups of a quorum are encrypted to one recovery key. Its owner could then
- * rebuild the whole key alone.
- */
-function sharedRecoveryKeysOf(files: readonly BackupFile[]): string[] {
-  return [...new Set(files.map(({ backup }) => fingerprint(backup.recipient)))].flatMap((recipient) => {
-    const opened = files.filter(({ backup }) => fingerprint(backup.recipient) === recipient);
-    const parties = ownersOf(opened);
-    return parties.length > 1 && isQuorum(opened)
-      ? `one recovery key (SHA-256 ${recipient}) opens the shares of ${parties.join(', ')}, so its owner can rebuild the key alone: give each party its own with \`ecdsa-mpc backup setup\`, and refresh`
-      : [];
-  });
-}
-
-/**
  * Returns the warnings for a key that can be rebuilt. Each warning names a party whose backup or manifest is
  * missing or outdated.
  */
@@ -314,34 +353,16 @@ function warningsOn(
   { parties: holders, epoch }: ClaimedSharing,
   parties: readonly PartyName[],
   newest: BackupManifest | undefined,
+  { copies }: DrillRun,
 ): string[] {
   return holders.flatMap((party) => {
     const own = manifests.filter((manifest) => manifest.party === party);
-    if (!files.some(({ backup }) => backup.subject.party === party)) return [];
+    if (!files.some(({ file, backup }) => backup.subject.party === party && !copies.has(file))) return [];
     if (!parties.includes(party)) return [`${party} has no valid backup of epoch ${epoch}`];
     if (own.length === 0)
       return [`${party} has no manifest that counts, so its folder does not restore the key's attributes`];
     return own.every((each) => newest && isNewer(newest, each))
       ? [`the manifest of ${party} is outdated`]
       : [];
-  });
-}
-
-/**
- * Returns a warning for each party that has changed its recovery key. The operator keeps a copy of the
- * party's settings for a recovery, and that copy may still name the old recovery key.
- */
-function replacedKeysOf({ uses }: FoundKey): string[] {
-  return [...uses].flatMap(([party, all]) => {
-    const [last, ...earlier] = all
-      .toSorted((a, b) => b.madeAt.localeCompare(a.madeAt))
-      .map(({ recipient }) => recipient);
-    const other = earlier.find((each) => each !== last);
-    if (other === undefined) return [];
-    // `earlier` is sorted newest first. The condition is true if the party has used the recovery key `last`,
-    // then `other`, and then `last` again.
-    return earlier.lastIndexOf(last!) > earlier.indexOf(other)
-      ? `${party} has gone back to the recovery key SHA-256 ${last}, which SHA-256 ${other} had replaced`
-      : `${party} has replaced the recovery key SHA-256 ${other} with SHA-256 ${last}: check that you have the new one`;
   });
 }

@@ -3,9 +3,10 @@
  * epochs, but each still has the earlier backups, until they are pruned.
  */
 import { setImmediate } from 'node:timers/promises';
-import { randomBytes } from '../../../core/bytes.js';
+import { randomBytes, toHex } from '../../../core/bytes.js';
 import { MpcError, type PartyName, throwIfAborted } from '../../../core/errors.js';
 import { verifyBackup } from '../../../mpc/backup/backup.js';
+import { encodeBackup } from '../../../mpc/backup/backup-file.js';
 import { isSatisfied } from '../../../mpc/crypto/access/policy.js';
 import { inlineCompute } from '../../../mpc/protocol/compute/inline.js';
 import { type ClaimedSharing, isProven, printId } from '../../../mpc/protocol/key-share.js';
@@ -103,11 +104,16 @@ export async function verified<F extends BackupFile>(
   invalid?: (file: F, error: MpcError) => void,
 ): Promise<F[]> {
   const valid: F[] = [];
+  // Each peer has the same copy of a backup, and a proof is slow to verify.
+  const proved = new Set<string>();
   for (const each of files) {
     await setImmediate();
     throwIfAborted(signal);
     try {
-      await verifyBackup(compute, each.backup);
+      const { subject, recipient, ciphertext } = each.backup;
+      const content = toHex(encodeBackup(subject, recipient, ciphertext));
+      if (!proved.has(content)) await verifyBackup(compute, each.backup);
+      proved.add(content);
       valid.push(each);
     } catch (error) {
       if (!isFaultOfFile(error)) throw error;
@@ -135,7 +141,7 @@ export function withEpochs(
 ): BackupFolder {
   const epochs = new BackupEpochs([folder], party);
   const keys = new Map(found.keys.map((key) => [key.keyId, key]));
-  const ids = [...new Set([...keys.keys(), ...found.manifests.keys()])];
+  const ids = [...new Set([...found.uses.keys(), ...found.manifests.keys()])];
   for (const [digits, epoch] of wanted) {
     const [keyId, other] = ids.filter((id) => id.startsWith(digits));
     if (keyId === undefined || other !== undefined)
@@ -163,5 +169,6 @@ export function withEpochs(
     ...found,
     keys: [...keys.values()],
     damaged: found.damaged.filter(({ keyId }) => !isChosen(keyId)),
+    missing: found.missing.filter(({ keyId }) => !isChosen(keyId)),
   };
 }

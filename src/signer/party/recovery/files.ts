@@ -6,7 +6,16 @@ import type { ClaimedSharing } from '../../../mpc/protocol/key-share.js';
 import { recordOf } from '../../../mpc/protocol/stored-sharing.js';
 import { isPlainFile, readText } from '../../storage/files/files.js';
 import { isFaultOfFile } from '../backups/faults.js';
+import type { BackupManifest } from '../backups/manifest-file.js';
 import type { BackupFile } from '../backups/restore.js';
+
+export type ManifestFile = BackupManifest & { readonly file: string };
+
+export interface FileProblem {
+  readonly file: string;
+  readonly keyId?: string | undefined;
+  readonly reason: string;
+}
 
 /** Joins the first ten items, and counts the rest. */
 export const listed = (items: readonly string[]): string =>

@@ -56,8 +56,8 @@ export async function findInFolders(
 function keysIn(folders: readonly string[]): Map<string, BackupManifest | undefined> {
   const keys = new Map<string, KeyBackups[]>();
   for (const folder of folders)
-    for (const found of readAllParties(folder).parties.values())
-      for (const key of found.keys) addTo(keys, key.keyId, key);
+    for (const { found } of readAllParties(folder).parties)
+      for (const key of [...found.keys, ...found.unused]) addTo(keys, key.keyId, key);
   return new Map(
     Array.from(keys, ([keyId, copies]) => {
       const manifests = copies.flatMap(({ manifest }) => manifest ?? []);

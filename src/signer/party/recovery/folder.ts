@@ -11,12 +11,12 @@
  * - A key's newest manifest is *authoritative* unless other files contradict it (see `trustedManifest`).
  * - A backup is *superseded* if the authoritative manifest proves that its sharing can never be current
  *   again.
+ * - A *peer's copy* is a backup that another holder keeps for the party (see peer-folder.ts).
  */
 import { basename } from 'node:path';
 import { MpcError, type PartyName } from '../../../core/errors.js';
 import { type ClaimedSharing, isProven, printId } from '../../../mpc/protocol/key-share.js';
 import { isSameSharing } from '../../../mpc/protocol/stored-sharing.js';
-import { isDeletionDue } from '../../../policy/key-attributes.js';
 import { displayPath, isPlainFile } from '../../storage/files/files.js';
 import { isFaultOfFile } from '../backups/faults.js';
 import {
@@ -27,11 +27,12 @@ import {
   isManifestName,
   readManifest,
 } from '../backups/manifest-file.js';
-import { lacksChainCodeOf, trustedManifest } from '../backups/manifest-rank.js';
+import { isSuperseded, trustedManifest } from '../backups/manifest-rank.js';
 import { type RecoveryKeyUse, recoveryKeyUseOf } from '../backups/replaced-key.js';
 import type { BackupFile } from '../backups/restore.js';
-import { addTo, readBackup } from './files.js';
-import { filesIn, partsOfName, splitByAge } from './listing.js';
+import { addTo, type FileProblem, type ManifestFile, readBackup } from './files.js';
+import { filesIn, isManifestOf, keepersIn, partsOfName, splitByAge } from './listing.js';
+import { PeerManifests } from './peer-folder.js';
 
 /** The maximum number of files that are read in a folder. Old backups that stay unread do not count. */
 const MAX_FILES = 100_000;
@@ -45,18 +46,18 @@ const MAX_FILES = 100_000;
  */
 const MAX_EXTRA_BACKUPS = 256;
 
-export type ManifestFile = BackupManifest & { readonly file: string };
-
 export interface KeyBackups {
   readonly keyId: string;
   readonly manifest: ManifestFile | undefined;
+  /** If there are only peers' copies: a peer's manifest, which proves the confirmed sharing and nothing else. */
+  readonly witness?: ManifestFile | undefined;
   /**
-   * The backups of the manifest's sharing, followed by the other backups that are not superseded. If there is
-   * no manifest, the backups of the highest epoch.
+   * The backups of the sharing of the manifest or the witness, followed by the other backups that are not
+   * superseded. If there is neither, the backups of the highest epoch.
    */
   readonly newest: readonly BackupFile[];
   /**
-   * If there is no manifest, the backups that are not in `newest`. Otherwise empty.
+   * If there is no manifest and no witness, the backups that are not in `newest`. Otherwise empty.
    *
    * Any of these backups may hold the current share. A new share is backed up before it takes effect, so the
    * backup with the highest epoch may come from a refresh that then failed.
@@ -64,15 +65,17 @@ export interface KeyBackups {
   readonly earlier: readonly BackupFile[];
 }
 
-export interface FileProblem {
-  readonly file: string;
-  readonly keyId?: string | undefined;
-  readonly reason: string;
-}
-
 export interface BackupFolder {
   /** The backups of each key, sorted by key id. */
   readonly keys: readonly KeyBackups[];
+  /** The peers' copies of keys that are deleted or were never finished. A recovery leaves them out. */
+  readonly unused: readonly KeyBackups[];
+  /** The files of the party's backups that are peers' copies. */
+  readonly copies: ReadonlySet<string>;
+  /** The peers' manifests of keys that need the party, but of whose current share there is no copy. */
+  readonly missing: readonly FileProblem[];
+  /** The peers' folders whose copies were not read, because the party's own manifests are here. */
+  readonly keepers: readonly string[];
   /**
    * The authoritative manifest of each key, by key id in hex. It is included even if the party no longer
    * holds the key, or if the key's backup is missing.
@@ -93,11 +96,14 @@ export interface BackupFolder {
    * - unusable files whose name shows another party, or an epoch before that of the confirmed manifest
    * - manifests that other files contradict, unless they are in `damaged`
    * - the authoritative manifests of keys that the party no longer holds
-   * - one file of each other party that has files in the folder
+   * - one file of each other party that has files in the folder, unless they come with peers' copies
+   * - the peers' copies that are not needed
    */
   readonly skipped: readonly FileProblem[];
   /** The other parties that have backups here. */
   readonly others: readonly PartyName[];
+  /** Those of `others` that have more than peers' copies here. */
+  readonly owners: readonly PartyName[];
   /**
    * The number of files that are not used, such as superseded backups, manifests that are not authoritative,
    * files of other parties and unrelated files.
@@ -128,11 +134,15 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     }
   };
 
-  const others = new Map<PartyName, string>();
-  const isOwn = (file: string, owner: PartyName, what: string): boolean => {
+  const others = new Set<PartyName>();
+  const owners = new Map<PartyName, string>();
+  const isOwn = (file: string, owner: PartyName, what: string, isCopy = false): boolean => {
     if (owner === party) return true;
     if (ownerInName(file) === party) unusable.push({ file, reason: `it is ${what} of ${owner}` });
-    else others.set(owner, file);
+    else {
+      others.add(owner);
+      if (!isCopy) owners.set(owner, file);
+    }
     return false;
   };
   const allManifests = new Map<string, ManifestFile[]>();
@@ -170,21 +180,40 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
   foreign.forEach(dropContradictedManifest);
   const allBackups = new Map<string, BackupFile[]>();
   const uses = new Map<string, RecoveryKeyUse[]>();
+  const peers = new PeerManifests(party, manifestFiles);
+  const copies = new Set<string>();
   for (const file of files.filter((each) => !isManifestName(each))) {
     const backup = read(file, readBackup);
     if (backup === undefined) continue;
     const { subject } = backup;
     dropContradictedManifest(subject);
-    if (!isOwn(file, subject.party, 'a backup')) continue;
+    const isCopy = peers.isCopy({ file, backup });
+    if (!isOwn(file, subject.party, 'a backup', isCopy)) continue;
+    if (isCopy) copies.add(file);
     addTo(uses, printId(subject.keyId), recoveryKeyUseOf(backup));
     if (!isSuperseded(subject, manifests.get(printId(subject.keyId))))
       addTo(allBackups, printId(subject.keyId), { file, backup });
   }
 
-  const keys = [...allBackups.keys()]
-    .toSorted()
-    .map((id) => keyBackups(id, allBackups.get(id)!, manifests.get(id)));
+  const areCopies = (backups: readonly BackupFile[]): boolean =>
+    backups.every(({ file }) => copies.has(file));
+  const isPeerFolder = party !== '' && allManifests.size === 0 && [...allBackups.values()].every(areCopies);
+  const [keys, unused]: [KeyBackups[], KeyBackups[]] = [[], []];
+  const [missing, unneeded]: [FileProblem[], FileProblem[]] = [[], []];
   const confirmed = new Map(Array.from(manifests, ([id, each]) => [id.slice(0, 8), confirmedEpoch(each)]));
+  for (const id of [...new Set([...allBackups.keys(), ...(isPeerFolder ? peers.keyIds : [])])].toSorted()) {
+    const backups = allBackups.get(id) ?? [];
+    if (allManifests.has(id) || !areCopies(backups)) {
+      keys.push(keyBackups(id, backups, manifests.get(id)));
+      continue;
+    }
+    const chosen = peers.choose(id, backups);
+    if (chosen.files.length > 0)
+      (chosen.unused ? unused : keys).push(keyBackups(id, chosen.files, undefined, chosen.witness));
+    if (chosen.missing) missing.push(chosen.missing);
+    if (chosen.unused) unneeded.push(chosen.unused);
+    if (chosen.witness) confirmed.set(id.slice(0, 8), confirmedEpoch(chosen.witness));
+  }
   // A file that cannot be read is judged by its file name. The file is not needed if the name shows another
   // party. Nor is it needed if the name shows a lower epoch than the key's confirmed manifest.
   const mayBeNeeded = ({ file }: FileProblem): boolean => {
@@ -194,7 +223,8 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
   const damaged = unusable.filter(mayBeNeeded);
   const skipped = [
     ...unusable.filter((each) => !mayBeNeeded(each)),
-    ...Array.from(others, ([other, file]) => ({
+    ...unneeded,
+    ...Array.from(copies.size > 0 ? [] : owners, ([other, file]) => ({
       file,
       reason: `it belongs to ${other}, whose files are not read`,
     })),
@@ -220,18 +250,31 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
   }
   return {
     keys,
+    unused,
+    copies,
+    missing,
+    keepers: entries.some((file) => isManifestOf(file, party)) ? keepersIn(folder, party) : [],
     manifests,
     uses,
     unread,
     damaged,
     skipped,
-    others: [...others.keys()].toSorted(),
+    others: [...others].toSorted(),
+    owners: [...owners.keys()].toSorted(),
     ignored: files.length + unread.length - used,
   };
 }
 
+export interface PartyFolder {
+  readonly party: PartyName;
+  /** The folder to name in a recovery. */
+  readonly folder: string;
+  readonly found: BackupFolder;
+}
+
 interface PartyFolders {
-  readonly parties: ReadonlyMap<PartyName, BackupFolder>;
+  /** A party appears again for each peer's folder that is beside its own. */
+  readonly parties: readonly PartyFolder[];
   /** Empty unless the folder has no valid file of any party. */
   readonly problems: readonly FileProblem[];
 }
@@ -243,8 +286,12 @@ export function readAllParties(folder: string): PartyFolders {
   // skipped files.
   const names = new Set([...others, ...skipped.flatMap(({ file }) => ownerInName(file) ?? [])]);
   const empty = { file: displayPath(folder), reason: 'it holds no valid backup' };
+  const read = (path: string, party: PartyName): PartyFolder[] => {
+    const found = readBackupFolder(path, party);
+    return [{ party, folder: path, found }, ...found.keepers.flatMap((keeper) => read(keeper, party))];
+  };
   return {
-    parties: new Map(Array.from(names, (party) => [party, readBackupFolder(folder, party)])),
+    parties: [...names].flatMap((party) => read(folder, party)),
     problems: others.length === 0 ? [...damaged, ...skipped, empty] : [],
   };
 }
@@ -258,17 +305,6 @@ export const allOf = ({ newest, earlier }: KeyBackups): BackupFile[] => [...newe
 
 const ownerInName = (file: string): string | undefined => partsOfName(file)?.party;
 
-export const isDeleted = ({ attributes }: BackupManifest): boolean =>
-  attributes !== null && isDeletionDue(attributes, new Date());
-
-/** Whether the manifest proves that `sharing` can never become the current sharing again. */
-export function isSuperseded(sharing: ClaimedSharing, manifest: BackupManifest | undefined): boolean {
-  if (!manifest || !isConfirmed(manifest) || isSameSharing(sharing, manifest.sharing)) return false;
-  if (lacksChainCodeOf(sharing, manifest.sharing)) return true;
-  const { epoch } = manifest.sharing;
-  return sharing.epoch === epoch ? !manifest.siblings.includes(printId(sharing.shid)) : sharing.epoch < epoch;
-}
-
 /** A sort key that puts backups of unproven sharings last. They are the oldest, and are easier to forge. */
 const provenRank = ({ backup }: BackupFile): number => Number(isProven(backup.subject));
 
@@ -276,14 +312,17 @@ function keyBackups(
   keyId: string,
   files: readonly BackupFile[],
   found: ManifestFile | undefined,
+  witness?: ManifestFile,
 ): KeyBackups {
   const manifest = found && !hasLeft(found) ? found : undefined;
-  const own = files.filter(({ backup }) => manifest && isSameSharing(backup.subject, manifest.sharing));
+  const current = (manifest ?? witness)?.sharing;
+  const own = files.filter(({ backup }) => current && isSameSharing(backup.subject, current));
   const rest = files
     .filter((each) => !own.includes(each))
     .toSorted((a, b) => provenRank(b) - provenRank(a) || epochOf(b) - epochOf(a))
     .slice(0, MAX_EXTRA_BACKUPS);
-  if (manifest !== undefined) return { keyId, manifest, newest: [...own, ...rest.toReversed()], earlier: [] };
+  if (current !== undefined)
+    return { keyId, manifest, witness, newest: [...own, ...rest.toReversed()], earlier: [] };
   const newest = rest.filter((each) => epochOf(each) === epochOf(rest[0]!));
   return { keyId, manifest, newest, earlier: rest.filter((each) => !newest.includes(each)) };
 }
@@ -294,7 +333,7 @@ export const manifestFacts = (manifest: BackupManifest | undefined): object | un
 
 /** The error for a folder without a valid backup of `party`. */
 export function noBackups(folder: string, party: PartyName, found: BackupFolder): MpcError {
-  const { others, damaged, manifests } = found;
+  const { others, damaged, manifests, missing, skipped, copies } = found;
   const what = `${displayPath(folder)} holds no backup of ${party}`;
   if (damaged[0] !== undefined)
     return new MpcError('BACKUP', `${what} that can be read: ${damaged[0].file}: ${damaged[0].reason}`, {
@@ -304,7 +343,12 @@ export function noBackups(folder: string, party: PartyName, found: BackupFolder)
     return new MpcError('BACKUP', `${what} that is still valid: ${party} was removed from all of its keys`, {
       hint: 'set the party up with `ecdsa-mpc init`',
     });
+  const [problem] = copies.size === 0 ? [] : [...missing, ...skipped.filter(({ keyId }) => keyId)];
+  if (problem !== undefined)
+    return new MpcError('BACKUP', `${what} that is current: ${problem.file}: ${problem.reason}`, {
+      hint: `use a newer copy of this folder, the folder of another holder, or that of ${party}`,
+    });
   return new MpcError('BACKUP', others.length === 0 ? what : `${what}, only those of ${others.join(', ')}`, {
-    hint: `name the folder with the backups of ${party}`,
+    hint: `name the folder with the backups of ${party}; if the others can sign without ${party}, run \`ecdsa-mpc reshare --all --lost ${party}\` at one of them instead`,
   });
 }

@@ -9,13 +9,13 @@ import { isPlainFile } from '../../storage/files/files.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import { recoveryStateOf } from '../backups/losses.js';
 import { hasLeft, manifestName, readManifest } from '../backups/manifest-file.js';
-import { trustedManifest } from '../backups/manifest-rank.js';
+import { isSuperseded, trustedManifest } from '../backups/manifest-rank.js';
 import { noteLaterKeys } from '../backups/replaced-key.js';
 import { type BackupFile, type DecryptedBackup, restoreManifest, restoreShare } from '../backups/restore.js';
 import type { KeyLog } from '../key-log.js';
 import { KeyRing } from '../key-ring.js';
-import { inFile } from './files.js';
-import { allOf, isSuperseded, type ManifestFile, readBackupFolder } from './folder.js';
+import { inFile, type ManifestFile } from './files.js';
+import { allOf, readBackupFolder } from './folder.js';
 
 interface RelatedFiles {
   readonly manifest: ManifestFile | undefined;

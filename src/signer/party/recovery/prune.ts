@@ -1,24 +1,33 @@
 /**
- * Deletes a party's superseded backups, once copies of the current ones have passed the restore drill.
+ * Deletes a party's superseded backups, and those that it keeps for its peers, once off-site copies of the
+ * current ones have passed the restore drill.
  *
  * Pruning needs no secret and no lock. It deletes only backups from before a confirmed epoch, which a daemon
  * never writes or reads, and it changes no other file. So it is safe beside a running daemon, and can be
  * interrupted at any point.
  */
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { MpcError, type PartyName, throwIfAborted } from '../../../core/errors.js';
+import { indispensable } from '../../../mpc/crypto/access/policy.js';
 import { type ClaimedSharing, printId } from '../../../mpc/protocol/key-share.js';
 import type { Compute } from '../../../mpc/protocol/session/run.js';
 import { isSameSharing } from '../../../mpc/protocol/stored-sharing.js';
-import { folderIdentity, isFolder, removeUnsynced, syncFolder, withFile } from '../../storage/files/files.js';
+import {
+  folderIdentity,
+  isFolder,
+  listFolder,
+  removeUnsynced,
+  syncFolder,
+  withFile,
+} from '../../storage/files/files.js';
 import { confirmedEpoch, hasLeft } from '../backups/manifest-file.js';
-import { lacksChainCodeOf } from '../backups/manifest-rank.js';
+import { isDeleted, lacksChainCodeOf } from '../backups/manifest-rank.js';
 import { type RebuiltKey, runDrill } from './drill.js';
 import { verified } from './epochs.js';
-import { readIfBackup } from './files.js';
-import { type BackupFolder, isDeleted, type ManifestFile, noBackups, readBackupFolder } from './folder.js';
-import { filesIn } from './listing.js';
+import { type ManifestFile, readIfBackup } from './files.js';
+import { allOf, type BackupFolder, type KeyBackups, noBackups, readBackupFolder } from './folder.js';
+import { filesIn, isManifestOf, partyFoldersIn } from './listing.js';
 
 export interface PruneJob {
   readonly party: PartyName;
@@ -61,17 +70,25 @@ export async function pruneFolder(job: PruneJob): Promise<PrunedKey[]> {
   const { party, folder, signal } = job;
   const found = readBackupFolder(folder, party);
   if (found.keys.length + found.manifests.size === 0) throw noBackups(folder, party, found);
-  checkAreCopies(job);
+  const kept = keptForPeers(found, party);
+  checkAreCopies(job, kept);
   const rebuilt = await drillCopies(job);
   const keys = new Map<string, PrunedKey>();
   const obstacles = new Map<string, string | undefined>();
   const changed = new Set<string>();
-  for (const file of filesIn(folder, party)) {
+  const files = [
+    ...filesIn(folder, party).map((file) => ({ file, owner: party, holding: found })),
+    ...kept.flatMap((path) => {
+      const [owner, holding] = [basename(path), readBackupFolder(dirname(path), basename(path))];
+      return filesIn(path, owner).map((file) => ({ file, owner, holding }));
+    }),
+  ];
+  for (const { file, owner, holding } of files) {
     await setImmediate();
     throwIfAborted(signal);
     // The content decides, because a name can be wrong. So a damaged file is never deleted.
     const subject = readIfBackup(file)?.subject;
-    if (subject?.party !== party) continue;
+    if (subject?.party !== owner) continue;
     const keyId = printId(subject.keyId);
     const manifest = found.manifests.get(keyId);
     // Other backups of the manifest's own epoch stay too: the daemon may be adding one at this moment.
@@ -81,8 +98,11 @@ export async function pruneFolder(job: PruneJob): Promise<PrunedKey[]> {
       keys.set(keyId, untouched(keyId, manifest));
       obstacles.set(keyId, whyNotCopied(manifest, copy) ?? (await whyIncomplete(manifest, found, job)));
     }
+    const ofOwner = `${keyId} ${owner}`;
+    if (owner !== party && !obstacles.has(ofOwner))
+      obstacles.set(ofOwner, await whyCopyIsMissing(manifest, owner, holding, job));
     const key = keys.get(keyId)!;
-    const reason = obstacles.get(keyId) ?? whyUnique(subject, copy!.sharing);
+    const reason = obstacles.get(keyId) ?? obstacles.get(ofOwner) ?? whyUnique(subject, copy!.sharing);
     if (reason !== undefined) {
       key.kept += 1;
       key.reason = reason;
@@ -97,11 +117,20 @@ export async function pruneFolder(job: PruneJob): Promise<PrunedKey[]> {
   return [...keys.keys()].sort().map((keyId) => keys.get(keyId)!);
 }
 
-/** Throws `USAGE` if one of the copies is the folder itself, under whatever path. */
-function checkAreCopies({ party, folder, copies }: PruneJob): void {
+/** Lists the subfolders in which the party keeps copies for its peers. A peer's own folder is none of them. */
+function keptForPeers({ manifests }: BackupFolder, party: PartyName): string[] {
+  const isPeersOwn = (path: string): boolean =>
+    listFolder(path).some((name) => isManifestOf(name, basename(path)));
+  return [...new Set(Array.from(manifests.values(), ({ file }) => dirname(file)))]
+    .flatMap(partyFoldersIn)
+    .filter((path) => basename(path) !== party && !isPeersOwn(path));
+}
+
+/** Throws `USAGE` if one of the copies is the folder itself or a subfolder in `kept`, under whatever path. */
+function checkAreCopies({ party, folder, copies }: PruneJob, kept: readonly string[]): void {
   const identitiesOf = (path: string): string[] =>
     [path, join(path, party)].filter(isFolder).map(folderIdentity);
-  const own = identitiesOf(folder);
+  const own = [...identitiesOf(folder), ...kept.map(folderIdentity)];
   const same = copies.find((copy) => identitiesOf(copy).some((each) => own.includes(each)));
   if (same !== undefined)
     throw new MpcError(
@@ -160,10 +189,31 @@ async function whyIncomplete(
   job: PruneJob,
 ): Promise<string | undefined> {
   if (hasLeft(manifest)) return undefined;
-  const files = keys.find((key) => key.manifest === manifest)?.newest ?? [];
-  const current = files.filter(({ backup }) => isSameSharing(backup.subject, manifest.sharing));
-  if ((await verified(current, job)).length > 0) return undefined;
+  if (await hasValidBackup(keys, manifest.sharing, job)) return undefined;
   return `this folder has no valid backup of epoch ${manifest.sharing.epoch}`;
+}
+
+/** Returns a reason if the party must keep a copy of the current share of `peer`, and has no valid one. */
+async function whyCopyIsMissing(
+  manifest: ManifestFile,
+  peer: PartyName,
+  { keys, unused }: BackupFolder,
+  job: PruneJob,
+): Promise<string | undefined> {
+  const { sharing } = manifest;
+  if (hasLeft(manifest) || !indispensable(sharing.policy).includes(peer)) return undefined;
+  if (await hasValidBackup([...keys, ...unused], sharing, job)) return undefined;
+  return `this folder has no valid copy of the backup of ${peer} of epoch ${sharing.epoch}`;
+}
+
+async function hasValidBackup(
+  keys: readonly KeyBackups[],
+  sharing: ClaimedSharing,
+  job: PruneJob,
+): Promise<boolean> {
+  const files = keys.filter(({ keyId }) => keyId === printId(sharing.keyId)).flatMap(allOf);
+  const current = files.filter(({ backup }) => isSameSharing(backup.subject, sharing));
+  return (await verified(current, job)).length > 0;
 }
 
 /** Returns a reason if the old backup has a chain code that the copies lack. Derived keys depend on it. */

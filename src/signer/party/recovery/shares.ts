@@ -22,7 +22,8 @@ import { type BackupFile, type DecryptedBackup, restoreManifest, restoreShare } 
 import { replaces } from '../backups/stored-backup.js';
 import { type KeyLog, NO_LOG } from '../key-log.js';
 import { KeyRing } from '../key-ring.js';
-import { allOf, type BackupFolder, epochOf, type FileProblem, type KeyBackups } from './folder.js';
+import type { FileProblem } from './files.js';
+import { allOf, type BackupFolder, epochOf, type KeyBackups } from './folder.js';
 import type { AskTrustees, OpenedShares } from './opened-shares.js';
 
 interface ShareDestination {
@@ -202,6 +203,8 @@ async function recoverAll(
     for (const backup of openable.keys()) {
       await setImmediate();
       throwIfAborted(signal);
+      // Several peers keep the same copy, and an HSM may ask for a PIN each time.
+      if (opened.has(toHex(recordOf(backup.subject)))) continue;
       attempt(backup, () => {
         using share = early?.copyOf(backup) ?? recoverShare(backup, key);
         take(backup, share);
@@ -213,13 +216,14 @@ async function recoverAll(
       (backup, share) => attempt(backup, () => take(backup, share)),
     );
 
-  const left = [...found.damaged];
-  const skipped = [...found.skipped];
+  const left = [...found.damaged, ...found.missing];
+  const skipped = [...found.skipped, ...found.keepers.map((file) => ({ file, reason: UNREAD_COPIES }))];
   const present: string[] = [];
   const contested = contestedNames(found.keys);
   for (const backups of found.keys.toSorted(byClaimToName)) {
     const { keyId, newest, earlier } = backups;
-    let { manifest } = backups;
+    // A peer's manifest supplies only its confirmation, which all holders have proved.
+    let manifest = backups.manifest ?? (backups.witness && { ...backups.witness, attributes: null });
     const name = manifest?.attributes?.name;
     if (manifest && name && contested.has(name)) {
       // Without its name, the key would escape its budgets. Without any attributes, it waits for them.
@@ -247,6 +251,8 @@ async function recoverAll(
   }
   return { recovered: [...recovered], present: present.toSorted(), left, skipped };
 }
+
+const UNREAD_COPIES = "it is a peer's folder; if a key is missing or outdated, repeat the command with it";
 
 /** Only the first key with a name gets it, so deleted and half-created (`pending`) keys come last. */
 const byClaimToName = ({ manifest: a }: KeyBackups, { manifest: b }: KeyBackups): number =>
