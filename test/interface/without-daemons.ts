@@ -116,7 +116,11 @@ export async function storedKeysAndBackups(product: Product): Promise<void> {
 /** Continues with the key of {@link storedKeysAndBackups}. */
 export async function maintenance(product: Product): Promise<void> {
   const run = (line: string) => product.run(`${line} --config stored/cluster.json`);
+  // `backup setup` refuses a recovery key while its private half is there.
+  const privateKey = product.read('stored/recovery.key.pem');
+  product.write('stored/recovery.key.pem', '');
   for (const self of ['alice', 'bob']) await run(`backup setup stored/recovery.pub.pem --self ${self}`);
+  product.write('stored/recovery.key.pem', privateKey);
   await run('backup verify stored/backups/alice stored/backups/bob');
   await run('backup verify stored/backups/alice');
   await run(

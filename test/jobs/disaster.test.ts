@@ -6,7 +6,7 @@ import '../support/shortcuts.js';
 import '../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ed25519 } from '@noble/curves/ed25519.js';
@@ -108,8 +108,11 @@ test('the backups of two parties restore every key after all machines are lost d
   });
   const daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => SETTINGS);
   const run = (self: string, ...args: readonly string[]) => outputOf(daemons.run(self, ...args));
-  for (const self of PARTIES)
-    await outputOf(command(['backup', 'keygen', '--type=p256', `--out=recovery-${self}`], { cwd }));
+  mkdirSync(join(cwd, 'safe'));
+  for (const self of PARTIES) {
+    await outputOf(command(['backup', 'keygen', '--type=p256', `--out=safe/recovery-${self}`], { cwd }));
+    copyFileSync(join(cwd, `safe/recovery-${self}.pub.pem`), join(cwd, `recovery-${self}.pub.pem`));
+  }
   for (const self of PARTIES) await setUpBackups(daemons, self);
   await daemons.startAll();
   for (const [name, options] of Object.entries(KEYS))
@@ -137,7 +140,7 @@ test('the backups of two parties restore every key after all machines are lost d
       'backup',
       'recover',
       'backups',
-      `--recovery-key=recovery-${self}.key.pem`,
+      `--recovery-key=safe/recovery-${self}.key.pem`,
       `--trust=${peer}`,
       '--yes',
     );

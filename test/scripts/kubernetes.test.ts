@@ -72,6 +72,7 @@ test('the pod waits for confirmation that it is new, starts, reloads, restarts, 
     ecdsa-mpc init --self bob --no-backup
     ecdsa-mpc certs
     ecdsa-mpc backup keygen --type p256
+    rm recovery.key.pem
 
     ${functions}
     ${create}

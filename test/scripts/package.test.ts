@@ -208,6 +208,7 @@ if (TORTURE)
     ${documented('sudo useradd')}
     ${asUser('openssl req -x509 -newkey rsa:2048 -nodes -keyout web.key -out web.pem -subj /CN=alice -addext subjectAltName=DNS:alice.mpc.example.org')}
     ${asUser(documented('ecdsa-mpc backup keygen'))}
+    ${asUser('rm recovery-alice.key.pem')}
     ${asUser(`${documented('ecdsa-mpc init')} --console-listen 127.0.0.1:9443`)}
     ${asUser('ecdsa-mpc certs')}
     export SYSTEMD_OFFLINE=1

@@ -20,10 +20,16 @@ export const SHARE_CREATING_OPERATIONS: ReadonlySet<string> = new Set<OperationN
 
 export const warn = (text: string): void => void process.stderr.write(`warning: ${terminalSafe(text)}\n`);
 
+function missingWords({ parties, withoutCopies = [] }: BackupStatusReport['missing'][number]): string {
+  const own = parties.filter((party) => !withoutCopies.includes(party)).join(', ');
+  const copies = withoutCopies.length > 0 ? `the peers' copies of ${withoutCopies.join(', ')}` : '';
+  return [own, copies].filter(Boolean).join('; ');
+}
+
 function missingText({ keys, complete, missing }: BackupStatusReport, maxNamedKeys = missing.length): string {
   const named = missing
     .slice(0, maxNamedKeys)
-    .map(({ key, name = key, parties }) => `${name} (${parties.join(', ')})`);
+    .map((each) => `${each.name ?? each.key} (${missingWords(each)})`);
   const more = keys - complete - named.length;
   return `${named.join(', ')}${more > 0 ? `, and ${more} more` : ''}`;
 }

@@ -1,4 +1,4 @@
-/** Formats the warnings about earlier requests: a rejection of the same message, or a similar payment. */
+/** Formats the warnings about a request: missing backups, an earlier rejection, or a similar payment. */
 
 import { folded, quotedText } from '../../core/untrusted.js';
 import type { RequestDescription } from '../../signer/api/schemas.js';
@@ -6,12 +6,15 @@ import type { RequestDescription } from '../../signer/api/schemas.js';
 export const earlierRequestLines = (
   {
     earlierRejections = [],
+    backupWarnings = [],
     paymentWarnings = [],
     total,
-  }: Pick<RequestDescription, 'earlierRejections' | 'paymentWarnings' | 'total'>,
+  }: Pick<RequestDescription, 'earlierRejections' | 'backupWarnings' | 'paymentWarnings' | 'total'>,
   indent = '',
 ): string[] => [
-  ...paymentWarnings.flatMap((text) => folded(text, `${indent}warning: `, `${indent}  > `)),
+  ...[...backupWarnings, ...paymentWarnings].flatMap((text) =>
+    folded(text, `${indent}warning: `, `${indent}  > `),
+  ),
   ...earlierRejections.flatMap(({ id, person, time, reason }) => [
     `${indent}warning: ${person} rejected ${total ? 'some or all of these payments' : 'the same message'} at ${time}, in the request ${id.slice(0, 16)}`,
     ...(reason === undefined ? [] : folded(quotedText(reason, 2000), `${indent}  reason: `, `${indent}  > `)),

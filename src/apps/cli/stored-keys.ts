@@ -81,7 +81,7 @@ const HANDLERS: KeyCommandHandlers = {
     ownBackupStatus(
       store,
       params,
-      loadSetting({ ...settingsSource(options, self), replacesRecoveryKey: true }, 'backup') !== undefined,
+      loadSetting({ ...settingsSource(options, self), replacesRecoveryKey: true }, 'backup'),
     ),
   async freeze(store, params) {
     using log = new CommandLog(store, programVersion(), () => {});

@@ -2,7 +2,6 @@
 
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import type { Status } from '../../signer/api/schemas.js';
-import { NO_BACKUPS } from '../../signer/daemon/keys/refresh-schedule.js';
 import type { PartyEvent } from '../../signer/party/events.js';
 import { decoderRefusals } from '../../signer/party/signing/refusals.js';
 import type { Capacity } from '../../signer/service/capacity.js';
@@ -163,12 +162,32 @@ export class Metrics implements Disposable {
     });
     single(
       'keys_backed_up',
-      'Stored keys of which every share has a backup, as their parties tell',
+      'Stored keys of which every share has a backup, also at the peers that must keep a copy',
       ({ backups }) => backups.complete,
     );
     single(
+      'keys_needing_backup_copies',
+      'Stored keys that need a refresh, because a holder lacks a current copy of the backup of a peer',
+      ({ backups }) => backups.needRefresh ?? 0,
+    );
+    single(
+      'keys_with_shared_recovery_key',
+      'Stored keys of which one recovery key opens the backups of a quorum',
+      ({ backups }) => (backups.sharedRecoveryKeys ?? []).reduce((sum, { keys }) => sum + keys, 0),
+    );
+    gauge(
+      'backup_state',
+      '1 for the state of the backups of this party',
+      ['state'],
+      ({ backups, party }, set) => {
+        const own = backups.parties?.find((each) => each.party === party)?.state;
+        for (const state of ['ready', 'failing', 'declined', 'undecided'])
+          set(Number(state === own), { state });
+      },
+    );
+    single(
       'backup_problems',
-      'Reasons why backups or manifests of this party are not current, such as a missing folder',
+      'Reasons why backups or manifests of this party are not current or not safe, such as a missing folder',
       ({ backups }) => backups.problems?.length ?? 0,
     );
     single(
@@ -255,7 +274,7 @@ export class Metrics implements Disposable {
     single(
       'refresh_problems',
       'Reasons why keys that are due for a scheduled refresh were skipped or have failed',
-      ({ refresh }) => refresh?.problems.filter((problem) => problem !== NO_BACKUPS).length ?? 0,
+      ({ refresh }) => refresh?.problems.length ?? 0,
     );
     single('audit_records', 'Records in the audit log', ({ audit }) => audit.n);
   }

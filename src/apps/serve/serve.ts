@@ -498,6 +498,7 @@ class DaemonServer implements ServiceControl {
     void this.#host.daemon.backups.checkFolder();
     const allKeys = store.list().map((key) => ({
       ...stateOfKey(key),
+      backedUp: this.#host.daemon.inventory.ownBackupOf(key)?.madeAt,
       ageSeconds: Math.max(0, (systemClock.now().getTime() - sharesSince(key).getTime()) / 1000),
     }));
     const frozen = allKeys.filter(({ keyId }) => freezesOf(store).isFrozen(keyId)).length;

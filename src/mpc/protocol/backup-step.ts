@@ -182,7 +182,7 @@ export function sharedRecoveryKey(policy: Policy, announced: Announcements): Sha
     .find(({ holders }) => isSatisfied(policy, new Set(holders)));
 }
 
-const sharedKeyError = ({ fingerprint, holders }: SharedRecoveryKey): MpcError =>
+export const sharedKeyError = ({ fingerprint, holders }: SharedRecoveryKey): MpcError =>
   new MpcError(
     'CONFIG',
     `one recovery key (SHA-256 ${fingerprint}) would open the backups of ${holders.join(', ')}, and so the whole key`,

@@ -89,6 +89,8 @@ const requestDescription = z.strictObject({
   /** All risk flags of the messages; see docs/reference/rules.md. Missing if there are none. */
   grave: z.array(z.string()).optional(),
   earlierRejections,
+  /** Says which new holders of a key would not back up their shares, as far as this party knows. */
+  backupWarnings: z.array(z.string()).optional(),
   paymentWarnings,
   /**
    * The ids of earlier requests for the same Ethereum transaction or payments, according to the party

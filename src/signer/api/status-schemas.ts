@@ -54,7 +54,7 @@ const keyDescription = z.strictObject({
   onceWhole: z.boolean(),
   /**
    * The creation time of the newest backup of the current share. Missing if this party knows of no such
-   * backup.
+   * backup. A daemon counts only one that exists, and is for its current recovery key.
    */
   backedUp: time.optional(),
   /**
@@ -72,6 +72,8 @@ const keyDescription = z.strictObject({
       madeAt: time,
       /** True if a refresh has superseded the backup. */
       void: z.boolean(),
+      /** True if the daemon has looked for this backup of the current share in vain. */
+      absent: z.boolean().optional(),
     }),
   ),
 });
@@ -234,18 +236,45 @@ export const status = z.strictObject({
   /** The backups, as the parties report them. */
   backups: z.strictObject({
     keys: z.int(),
-    /** The number of keys for which every current share has a backup, as its party reports. */
+    /** The number of keys for which every current share has a backup, and its copies at the peers. */
     complete: z.int(),
-    /** The first few keys with missing backups, each with the parties that have no backup. */
-    missing: z.array(z.strictObject({ key: z.string(), name: z.string().optional(), parties })),
     /**
-     * The folder in which this party backs up its shares. Missing if no recovery key is configured. Clients
-     * do not get `folder`, `problems` or `hints`.
+     * The first few keys with missing backups, each with the parties concerned. Those in `withoutCopies` have
+     * a backup themselves, but the others cannot do without them, and are not known to have a copy.
      */
+    missing: z.array(
+      z.strictObject({
+        key: z.string(),
+        name: z.string().optional(),
+        parties,
+        withoutCopies: parties.optional(),
+      }),
+    ),
+    /**
+     * What each party does with a new share: it backs it up (`ready`), cannot (`failing`), wants no backup
+     * (`declined`), or refuses it (`undecided`). Clients get neither this field nor the following ones.
+     */
+    parties: z
+      .array(
+        z.strictObject({
+          party: z.string(),
+          state: z.enum(['ready', 'failing', 'declined', 'undecided', 'unknown']),
+          /** SHA-256 of the recovery key, hex. */
+          recoveryKey: z.string().optional(),
+        }),
+      )
+      .optional(),
+    /** The number of keys that need a refresh to give the holders their copies of each other's backups. */
+    needRefresh: z.int().optional(),
+    /** The recovery keys that open the backups of `parties`, who are a quorum of so many `keys`. */
+    sharedRecoveryKeys: z
+      .array(z.strictObject({ recoveryKey: z.string(), parties, keys: z.int() }))
+      .optional(),
+    /** The folder in which this party backs up its shares. Missing if no recovery key is configured. */
     folder: z.string().optional(),
     /**
-     * The reasons why this party's backups, or the manifest files beside them, are out of date. Missing if
-     * they are up to date.
+     * The reasons why this party's backups, or the manifest files beside them, are out of date, and each
+     * of `sharedRecoveryKeys` in words. Missing if there are none.
      */
     problems: z.array(z.string()).optional(),
     /** The commands that fix missing backups, and where to run them. */

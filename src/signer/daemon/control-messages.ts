@@ -26,7 +26,8 @@ import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { timeField } from '../../core/time-fields.js';
 import { legible } from '../../core/untrusted.js';
-import { isPartyName } from '../../mpc/crypto/access/policy.js';
+import { isPartyName, MAX_PARTIES } from '../../mpc/crypto/access/policy.js';
+import { announcementField } from '../../mpc/protocol/backup-step.js';
 import { MAX_PRESIGNATURES } from '../../mpc/protocol/presign.js';
 import { toldOf } from '../../mpc/protocol/session/blame.js';
 import { confirmationSchema } from '../../mpc/protocol/share-proof.js';
@@ -298,17 +299,34 @@ export const CONTROL_SCHEMAS = {
    */
   ended: z.strictObject({ id }),
   /**
-   * The sender has a verified backup of each listed share. `shid` is the id of the sharing. If `anew` is
-   * true, the receiver must discard the sender's earlier reports.
+   * The sender's backups of the listed sharings. `shid` is the id of the sharing. If `anew` is true, the
+   * receiver must discard the sender's earlier reports.
    */
   'backed-up': z.strictObject({
     anew: z.boolean(),
     /**
-     * The state of the sender's backups: `ready` if it backs up new shares, `none` if it has no recovery key,
-     * and `failing` if its backup folder cannot be used.
+     * `ready` if the sender backs up new shares, and `failing` if its backup folder cannot be used. Without a
+     * recovery key, it has either `declined` backups, or is `undecided` and takes no new share.
      */
-    folder: z.enum(['none', 'ready', 'failing']),
-    shares: z.array(z.strictObject({ key: keyIdField, shid: bytesField(32) })).max(MAX_BACKED_UP),
+    folder: z.enum(['undecided', 'declined', 'ready', 'failing']),
+    recoveryKey: announcementField.nullable(),
+    shares: z
+      .array(
+        z.strictObject({
+          key: keyIdField,
+          shid: bytesField(32),
+          /** A backup that is only `recorded` is not in the folder, or is for a former recovery key. */
+          own: z.enum(['none', 'recorded', 'present']),
+          /** The recovery keys that open a backup of the sender's share, apart from the announced ones. */
+          openers: announcementField.shape.openers,
+          /** The peers' backups that the sender keeps. Null while it has not looked for them. */
+          copies: z
+            .array(z.strictObject({ party: z.string().refine(isPartyName), recipient: bytesField(32) }))
+            .max(MAX_PARTIES)
+            .nullable(),
+        }),
+      )
+      .max(MAX_BACKED_UP),
   }),
   /**
    * The lowest and the highest epoch of the sender's shares of each key. `held` is null if the sender has no

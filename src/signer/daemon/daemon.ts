@@ -33,11 +33,13 @@ import { type DiskCondition, diskProblem } from './disk-watch.js';
 import type { Extension } from './extension/extension.js';
 import { AttributeDifferences } from './keys/attribute-differences.js';
 import { BackupCoverage } from './keys/backup-coverage.js';
+import { BackupInventory } from './keys/backup-inventory.js';
 import { BackupKeeper, type BackupKeeperOptions } from './keys/backup-keeper.js';
 import { ConfigurationKeeper } from './keys/configuration-keeper.js';
 import { Confirmations } from './keys/confirmations.js';
 import { Deletions } from './keys/deletions.js';
 import { Epochs } from './keys/epochs.js';
+import { backupRefusalOf } from './keys/new-share-backups.js';
 import { Recovery } from './keys/recovery.js';
 import { PoolRefiller } from './presignatures/refiller.js';
 import type { PeerFacts } from './requests/chooser.js';
@@ -74,6 +76,7 @@ export class Daemon implements Disposable {
   readonly ends: RequestEnds;
   readonly reviews: Reviews;
   readonly exchange: ApprovalExchange;
+  readonly inventory: BackupInventory;
   readonly coverage: BackupCoverage;
   readonly backups: BackupKeeper;
   readonly configuration: ConfigurationKeeper;
@@ -111,7 +114,8 @@ export class Daemon implements Disposable {
       deferred: (own) => this.reviews.review(own.request.id),
     });
     this.durable = new DurableRequests(context, this);
-    this.coverage = new BackupCoverage(context);
+    this.inventory = new BackupInventory(context);
+    this.coverage = new BackupCoverage(context, this.inventory);
     this.configuration = new ConfigurationKeeper(context, () =>
       this.backups.checkFolder().then(() => this.backups.isFolderUsable),
     );
@@ -119,8 +123,9 @@ export class Daemon implements Disposable {
       context,
       configuration: this.configuration,
       reach: options.reachFolder,
-      backedUp: (keyId) => this.coverage.changed(keyId),
-      stateChanged: (state) => this.coverage.folderChanged(state),
+      inventory: this.inventory,
+      filesChanged: (keyId) => this.coverage.changed(keyId),
+      folderChecked: (isFailing) => this.coverage.folderChecked(isFailing),
       warn: (reason) => logger.warn({ reason }, 'backups'),
     });
     this.recovery = new Recovery(context);
@@ -171,6 +176,8 @@ export class Daemon implements Disposable {
       const request = await this.initiator.validate(content);
       const { key, quorum } = request.facts;
       if (key !== undefined && quorum !== undefined) this.epochs.checkOwn(key);
+      const refusal = backupRefusalOf(this.#options.context, this.coverage, content);
+      if (refusal !== undefined) throw refusal;
       return request;
     } catch (error) {
       this.#endIfModuleFailed(asMpcError(error));

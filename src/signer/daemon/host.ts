@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { fromHex, randomBytes } from '../../core/bytes.js';
 import { pause } from '../../core/clock.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
+import { nameOf } from '../../policy/key-attributes.js';
 import { reportedOrigin } from '../approvals/console/own-console.js';
 import { type ClusterConfig, clusterParty, partiesOf } from '../config/cluster.js';
 import type { Settings } from '../config/settings.js';
@@ -60,6 +61,8 @@ export interface HostOptions
   /** Called when the party has begun to use a new certificate. */
   readonly renewed: () => void;
 }
+
+const BACKUP_CHECK_MILLIS = 60_000;
 
 export class Host implements Disposable {
   readonly daemon: Daemon;
@@ -126,6 +129,29 @@ export class Host implements Disposable {
     this.#subscribeToPeers();
     this.#clockTimer = setInterval(() => this.daemon.checkClock(), CLOCK_MILLIS).unref();
     void this.#probeDisk().catch(() => {});
+    void this.#watchBackups().catch(() => {});
+  }
+
+  /** Notices a deleted backup even if nobody asks for the status. The promise rejects when the daemon exits. */
+  async #watchBackups(): Promise<void> {
+    const { clock, signal } = this.context;
+    for (;;) {
+      await this.daemon.backups.checkFiles();
+      await pause(clock, BACKUP_CHECK_MILLIS, signal);
+    }
+  }
+
+  /** Throws `CONFIG` if a new recovery key would open a whole key. No backup to it is written then. */
+  #checkRecoveryKey({ auto }: Backups): void {
+    if (auto === undefined || auto.fingerprint === this.context.backups.auto?.fingerprint) return;
+    const exposed = this.daemon.coverage.exposedBy(auto.recipient);
+    if (exposed === undefined) return;
+    const { fingerprint, holders, key } = exposed;
+    throw new MpcError(
+      'CONFIG',
+      `one recovery key (SHA-256 ${fingerprint}) would open the backups of ${holders.join(', ')}, and so the whole key ${nameOf(key)}`,
+      { hint: 'give each holder its own recovery key: `ecdsa-mpc backup keygen` creates one' },
+    );
   }
 
   /**
@@ -155,6 +181,7 @@ export class Host implements Disposable {
     checkSameListener([party.cluster, this.#settings], [cluster, settings], self);
     const files = readOperatorFiles(cluster, settings);
     const backups = new Backups(settings.backup, cluster, self, this.context, files);
+    this.#checkRecoveryKey(backups);
     const usePolicy = this.context.policyApprovals.reread();
     // This is the last step that can refuse a file, and the first that changes something.
     if (await party.renew(cluster)) this.#reportRenewal();

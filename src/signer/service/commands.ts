@@ -40,6 +40,7 @@ import {
   describeWholeRequest,
   describeWithKeyName,
 } from './describe/describe.js';
+import { withBackupFiles } from './describe/describe-backups.js';
 import { dryRunCommand } from './dry-run/dry-run.js';
 import { cancel, listAllDurable, requestState } from './durable.js';
 import { keptRequest, searchHistory } from './history.js';
@@ -62,7 +63,7 @@ const ofPayments =
   };
 
 export async function currentStatus({ daemon, status }: PublicParts): Promise<Status> {
-  await daemon.backups.checkFolder();
+  await daemon.backups.checkFiles();
   return status();
 }
 
@@ -80,11 +81,11 @@ const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
   },
   'backup-all': backUpAllAtDaemon,
   'backup-status': backupStatus,
-  keys: ({ context: { self, store } }, { after }) => ({
-    event: 'keys',
-    party: self,
-    ...describeKeys(store, store.list(), after),
-  }),
+  keys({ context: { self, store }, daemon }, { after }) {
+    const described = describeKeys(store, store.list(), after);
+    const keys = described.keys.map((key) => withBackupFiles(store, daemon, key));
+    return { event: 'keys', party: self, ...described, keys };
+  },
   'public-key': ({ context: { self, store } }, { key, path }) =>
     describePublicKey(self, chooseKey(store, key), path),
   status: (parts) => currentStatus(parts),

@@ -32,7 +32,7 @@ import { findInFolders } from '#src/signer/party/recovery/find-quorum.js';
 import { readBackupFolder } from '#src/signer/party/recovery/folder.js';
 import { readRelatedFiles } from '#src/signer/party/recovery/one-backup.js';
 import { backUpAll } from '#src/signer/service/backups/backup-all.js';
-import { describeBackupStatus } from '#src/signer/service/describe/describe.js';
+import { describeBackupStatus } from '#src/signer/service/describe/describe-backups.js';
 import { Keystore } from '#src/signer/storage/keystore/keystore.js';
 import { policyWith } from '../../support/approvals/people.js';
 import { openSaved, plainConfiguration } from '../../support/backups/configurations.js';
@@ -188,7 +188,8 @@ test('a recovery needs only the folder, asks first, and says what must be set ag
   assert.match((await recover(cwd, copy)).stdout, /Set these again.*nodes add/s);
 
   // The new folder is written from the state folder, and so shows that the prohibitions are there.
-  const setup = await run(cwd, `backup setup ${safe}/pub.pem --passphrase-file ${safe}/passphrase`);
+  const stick = folderOf({ 'pub.pem': publicPemOf(recoveryKey) });
+  const setup = await run(cwd, `backup setup ${stick}/pub.pem --passphrase-file ${safe}/passphrase`);
   const saved = await opened(join(cwd, 'backups'));
   const { file } = found(join(cwd, 'backups'));
   assert.ok(saved.state === 'opened', setup.stderr);

@@ -3,7 +3,7 @@
 import '../../support/shortcuts.js';
 import '../../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
-import { readdirSync, writeFileSync } from 'node:fs';
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { verifyFolders } from '#src/apps/cli/actions/backup-verify.js';
@@ -161,14 +161,14 @@ async function machine(name: string, to: string) {
     assert.equal(ended.status, status, `${line}\n${ended.stdout}${ended.stderr}`);
     return ended.stdout + ended.stderr;
   };
-  return { run, backups: () => readdirSync(folder).filter((file) => file.endsWith('.backup')).length };
+  return { cwd, run, backups: () => readdirSync(folder).filter((file) => file.endsWith('.backup')).length };
 }
 
 const REPLACED =
   /for the recovery key SHA-256 (\w+), so the one in the settings \(SHA-256 (\w+)\) may have been replaced/;
 
 test('recover warns if the settings name another recovery key, and backups to it fail until `backup setup`', async () => {
-  const { run, backups } = await machine('folder', 'a.pub.pem');
+  const { cwd, run, backups } = await machine('folder', 'a.pub.pem');
   const output = await run(
     `backup recover ${folderOf({ ...manifest, 'b.backup': toB })} --recovery-key=b.key.pem`,
   );
@@ -182,6 +182,7 @@ test('recover warns if the settings name another recovery key, and backups to it
     assert.match(await run(`${line} --backup-to=a.pub.pem --connect-timeout=1s`, 2), REPLACED);
   assert.equal(backups(), 0);
   await run('backup create --to=b.pub.pem --out=extra.backup');
+  rmSync(join(cwd, 'a.key.pem'));
   // `backup setup` only warns, because the operators may have recovered with an old key on purpose.
   assert.match(
     await run('backup setup a.pub.pem'),

@@ -52,7 +52,11 @@ before(async () => {
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) =>
     self === 'alice' ? { ...SETTINGS, monitor } : SETTINGS,
   );
-  for (const name of ['one', 'two']) await run('alice', `backup keygen --type=p256 --out=${name}`);
+  fs.mkdirSync(at('safe'));
+  for (const name of ['one', 'two', 'three']) {
+    await run('alice', `backup keygen --type=p256 --out=safe/${name}`);
+    write(`${name}.pub.pem`, read(`safe/${name}.pub.pem`));
+  }
 });
 
 test('without daemons, keygen and refresh name the key that has no backup', async () => {
@@ -64,12 +68,12 @@ test('without daemons, keygen and refresh name the key that has no backup', asyn
 
 test('with daemons, operations and status name the key and parties without a backup, and the command to run', async () => {
   await daemons.startAll();
-  const hint = /not set up at alice, bob: run `ecdsa-mpc backup setup PUBLIC-KEY` there/;
+  const hint = /no backup is wanted at alice, bob, .* run `ecdsa-mpc backup setup PUBLIC-KEY` there/;
   const id = (await run('alice', 'refresh --detach')).stdout.trim();
   for (const [line, name] of [
     [`requests ${id} --wait`, 'first'],
     ['reshare --policy={"threshold":2,"of":["alice","bob"]}', 'first'],
-    ['import two.key.pem --name=second', 'second'],
+    ['import safe/two.key.pem --name=second', 'second'],
   ] as const) {
     const { stdout, stderr } = await run('alice', line);
     assert.ok(stderr.includes(`MISSING for ${name} (alice, bob)\n`), stderr);
@@ -84,17 +88,21 @@ test('with daemons, operations and status name the key and parties without a bac
 });
 
 test('bad input changes nothing', async () => {
-  write('both.pem', read('one.pub.pem') + read('one.key.pem'));
+  write('both.pem', read('one.pub.pem') + read('safe/one.key.pem'));
   write(
     'private.json',
-    JSON.stringify({ policy: { or: ['ann', 'ben'] }, keys: { ann: 'one.pub.pem', ben: 'two.key.pem' } }),
+    JSON.stringify({ policy: { or: ['ann', 'ben'] }, keys: { ann: 'one.pub.pem', ben: 'safe/two.key.pem' } }),
   );
-  for (const file of ['one.key.pem', 'both.pem', 'private.json'])
+  for (const file of ['safe/one.key.pem', 'both.pem', 'private.json'])
     await refused('alice', file, /a private key/);
   await refused('alice', 'passphrase --folder=new', /passphrase: not a public key/);
   await refused('alice', 'one.pub.pem --folder=new/below', /new does not exist/);
   await refused('alice', 'one.pub.pem --folder=both.pem', /is not a folder/);
   await refused('alice', 'one.pub.pem --folder=', /--folder/);
+  await refused('alice', 'one.pub.pem --folder=new', /private recovery key is on this machine.*: both.pem/);
+  fs.rmSync(at('both.pem'));
+  await refused('alice', 'one.pub.pem --none', /not both/);
+  await refused('alice', '--folder=new', /either a public recovery key or --none/);
   assert.ok(!fs.existsSync(at('new')) && !fs.existsSync(at('backups')));
 });
 
@@ -120,7 +128,23 @@ test('a running daemon backs up every share once, and again for a new recovery k
   assert.deepEqual(countIn('mount'), [2, 2]);
   await run('alice', 'backup setup two.pub.pem');
   assert.deepEqual(countIn('mount'), [4, 2]);
-  assert.match((await run('bob', 'status')).stdout, /first \(bob\)/);
+  assert.match((await run('bob', 'status')).stdout, /first \(bob; the peers' copies of alice\)/);
+});
+
+test('a running daemon refuses the recovery key of a peer, and writes no backup to it', async () => {
+  // The shares of alice still have a backup to her former recovery key, too.
+  for (const file of ['two.pub.pem', 'one.pub.pem'])
+    await refused('bob', file, /would open the backups of alice, bob, and so the whole key/);
+  assert.deepEqual(filesIn('backups/bob', '.backup'), []);
+});
+
+test('--none keeps the backups and the folder, and a recovery key can be set again', async () => {
+  const stateOfAlice = async () => (await daemons.status('alice')).backups.parties![0]!.state;
+  assert.match((await run('alice', 'backup setup --none')).stdout, /The backups in mount stay/);
+  assert.deepEqual(JSON.parse(read('state/alice/settings.json')).backup, { to: null, folder: at('mount') });
+  assert.deepEqual([await stateOfAlice(), countIn('mount')], ['declined', [4, 2]]);
+  await run('alice', 'backup setup two.pub.pem');
+  assert.deepEqual([await stateOfAlice(), countIn('mount')], ['ready', [4, 2]]);
 });
 
 test('sets up trustees from a removable disk for a stopped daemon whose old recovery key is gone', async () => {
@@ -151,10 +175,9 @@ test('sets up trustees from a removable disk for a stopped daemon whose old reco
 
 test('keygen, status and the metrics report a missing folder, which setup creates only if it is named', async () => {
   fs.renameSync(at('mount'), at('away'));
-  const { stderr } = await run('alice', 'keygen --name=fourth --curve=Ed25519');
   assert.match(
-    stderr,
-    /folder cannot be used.*MISSING for fourth \(alice\).*restore the backup folder at alice/s,
+    (await run('alice', 'keygen --name=fourth --curve=Ed25519', 2)).stderr,
+    /mount does not exist/,
   );
   for (const line of ['status', 'status --verbose'])
     assert.match((await run('alice', line)).stdout, /^Backups: +the backup folder cannot be used/m);
@@ -167,12 +190,17 @@ test('keygen, status and the metrics report a missing folder, which setup create
     hint: /ReadWritePaths/,
   });
   await run('alice', 'backup setup two.pub.pem --folder=mount');
-  await until(async () => (await daemons.status('bob')).backups.complete === 4, 'bob knows of all backups');
+  await run('alice', 'keygen --name=fourth --curve=Ed25519');
+  // The new folder lacks the copies of bob's backups of the earlier keys.
+  await until(async () => {
+    const { complete, needRefresh } = (await daemons.status('bob')).backups;
+    return complete === 1 && needRefresh === 3;
+  }, 'bob knows of all backups');
 });
 
 test('a recovered machine backs up its shares to a new folder', async () => {
   await daemons.stopAll();
-  await run('alice', 'backup recover mount --recovery-key=two.key.pem --state=recovered');
+  await run('alice', 'backup recover mount --recovery-key=safe/two.key.pem --state=recovered');
   await run('alice', 'backup setup one.pub.pem --state=recovered --folder=fresh');
   assert.equal(countIn('fresh')[0], 4);
   assert.equal(JSON.parse(read('recovered/settings.json')).backup.folder, at('fresh'));

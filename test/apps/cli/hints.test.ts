@@ -3,7 +3,7 @@
  * follows the hints that a new user meets first.
  */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { type AnyNode, parse } from 'acorn';
@@ -122,6 +122,7 @@ test('hints lead from an empty folder to a party with a recovery key', async () 
   for (const file of ['recovery.pub.pem', 'trustees.json'])
     assert.deepEqual(await advised(`${init} ${file}`), ['backup keygen'], file);
   await succeeds('backup keygen --type p256');
+  rmSync(join(cwd, 'recovery.key.pem'));
   await succeeds(`${init} recovery.pub.pem`);
   assert.deepEqual(await advised('backup setup other.pub.pem'), ['backup keygen']);
 });

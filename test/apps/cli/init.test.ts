@@ -1,6 +1,6 @@
 // Tests that `init` creates the files that a new party needs, and overwrites nothing.
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { loadCluster } from '#src/signer/config/cluster.js';
@@ -133,6 +133,7 @@ test('bad input leaves no file behind, and --backup-to sets up backups', async (
     ['--threshold=2.5', /whole number/],
     ['--parties=alice=a:1,alice=b:1', /alice/],
     ['--backup-to=recovery.key.pem', /contains a private key/],
+    ['--backup-to=recovery.pub.pem', /private recovery key is on this machine.*: recovery.key.pem/],
     ['--passphrase-file=short', /fewer than/],
     ['--state=short/below', /not a folder/],
     ['--state=state/zoe', /state folder/],
@@ -141,6 +142,7 @@ test('bad input leaves no file behind, and --backup-to sets up backups', async (
     assert.match((await init(flag)).stderr, message);
     assert.deepEqual(readdirSync(join(cwd, 'new')), [], flag);
   }
+  rmSync(join(cwd, 'recovery.key.pem'));
   const { stdout, stderr } = await init('--backup-to=recovery.pub.pem');
   assert.match(stdout, /made new\/backups\/alice\n.*3 of 4 parties: 1 machine may be lost/s);
   assert.doesNotMatch(stdout, /backup setup/);

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Metrics, type MetricsSnapshot } from '#src/apps/endpoints/metrics.js';
-import { NO_BACKUPS } from '#src/signer/daemon/keys/refresh-schedule.js';
 
 const KEY = 'ab'.repeat(16);
 const KEYS: MetricsSnapshot['allKeys'] = [
@@ -96,6 +95,9 @@ const TYPES = {
   presignatures_ready: 'gauge',
   keys: 'gauge',
   keys_backed_up: 'gauge',
+  keys_needing_backup_copies: 'gauge',
+  keys_with_shared_recovery_key: 'gauge',
+  backup_state: 'gauge',
   backup_problems: 'gauge',
   approval_policy_differences: 'gauge',
   key_attribute_differences: 'gauge',
@@ -182,8 +184,28 @@ test('a key without a valid backup has the timestamp 0, which an alert can test 
   assert.ok(samplesIn(await metrics.text()).includes(`key_backup_timestamp_seconds{key="${KEY}"} 0`));
 });
 
-test('a skipped refresh counts as a problem, and a schedule without backups does not', async () => {
-  const problems = [NO_BACKUPS, 'not refreshed, since bob is down: treasury'];
+test("the metrics tell the state of this party's backups, and count the keys that need attention", async () => {
+  const backups: MetricsSnapshot['backups'] = {
+    ...STATUS.backups,
+    parties: [
+      { party: 'alice', state: 'undecided' },
+      { party: 'bob', state: 'ready' },
+    ],
+    needRefresh: 2,
+    sharedRecoveryKeys: [{ recoveryKey: '', parties: ['bob', 'charlie'], keys: 3 }],
+  };
+  const samples = samplesIn(await new Metrics(() => ({ ...STATUS, backups })).text());
+  for (const sample of [
+    'backup_state{state="undecided"} 1',
+    'backup_state{state="ready"} 0',
+    'keys_needing_backup_copies 2',
+    'keys_with_shared_recovery_key 3',
+  ])
+    assert.ok(samples.includes(sample), sample);
+});
+
+test('a skipped refresh counts as a problem', async () => {
+  const problems = ['not refreshed, since bob is down: treasury'];
   const metrics = new Metrics(() => ({ ...STATUS, refresh: { everySeconds: 60, due: 1, problems } }));
   assert.ok(samplesIn(await metrics.text()).includes('refresh_problems 1'));
 });

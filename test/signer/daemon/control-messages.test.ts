@@ -22,8 +22,14 @@ const [item] = content.items as [RequestItem];
 const idOf = (from: string, request: OperationRequest): string => describeRequest(from, request).id;
 
 test('decodes the control message with the largest number of values', () => {
-  const shares = new Array(MAX_BACKED_UP).fill({ key: randomBytes(16), shid: randomBytes(32) });
-  const body = { anew: true, folder: 'ready' as const, shares };
+  const shares = new Array(MAX_BACKED_UP).fill({
+    key: randomBytes(16),
+    shid: randomBytes(32),
+    own: 'present',
+    openers: [],
+    copies: [],
+  });
+  const body = { anew: true, folder: 'ready' as const, recoveryKey: null, shares };
   assert.deepEqual(decodeControl('backed-up', encodeControl('backed-up', body)).body, body);
 });
 

@@ -113,12 +113,14 @@ test('the status reports peer connections, operations, requests, keys, presignat
     ),
     backups: {
       hints: [
-        'backups are not set up at alice, bob: run `ecdsa-mpc backup setup PUBLIC-KEY` there',
+        'no backup is wanted at alice, bob, so new shares get none: to change that, run `ecdsa-mpc backup setup PUBLIC-KEY` there',
         'no report on backups has come from charlie: run `ecdsa-mpc status` there',
       ],
       keys: 1,
       complete: 0,
       missing: [{ key, parties: PARTIES }],
+      parties: PARTIES.map((party) => ({ party, state: party === 'charlie' ? 'unknown' : 'declined' })),
+      needRefresh: 0,
     },
     presignatures: [{ key, quorum: ['alice', 'bob'], ready: 0, wanted: 2 }],
     audit: { n, hash },

@@ -234,7 +234,20 @@ export const BODIES: { readonly [S in ControlSubject]: ControlBody<S> } = {
       },
     ],
   },
-  'backed-up': { anew: true, folder: 'ready' as const, shares: [{ key: common.key, shid: id }] },
+  'backed-up': {
+    anew: true,
+    folder: 'ready' as const,
+    recoveryKey: { recipient: id, openers: [id] },
+    shares: [
+      {
+        key: common.key,
+        shid: id,
+        own: 'present' as const,
+        openers: [id],
+        copies: [{ party: 'bob', recipient: id }],
+      },
+    ],
+  },
   unconfirmed: { key: common.key, above: 1 },
   certificate: { sharing, certificate: { sid: id, proofs: [randomBytes(65)] } },
   deletion: { id, key: common.key, at: 1_800_000_000_000 },

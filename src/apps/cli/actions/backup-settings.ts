@@ -26,6 +26,7 @@ import {
 import { warn } from '../backup-warnings.js';
 import { type SharedOptions, stateFolder } from '../options.js';
 import { editSettings } from '../settings-file.js';
+import { checkPrivateKeyIsAway } from './exposed-recovery-key.js';
 
 export interface BackupSetupOptions extends SharedOptions {
   readonly folder?: string;
@@ -71,7 +72,9 @@ export async function planBackups(
   self: PartyName,
 ): Promise<BackupPlan & RecoveryKey> {
   const key = await readPublicKey(file);
-  return { ...key, ...(await planFiles({ file, ...key }, options, cluster, self)) };
+  const files = await planFiles({ file, ...key }, options, cluster, self);
+  checkPrivateKeyIsAway(file, key.text, [dirname(cluster.path), files.state, files.folder]);
+  return { ...key, ...files };
 }
 
 /** Like {@link planBackups}, for a party that wants no backup. */

@@ -208,16 +208,17 @@ const epochText = ({ epoch, unfinished }: KeyDescription): string =>
 const CUT_OFF = 'was interrupted; the next command will determine the current shares';
 
 function validBackupTexts({ backups }: KeyDescription): string[] {
-  const valid = backups.filter((backup) => !backup.void);
+  const valid = backups.filter((backup) => !backup.void && !backup.absent);
   if (valid.length > 0) return valid.map(({ file, madeAt }) => `${file} (made ${madeAt.slice(0, 10)})`);
+  if (backups.some(({ absent }) => absent)) return ['none: its file is not there any more'];
   return [backups.length === 0 ? 'none is known here' : 'none: all were superseded by a refresh'];
 }
 
 function backupTexts({ backups }: KeyDescription): string[] {
   if (backups.length === 0) return ['none is known here'];
   return backups.map(
-    ({ file, epoch, madeAt, void: isVoid }) =>
-      `${file} (epoch ${epoch}, made ${madeAt}${isVoid ? '; superseded by a refresh' : ''})`,
+    ({ file, epoch, madeAt, void: isVoid, absent }) =>
+      `${file} (epoch ${epoch}, made ${madeAt}${isVoid ? '; superseded by a refresh' : ''}${absent ? '; not there any more' : ''})`,
   );
 }
 

@@ -14,6 +14,7 @@ import { type ApprovalRequest, riskFlagsIn } from '../../../signer/daemon/approv
 import type { PublicContext } from '../../../signer/daemon/context.js';
 import type { Daemon } from '../../../signer/daemon/daemon.js';
 import { nameOfKey } from '../../../signer/daemon/host.js';
+import { backupWarningsOf } from '../../../signer/daemon/keys/new-share-backups.js';
 import { expiryOf } from '../../../signer/daemon/requests/open-request.js';
 import type { FileProgress, Payment } from '../../../signer/public-types/payment.js';
 import { remainingSuspension } from '../../../signer/service/approvals/approvals.js';
@@ -147,7 +148,9 @@ export function waitingEvent(source: NotificationSource, request: ApprovalReques
     client,
     operation,
     key,
-    warnings: operation === 'approvals' ? unlessEmpty(warningsOfChange(source, request)) : undefined,
+    warnings: unlessEmpty(
+      operation === 'approvals' ? warningsOfChange(source, request) : backupWarnings(source, id),
+    ),
     voided: unlessEmpty(voided.map(({ person }) => person)),
     reason: [...new Set(voided.map((approval) => whyVoid(source, approval)))].join('; ') || undefined,
   };
@@ -161,6 +164,11 @@ export function waitingEvent(source: NotificationSource, request: ApprovalReques
   );
   const warning = `the request cannot get enough approvals while ${joined(suspended)} ${suspended.length === 1 ? 'is' : 'are'} suspended`;
   return { ...details, approvers, warnings: [warning, ...(details.warnings ?? [])] };
+}
+
+function backupWarnings({ context, daemon }: NotificationSource, id: string): string[] {
+  const open = findRequest(daemon, context.self, id);
+  return open === undefined ? [] : backupWarningsOf(daemon.coverage, open.request.content);
 }
 
 /** Returns the first warnings about a proposed policy, and what the change would void. */

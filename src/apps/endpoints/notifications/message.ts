@@ -49,7 +49,10 @@ export interface Notification {
   readonly expires?: string | undefined;
   /** The approvers whose approvals of a waiting request do not count any more. */
   readonly voided?: readonly string[] | undefined;
-  /** A suspension that blocks the request. For a proposed policy also its dangers, and what it would void. */
+  /**
+   * A suspension that blocks the request, and new holders without a backup. For a proposed policy also its
+   * dangers, and what it would void.
+   */
   readonly warnings?: readonly string[] | undefined;
   /** The hash of an approval policy that was installed by hand. */
   readonly policy?: string | undefined;

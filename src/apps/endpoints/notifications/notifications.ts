@@ -20,7 +20,7 @@ import type { CurrentProxy } from '../../../signer/network/http-proxy.js';
 import type { TransportLogger } from '../../../signer/network/log.js';
 import type { FileProgress, Payment, PaymentCause } from '../../../signer/public-types/payment.js';
 import type { DroppedProposal } from '../../../signer/service/approvals/overtaken-edits.js';
-import { firstBackupProblem } from '../../../signer/service/backups/backup-status.js';
+import { firstBackupGap, firstBackupProblem } from '../../../signer/service/backups/backup-status.js';
 import { OUTDATED } from '../../../signer/storage/audit/proposal.js';
 import type { AuditEvent } from '../../../signer/storage/audit/record.js';
 import type { JournalTable } from '../../../signer/storage/journal/journal.js';
@@ -52,6 +52,9 @@ import { WatchEvents } from './watch-events.js';
  * if two checks in a row see it. A single check on a busy daemon can wrongly find that the backup disk hangs.
  */
 const CHECK_MILLIS = 2_000;
+
+/** A check that visits all keys runs less often. That also leaves the peers time to report a new backup. */
+const GAP_CHECK = { mark: 'backup gap', millis: 30_000 } as const;
 /** How often the initiators of reported requests are looked for. A restart of one takes less. */
 const ABSENCE_MILLIS = 30_000;
 
@@ -142,6 +145,7 @@ export class Notifications implements Disposable {
     // The promises reject when the daemon stops, which is not an error.
     void Promise.allSettled([
       this.#watch('backup-failed', () => firstBackupProblem(source)),
+      this.#watch('backup-failed', () => ({ reason: firstBackupGap(source) }), GAP_CHECK),
       this.#watch('limit-problem', () => ({ reason: source.context.limits.problems().at(-1) })),
       this.#watchInitiators(),
     ]);
@@ -391,16 +395,17 @@ export class Notifications implements Disposable {
   async #watch(
     event: NotificationEvent,
     problemOf: () => Pick<NotificationDetails, 'key' | 'reason'>,
+    { mark, millis }: { mark: string; millis: number } = { mark: event, millis: CHECK_MILLIS },
   ): Promise<void> {
     const { context } = this.#source;
     for (let wasFailing: boolean | undefined; ; ) {
-      await pause(context.clock, CHECK_MILLIS, context.signal);
+      await pause(context.clock, millis, context.signal);
       if (!this.#isWanted(event)) continue;
       this.#runAndLogErrors(() => {
         const { key, reason } = problemOf();
-        if (reason === undefined && wasFailing === false) this.#forget(event);
-        if (reason !== undefined && wasFailing && !this.#stored.has(event)) {
-          this.#stored.put(event, null, this.#now + GIVE_UP_MILLIS);
+        if (reason === undefined && wasFailing === false) this.#forget(mark);
+        if (reason !== undefined && wasFailing && !this.#stored.has(mark)) {
+          this.#stored.put(mark, null, this.#now + GIVE_UP_MILLIS);
           this.#announce({ event, key, reason });
         }
         wasFailing = reason !== undefined;

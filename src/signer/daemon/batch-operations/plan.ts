@@ -34,6 +34,7 @@ import { inForce } from '../../party/sharings.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import type { Daemon } from '../daemon.js';
+import { backupRefusalOf } from '../keys/new-share-backups.js';
 import { entryOf } from '../requests/expected-batch-entry.js';
 import type { PartyRemoval } from './holdings.js';
 
@@ -102,6 +103,7 @@ export async function planBatchOperation(planning: PlanningContext): Promise<Bat
     await setImmediate();
     signal.throwIfAborted();
     const key = batchKeyOf(stored);
+    let refusal: MpcError | undefined;
     try {
       const reason = removal.concerns(stored)
         ? undefined
@@ -111,6 +113,8 @@ export async function planBatchOperation(planning: PlanningContext): Promise<Bat
         continue;
       }
       const content = requestFor(planning, stored, removal);
+      refusal = backupRefusalOf(context, daemon.coverage, content);
+      if (refusal !== undefined) throw refusal;
       const entry = entryOf(await daemon.initiator.validate(content), context.store);
       checkReady(planning, entry);
       remainingBytes -= entryBytes(entry).length + 4;
@@ -118,6 +122,8 @@ export async function planBatchOperation(planning: PlanningContext): Promise<Bat
       planned.push({ key, content, entry });
       tally.markWaiting(key);
     } catch (cause) {
+      // The other keys would fail for the same reason. But nothing may hold up the removal of a party.
+      if (refusal !== undefined && removed.length === 0 && !params.lost?.length) throw refusal;
       tally.markFailed(key, asMpcError(cause));
     }
   }

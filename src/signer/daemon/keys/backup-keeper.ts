@@ -3,8 +3,8 @@
  * a manifest: a signed file that names the key's current sharing and attributes.
  *
  * Missing files are written at startup, after the settings are reloaded, and when a key changes. They are
- * also written when the folder is replaced or becomes available again. Failures are reported by
- * {@link BackupKeeper.problems} and are retried.
+ * also written when one is found to be deleted, and when the folder is replaced or becomes available again.
+ * Failures are reported by {@link BackupKeeper.problems} and are retried.
  */
 import { fromHex } from '../../../core/bytes.js';
 import { pause } from '../../../core/clock.js';
@@ -17,7 +17,7 @@ import { storedName } from '../../party/choose-key.js';
 import { folderIdentity } from '../../storage/files/files.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
-import type { BackupFolderState } from './backup-coverage.js';
+import type { BackupInventory } from './backup-inventory.js';
 import type { ConfigurationKeeper } from './configuration-keeper.js';
 
 /**
@@ -31,6 +31,9 @@ const RETRY_MILLIS = { first: 5_000, most: 3_600_000 } as const;
 
 const MAX_PROBLEMS = 10;
 
+/** How long a check waits for a file system. */
+const ANSWER_MILLIS = 1_000;
+
 export interface BackupKeeperOptions {
   readonly context: Pick<DaemonContext, 'store' | 'backups' | 'compute' | 'emit' | 'clock' | 'signal'>;
   /**
@@ -38,8 +41,9 @@ export interface BackupKeeperOptions {
    * hanging mount would block the whole process, because this class uses synchronous file calls.
    */
   readonly reach?: ((folder: string) => Promise<unknown>) | undefined;
-  readonly backedUp: (keyId: Uint8Array) => void;
-  readonly stateChanged: (state: BackupFolderState) => void;
+  readonly inventory: BackupInventory;
+  readonly filesChanged: (keyId: Uint8Array) => void;
+  readonly folderChecked: (isFailing: boolean) => void;
   readonly warn: (reason: string) => void;
   readonly configuration?: Pick<ConfigurationKeeper, 'changed' | 'check'>;
 }
@@ -55,6 +59,8 @@ export class BackupKeeper implements Disposable {
    * the key's attributes and sharings. A key is queued when its revision changes.
    */
   readonly #revisions = new Map<string, string>();
+  /** The pending calls of `reach` for {@link #answers}, by folder. Each occupies a thread while it hangs. */
+  readonly #reaching = new Map<string, Promise<unknown>>();
   #folderError: string | undefined;
   #reportedProblems: readonly string[] = [];
   #isWorking = false;
@@ -85,6 +91,7 @@ export class BackupKeeper implements Disposable {
     const { store, backups } = this.#options.context;
     const [key] = store.list([keyId]);
     if (key === undefined && store.departed([keyId]).some(hasBackups)) this.#enqueue([printId(keyId)]);
+    if (key !== undefined && this.#options.inventory.isUnread(key)) this.#enqueue([printId(keyId)]);
     if (key === undefined || (backups.auto === undefined && !hasBackups(key))) return;
     const revision = revisionOf(key);
     if (this.#revisions.get(printId(keyId)) === revision) return;
@@ -100,7 +107,7 @@ export class BackupKeeper implements Disposable {
     const isLate = this.#runningProbe !== undefined && this.#folderError !== undefined;
     let timer: Disposable | undefined;
     await new Promise<void>((resolve) => {
-      timer = clock.after(1_000, () => {
+      timer = clock.after(ANSWER_MILLIS, () => {
         if (folder === this.#probedFolder) this.#folderError ??= 'it does not answer';
         // One timeout may only mean that this process is busy. So treat the mount as hanging only if `isLate`
         // is true: the folder was already failing, and an earlier check had still not finished.
@@ -111,6 +118,19 @@ export class BackupKeeper implements Disposable {
       void this.#probe().then(resolve);
     });
     timer?.[Symbol.dispose]();
+  }
+
+  /**
+   * Checks the folder, and then that the backup files exist. A missing backup of this party is replaced in
+   * the background. Does not wait for a file system that hangs, and never rejects.
+   */
+  async checkFiles(): Promise<void> {
+    const { context, inventory, filesChanged } = this.#options;
+    await this.checkFolder();
+    if (this.#signal.aborted || !(await this.#canRead(context.store.list()))) return;
+    const { changed, due } = inventory.compare(context.store.list());
+    for (const keyId of changed) filesChanged(keyId);
+    if (due.length > 0) this.#enqueue(due.map(printId));
   }
 
   /** Whether the last check has found the backup folder available. */
@@ -150,6 +170,36 @@ export class BackupKeeper implements Disposable {
     this.#retry?.[Symbol.dispose]();
   }
 
+  /** A party without a recovery key has no probe. It may still keep its peers' backups, or manual ones. */
+  async #canRead(keys: readonly ListedKey[]): Promise<boolean> {
+    const { context, inventory } = this.#options;
+    const { backups } = context;
+    if (backups.auto !== undefined) return this.isFolderUsable;
+    for (const folder of inventory.folders(keys)) if (!(await this.#answers(folder))) return false;
+    return backups === context.backups && !this.#signal.aborted;
+  }
+
+  async #answers(folder: string): Promise<boolean> {
+    const { context, reach } = this.#options;
+    if (reach === undefined) return true;
+    const reached = this.#reaching.get(folder) ?? reach(folder).finally(() => this.#reaching.delete(folder));
+    this.#reaching.set(folder, reached);
+    let timer: Disposable | undefined;
+    const isInTime = await new Promise<boolean>((resolve) => {
+      timer = context.clock.after(ANSWER_MILLIS, () => resolve(false));
+      void reached.then(() => resolve(true));
+    });
+    timer?.[Symbol.dispose]();
+    return isInTime;
+  }
+
+  async #read(keyId: Uint8Array): Promise<void> {
+    const { context, inventory, filesChanged } = this.#options;
+    const [key] = context.store.list([keyId]);
+    if (key === undefined || !inventory.hasFilesToRead(key) || !(await this.#canRead([key]))) return;
+    if (inventory.read(key)) filesChanged(keyId);
+  }
+
   #probe(): Promise<void> {
     const { context, reach } = this.#options;
     const probe = async (): Promise<void> => {
@@ -179,8 +229,11 @@ export class BackupKeeper implements Disposable {
   }
 
   #enqueueAll(): void {
-    const { store, backups } = this.#options.context;
-    const keys = store.list().filter((key) => backups.auto !== undefined || hasBackups(key));
+    const { context, inventory } = this.#options;
+    const { store, backups } = context;
+    const keys = store
+      .list()
+      .filter((key) => backups.auto !== undefined || hasBackups(key) || inventory.isUnread(key));
     this.#enqueue([...keys, ...store.departed().filter(hasBackups)].map(({ keyId }) => printId(keyId)));
   }
 
@@ -190,7 +243,7 @@ export class BackupKeeper implements Disposable {
   }
 
   async #work(): Promise<void> {
-    const { context, backedUp, warn } = this.#options;
+    const { context, filesChanged, warn } = this.#options;
     const { store, compute, emit, clock } = context;
     const signal = this.#signal;
     this.#isWorking = true;
@@ -201,12 +254,13 @@ export class BackupKeeper implements Disposable {
       try {
         await pause(clock, 1, signal);
         this.#queue.delete(key);
-        const { auto, before: beforeBackup } = context.backups;
         const keyId = fromHex(key)!;
+        await this.#read(keyId);
+        const { auto, before: beforeBackup } = context.backups;
         if (auto === undefined || this.whyReplaced() !== undefined) manifestsOf(store).update(keyId);
         else if (this.#folderError === undefined) {
           const made = await auto.backUpKey(keyId, { store, compute, emit, clock, signal, beforeBackup });
-          if (made.length > 0) backedUp(keyId);
+          if (made.length > 0) filesChanged(keyId);
         }
       } catch (error) {
         if (signal.aborted) return;
@@ -223,10 +277,10 @@ export class BackupKeeper implements Disposable {
    * retry.
    */
   #report(): void {
-    const { context, stateChanged, warn } = this.#options;
+    const { context, folderChecked, warn } = this.#options;
     if (this.#signal.aborted) return;
     const isUnavailable = this.#folderError !== undefined || this.whyReplaced() !== undefined;
-    stateChanged(context.backups.auto === undefined ? 'none' : isUnavailable ? 'failing' : 'ready');
+    folderChecked(isUnavailable);
     const problems = this.problems();
     for (const problem of problems) if (!this.#reportedProblems.includes(problem)) warn(problem);
     this.#reportedProblems = problems;

@@ -51,7 +51,7 @@ const MAX_REJECTIONS = 12;
 const MAX_NAMED = 10;
 
 export interface RefreshScheduleOptions {
-  readonly context: Pick<PublicContext, 'self' | 'store' | 'settings' | 'backups' | 'isUp' | 'clock'>;
+  readonly context: Pick<PublicContext, 'self' | 'store' | 'settings' | 'isUp' | 'clock'>;
   readonly preview: (keys: readonly Uint8Array[], holders: readonly PartyName[]) => Promise<RefreshPreview>;
   /**
    * Requests one refresh of the keys with these ids (in hex). The promise rejects with the error that ended
@@ -100,9 +100,6 @@ interface RefreshRetry {
   readonly problem: string | undefined;
 }
 
-export const NO_BACKUPS =
-  '`refreshEvery` is set without `backup`: each refresh supersedes all backups, and this party creates no new ones; run `ecdsa-mpc backup setup`';
-
 export class RefreshSchedule implements Disposable {
   readonly #options: RefreshScheduleOptions;
   /** The retry state of each key, by key id in hex. */
@@ -131,15 +128,12 @@ export class RefreshSchedule implements Disposable {
    * settings may allow a refresh that failed before.
    */
   start(): void {
-    const { context, warn } = this.#options;
-    if (context.settings.refreshEveryMillis !== undefined && context.backups.auto === undefined)
-      warn(NO_BACKUPS);
     this.#retries.clear();
     this.#check();
   }
 
   status(): ScheduleStatus | undefined {
-    const { settings, backups, clock } = this.#options.context;
+    const { settings, clock } = this.#options.context;
     const period = settings.refreshEveryMillis;
     if (period === undefined) return undefined;
     const keys = this.#keys().map((key) => ({ key, left: period - this.#ageOf(key) }));
@@ -156,7 +150,6 @@ export class RefreshSchedule implements Disposable {
       due: due.length,
       next: soonest === Infinity ? undefined : timeIn(soonest),
       problems: [
-        ...(backups.auto === undefined ? [NO_BACKUPS] : []),
         ...Array.from(blocked, ([why, group]) => `not refreshed, since ${why}: ${namesOf(group)}`),
         ...[...failed].slice(0, MAX_NAMED).map(([why, group]) => {
           const retry = group.reduce((least, key) => Math.min(least, this.#retryOf(key)!.at), Infinity);

@@ -11,8 +11,14 @@ export const defaultBackupFolder = (cluster: Pick<ClusterConfig, 'path'>, self: 
   resolve(dirname(cluster.path), 'backups', self);
 
 /** Returns the file name of a share's backup, without the extension. `shid` is the id of the sharing. */
-export const backupStem = (owner: PartyName, { keyId, epoch, shid }: Sharing): string =>
-  [owner, printId(keyId).slice(0, 8), `epoch-${epoch}`, printId(shid).slice(0, 8)].join('-');
+export const backupStem = (
+  owner: PartyName,
+  { keyId, epoch, shid }: Pick<Sharing, 'keyId' | 'epoch' | 'shid'>,
+): string => [owner, printId(keyId).slice(0, 8), `epoch-${epoch}`, printId(shid).slice(0, 8)].join('-');
+
+/** Returns the name of a share's backup number `count` in one folder, counting from 1. */
+export const backupFileName = (stem: string, count: number): string =>
+  `${stem}${count === 1 ? '' : `-${count}`}.backup`;
 
 /**
  * Returns a path that does not exist yet. A backup is never overwritten, because the existing file may be for
@@ -20,7 +26,7 @@ export const backupStem = (owner: PartyName, { keyId, epoch, shid }: Sharing): s
  */
 export function freeBackupFile(folder: string, stem: string): string {
   for (let count = 1; ; count++) {
-    const file = join(folder, `${stem}${count === 1 ? '' : `-${count}`}.backup`);
+    const file = join(folder, backupFileName(stem, count));
     if (!exists(file)) return file;
   }
 }

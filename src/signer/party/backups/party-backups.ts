@@ -39,14 +39,19 @@ export class PartyBackups {
 
   /** Throws `CONFIG` unless the operator has either set a recovery key, or declined backups. */
   checkDecided(): void {
-    if (this.auto !== undefined || this.isDeclined) return;
-    // The remedy is in the message, because that is all that a peer's operator gets to see.
-    throw new MpcError(
-      'CONFIG',
-      `${this.#self} has no recovery key, and takes no new share without a backup: run \`ecdsa-mpc backup setup PUBLIC-KEY\` at ${this.#self}`,
-      {
-        hint: '`backup keygen` creates a recovery key, and `backup setup --none` says that no backup is wanted; see docs/operate/upgrading.md',
-      },
-    );
+    if (this.auto === undefined && !this.isDeclined) throw undecidedError([this.#self]);
   }
+}
+
+/** The remedy is in the message, because that is all that a peer's operator gets to see. */
+export function undecidedError(parties: readonly PartyName[]): MpcError {
+  const names = parties.join(', ');
+  const [has, takes] = parties.length === 1 ? ['has', 'takes'] : ['have', 'take'];
+  return new MpcError(
+    'CONFIG',
+    `${names} ${has} no recovery key, and ${takes} no new share without a backup: run \`ecdsa-mpc backup setup PUBLIC-KEY\` at ${names}`,
+    {
+      hint: '`backup keygen` creates a recovery key, and `backup setup --none` says that no backup is wanted; see docs/operate/upgrading.md',
+    },
+  );
 }

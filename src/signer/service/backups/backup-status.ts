@@ -4,12 +4,14 @@
  */
 
 import { pause } from '../../../core/clock.js';
-import type { PartyName } from '../../../core/errors.js';
 import type { CommandParams, CommandResult } from '../../api/schemas.js';
+import type { BackupSettings } from '../../config/settings.js';
+import type { MissingBackups } from '../../daemon/keys/backup-coverage.js';
 import { chooseKey } from '../../party/choose-key.js';
 import type { Keystore, ListedKey } from '../../storage/keystore/keystore.js';
-import { backupHints } from '../describe/backup-hints.js';
-import { describeBackupStatus, describeBackups, stateOfKey } from '../describe/describe.js';
+import { backupHints, copiesHints, exposureText } from '../describe/backup-hints.js';
+import { stateOfKey } from '../describe/describe.js';
+import { describeBackupStatus, describeBackups, exposuresOf } from '../describe/describe-backups.js';
 import type { DaemonView, ServiceParts, User } from '../parts.js';
 
 type BackupStatusParams = CommandParams<'backup-status'>;
@@ -32,11 +34,14 @@ export async function backupStatus(
   const { self, store, clock, isUp } = parts.context;
   const { coverage, backups } = parts.daemon;
   const keys = keysOf(store, params);
-  const isExpected = (party: PartyName): boolean =>
-    party !== self && isUp(party) && coverage.folderOf(party) === 'ready';
+  const isExpected = ({ parties, withoutCopies }: MissingBackups): boolean =>
+    parties.some(
+      (party) =>
+        coverage.folderOf(party) === 'ready' && (party === self ? withoutCopies.includes(self) : isUp(party)),
+    );
   await backups.checkFolder();
   for (let waited = 0; waited < REPORT_MILLIS.most; waited += REPORT_MILLIS.pause) {
-    if (!coverage.missing(keys).some(({ parties }) => parties.some(isExpected))) break;
+    if (!coverage.missing(keys).some(isExpected)) break;
     await pause(clock, REPORT_MILLIS.pause, signal);
   }
   return { event: 'backup-status', party: self, backups: describeBackupStatus(parts, keys) };
@@ -49,14 +54,15 @@ export async function backupStatus(
 export function ownBackupStatus(
   store: Keystore,
   params: BackupStatusParams,
-  isConfigured: boolean,
+  setting: BackupSettings | undefined,
 ): BackupStatusResult {
   const { party } = store;
   const keys = keysOf(store, params);
   const missing = keys
     .filter((key) => stateOfKey(key).backedUp === undefined)
-    .map((key) => ({ key, parties: [party] }));
-  const hints = backupHints(party, missing[0]?.parties ?? [], () => (isConfigured ? 'ready' : 'none'));
+    .map((key) => ({ key, parties: [party], withoutCopies: [], needsRefresh: false }));
+  const state = setting === undefined ? 'undecided' : setting.to === null ? 'declined' : 'ready';
+  const hints = backupHints(party, missing[0]?.parties ?? [], () => state);
   return { event: 'backup-status', party, backups: { ...describeBackups(missing, keys.length), hints } };
 }
 
@@ -68,4 +74,12 @@ export function firstBackupProblem({
   const [reason] = daemon.backups.problems();
   const [key] = context.backups.auto?.failures.keys() ?? [];
   return { key, reason };
+}
+
+/** Says why backups that were written do not protect a key, if there is such a reason. Visits all keys. */
+export function firstBackupGap({ context, daemon: { coverage } }: DaemonView): string | undefined {
+  const keys = context.store.list();
+  const [exposed] = exposuresOf(coverage.exposed(keys));
+  if (exposed !== undefined) return exposureText(exposed);
+  return copiesHints(coverage.missing(keys).filter(({ needsRefresh }) => needsRefresh))[0];
 }

@@ -8,13 +8,8 @@ import { printId } from '../../../mpc/protocol/key-share.js';
 import { nameOf } from '../../../policy/key-attributes.js';
 import type { CommandName, CommandResult, RequestDescription, Status } from '../../api/schemas.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
-import {
-  countRequests,
-  describeBackups,
-  describeKeys,
-  describeList,
-  describeStale,
-} from '../describe/describe.js';
+import { countRequests, describeKeys, describeList, describeStale } from '../describe/describe.js';
+import { describeBackups } from '../describe/describe-backups.js';
 import { findRequest, type ListedRequest, listRequests } from '../open-requests.js';
 import type { Service } from '../service.js';
 import { type Client, keyIdsOf, keyNamed, keysOf } from './clients.js';

@@ -6,12 +6,15 @@
 import { MpcError, type PartyName } from '../../../core/errors.js';
 import { isProven } from '../../../mpc/protocol/key-share.js';
 import { nameOf } from '../../../policy/key-attributes.js';
-import type { BackupFolderState } from '../../daemon/keys/backup-coverage.js';
+import type { BackupFolderState, ExposedKey, MissingBackups } from '../../daemon/keys/backup-coverage.js';
 import { inForce } from '../../party/sharings.js';
 import type { ListedKey, PublicStore } from '../../storage/keystore/keystore.js';
 
 const HINTS = {
-  none: (at, there) => `backups are not set up at ${at}: run \`ecdsa-mpc backup setup PUBLIC-KEY\`${there}`,
+  undecided: (at, there) =>
+    `backups are not set up at ${at}, so new shares are refused: run \`ecdsa-mpc backup setup PUBLIC-KEY\`${there}, or with --none to do without`,
+  declined: (at, there) =>
+    `no backup is wanted at ${at}, so new shares get none: to change that, run \`ecdsa-mpc backup setup PUBLIC-KEY\`${there}`,
   ready: (at, there) =>
     `to create the missing backups at ${at}, run \`ecdsa-mpc backup create --all\`${there}`,
   failing: (at, there) =>
@@ -35,6 +38,31 @@ export function backupHints(
 /** The maximum number of keys that a hint names. */
 const MAX_NAMED = 10;
 
+function namesOf(keys: readonly ListedKey[]): string {
+  const more = keys.length > MAX_NAMED ? `, and ${keys.length - MAX_NAMED} more` : '';
+  return `${keys.slice(0, MAX_NAMED).map(nameOf).join(', ')}${more}`;
+}
+
+const refreshCommand = (keys: readonly ListedKey[]): string =>
+  `\`ecdsa-mpc refresh ${keys.length === 1 ? `--key ${nameOf(keys[0]!)}` : '--all'}\``;
+
+/** Returns a hint to refresh the keys of which a holder lacks the copy of a peer's backup. */
+export function copiesHints(missing: readonly MissingBackups[]): string[] {
+  if (missing.length === 0) return [];
+  const keys = missing.map(({ key }) => key);
+  const owners = [...new Set(missing.flatMap(({ withoutCopies }) => withoutCopies))].toSorted();
+  return [
+    `the others cannot sign ${namesOf(keys)} without ${owners.join(' or ')}, and lack a current copy of that party's backup: to give them one, run ${refreshCommand(keys)}`,
+  ];
+}
+
+/** Describes keys that the same recovery key opens through the same holders. */
+export function exposureText(exposed: readonly ExposedKey[]): string {
+  const { fingerprint, holders } = exposed[0]!;
+  const keys = exposed.map(({ key }) => key);
+  return `one recovery key (SHA-256 ${fingerprint}) opens the backups of ${holders.join(', ')}, and so the whole of ${namesOf(keys)}: give each its own with \`ecdsa-mpc backup setup PUBLIC-KEY\`, run ${refreshCommand(keys)}, and delete the old backups`;
+}
+
 /**
  * Returns a hint to refresh the keys whose shares were created by version 0.1.0.
  *
@@ -43,11 +71,10 @@ const MAX_NAMED = 10;
  * For shares from 0.1.0, there is no such proof.
  */
 export function refreshHints(store: PublicStore, keys: readonly ListedKey[]): string[] {
-  const names = keys.filter((key) => hasVersion010Shares(store, key)).map(nameOf);
-  if (names.length === 0) return [];
-  const more = names.length > MAX_NAMED ? `, and ${names.length - MAX_NAMED} more` : '';
+  const old = keys.filter((key) => hasVersion010Shares(store, key));
+  if (old.length === 0) return [];
   return [
-    `a recovery may not restore the attributes of keys whose shares are from version 0.1.0 (${names.slice(0, MAX_NAMED).join(', ')}${more}): run \`ecdsa-mpc refresh --key KEY\` for each`,
+    `a recovery may not restore the attributes of keys whose shares are from version 0.1.0 (${namesOf(old)}): run \`ecdsa-mpc refresh --key KEY\` for each`,
   ];
 }
 

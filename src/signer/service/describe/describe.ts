@@ -34,7 +34,7 @@ import { describeMessage, riskFlagsIn } from '../../daemon/approvals/approval-re
 import type { DaemonContext, PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
 import { notOpenError } from '../../daemon/decisions/approver-decisions.js';
-import type { MissingBackups } from '../../daemon/keys/backup-coverage.js';
+import { backupWarningsOf } from '../../daemon/keys/new-share-backups.js';
 import type { RefreshSchedule } from '../../daemon/keys/refresh-schedule.js';
 import { twoMachinesText } from '../../daemon/two-machines.js';
 import type { PeerConnectionState } from '../../network/tls-transport.js';
@@ -61,7 +61,7 @@ import {
   waitReasonOf,
 } from '../open-requests.js';
 import { unlessEmpty } from '../unless-empty.js';
-import { backupHints, refreshHints } from './backup-hints.js';
+import { describeBackupStatus, withBackupFiles } from './describe-backups.js';
 
 /** Converts the outcome of the operation `name` into the result that the caller gets. */
 export const describeOutcome = <N extends OperationName>(
@@ -301,6 +301,7 @@ export const describeForApprovers = (
 ): RequestDescription => ({
   ...describeWithKeyName(context, listed),
   earlierRejections: earlierRejectionsOf(context, listed),
+  backupWarnings: unlessEmpty(backupWarningsOf(daemon.coverage, listed.request.content)),
   paymentWarnings: daemon.extension.reports.warningsOf(listed),
   waitsForPeople: awaitsApprovers(context, listed) || undefined,
   waitsBecause: waitReasonOf(context, listed),
@@ -383,6 +384,12 @@ export function describeStatus({
   const { self, cluster, store, audit, running, pool, settings, locks } = context;
   const { n, hash } = audit.head;
   const listed = store.list();
+  const described = describeKeys(
+    store,
+    listed.filter(({ terms: attributes }) => attributes.state !== 'archived'),
+    '',
+    store.damage,
+  );
   const stale = daemon.epochs.stale(Number.POSITIVE_INFINITY);
   const stuck = daemon.extension.transactions.problems();
   const idProblems = daemon.extension.reports.idProblems();
@@ -425,12 +432,8 @@ export function describeStatus({
       since: since.toISOString(),
     })),
     ...countRequests(listRequests(daemon, self), self),
-    ...describeKeys(
-      store,
-      listed.filter(({ terms: attributes }) => attributes.state !== 'archived'),
-      '',
-      store.damage,
-    ),
+    ...described,
+    keys: described.keys.map((key) => withBackupFiles(store, daemon, key)),
     differentAttributes: unlessEmpty(daemon.attributes.list().slice(0, MAX_LISTED_PROBLEMS)),
     staleShares: unlessEmpty(stale.slice(0, MAX_LISTED_PROBLEMS)),
     moreStaleShares: stale.length > MAX_LISTED_PROBLEMS ? stale.length - MAX_LISTED_PROBLEMS : undefined,
@@ -464,57 +467,6 @@ export function describeStale(
   const stale = epochs.stale(MAX_LISTED_PROBLEMS, isWanted);
   return unlessEmpty(stale);
 }
-
-export function describeBackupStatus(
-  {
-    context: { self, store, backups },
-    daemon,
-  }: {
-    readonly context: Pick<DaemonContext, 'self' | 'store' | 'backups'>;
-    readonly daemon: Pick<Daemon, 'coverage' | 'backups' | 'configuration' | 'epochs'>;
-  },
-  keys: readonly ListedKey[],
-): Status['backups'] {
-  const { coverage, epochs } = daemon;
-  const missing = coverage.missing(keys);
-  const problems = daemon.backups.problems();
-  // The parties that get a backup hint. Leave out a party whose backup folder works, but whose share is
-  // missing or outdated. It has nothing to back up, and `staleShares` in the status says what to do.
-  const concerned = missing.flatMap(({ key, parties }) =>
-    parties.filter(
-      (party) => coverage.folderOf(party) !== 'ready' || !epochs.differs(party, printId(key.keyId)),
-    ),
-  );
-  // Also add this party if its backup folder is not ready, even if no backup is missing. The exception is a
-  // possibly outdated recovery key (`whyReplaced`), which `problems` already reports.
-  if (coverage.folderOf(self) !== 'ready' && daemon.backups.whyReplaced() === undefined) concerned.push(self);
-  const hints = [
-    ...backupHints(self, concerned, (party) => coverage.folderOf(party)),
-    ...refreshHints(store, keys),
-    ...(daemon.configuration.isBehind
-      ? ['the configuration is still being written to the backup folder: wait before you copy the folder']
-      : []),
-  ];
-  return {
-    ...describeBackups(missing, keys.length),
-    folder: backups.auto?.folder,
-    problems: unlessEmpty(problems),
-    hints: unlessEmpty(hints),
-  };
-}
-
-/** The maximum number of keys with missing backups that are listed. */
-const MAX_MISSING = 10;
-
-export const describeBackups = (missing: readonly MissingBackups[], keys: number): Status['backups'] => ({
-  keys,
-  complete: keys - missing.length,
-  missing: missing.slice(0, MAX_MISSING).map(({ key: { keyId, terms: attributes }, parties }) => ({
-    key: printId(keyId),
-    name: attributes.name ?? undefined,
-    parties: [...parties],
-  })),
-});
 
 const describePeerConnection = (
   peer: PartyName,

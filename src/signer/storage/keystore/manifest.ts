@@ -145,7 +145,7 @@ export interface ListedManifest
 
 export interface ListedSharing
   extends Pick<SharingInfo, 'confirmed' | 'origin' | 'madeAt' | 'isDateEstimated'> {
-  readonly sharing: Pick<Sharing, 'shid' | 'epoch' | 'parties'>;
+  readonly sharing: Pick<Sharing, 'shid' | 'epoch' | 'parties' | 'policy'>;
 }
 
 export const emptyManifest = ({ curve, publicKey, keyId }: Sharing): KeyManifest => ({
@@ -307,6 +307,15 @@ function fieldsOf(bytes: Uint8Array): z.output<typeof manifestSchema> {
   return { ...fields, backups: [...keptBackups(fields.backups, stored)] };
 }
 
+/** Thousands of keys have only a few signing policies, so each is decoded once. By their bytes in hex. */
+const policies = new Map<string, Policy>();
+
+function policyIn(bytes: Uint8Array): Policy {
+  const id = toHex(bytes);
+  if (!policies.has(id)) policies.set(id, policyFromPlain(decode(bytes, bytes.length)));
+  return policies.get(id)!;
+}
+
 /**
  * Decodes the summary of the key `keyId`. This takes a tenth of the time of {@link decodeManifest}, which
  * validates the whole manifest.
@@ -314,8 +323,8 @@ function fieldsOf(bytes: Uint8Array): z.output<typeof manifestSchema> {
 export function listManifest(bytes: Uint8Array, keyId: Uint8Array): ListedManifest {
   const { curve, terms: attributes, sharings, successors, departure, backups, condemned } = fieldsOf(bytes);
   const listed = sharings.map(
-    ({ shid, epoch, parties, confirmed, origin, madeAt, isDateEstimated = false }) => ({
-      sharing: { shid, epoch, parties },
+    ({ shid, epoch, parties, policy, confirmed, origin, madeAt, isDateEstimated = false }) => ({
+      sharing: { shid, epoch, parties, policy: policyIn(policy) },
       confirmed,
       origin,
       madeAt,
@@ -370,7 +379,7 @@ function sharingOf(
   key: Pick<Sharing, 'curve' | 'publicKey' | 'keyId'>,
   self: PartyName,
 ): SharingInfo {
-  const policy: Policy = policyFromPlain(decode(fields.policy, fields.policy.length));
+  const policy = policyIn(fields.policy);
   if (!isSameSet(parties, leaves(policy)))
     throw new UndecodableError('parties other than those of the policy');
   if (!parties.includes(self)) throw new UndecodableError('a key of other parties');

@@ -1,7 +1,15 @@
 // Gives `setup` wrong answers and wrong text on real terminals. No daemon runs.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -217,6 +225,7 @@ test("without a terminal, it changes nothing, and follows the guide's commands f
     guide.find(words).command.replace('ecdsa-mpc ', '').replaceAll('mpc.example.org', WEB_DOMAIN);
   writeWebCertificate(at('script'), `alice.${WEB_DOMAIN}`);
   await run('script', documented('backup keygen'));
+  rmSync(at('script/recovery-alice.key.pem'));
   assert.match(
     await run('script', documented('ecdsa-mpc init')),
     /warning: the address of alice, .*"listen": "0\.0\.0\.0:8001"/,

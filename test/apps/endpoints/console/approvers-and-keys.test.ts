@@ -339,8 +339,9 @@ test('shows missing backups with the command that fixes them, and reports a miss
   const { page } = ann;
   await ann.goTo('Keys');
   await page.getByText('Backups are missing for treasury (alice, bob, charlie).').waitFor();
-  await page.getByText('not set up at alice, bob, charlie: run ecdsa-mpc backup setup PUBLIC-KEY').waitFor();
+  await page.getByText(/no backup is wanted at alice, bob, charlie.*run ecdsa-mpc backup setup/i).waitFor();
   await daemons.run('alice', 'backup', 'keygen', '--type=p256');
+  rmSync(join(daemons.cwd, 'recovery.key.pem'));
   await daemons.run('alice', 'backup', 'setup', 'recovery.pub.pem', '--folder=mount');
   await page.getByText('Backups are missing for treasury (bob, charlie).').waitFor();
   rmSync(join(daemons.cwd, 'mount'), { recursive: true });

@@ -9,9 +9,16 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
+import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
 import { DEFAULT_ATTRIBUTES } from '#src/policy/key-attributes.js';
-import { type ControlBody, MAX_BACKED_UP } from '#src/signer/daemon/control-messages.js';
+import {
+  type ControlBody,
+  decodeControl,
+  encodeControl,
+  MAX_BACKED_UP,
+} from '#src/signer/daemon/control-messages.js';
 import { BackupCoverage } from '#src/signer/daemon/keys/backup-coverage.js';
+import type { ShareReport } from '#src/signer/daemon/keys/backup-inventory.js';
 import { createBackup } from '#src/signer/service/backups/create-backup.js';
 import type { ListedKey } from '#src/signer/storage/keystore/keystore.js';
 import { type Daemons, DaemonsWithKey, nobody, refreshContent } from '../../../support/daemons/daemons.js';
@@ -67,54 +74,67 @@ test("each daemon learns of all parties' backups, and that a refresh has superse
   for (const self of PARTIES) await missingAt(daemons, self, 'alice', 'charlie');
 });
 
-/** Creates the listing of a key that these parties hold, with a backup of the local share. */
+/** Creates the listing of a key that any two of these parties can use. */
 function keyOf(parties: readonly PartyName[], keyId = randomBytes(16)): ListedKey {
-  const shid = randomBytes(32);
-  const backup = { label: '', epoch: 0, shid, file: '', recipient: '', madeAt: '' };
-  const info = { sharing: { shid, epoch: 0, parties }, confirmed: true, origin: 'keygen' } as const;
-  return { keyId, terms: DEFAULT_ATTRIBUTES, sharings: [info], backups: [backup] } as unknown as ListedKey;
+  const policy = parsePolicy({ threshold: 2, of: [...parties] }, parties);
+  const info = { sharing: { shid: randomBytes(32), epoch: 0, parties, policy }, confirmed: true };
+  return { keyId, terms: DEFAULT_ATTRIBUTES, sharings: [info] } as unknown as ListedKey;
 }
 
+const shareOf = ({ keyId, sharings }: ListedKey): ShareReport => ({
+  key: keyId,
+  shid: sharings[0]!.sharing.shid,
+  own: 'present',
+  openers: [],
+  copies: [],
+});
+const DECLINED = { folder: 'declined', recoveryKey: null } as const;
+
 /** Creates alice's `BackupCoverage` for `keys`, and records the messages that it sends. */
-function coverageOf(keys: readonly ListedKey[]) {
+function coverageOf(keys: readonly ListedKey[], reportOn = shareOf) {
   const posted: [to: PartyName, body: ControlBody<'backed-up'>][] = [];
   const list = (ids?: readonly Uint8Array[]) => keys.filter(({ keyId }) => ids?.includes(keyId) ?? true);
   const post = (to: PartyName, _: string, body: unknown) => void posted.push([to, body as never]);
-  const coverage = new BackupCoverage({ self: 'alice', store: { list }, isUp: () => true, post } as never);
-  return { coverage, posted };
+  const context = { self: 'alice', store: { list }, backups: { isDeclined: true }, isUp: () => true, post };
+  return { coverage: new BackupCoverage(context as never, { reportOn }), posted };
 }
-
-const sharesOf = (...keys: readonly ListedKey[]) =>
-  keys.map(({ keyId, sharings }) => ({ key: keyId, shid: sharings[0]!.sharing.shid }));
 
 test('sends a peer only the backups of keys that the peer also holds, in messages of limited size', () => {
   const shared = Array.from({ length: MAX_BACKED_UP + 1 }, () => keyOf(['alice', 'bob']));
   const { coverage, posted } = coverageOf([...shared, keyOf(['alice', 'charlie'])]);
   coverage.linkUp('bob');
   assert.deepEqual(posted, [
-    ['bob', { anew: true, folder: 'none', shares: sharesOf(...shared.slice(0, -1)) }],
-    ['bob', { anew: false, folder: 'none', shares: sharesOf(shared.at(-1)!) }],
+    ['bob', { anew: true, ...DECLINED, shares: shared.slice(0, -1).map(shareOf) }],
+    ['bob', { anew: false, ...DECLINED, shares: shared.slice(-1).map(shareOf) }],
   ]);
   posted.length = 0;
   coverage.linkUp('dave');
-  assert.deepEqual(posted, [['dave', { anew: true, folder: 'none', shares: [] }]]);
+  assert.deepEqual(posted, [['dave', { anew: true, ...DECLINED, shares: [] }]]);
+});
+
+test('a peer can decode the reports on many keys with many copies', () => {
+  const keys = Array.from({ length: MAX_BACKED_UP }, () => keyOf(['alice', 'bob']));
+  for (const length of [1, 3, 63]) {
+    const copies = Array.from({ length }, () => ({ party: 'bob', recipient: randomBytes(32) }));
+    const { coverage, posted } = coverageOf(keys, (key) => ({ ...shareOf(key), copies }));
+    coverage.linkUp('bob');
+    const [, body] = posted[0]!;
+    assert.deepEqual(decodeControl('backed-up', encodeControl('backed-up', body)).body, body);
+  }
 });
 
 test('accepts a claim only for a known share of its sender, and a new full list replaces earlier claims', () => {
-  const [own, foreign] = [keyOf(['alice', 'bob']), keyOf(['alice', 'charlie'])];
+  const [own, foreign] = [keyOf(PARTIES), keyOf(['alice', 'charlie', 'dave'])];
   const { coverage } = coverageOf([own, foreign]);
-  const missing = () => coverage.missing([own, foreign]).map(({ key, parties }) => [key, parties]);
-  const none = [
-    [own, ['bob']],
-    [foreign, ['charlie']],
-  ];
+  const missing = () => coverage.missing([own, foreign]).map(({ parties }) => parties.join());
+  const none = ['bob,charlie', 'charlie,dave'];
   assert.deepEqual(missing(), none);
-  const [share] = sharesOf(own);
-  const claims = [{ ...share!, shid: randomBytes(32) }, ...sharesOf(foreign), ...sharesOf(keyOf(['bob']))];
-  coverage.received('bob', { anew: true, folder: 'none', shares: claims });
+  const share = shareOf(own);
+  const claims = [{ ...share, shid: randomBytes(32) }, shareOf(foreign), shareOf(keyOf(PARTIES))];
+  coverage.received('bob', { anew: true, ...DECLINED, shares: claims });
   assert.deepEqual(missing(), none);
-  coverage.received('bob', { anew: false, folder: 'none', shares: [share!] });
-  assert.deepEqual(missing(), none.slice(1));
-  coverage.received('bob', { anew: true, folder: 'none', shares: [] });
+  coverage.received('bob', { anew: false, ...DECLINED, shares: [share] });
+  assert.deepEqual(missing(), ['charlie', 'charlie,dave']);
+  coverage.received('bob', { anew: true, ...DECLINED, shares: [] });
   assert.deepEqual(missing(), none);
 });

@@ -19,6 +19,7 @@ import { MpcError } from '#src/core/errors.js';
 import { recoverShare } from '#src/mpc/backup/backup.js';
 import { parseBackup } from '#src/mpc/backup/backup-file.js';
 import type { Sharing } from '#src/mpc/protocol/key-share.js';
+import { BackupInventory } from '#src/signer/daemon/keys/backup-inventory.js';
 import { BackupKeeper } from '#src/signer/daemon/keys/backup-keeper.js';
 import { Backups } from '#src/signer/daemon/keys/backups.js';
 import { BackupMaker } from '#src/signer/party/backups/backup-maker.js';
@@ -26,7 +27,8 @@ import { hasLeft, manifestName } from '#src/signer/party/backups/manifest-file.j
 import { validManifest } from '#src/signer/party/backups/manifests.js';
 import { operationOf } from '#src/signer/party/operations/table.js';
 import { createBackup } from '#src/signer/service/backups/create-backup.js';
-import { describeBackupStatus, describeKey } from '#src/signer/service/describe/describe.js';
+import { describeKey } from '#src/signer/service/describe/describe.js';
+import { describeBackupStatus } from '#src/signer/service/describe/describe-backups.js';
 import {
   ask,
   assertSigned,
@@ -195,10 +197,18 @@ test('a hanging backup folder is reported and not accessed, and can be replaced 
   const backupsIn = (place: string) => new Backups({ to, folder: place }, started.cluster, 'alice', started);
   const context = { ...started, backups: backupsIn(hanging) };
   const reach = (place: string) => (place === hanging ? new Promise(() => {}) : Promise.resolve());
-  using keeper = new BackupKeeper({ context, reach, backedUp() {}, stateChanged() {}, warn() {} });
+  const inventory = new BackupInventory(context);
+  using keeper = new BackupKeeper({
+    context,
+    reach,
+    inventory,
+    filesChanged() {},
+    folderChecked() {},
+    warn() {},
+  });
   keeper.start();
   await until(() => /does not answer/.test(keeper.problems().join()), 'the report');
-  await keeper.checkFolder();
+  await keeper.checkFiles();
   using share = context.store.loadShare(sharing.keyId, sharing.shid);
   await assert.rejects(context.backups.auto!.backUp(share, context), /does not answer/);
   context.backups = backupsIn(other);

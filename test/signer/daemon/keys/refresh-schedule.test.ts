@@ -99,7 +99,6 @@ async function start(scheduled: readonly PartyName[], approval: Approval = alway
 
 test("three parties with the setting refresh once per period, and a share's age survives restarts and renaming", async () => {
   const { daemons, sharing, state, schedules, begin, pass, epochs } = await start(PARTIES);
-  assert.match(state.warnings[0]!, /`refreshEvery` is set without `backup`/);
   await pass(29 * DAY);
   assert.equal(state.asked, 0);
   for (const self of PARTIES) {

@@ -15,7 +15,7 @@ import type { PartyEvent } from '#src/signer/party/events.js';
 import { inForce } from '#src/signer/party/sharings.js';
 import { backUpAllAtDaemon } from '#src/signer/service/backups/backup-all.js';
 import { createBackup } from '#src/signer/service/backups/create-backup.js';
-import { describeBackupStatus } from '#src/signer/service/describe/describe.js';
+import { describeBackupStatus } from '#src/signer/service/describe/describe-backups.js';
 import type { ServiceParts } from '#src/signer/service/parts.js';
 import {
   backupFile,

@@ -230,18 +230,18 @@ function keyDetails(key: ShownKey, { state }: PageContext, data: KeysView): DomC
         : card(
             table(
               ['Label', 'Created', 'State', 'File'],
-              backups.toReversed().map(({ label, madeAt, void: isVoid, file }) => ({
-                cells: [
-                  label,
-                  time(madeAt),
-                  isVoid ? badge('superseded by a refresh') : badge('valid', 'good'),
-                  element('code', {}, file),
-                ],
+              backups.toReversed().map(({ label, madeAt, void: isVoid, absent, file }) => ({
+                cells: [label, time(madeAt), backupBadge(isVoid, absent), element('code', {}, file)],
               })),
             ),
           ),
     ),
   ];
+}
+
+function backupBadge(isVoid: boolean, isAbsent = false): DomContent {
+  if (isVoid) return badge('superseded by a refresh');
+  return isAbsent ? badge('file missing', 'bad') : badge('valid', 'good');
 }
 
 function signs({ state, deletedAt, kinds, curve }: ShownKey): DomContent {
@@ -267,7 +267,12 @@ function age({ sharesSince, epoch }: ShownKey): DomContent {
   ];
 }
 
-const coverage = ({ withoutBackup }: ShownKey): DomContent =>
-  withoutBackup.length === 0
-    ? 'verified by all holders'
-    : element('span', { class: 'warning' }, `missing at ${list(withoutBackup)}`);
+function coverage({ withoutBackup, withoutCopies }: ShownKey): DomContent {
+  if (withoutBackup.length === 0) return 'verified by all holders';
+  const own = withoutBackup.filter((party) => !withoutCopies.includes(party));
+  const gaps = [
+    own.length > 0 && `missing at ${list(own)}`,
+    withoutCopies.length > 0 && `the peers lack their copies of ${list(withoutCopies)}`,
+  ];
+  return element('span', { class: 'warning' }, gaps.filter(Boolean).join('; '));
+}

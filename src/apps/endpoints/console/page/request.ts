@@ -70,6 +70,7 @@ export function content(
   const { messages, rows } = loaded ?? {};
   const notices = [
     riskNotices(request.warnings),
+    request.backupWarnings?.map(warningNotice),
     earlierRejections(request),
     paymentWarnings(request),
     request.voids.map((text) => notice('caution', `${capital(text)}.`)),

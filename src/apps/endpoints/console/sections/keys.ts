@@ -14,6 +14,7 @@ import { networkOfSharing } from '../../../../signer/party/key-network.js';
 import { inForce, isPending } from '../../../../signer/party/sharings.js';
 import type { ConsoleCall } from '../../../../signer/service/approvers/call.js';
 import { describePublicKey, describeWithFreezes } from '../../../../signer/service/describe/describe.js';
+import { withBackupFiles } from '../../../../signer/service/describe/describe-backups.js';
 import { frozenHolders } from '../../../../signer/service/describe-frozen.js';
 import { parse } from '../../../../signer/service/parse.js';
 import type { Service } from '../../../../signer/service/service.js';
@@ -34,6 +35,8 @@ export interface ShownKey extends KeyDescription {
   readonly addresses: Readonly<Record<string, string>>;
   /** The holders that are not known to have a backup of their current share. */
   readonly withoutBackup: readonly string[];
+  /** Those of them whose backup is missing only at the peers that must keep a copy. */
+  readonly withoutCopies: readonly string[];
 }
 
 export interface KeysView {
@@ -73,9 +76,9 @@ async function show({ context: { store }, daemon }: Service, key: ListedKey): Pr
   const addresses = await addressesIn(store, key);
   const stored = store.key(key.keyId);
   if (stored === undefined) return [];
-  const described = describeWithFreezes(store, stored);
-  const withoutBackup = daemon.coverage.missing([stored])[0]?.parties ?? [];
-  return [{ ...described, holders: policyWords(described.policy), addresses, withoutBackup }];
+  const described = withBackupFiles(store, daemon, describeWithFreezes(store, stored));
+  const { parties: withoutBackup = [], withoutCopies = [] } = daemon.coverage.missing([stored])[0] ?? {};
+  return [{ ...described, holders: policyWords(described.policy), addresses, withoutBackup, withoutCopies }];
 }
 
 const isFrozen = (store: PublicStore, key: ListedKey): boolean => frozenHolders(store, key).length > 0;
