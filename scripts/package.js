@@ -4,7 +4,16 @@
 // optional ones are native code, and stay out. So do the files of a package that nothing loads.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { chmodSync, cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -28,13 +37,20 @@ const listed = description.files.filter((name) => !name.startsWith('!')).flatMap
 
 /**
  * What packages ship without ever loading it: a folder of tests, examples or documentation at their top,
- * TypeScript sources and source maps. Licences and type declarations stay.
+ * changelogs, TypeScript sources and source maps. Licences and type declarations stay.
  */
 const UNUSED = [
   /(?:^|\/)node_modules\/(?:@[^/]+\/)?[^@/][^/]*\/(?:tests?|benchmarks?|examples|docs)$/,
   /(?<!\.d)\.ts$/,
   /\.map$/,
+  /\/(?:changelog|history)\.md$/i,
 ];
+
+/** A package without a licence file may have its licence in its README. */
+const isSpareReadme = (path) =>
+  /\/readme\.md$/i.test(path) &&
+  existsSync(path) &&
+  readdirSync(dirname(path)).some((name) => /^licen[cs]e/i.test(name));
 
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-package-'));
 const npm = (...args) =>
@@ -50,7 +66,7 @@ try {
   writeFileSync(join(folder, 'package.json'), `${JSON.stringify(installed, null, 2)}\n`);
   for (const name of readdirSync(join(folder, 'node_modules'), { recursive: true })) {
     const path = `node_modules/${name}`;
-    if (UNUSED.some((pattern) => pattern.test(path)))
+    if (UNUSED.some((pattern) => pattern.test(path)) || isSpareReadme(join(folder, path)))
       rmSync(join(folder, path), { recursive: true, force: true });
   }
   // npm packs the modes, which depend on the umask of whoever builds.

@@ -62,7 +62,14 @@ test('the release tarball contains the runtime files, but no native code and non
   const entries: string[] = JSON.stringify(JSON.parse(read('package.json')).exports).match(
     /(?<=:"\.\/)[^"]+/g,
   )!;
-  for (const path of [...entries, 'examples/sign.mjs', 'examples/release.sh', 'examples/docker/Dockerfile'])
+  const examples = [
+    'sign.mjs',
+    'release.sh',
+    'docker/Dockerfile',
+    'verify-backup.mjs',
+    'backup-vectors.json',
+  ];
+  for (const path of [...entries, ...examples.map((name) => `examples/${name}`)])
     assert.ok(paths.includes(`package/${path}`), path);
   // Each bundled package keeps its licence, and every file that Node.js or a compiler could load.
   const isLoadable = (path: string): boolean =>

@@ -7,8 +7,9 @@ import { test } from 'node:test';
 import { STEPS } from '#src/signer/party/events.js';
 import { assertSigned, doneOf, startParty } from '../../support/processes/ceremonies.js';
 import { clusterFolders, eventsIn } from '../../support/processes/cluster-folder.js';
-import { command } from '../../support/processes/command.js';
+import { command, start } from '../../support/processes/command.js';
 import { withoutOpenSsl } from '../../support/processes/no-openssl.js';
+import { REPOSITORY } from '../../support/repository.js';
 
 const PARTIES = ['alice', 'bob', 'charlie', 'dave'];
 const makeFolder = clusterFolders();
@@ -39,4 +40,9 @@ test('four parties create a key, sign, refresh, sign again, and save backups tha
   const { status, stdout, stderr } = await command(recover, { cwd });
   assert.equal(status, 0, stderr);
   assert.match(stdout, /dave's share of the key .* \(epoch 1\)\n/);
+
+  const example = join(REPOSITORY, 'examples', 'verify-backup.mjs');
+  const expected = [results[0]!.publicKey, 'dave', 'backup-dave.key.pem'];
+  const verified = await start(process.execPath, [example, 'backup-dave.hex', ...expected], { cwd }).ended;
+  assert.equal(verified.status, 0, verified.stderr);
 });
