@@ -6,6 +6,7 @@ metadata:
 data:
   # The address in cluster.json belongs to the load balancer, so the pod needs `listen`.
   # The console and the monitor stay inside the pod. `kubectl port-forward` reaches them.
+  # Keep `backup.folder` also with "to": null. It may get backups of the peers, and the default folder is read-only here.
   settings.json: |
     {
       "listen": "0.0.0.0:8001",

@@ -83,6 +83,7 @@ Run the ceremony with all parties on this machine, or as one party:
 
 Set up each party:
   $ ecdsa-mpc init --self alice --parties alice=HOST:8001,bob=HOST:8001
+  $ ecdsa-mpc backup setup recovery-alice.pub.pem
   $ ecdsa-mpc certs install alice.bundle
   $ ecdsa-mpc serve
   $ ecdsa-mpc approvals setup ann bea cleo
