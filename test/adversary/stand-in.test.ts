@@ -9,6 +9,7 @@ import { MpcError, type PartyName } from '#src/core/errors.js';
 import { allOf, parsePolicy } from '#src/mpc/crypto/access/policy.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import { agreeOnSharingRounds } from '#src/mpc/protocol/agree-on-sharing.js';
+import { announceBackups, type BackupScheme } from '#src/mpc/protocol/backup-step.js';
 import { deal } from '#src/mpc/protocol/dealing.js';
 import type { Sharing } from '#src/mpc/protocol/key-share.js';
 import { pendingRounds } from '#src/mpc/protocol/pending.js';
@@ -25,6 +26,13 @@ const PARTIES = ['alice', 'bob', 'charlie'];
 const HONEST = ['alice', 'bob'];
 const curve = curveByName('P-256');
 const policy = allOf(PARTIES);
+
+/** The impostor wants no backup, like the real parties. */
+const backups: BackupScheme = {
+  announce: () => null,
+  create: () => assert.fail('it has no share'),
+  verify: () => assert.fail('nobody sends a backup'),
+};
 
 /** Knows what alice sends to charlie, and nothing of what charlie has stored. */
 class Stranger {
@@ -117,12 +125,13 @@ test('an impostor cannot take part in a refresh that makes no pairwise setup', a
   const twoOfThree = parsePolicy({ threshold: 2, of: PARTIES }, PARTIES);
   const { homes, sharing } = await newKey(twoOfThree);
   const stranger = new Stranger();
-  const [agreeing, rounds] = [agreeOnSharingRounds(curve), refreshRounds(sharing)];
+  const [agreeing, rounds] = [agreeOnSharingRounds(curve), refreshRounds(sharing, undefined, backups)];
   const outcomes = await homes.command(
     async (home) => {
       if (home.self !== 'charlie') return void (await home.keys.refresh(home.work, 'r', sharing.keyId));
       await stranger.join(home, 'r', agreeing, (run) => stranger.repeat(run, 'r', agreeing[0]!));
       await stranger.join(home, 'r refresh', rounds, async (run) => {
+        await announceBackups(run, { policy: twoOfThree, backups }, 'renewal');
         await deal(run, { step: 'refresh', curve, policy: twoOfThree });
         await stranger.repeat(run, 'r refresh', rounds.at(-1)!);
       });
@@ -147,10 +156,12 @@ describe('an impostor in the place of charlie', () => {
           stranger.repeat(run, 'r', state),
         );
         const { multiplication } = work.session;
-        const rounds = refreshRounds(sharing, multiplication);
+        const rounds = refreshRounds(sharing, multiplication, backups);
         return await stranger.join(home, 'r refresh', rounds, async (run) => {
+          const backUp = await announceBackups(run, { policy, backups }, 'renewal');
           await deal(run, { step: 'refresh', curve, policy });
           using _setup = await setup(run, multiplication, UNRECORDED);
+          await backUp({ sharing });
           await stranger.repeat(run, 'r refresh', rounds.at(-1)!);
           return -1;
         });

@@ -90,7 +90,7 @@ async function linked(): Promise<void> {
 
 /** Prepares an empty machine, and runs the page's `init` there. */
 function init(party: string, line: string): Promise<string> {
-  copy('safe/recovery.pub.pem', `${party}/recovery-${party}.pub.pem`);
+  copy(`safe/${party}.pub.pem`, `${party}/recovery-${party}.pub.pem`);
   writeWebCertificate(at(party), `${party}.${WEB_DOMAIN}`);
   const own = line.replace(/alice(?!=)/g, party).replace(/https:\S+/, consoles[party]!);
   return type(party, `${own} --console-listen ${HOST}:${new URL(consoles[party]!).port}`);
@@ -127,8 +127,10 @@ test('a new machine gets shares, rules, prohibitions, totals and payment ids wit
     `pay ${amount} ETH --to ${PAYEE} --id ${id} --timeout 2m`;
 
   mkdirSync(at('safe'));
-  await type('safe', 'backup keygen --type p256 --out recovery');
-  rmSync(at('safe/recovery.key.pem'));
+  for (const party of PARTIES) {
+    await type('safe', `backup keygen --type p256 --out ${party}`);
+    rmSync(at(`safe/${party}.key.pem`));
+  }
   for (const party of PARTIES) await init(party, `${initLine} --parties ${addresses}`);
   for (const party of PARTIES.slice(1)) copy(`${party}/certs/${party}.csr`, `alice/certs/${party}.csr`);
   await type('alice', 'certs ca');

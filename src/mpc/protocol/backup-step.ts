@@ -26,7 +26,7 @@ const MAX_RECIPIENT_BYTES = 33;
 
 export const announcementField = z.strictObject({
   /** Identifies the recovery key, or the trustees, to which the holder encrypts its backups. */
-  recipient: byteString.refine(({ length }) => length <= MAX_RECIPIENT_BYTES),
+  recipient: byteString.refine((bytes) => bytes.length <= MAX_RECIPIENT_BYTES),
   /** The fingerprints of the recovery keys that open such a backup alone. Trustees may have none. */
   openers: z.array(bytesField(32)).max(MAX_PARTIES),
 });

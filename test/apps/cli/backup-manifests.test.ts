@@ -130,7 +130,7 @@ test('a manifest needs a valid signature and confirmation, and an unconfirmed on
     read(manifestText({ ...manifest, party: 'dave', attributes: null, confirmation: null })),
     /signature is wrong/,
   );
-  assert.throws(read(text.replace('"version": 2', '"version": 3')), /newer version/);
+  assert.throws(read(text.replace(/"version": \d+/, '"version": 99')), /newer version/);
   assert.throws(read(text.slice(0, 200)), /damaged/);
   const [key] = readBackupFolder(
     withManifest(manifestText({ ...manifest, confirmation: null }, share)),

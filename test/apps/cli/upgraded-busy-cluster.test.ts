@@ -3,7 +3,7 @@
 // cli/released-daemons continues the open requests of that release too.
 import assert from 'node:assert/strict';
 import { verify } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { keccak256, recoverAddress } from 'viem';
@@ -53,6 +53,12 @@ async function assertPaid(result: Answer, transaction: Buffer): Promise<void> {
 before(async () => {
   await cluster.restore(BUSY_CLUSTER);
   restoreState(join(BUSY_CLUSTER, 'safe'), join(product.folder, 'safe'));
+  // `backup setup` refuses a recovery key while its private half lies beside it.
+  for (const self of PARTIES) {
+    const file = `safe/recovery-${self}.key.pem`;
+    product.write(`offline/${self}.key.pem`, product.read(file));
+    rmSync(join(product.folder, file));
+  }
 });
 
 after(() => cluster[Symbol.dispose]());
@@ -174,7 +180,7 @@ describe('the upgraded daemons', { skip: !TORTURE && 'only in the long form' }, 
         new RegExp(`${key} .* ${PARTIES.join(', ')} .*epoch ${key === 'treasury' ? 2 : 1}`),
       );
     for (const self of PARTIES) {
-      const recover = `backup recover safe/${self} --recovery-key safe/recovery-${self}.key.pem`;
+      const recover = `backup recover safe/${self} --recovery-key offline/${self}.key.pem`;
       assert.match(
         await cluster.run(`${recover} --self ${self} --state new-${self}`),
         /Recovered 4 of 4 keys/,

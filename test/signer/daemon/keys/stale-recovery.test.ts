@@ -144,7 +144,8 @@ test('backs up no share to a recovery key that may have been replaced, until the
   assert.match(status().problems!.join(), /may have been replaced.*backup setup/);
   await until(() => folderAtBob() === 'failing', 'the report');
   await holders.assertSigns();
-  await failure(holders.runOperation('bob', 'refresh', {}));
+  for (const operation of ['refresh', 'reshare'] as const)
+    await failure(holders.runOperation('bob', operation, {}));
   assert.deepEqual(
     HOLDERS.map((self) => holders.epochs(self)),
     ['0', '0', '0'],
@@ -152,7 +153,7 @@ test('backs up no share to a recovery key that may have been replaced, until the
   const backup = { to: publicPemOf(A), file: join(configured, 'asked.backup') };
   const context = { ...alice.context, beforeBackup: alice.context.backups.before };
   await assert.rejects(createBackup({ backup }, context), /may have been replaced/);
-  await holders.runOperation('bob', 'reshare', {});
+  await holders.runOperation('bob', 'reshare', { lost: ['charlie'] });
   assert.deepEqual([holders.epochs('alice'), recipients()], ['1', []]);
 
   const again = await holders.daemons.restart('alice', {
