@@ -18,12 +18,12 @@ import {
   type Vector,
   type VectorResult,
   type Vectors,
-} from '../../support/backups/vectors.js';
-import { command, type Ended, start } from '../../support/processes/command.js';
-import { assertPrinted, Transcript } from '../../support/programs/transcript.js';
-import { newRecoveryKey, sharedKey } from '../../support/protocol/backups.js';
-import { REPOSITORY } from '../../support/repository.js';
-import { temporaryFolder } from '../../support/storage/stored-keys.js';
+} from '../support/backups/vectors.js';
+import { command, type Ended, start } from '../support/processes/command.js';
+import { assertPrinted, Transcript } from '../support/programs/transcript.js';
+import { newRecoveryKey, sharedKey } from '../support/protocol/backups.js';
+import { REPOSITORY } from '../support/repository.js';
+import { temporaryFolder } from '../support/storage/stored-keys.js';
 
 const compute = inlineCompute(randomBytes);
 const EXAMPLE = join(REPOSITORY, 'examples', 'verify-backup.mjs');
