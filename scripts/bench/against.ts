@@ -22,6 +22,7 @@ import { LIMITED, prepareLimited, WORKLOADS } from './everyday.js';
 import { compareChromium } from './library.js';
 import { QUICK, ROOT, rounded } from './measure.js';
 import { comparePayments } from './payments.js';
+import { compareRefresh } from './refresh-all.js';
 import { type AtOnce, type Both, inTurns, Samples } from './samples.js';
 import { FAR, loadAt, policyOf, SINGLES, STEADY_MILLIS, TURNS, WALLET, warmUp } from './service.js';
 import { COUNTS, fillTo, prepare, SETTING } from './waiting.js';
@@ -269,11 +270,12 @@ const WHOLE: Comparisons = {
   commands: compareCommands,
   service: compareServices,
   waits: compareWaits,
+  refresh: compareRefresh,
 };
 /**
  * All comparisons that can be named, including the individual parts of `service` and `waits`. `waiting`,
- * `everyday` and `limits` need version 0.3 or later, `waits` needs 0.4, `payments` 0.5, and `chromium` and
- * `backups` 0.6.
+ * `everyday` and `limits` need version 0.3 or later, `waits` needs 0.4, `payments` 0.5, and `chromium`,
+ * `backups` and `refresh` 0.6.
  */
 const COMPARISONS: Comparisons = {
   ...WHOLE,

@@ -49,6 +49,9 @@ export function cpuOfTree(pid: number): number {
   return children.reduce((sum, child) => sum + cpuOfTree(Number(child)), cpuIn(`/proc/${pid}/stat`, 4));
 }
 
+/** Returns the CPU time of this process's children that have exited, in milliseconds. Linux only. */
+export const cpuOfExitedChildren = (): number => cpuIn('/proc/self/stat', 4) - cpuIn('/proc/self/stat');
+
 /** Adds the first `count` of these times: user, system, and the same two of the children that have exited. */
 function cpuIn(path: string, count = 2): number {
   const text = readFileSync(path, 'utf8');
