@@ -2,8 +2,8 @@
  * Compares the CPU time of `refresh --all` and of the restore drill with that of an earlier version, for many
  * 2-of-3 keys on secp256k1, and both types of recovery key. `KEYS` sets the number of keys.
  *
- * Each of the three daemons has its own recovery key. A refresh counts the command and all daemons, until
- * they are idle again. The drill then reads all three folders, with the backups of every earlier epoch.
+ * Each of the three daemons has its own recovery key. One refresh is measured, with the command and all daemons, until
+ * they are idle again. The drill then reads all three folders, which have two epochs of each key.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,9 +16,10 @@ import {
 import { Daemons } from './daemons.js';
 import { cpuOfExitedChildren, QUICK } from './measure.js';
 import { type Both, inTurns, Samples } from './samples.js';
-import { TURNS, WALLET } from './service.js';
+import { WALLET } from './service.js';
 
 const KEYS = Number(process.env.KEYS ?? (QUICK ? 2 : 200));
+const DRILLS = QUICK ? 1 : 3;
 const PARTIES = ['alice', 'bob', 'charlie'];
 
 /** The daemons are idle if they use less CPU than this in a second. */
@@ -72,10 +73,9 @@ export async function compareRefresh(roots: Both<string>): Promise<void> {
     await using present = await Daemons.start(WALLET, roots[1]);
     const both = [earlier, present] as const;
     await Promise.all(both.map((daemons) => prepare(daemons, type)));
-    for (let turn = 0; turn < TURNS; turn += 1) {
-      samples.add(`\`refresh --all\`, ${type}`, await inTurns(turn, (which) => cpuOfRefresh(both[which])));
+    samples.add(`\`refresh --all\`, ${type}`, await inTurns(0, (which) => cpuOfRefresh(both[which])));
+    for (let turn = 0; turn < DRILLS; turn += 1)
       samples.add(`\`backup verify\`, ${type}`, await inTurns(turn, (which) => cpuOfDrill(both[which])));
-    }
   }
   samples.print(`CPU for ${KEYS} keys: a ratio below 1 is a gain`);
 }

@@ -28,3 +28,21 @@ export function memoized<O extends object, K extends readonly (string | number)[
     return result;
   };
 }
+
+/**
+ * Wraps `make` in a cache for arguments that come from outside, and so may be many. It keeps the last `size`
+ * results, by the name that `nameOf` gives to the argument.
+ */
+export function lastResults<A, T>(
+  size: number,
+  nameOf: (argument: A) => string,
+  make: (argument: A) => T,
+): (argument: A) => T {
+  const results = new Map<string, T>();
+  return (argument) => {
+    const name = nameOf(argument);
+    if (!results.has(name)) results.set(name, make(argument));
+    if (results.size > size) results.delete(results.keys().next().value!);
+    return results.get(name)!;
+  };
+}

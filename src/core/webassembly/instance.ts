@@ -7,7 +7,7 @@ import { invariant } from '../errors.js';
 const PAGE_BYTES = 65_536;
 export const KEPT_BYTES = 2 * PAGE_BYTES;
 /** The system provides only the pages that are touched. */
-export const MEMORY_PAGES = 16;
+export const MEMORY_PAGES = 32;
 
 /** The types of Node.js lack this global. */
 declare const WebAssembly: {

@@ -1,5 +1,7 @@
 /** The scheme `hpke-p256` of recipient.ts. It is separate, because it also runs in browsers. */
 import { concatBytes, fromHex, type Secret } from '../../core/bytes.js';
+import type { Curve } from '../crypto/curve/curve.js';
+import type { Secrecy } from '../crypto/curve/group.js';
 import { ephemeralKeys, keyScheduleContext, NENC, NT, open, sealAll } from './hpke.js';
 
 /** Length of a plaintext, and of the coins. */
@@ -27,8 +29,16 @@ export const hpkeRecipient = (spki: Uint8Array) => ({
   encoded: spki,
   ciphertextBytes: HPKE_BYTES,
   coinsBytes: COINS_BYTES,
-  encryptAll(info: Uint8Array, inputs: readonly EncryptionInput[]): Uint8Array[] {
-    using ephemerals = ephemeralKeys(inputs.map(({ coins }) => coins));
+  encryptAll(
+    info: Uint8Array,
+    inputs: readonly EncryptionInput[],
+    _curve?: Curve,
+    secrecy?: Secrecy,
+  ): Uint8Array[] {
+    using ephemerals = ephemeralKeys(
+      inputs.map(({ coins }) => coins),
+      secrecy,
+    );
     const plaintexts = inputs.map(({ plaintext }) => plaintext);
     const sealed = sealAll(pointOf(spki), keyScheduleContext(info), NO_AAD, plaintexts, ephemerals);
     return sealed.map((part, k) => concatBytes(ephemerals.publicKeys[k]!, part));

@@ -10,6 +10,7 @@ import { hpkePrimitives } from '#platform';
 import { concatBytes, fromHex, Secret } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { EphemeralKeys } from '../crypto/curve/ecdh.js';
+import type { Secrecy } from '../crypto/curve/group.js';
 
 /** Nenc: length of an encapsulated key, an uncompressed point. */
 export const NENC = 65;
@@ -88,9 +89,9 @@ export function keySchedule(sharedSecret: Secret, context: Uint8Array) {
   };
 }
 
-/** DeriveKeyPair of each of `ikms`, which have 32 secret bytes. */
-export const ephemeralKeys = (ikms: readonly Uint8Array[]): EphemeralKeys =>
-  new EphemeralKeys(ikms.map(derivePrivateKey));
+/** DeriveKeyPair of each of `ikms`, which have 32 bytes. */
+export const ephemeralKeys = (ikms: readonly Uint8Array[], secrecy?: Secrecy): EphemeralKeys =>
+  new EphemeralKeys(ikms.map(derivePrivateKey), secrecy);
 
 /**
  * SealBase of §6.1 for each plaintext, with the ephemeral key of the same index: ciphertext ‖ tag. `enc` is

@@ -14,6 +14,7 @@ import { invariant } from '../../core/errors.js';
 import { type HashField, hash } from '../../core/transcript.js';
 import { baseMultiples } from '../crypto/curve/base-multiples.js';
 import { type Curve, POINT_BYTES, type Point, SCALAR_BYTES } from '../crypto/curve/curve.js';
+import type { Secrecy } from '../crypto/curve/group.js';
 import type { Recipient, RecipientPrivateKey } from './recipient.js';
 
 /** Version of this scheme. Part of every hash. */
@@ -142,6 +143,7 @@ function openInstances(
   tree: Secret,
   js: readonly number[],
   { c }: FirstMessage,
+  secrecy: Secrecy,
 ): bigint[] {
   const { instances } = cutOf(recipient.scheme);
   const expanded = js.map((j) =>
@@ -150,7 +152,7 @@ function openInstances(
   const r = expanded.map((bytes) => curve.mod(bytesToBigint(bytes.subarray(0, 48))));
   const inputs = r.map((r_j, k) => ({ plaintext: curve.scalarBytes(r_j), coins: expanded[k]!.subarray(48) }));
   try {
-    for (const [k, c_j] of recipient.encryptAll(info, inputs, curve).entries())
+    for (const [k, c_j] of recipient.encryptAll(info, inputs, curve, secrecy).entries())
       c.set(c_j, js[k]! * recipient.ciphertextBytes);
     return r;
   } finally {
@@ -186,8 +188,8 @@ export function encrypt(statement: Statement, x: Secret, random: Random): Cipher
 
   using root = Secret.own(random(SEED_BYTES));
   using tree = growTree(info, new Map([[ROOT, root.bytes]]), cut);
-  const r = openInstances(statement, info, tree, all, message);
-  writeR(message, all, baseMultiples(curve, r, 'compressed'));
+  const r = openInstances(statement, info, tree, all, message, 'secret');
+  writeR(message, all, baseMultiples(curve, r, 'compressed', 'secret'));
   const closed = challenge(info, message, cut);
   const seeds = concatBytes(...cover(closed, cut).map((v) => seedAt(tree.bytes, v)));
   const rows = closed.map((j) => ({ c: cOf(message, recipient, j), z: curve.mod(x.toBigint() + r[j]!) }));
@@ -219,8 +221,8 @@ export function reopen(
   const given = new Map(cover(closed, cut).map((v, index) => [v, seedAt(seeds, index)]));
   using tree = growTree(info, given, cut);
   const open = allOf(cut).filter((j) => !closed.includes(j));
-  const r = openInstances(statement, info, tree, open, message);
-  writeR(message, open, baseMultiples(statement.curve, r, 'compressed'));
+  const r = openInstances(statement, info, tree, open, message, 'public');
+  writeR(message, open, baseMultiples(statement.curve, r, 'compressed', 'public'));
   return message;
 }
 
@@ -231,7 +233,11 @@ export function complete(
   opened: FirstMessage,
 ): FirstMessage | undefined {
   const message = { R: opened.R.slice(), c: opened.c.slice() };
-  const multiples = curve.multiplyBasePublic(rows.map(({ z }) => z));
+  const multiples = curve.multiplesOf(
+    curve.G,
+    rows.map(({ z }) => z),
+    'public',
+  );
   const R = curve.normalized(multiples.map((multiple) => multiple.subtract(Q)));
   if (R.some((R_j) => R_j.isIdentity)) return undefined;
   writeR(

@@ -22,13 +22,15 @@ import {
   publicEncrypt,
 } from 'node:crypto';
 import { promisify } from 'node:util';
-import { bytesToBigint, concatBytes, equalBytes, Secret } from '../../core/bytes.js';
+import { bytesToBigint, concatBytes, equalBytes, Secret, toHex } from '../../core/bytes.js';
 import { invariant, MpcError } from '../../core/errors.js';
+import { lastResults } from '../../core/memoized.js';
 import { savedPem } from '../../core/saved-pem.js';
 import { savedBytes, savedText } from '../../core/saved-text.js';
 import { hash } from '../../core/transcript.js';
 import { validatedKey } from '../../core/validated-key.js';
 import type { Curve } from '../crypto/curve/curve.js';
+import type { Secrecy } from '../crypto/curve/group.js';
 import { NENC } from './hpke.js';
 import {
   COINS_BYTES,
@@ -73,14 +75,25 @@ export interface Recipient {
   /**
    * Encrypts scalars of `curve`, 32 bytes each, and binds them to `info`. A ciphertext depends only on its
    * own input. But many inputs share tables and divisions, so one call is much faster than a call for each.
+   * The inputs are secret, unless they come from the published seeds of a backup.
    */
-  encryptAll(info: Uint8Array, inputs: readonly EncryptionInput[], curve: Curve): Uint8Array[];
+  encryptAll(
+    info: Uint8Array,
+    inputs: readonly EncryptionInput[],
+    curve: Curve,
+    secrecy?: Secrecy,
+  ): Uint8Array[];
 }
 
 /** A public recovery key. */
 export interface RecoveryKeyRecipient extends Recipient {
   readonly scheme: Scheme;
-  encryptAll(info: Uint8Array, inputs: readonly EncryptionInput[]): Uint8Array[];
+  encryptAll(
+    info: Uint8Array,
+    inputs: readonly EncryptionInput[],
+    curve?: Curve,
+    secrecy?: Secrecy,
+  ): Uint8Array[];
 }
 
 export interface RecipientPrivateKey {
@@ -237,9 +250,12 @@ function recipientFromKey(key: KeyObject): RecoveryKeyRecipient | undefined {
 
 /**
  * The recipient of exactly this SubjectPublicKeyInfo: RSA of 3072 bits with e = 65537, or an uncompressed
- * point of P-256, in its one DER encoding. `undefined` for anything else.
+ * point of P-256, in its one DER encoding. `undefined` for anything else. All backups of a party have the same
+ * one, and OpenSSL takes longer to parse it than the rest of a backup takes.
  */
-export function recipientFromSpki(spki: Uint8Array): RecoveryKeyRecipient | undefined {
+export const recipientFromSpki = lastResults(64, toHex, parseSpki);
+
+function parseSpki(spki: Uint8Array): RecoveryKeyRecipient | undefined {
   try {
     const recipient = recipientFromKey(publicKeyFromDer(spki));
     return recipient !== undefined && equalBytes(recipient.encoded, spki) ? recipient : undefined;

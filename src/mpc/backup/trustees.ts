@@ -10,6 +10,7 @@ import { invariant, type PartyName } from '../../core/errors.js';
 import type { Policy } from '../crypto/access/policy.js';
 import { coefficientCount, shareWith } from '../crypto/access/polynomials.js';
 import type { Curve } from '../crypto/curve/curve.js';
+import type { Secrecy } from '../crypto/curve/group.js';
 import { ephemeralKeys, keyScheduleContext, NENC, sealAll } from './hpke.js';
 import { COINS_BYTES, type EncryptionInput, NO_AAD, pointOf } from './hpke-recipient.js';
 import {
@@ -60,7 +61,7 @@ export function makeTrustees(
     keys,
     ciphertextBytes: shared * NENC + ofP256 * SEALED_BYTES + ofRsa * CIPHERTEXT_BYTES['rsa-oaep'],
     coinsBytes: (coefficientCount(policy) - 1) * COEFFICIENT_BYTES + (shared + ofRsa) * COINS_BYTES,
-    encryptAll: (info, inputs, curve) => encryptAll(policy, keys, info, inputs, curve),
+    encryptAll: (info, inputs, curve, secrecy) => encryptAll(policy, keys, info, inputs, curve, secrecy),
   };
 }
 
@@ -92,6 +93,7 @@ function encryptAll(
   info: Uint8Array,
   inputs: readonly EncryptionInput[],
   curve: Curve,
+  secrecy: Secrecy | undefined,
 ): Uint8Array[] {
   const readers = inputs.map(({ coins }) => readerOf(coins));
   const nextCoins = (): Uint8Array[] => readers.map((read) => read(COINS_BYTES));
@@ -113,7 +115,7 @@ function encryptAll(
   const p256 = ofScheme(keys, 'hpke-p256');
   if (p256.length > 0) {
     const context = keyScheduleContext(info);
-    using ephemerals = ephemeralKeys(nextCoins());
+    using ephemerals = ephemeralKeys(nextCoins(), secrecy);
     columns.push(ephemerals.publicKeys);
     for (const [name, { encoded }] of p256)
       columns.push(

@@ -225,9 +225,9 @@ export class Curve {
    * k_i·P for dozens of k_i that share a table. With `typescript`, their bytes choose the entries that are
    * read, so they must be used only once (docs/security/side-channels.md).
    */
-  multiplesOf(P: Point, scalars: readonly bigint[]): Point[] {
+  multiplesOf(P: Point, scalars: readonly bigint[], secrecy: Secrecy = 'secret'): Point[] {
     const reduced = scalars.map((k) => this.mod(k));
-    return this.#points(groupOf(this.name).multiplesOf(Point.elementOf(P, this), reduced));
+    return this.#points(groupOf(this.name).multiplesOf(Point.elementOf(P, this), reduced, secrecy));
   }
 
   /** Whether k_i·P_i = Q_i + d_i·G for all i. */

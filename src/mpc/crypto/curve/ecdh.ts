@@ -6,6 +6,7 @@ import { bigintToBytes, bytesToBigint, Secret } from '../../../core/bytes.js';
 import type { EcdhKey } from '../../../core/platform/platform.js';
 import { groupOf, SCALAR_BYTES } from './curve.js';
 import { ENCODINGS } from './encodings.js';
+import type { Secrecy } from './group.js';
 
 const { forUsers } = ENCODINGS['P-256'];
 
@@ -21,9 +22,11 @@ export class EphemeralKeys implements Disposable {
   /** Uncompressed points. */
   readonly publicKeys: readonly Uint8Array[];
   readonly #scalars: readonly Secret[];
+  readonly #secrecy: Secrecy;
 
   /** Each scalar has 32 bytes, and is in 1 … q − 1. They are disposed with this object. */
-  constructor(scalars: readonly Secret[]) {
+  constructor(scalars: readonly Secret[], secrecy: Secrecy = 'secret') {
+    this.#secrecy = secrecy;
     this.#scalars = scalars;
     this.publicKeys = publicKeysOf(scalars.map(({ bytes }) => bytes));
   }
@@ -34,7 +37,9 @@ export class EphemeralKeys implements Disposable {
    */
   agreeWith<T>(point: Uint8Array, use: (dh: Secret, index: number) => T): T[] {
     const scalars = this.#scalars.map(({ bytes }) => bytes);
-    const values = groupOf('P-256').agreements(p256.Point.fromBytes(point), scalars).map(Secret.own);
+    const values = groupOf('P-256')
+      .agreements(p256.Point.fromBytes(point), scalars, this.#secrecy)
+      .map(Secret.own);
     try {
       return values.map(use);
     } finally {

@@ -21,10 +21,10 @@ export type Secrecy = 'secret' | 'public';
 /** All scalars are in [0, q). All results have Z = 1, except for the identity. */
 export interface Group {
   sums(sums: readonly Sum<GroupPoint>[], secrecy: Secrecy): GroupPoint[];
-  /** k_i·P for many secret k_i. */
-  multiplesOf(P: GroupPoint, scalars: readonly bigint[]): GroupPoint[];
+  /** k_i·P for many k_i, which are secret by default. */
+  multiplesOf(P: GroupPoint, scalars: readonly bigint[], secrecy?: Secrecy): GroupPoint[];
   /** The x of each k_i·P. Scalars and results have 32 bytes, which their owner can wipe. */
-  agreements(P: GroupPoint, scalars: readonly Uint8Array[]): Uint8Array[];
+  agreements(P: GroupPoint, scalars: readonly Uint8Array[], secrecy?: Secrecy): Uint8Array[];
   /**
    * `undefined` unless the 33 bytes are the one encoding of a point of the group, other than the identity.
    */

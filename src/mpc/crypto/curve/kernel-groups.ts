@@ -4,9 +4,10 @@
 import { ed25519 } from '@noble/curves/ed25519.js';
 import { p256 } from '@noble/curves/nist.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
-import { bytesToBigint } from '../../../core/bytes.js';
+import { bigintToBytes, bytesToBigint } from '../../../core/bytes.js';
 import { once } from '../../../core/memoized.js';
 import { edwards } from '../kernel/edwards.js';
+import { NUMBER_BYTES } from '../kernel/formula.js';
 import type { MapSuite } from '../kernel/map-to-curve.js';
 import { type KernelCurve, PointKernel } from '../kernel/points.js';
 import { kernelVectors } from '../kernel/vectors.js';
@@ -24,13 +25,19 @@ function kernelOf({ Fp, Fn, BASE, ZERO }: PointClass, formulas: Formulas): () =>
   return once(() => new PointKernel({ ...formulas, p: Fp.ORDER, q: Fn.ORDER, G: BASE, identity: ZERO }));
 }
 
-/** The kernel takes the same time for public scalars as for secret ones. */
+const bytesOf = (k: bigint): Uint8Array => bigintToBytes(k, NUMBER_BYTES);
+
 function arithmeticOf({ Fn, fromAffine }: PointClass, kernel: () => PointKernel): Omit<Group, 'decode'> {
   const vectors = once(() => kernelVectors(Fn.ORDER));
   return {
     sums: (sums) => kernel().sums(sums).map(fromAffine),
-    multiplesOf: (P, scalars) => kernel().multiplesOf(P, scalars).map(fromAffine),
-    agreements: (P, scalars) => kernel().agreements(P, scalars),
+    multiplesOf: (P, scalars, secrecy) =>
+      (secrecy === 'public'
+        ? kernel().publicMultiplesOf(P, scalars.map(bytesOf))
+        : kernel().multiplesOf(P, scalars)
+      ).map(fromAffine),
+    agreements: (P, scalars, secrecy) =>
+      secrecy === 'public' ? kernel().publicAgreements(P, scalars) : kernel().agreements(P, scalars),
     withVectors: (work) => vectors()(work),
   };
 }

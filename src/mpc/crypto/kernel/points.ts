@@ -4,7 +4,8 @@
  * A multiplication splits its scalar into windows of five bits. For every window it reads a whole table and
  * adds one entry, by formulas without exceptions. So the steps and the memory that they touch depend only on
  * how many points there are. Results are made affine with a fixed exponent: a projective coordinate would say
- * something about the scalar. The memory is wiped after each call.
+ * something about the scalar. The memory is wiped after each call. Only the methods for public scalars
+ * read single entries, of larger tables.
  *
  * This folder is the kernel: the arithmetic of all curves, generated as WebAssembly (core/webassembly). From
  * the bottom up it has words.ts, field.ts and formula.ts, which compute modulo a prime; weierstrass.ts,
@@ -13,6 +14,7 @@
  */
 import { slicesOf } from '../../../core/collections.js';
 import { invariant } from '../../../core/errors.js';
+import { lastResults } from '../../../core/memoized.js';
 import { Assembler } from '../../../core/webassembly/assembler.js';
 import type { Instance } from '../../../core/webassembly/instance.js';
 import { ELEMENT_BYTES } from './field.js';
@@ -72,6 +74,9 @@ const MAX_MULTIPLES = 8;
 const MAX_RESULTS = 64;
 /** A scalar with its offset has up to 260 bits, and is written in pieces of 64. */
 const SCALAR_BYTES = 40;
+
+/** The tables for public scalars take about 1 MB for each point. This many are kept. */
+const MAX_BYTE_TABLES = 8;
 
 /**
  * The windows of a scalar. The offset has the digit 16 in each of them. So the windows of scalar plus offset,
@@ -149,15 +154,24 @@ export class PointKernel {
 
   /** The x of k_i·P. Scalars and results have 32 big-endian bytes, and never become BigInts. */
   agreements(P: Projective, scalars: readonly Uint8Array[]): Uint8Array[] {
-    const readX = (at: number): Uint8Array => this.#instance.bytes.slice(at, at + NUMBER_BYTES);
     return this.#instance.use(() => {
       const tables = this.#windowTablesOf(P);
-      return this.#results(scalars, readX, (to, k) => {
+      return this.#results(scalars, this.#readX, (to, k) => {
         this.#setScalar(this.#at.scalars, this.#windows.offset);
         this.#addToScalar(this.#at.scalars, k);
         this.#addFromWindowTables(to, tables);
       });
     });
+  }
+
+  /** Like {@link multiplesOf}, in half the time, for public scalars of 32 big-endian bytes. */
+  publicMultiplesOf(P: Projective, scalars: readonly Uint8Array[]): Affine[] {
+    return this.#publicMultiples(P, scalars, this.#readAffine);
+  }
+
+  /** Like {@link agreements}, for public scalars. */
+  publicAgreements(P: Projective, scalars: readonly Uint8Array[]): Uint8Array[] {
+    return this.#publicMultiples(P, scalars, this.#readX);
   }
 
   /** hash_to_curve of RFC 9380 §3, for each output of expand_message of {@link UNIFORM_BYTES}. */
@@ -216,6 +230,42 @@ export class PointKernel {
     const { view } = this.#instance;
     return { x: readNumber(view, at), y: readNumber(view, at + NUMBER_BYTES) };
   };
+
+  readonly #readX = (at: number): Uint8Array => this.#instance.bytes.slice(at, at + NUMBER_BYTES);
+
+  #publicMultiples<R>(P: Projective, scalars: readonly Uint8Array[], read: (at: number) => R): R[] {
+    const { add } = this.#instance.functions;
+    const tables = this.#byteTablesOf(P);
+    return this.#instance.use(() => {
+      const start = this.#instance.allocate(tables.length);
+      this.#instance.bytes.set(tables, start);
+      return this.#results(scalars, read, (to, k) => {
+        invariant(k.length === NUMBER_BYTES, 'a scalar has another length than 32 bytes');
+        for (let i = 0; i < NUMBER_BYTES; i += 1)
+          add(to, to, start + (256 * i + k[NUMBER_BYTES - 1 - i]!) * this.#pointBytes);
+      });
+    });
+  }
+
+  /** Returns the points b·256^i·P, for each byte b at each place i of a scalar, as they lie in memory. */
+  readonly #byteTablesOf = lastResults(
+    MAX_BYTE_TABLES,
+    ({ X, Y, Z }: Projective) => [X, Y, Z].join(),
+    (P) =>
+      this.#instance.use(() => {
+        const { add } = this.#instance.functions;
+        const length = NUMBER_BYTES * 256 * this.#pointBytes;
+        const start = this.#instance.allocate(length);
+        const entry = (i: number, b: number): number => start + (256 * i + b) * this.#pointBytes;
+        for (let i = 0; i < NUMBER_BYTES; i += 1) {
+          this.#copyPoint(entry(i, 0), this.#at.identity);
+          if (i === 0) this.#setPoint(entry(i, 1), P);
+          else add(entry(i, 1), entry(i - 1, 255), entry(i - 1, 1));
+          for (let b = 2; b < 256; b += 1) add(entry(i, b), entry(i, b - 1), entry(i, 1));
+        }
+        return this.#instance.bytes.slice(start, start + length);
+      }),
+  );
 
   #addSum(to: number, { ofBase, multiples = [], points = [] }: Sum<Projective>): void {
     const { add } = this.#instance.functions;

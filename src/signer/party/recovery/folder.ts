@@ -120,7 +120,7 @@ function readableOf(folder: string, paths: readonly string[]): string[] {
 }
 
 /** Reads the backups and manifests of `party` in `folder`. Throws `FILE` if the folder cannot be listed. */
-export function readBackupFolder(folder: string, party: PartyName): BackupFolder {
+export function readBackupFolder(folder: string, party: PartyName, manifestIn = readManifest): BackupFolder {
   const entries = filesIn(folder, party);
   const unusable: FileProblem[] = [];
   const read = <T>(file: string, reader: (file: string) => T): T | undefined => {
@@ -148,7 +148,7 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
   const allManifests = new Map<string, ManifestFile[]>();
   const foreign: ClaimedSharing[] = [];
   const manifestFiles = new Map(
-    readableOf(folder, entries.filter(isManifestName)).map((file) => [file, read(file, readManifest)]),
+    readableOf(folder, entries.filter(isManifestName)).map((file) => [file, read(file, manifestIn)]),
   );
   const { toRead, unread } = splitByAge(entries, manifestFiles);
   const files = readableOf(folder, toRead);
@@ -183,6 +183,8 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
   const peers = new PeerManifests(party, manifestFiles);
   const copies = new Set<string>();
   for (const file of files.filter((each) => !isManifestName(each))) {
+    // Without a party, only the owners are wanted, and this file's name shows one that is known already.
+    if (party === '' && owners.has(ownerInName(file) ?? '')) continue;
     const backup = read(file, readBackup);
     if (backup === undefined) continue;
     const { subject } = backup;
@@ -281,13 +283,19 @@ interface PartyFolders {
 
 /** Reads the files of every party in `folder`, in the same way as a recovery of that party. */
 export function readAllParties(folder: string): PartyFolders {
-  const { others, damaged, skipped } = readBackupFolder(folder, '');
+  // The folder is read once more for each party, and a manifest has several proofs.
+  const manifests = new Map<string, BackupManifest>();
+  const manifestIn = (file: string): BackupManifest => {
+    if (!manifests.has(file)) manifests.set(file, readManifest(file));
+    return manifests.get(file)!;
+  };
+  const { others, damaged, skipped } = readBackupFolder(folder, '', manifestIn);
   // `others` lacks a party whose files are all damaged. Find such a party by its name in the names of the
   // skipped files.
   const names = new Set([...others, ...skipped.flatMap(({ file }) => ownerInName(file) ?? [])]);
   const empty = { file: displayPath(folder), reason: 'it holds no valid backup' };
   const read = (path: string, party: PartyName): PartyFolder[] => {
-    const found = readBackupFolder(path, party);
+    const found = readBackupFolder(path, party, manifestIn);
     return [{ party, folder: path, found }, ...found.keepers.flatMap((keeper) => read(keeper, party))];
   };
   return {

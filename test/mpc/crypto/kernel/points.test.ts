@@ -77,17 +77,16 @@ for (const name of KERNEL_CURVES) {
     assertPoints(sums(scalars.map((k) => ({ ofBase: k }))), scalars.map(ofG));
     const expected = scalars.map((k) => ofG(k * logarithm));
     assertPoints(sums(scalars.map((k) => ({ multiples: [[P, k]] }))), expected);
-    assertPoints(kernel.multiplesOf(P, scalars), expected);
-    assertPoints(kernel.multiplesOf(G, scalars), scalars.map(ofG));
-    assert.throws(() => kernel.agreements(P, [new Uint8Array(31)]), { code: 'BUG' });
-    const xs = kernel.agreements(
-      P,
-      scalars.map((k) => bigintToBytes(k, 32)),
-    );
-    assert.deepEqual(
-      xs.map(bytesToBigint),
-      expected.map(({ x }) => x),
-    );
+    const bytes = scalars.map((k) => bigintToBytes(k, 32));
+    for (const secrecy of ['secret', 'public'] as const) {
+      assertPoints(kernel.multiplesOf(P, scalars, secrecy), expected);
+      assertPoints(kernel.multiplesOf(G, scalars, secrecy), scalars.map(ofG));
+      assert.throws(() => kernel.agreements(P, [new Uint8Array(31)], secrecy), { code: 'BUG' });
+      assert.deepEqual(
+        kernel.agreements(P, bytes, secrecy).map(bytesToBigint),
+        expected.map(({ x }) => x),
+      );
+    }
   });
 
   test(`${name}: the identity, and equal and opposite points, are no exceptions`, () => {
