@@ -60,11 +60,19 @@ groups:
         for: 15m
       - alert: DamagedKey
         expr: ecdsa_mpc_keys{state="damaged"} > 0
-      # The share of this party has changed since its newest backup.
+      # This party has no backup of its current share, although it has not declined backups.
       - alert: NoValidBackup
-        expr: ecdsa_mpc_key_backup_timestamp_seconds == 0
+        expr: ecdsa_mpc_key_backup_timestamp_seconds == 0 unless ignoring (key, state) ecdsa_mpc_backup_state{state="declined"} == 1
         for: 1h
-      # The backup folder is missing, or a backup or manifest cannot be written. `ecdsa-mpc status` says why.
+      # This party refuses new shares until you run `ecdsa-mpc backup setup`.
+      - alert: BackupsNotSetUp
+        expr: ecdsa_mpc_backup_state{state="undecided"} == 1
+        for: 1h
+      # One lost disk would end a key. A refresh gives the peers their copies of its backups.
+      - alert: BackupCopiesMissing
+        expr: ecdsa_mpc_keys_needing_backup_copies > 0
+        for: 1h
+      # The backup folder is missing, a file cannot be written, or one recovery key opens a whole key. `ecdsa-mpc status` says which.
       - alert: BackupsFailing
         expr: ecdsa_mpc_backup_problems > 0
         for: 15m

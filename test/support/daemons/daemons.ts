@@ -90,7 +90,7 @@ export interface DaemonSettings {
   /** Whether the audit log records notes and decoded fields. */
   readonly facts?: boolean;
   /** The backup settings. By default the party wants no backup. */
-  readonly backup?: BackupSettings;
+  readonly backup?: BackupSettings | undefined;
   /** The operator's files. By default, the backup folder gets no configuration file. */
   readonly files?: DaemonParts['files'];
   readonly refreshEveryMillis?: number;
