@@ -33,8 +33,12 @@ import {
 
 type BackupAllResult = CommandResult<'backup-all'>;
 
-/** Writes the new settings, and returns a function that restores the previous settings. */
-type SettingsWriter = () => () => void;
+interface SettingsChange {
+  /** Writes the new settings, and returns a function that restores the previous settings. */
+  write(): () => void;
+  /** Called once the new settings have been loaded, and before any backup is awaited. */
+  accepted(): void;
+}
 
 /** The maximum number of keys that are listed in the error message about failed backups. */
 const MAX_NAMED = 20;
@@ -58,15 +62,17 @@ export async function setup(
       : planBackups(file, options, cluster, self));
     const { folder, recipient } = plan;
     const created: string[] = [];
-    const write: SettingsWriter = () => {
-      const undo = writeBackupSettings(plan, (path) => created.push(path));
-      for (const path of created) say(`created ${path === folder ? 'the folder ' : ''}${displayPath(path)}`);
-      if (recipient !== null) say(`Backing up to the recovery key SHA-256 ${recipient}`);
-      return undo;
+    const change: SettingsChange = {
+      write: () => writeBackupSettings(plan, (path) => created.push(path)),
+      accepted() {
+        for (const path of created)
+          say(`created ${path === folder ? 'the folder ' : ''}${displayPath(path)}`);
+        if (recipient !== null) say(`Backing up to the recovery key SHA-256 ${recipient}`);
+      },
     };
     const { backedUp, left } = (await isDaemonRunning(plan.control))
-      ? await atDaemon(plan, write, context)
-      : await inStateFolder(self, write, options, context);
+      ? await atDaemon(plan, change, context)
+      : await inStateFolder(self, change, options, context);
     const names = left.map(({ keyId, name }) => (keyId ? keyLabel({ keyId, name }) : 'a damaged key'));
     for (const key of backedUp) say(`✓ ${keyLabel(key)}: ${displayPath(key.file)}`);
     for (const [at, { reason }] of left.entries()) say(`✗ ${names[at]}: ${reason}`);
@@ -113,13 +119,13 @@ function warnIfOverruled(event: PartyEvent): void {
  * Writes the settings, reloads the running daemon, and asks the daemon to back up all shares. Restores the
  * old settings in these cases:
  *
- * - The daemon refuses the new settings.
+ * - The daemon refuses the new settings, for example because the recovery key would open a whole key.
  * - The daemon reads a different settings file.
  * - The daemon cannot write to the backup folder.
  */
 async function atDaemon(
   { control: socket, recipient, folder }: BackupPlan,
-  write: SettingsWriter,
+  { write, accepted }: SettingsChange,
   { signal }: CommandContext,
 ): Promise<BackupAllResult> {
   const undo = write();
@@ -127,6 +133,7 @@ async function atDaemon(
   try {
     await runCommand({ socket }, 'reload', {});
     isReloaded = true;
+    accepted();
     return await runCommand({ socket, signal, emit: warnIfOverruled }, 'backup-all', { recipient, folder });
   } catch (cause) {
     const { code, message, hint } = asMpcError(cause);
@@ -145,7 +152,7 @@ async function atDaemon(
  */
 function inStateFolder(
   self: PartyName,
-  write: SettingsWriter,
+  { write, accepted }: SettingsChange,
   options: BackupSetupOptions,
   context: CommandContext,
 ): Promise<BackupAllResult> {
@@ -159,6 +166,7 @@ function inStateFolder(
       undo();
       throw error;
     }
+    accepted();
     const pool = new WorkerPool();
     try {
       const backupContext = { store, compute: pool.compute, signal, emit() {}, clock: systemClock };

@@ -64,7 +64,7 @@ for (const self of ['alice', 'bob'])
     });
     assert.deepEqual(await period(), { one: 1, two: 0, three: 1 });
     assert.match(problems(), new RegExp(`not refreshed: two; no rule allows the refresh at ${self};`));
-    assert.deepEqual(warnings.slice(1), ['no rule allows the refresh of two']);
+    assert.deepEqual(warnings, ['no rule allows the refresh of two']);
     holders.at(self).context.policyApprovals.install(policyWith(free('two'), CHANGES));
     assert.equal((await period()).two, 1);
   });
