@@ -6,7 +6,7 @@ import { APPROVALS_FILE } from '../../policy/policy.js';
 import { loadCluster } from '../../signer/config/cluster.js';
 import { loadSettings } from '../../signer/config/settings.js';
 import { defaultBackupFolder } from '../../signer/party/backups/backup-folder.js';
-import { readConfigurationText, sha256Of } from '../../signer/party/backups/configuration-copies.js';
+import { readConfigurationText } from '../../signer/party/backups/configuration-copies.js';
 import { recoveryStateOf } from '../../signer/party/backups/losses.js';
 import { type BackupManifest, manifestName } from '../../signer/party/backups/manifest-file.js';
 import { manifestsOf, validManifest } from '../../signer/party/backups/manifests.js';
@@ -20,6 +20,7 @@ import {
 } from '../../signer/party/recovery/configuration-file.js';
 import { storedKeys } from '../../signer/party/recovery/configuration-opening.js';
 import { openJournal, savedProhibitions } from '../../signer/party/recovery/configuration-prohibitions.js';
+import { sha256Of } from '../../signer/storage/files/content-hash.js';
 import { exists } from '../../signer/storage/files/files.js';
 import type { Keystore } from '../../signer/storage/keystore/keystore.js';
 import { warn } from './backup-warnings.js';

@@ -10,11 +10,11 @@ import { backupToText } from '#src/mpc/backup/backup-file.js';
 import { fingerprint, type RecipientPrivateKey } from '#src/mpc/backup/recipient.js';
 import { makeKeyShare } from '#src/mpc/protocol/key-share.js';
 import { isSameSharing } from '#src/mpc/protocol/stored-sharing.js';
-import { sha256Of } from '#src/signer/party/backups/configuration-copies.js';
 import { manifestText } from '#src/signer/party/backups/manifest-file.js';
 import { findConfiguration, type ValidConfiguration } from '#src/signer/party/recovery/configuration.js';
 import type { Configuration } from '#src/signer/party/recovery/configuration-file.js';
 import { type BackupFolder, readBackupFolder } from '#src/signer/party/recovery/folder.js';
+import { sha256Of } from '#src/signer/storage/files/content-hash.js';
 import { plainConfiguration } from '../../support/backups/configurations.js';
 import { withoutBackupProofs } from '../stand-ins.js';
 

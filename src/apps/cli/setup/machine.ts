@@ -14,7 +14,7 @@ import type {
 import { caKeyPath } from '../../../signer/certificates/files.js';
 import { type ClusterConfig, clusterParty, loadParties } from '../../../signer/config/cluster.js';
 import { loadSettings, SETTINGS_FILE, type Settings } from '../../../signer/config/settings.js';
-import { sha256Of } from '../../../signer/party/backups/configuration-copies.js';
+import { sha256Of } from '../../../signer/storage/files/content-hash.js';
 import { exists, readText } from '../../../signer/storage/files/files.js';
 import { isStateFolder } from '../../../signer/storage/keystore/keystore.js';
 import { PASSPHRASE_VARIABLE } from '../../../signer/storage/keystore/passphrase.js';

@@ -10,12 +10,12 @@
  * 2. The file is replaced.
  * 3. Every manifest vouches only for the new file, so that nobody can put the old one back.
  */
-import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import type { Secret } from '../../../core/bytes.js';
 import type { PartyName } from '../../../core/errors.js';
 import { savedText } from '../../../core/saved-text.js';
 import { type KeyShare, printId } from '../../../mpc/protocol/key-share.js';
+import { sha256Of } from '../../storage/files/content-hash.js';
 import {
   fileStamp,
   isPlainFile,
@@ -34,9 +34,6 @@ const MAX_BYTES = 96 * 1024 * 1024;
 export const configurationName = (party: PartyName): string => `${party}.configuration`;
 
 export const isConfigurationName = (name: string): boolean => /\.configuration$/i.test(name);
-
-export const sha256Of = (content: string | Uint8Array): string =>
-  createHash('sha256').update(content).digest('hex');
 
 /** Reads a configuration file, in any supported encoding. Throws `FILE` if it cannot be read. */
 export const readConfigurationText = (file: string): string => savedText(readBytes(file, {}, MAX_BYTES));

@@ -16,6 +16,7 @@ import { withHint } from '../../../core/with-hint.js';
 import { printId } from '../../../mpc/protocol/key-share.js';
 import { isSameSharing } from '../../../mpc/protocol/stored-sharing.js';
 import { effectiveRevisionOf, nameOf } from '../../../policy/key-attributes.js';
+import { sha256Of } from '../../storage/files/content-hash.js';
 import {
   displayPath,
   exists,
@@ -30,7 +31,7 @@ import {
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { isMadeSince } from '../share-age.js';
 import { inForce } from '../sharings.js';
-import { ConfigurationCopies, sha256Of } from './configuration-copies.js';
+import { ConfigurationCopies } from './configuration-copies.js';
 import { recoveryStateOf } from './losses.js';
 import {
   asRead,

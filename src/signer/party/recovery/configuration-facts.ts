@@ -2,7 +2,7 @@
 import { fingerprint } from '../../../mpc/backup/recipient.js';
 import { recipientFromText } from '../../../mpc/backup/trustees-file.js';
 import { parseAcceptedPolicy } from '../../../policy/parse.js';
-import { sha256Of } from '../backups/configuration-copies.js';
+import { sha256Of } from '../../storage/files/content-hash.js';
 import {
   covers,
   entryKey,

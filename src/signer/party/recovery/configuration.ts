@@ -6,8 +6,9 @@
  */
 import { join } from 'node:path';
 import { MpcError, type PartyName } from '../../../core/errors.js';
+import { sha256Of } from '../../storage/files/content-hash.js';
 import { displayPath, isPlainFile } from '../../storage/files/files.js';
-import { configurationName, readConfigurationText, sha256Of } from '../backups/configuration-copies.js';
+import { configurationName, readConfigurationText } from '../backups/configuration-copies.js';
 import { isRetired } from '../backups/manifest-file.js';
 import { parseConfigurationFile, type StoredConfiguration } from './configuration-file.js';
 import { listed } from './files.js';

@@ -38,7 +38,6 @@ import { backupWarningsOf } from '../../daemon/keys/new-share-backups.js';
 import type { RefreshSchedule } from '../../daemon/keys/refresh-schedule.js';
 import { twoMachinesText } from '../../daemon/two-machines.js';
 import type { PeerConnectionState } from '../../network/tls-transport.js';
-import { sha256Of } from '../../party/backups/configuration-copies.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
 import type { WrittenBackup } from '../../party/backups/stored-backup.js';
 import { checkComplete, storedName } from '../../party/choose-key.js';
@@ -50,6 +49,7 @@ import { rootKeyOf } from '../../party/root-key.js';
 import { sharesSince } from '../../party/share-age.js';
 import { describeSharing } from '../../party/sharing-facts.js';
 import { inForce, isPending } from '../../party/sharings.js';
+import { sha256Of } from '../../storage/files/content-hash.js';
 import type { ListedKey, ListedSharing, PublicStore, StoredKey } from '../../storage/keystore/keystore.js';
 import { describeFrozen } from '../describe-frozen.js';
 import {
