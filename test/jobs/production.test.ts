@@ -228,7 +228,7 @@ test('`setup` leads from empty folders to a paid invoice in 11 commands, and rep
   assertPrinted(alice.text, guide.find('ecdsa-mpc setup').output);
   for (const { text } of team) {
     for (const fingerprint of fingerprints) assertPrinted(text, fingerprint);
-    assert.match(text, /== Checklist\n(\[x\] .*\n){12}/);
+    assert.match(text, /== Checklist\n(\[x\] .*\n){12}\[-\] Applications/);
     assert.match(text, /belongs in the safe\n- The private recovery key.*backups.*passphrase.*Cluster/s);
     for (const secret of ['/hook', caKey.split('\n')[1]!]) assert.ok(!text.includes(secret));
   }
@@ -291,9 +291,11 @@ test('`setup` leads from empty folders to a paid invoice in 11 commands, and rep
     ),
     charlie.setup({ 'Your choice': () => (isInstalled() ? '1' : '5') }, TORTURE),
   ]);
+  let compared = '';
   const approveShares = async (): Promise<void> => {
     const link = await linkTo('reshare-all', 'bob');
     await cleo.page.goto(link);
+    compared = (await cleo.page.getByText(/^alice SHA256:/).textContent())!;
     await approve(cleo, '5-dialog');
     await bea.page.goto(link.replace(/bob(\.[^/]*):\d+/, `charlie$1:${ports.get('console of charlie')}`));
     await bea.page.getByText('1 of 2 approvals').waitFor();
@@ -301,7 +303,14 @@ test('`setup` leads from empty folders to a paid invoice in 11 commands, and rep
   };
   await Promise.all([replaced, approveShares()]);
   assert.equal(commandsOfTeam().length, 4);
-  assert.match(next.text, /== Checklist\n(\[x\] .*\n){12}/);
+  assert.match(next.text, /== Checklist\n(\[x\] .*\n){12}\[-\] Applications/);
+  // Whatever one side is asked to compare, the other side shows.
+  const policyHash = (await next.call('approval-policy', {})).hash!;
+  for (const { text } of [bob, charlie]) {
+    assert.ok(text.includes(`Approval policy: ${policyHash}`));
+    for (const fingerprint of fingerprints) assertPrinted(text, fingerprint);
+  }
+  assert.ok(next.text.includes(`  ${compared}\n`), compared);
   assert.match(charlie.text, /It changes the address of alice.*It changes the pin of alice/s);
   assert.deepEqual(caKeysAt(bob), []);
   const [own, peer] = await Promise.all(

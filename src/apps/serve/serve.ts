@@ -377,6 +377,7 @@ class DaemonServer implements ServiceControl {
         await this.#reloadInTurn();
         return unlessEmpty([...this.#settingsWarnings(), ...(this.#certificateProblems() ?? [])]);
       },
+      whyRestart: () => this.#whyRestart(),
       nodes: async () => {
         const health = await this.#nodes.health();
         return this.#watch?.sawNodes(health) ?? health;
@@ -399,13 +400,29 @@ class DaemonServer implements ServiceControl {
     };
   }
 
+  /** Throws `CONFIG` if these files need a restart. */
+  #checkReloadable(cluster: ClusterConfig, settings: Settings): void {
+    checkSameEndpoints(this.#host.settings, settings);
+    if (settings.arithmetic !== this.#host.settings.arithmetic)
+      throw restartNeededError('`arithmetic` of the settings has changed');
+    this.#host.checkReloadable(cluster, settings);
+  }
+
+  #whyRestart(): string | undefined {
+    const { cluster, settings } = this.#options.read();
+    try {
+      this.#checkReloadable(cluster, settings);
+      return undefined;
+    } catch (error) {
+      return asMpcError(error).message;
+    }
+  }
+
   /** Reloads the files. If one is unusable, nothing changes. */
   async #reload(): Promise<void> {
     const { cluster, settings } = this.#options.read();
     checkClusterUnalterable(cluster, this.#options.self);
-    checkSameEndpoints(this.#host.settings, settings);
-    if (settings.arithmetic !== this.#host.settings.arithmetic)
-      throw restartNeededError('`arithmetic` of the settings has changed');
+    this.#checkReloadable(cluster, settings);
     const changes = this.#endpoints.map((endpoint) => endpoint.reread?.());
     const proxy = readProxy(settings.proxy);
     let receiver: ChatWebhook | undefined;

@@ -59,6 +59,36 @@ export const SETUP_COMMANDS = {
       warnings: z.array(z.string()).optional(),
     }),
   },
+  /** Says which change of the daemon's files needs a restart, if any. Fails if the files are invalid. */
+  'restart-needed': {
+    route: 'socket',
+    waitsFor: 'nothing',
+    params: z.strictObject({}),
+    result: z.strictObject({ event: z.literal('restart-needed'), party, reason: z.string().optional() }),
+  },
+  /**
+   * Returns the chains for which each connected peer has a node, and whether one recovery key opens both its
+   * backups and this party's. These are unverified claims.
+   */
+  'peer-choices': {
+    route: 'socket',
+    waitsFor: 'nothing',
+    params: z.strictObject({}),
+    result: z.strictObject({
+      event: z.literal('peer-choices'),
+      party,
+      peers: z.array(
+        z.strictObject({ peer: party, chains: z.array(z.int()), sharesRecoveryKey: z.boolean() }),
+      ),
+    }),
+  },
+  /** Returns the ids of this party's keys whose holders are no quorum without the parties `lost`. */
+  'keys-without-quorum': {
+    route: 'socket',
+    waitsFor: 'nothing',
+    params: z.strictObject({ lost: z.array(party) }),
+    result: z.strictObject({ event: z.literal('keys-without-quorum'), party, keys: z.array(z.string()) }),
+  },
   /** Checks the Ethereum nodes that the daemon uses. */
   nodes: {
     route: 'socket',

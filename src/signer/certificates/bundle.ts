@@ -157,6 +157,8 @@ const readBundle = (file: string): Bundle => parseBundle(readText(file), display
 export interface BundlePreview extends Pick<InstalledBundle, 'clusterHash' | 'changes'> {
   /** The parties that the bundle takes out of the cluster. */
   readonly removed: readonly PartyName[];
+  /** The address at which the peers will dial this party. */
+  readonly address: string;
 }
 
 /**
@@ -177,6 +179,7 @@ export function previewBundle(clusterPath: string, text: string, self: PartyName
     clusterHash: sha256(bundle.cluster),
     changes,
     removed: partiesOf(installed).filter((name) => !partiesOf(bundled).includes(name)),
+    address: clusterParty(bundled, self).address,
   };
 }
 

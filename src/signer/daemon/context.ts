@@ -43,6 +43,7 @@ export interface DaemonContext extends Recording, PeerLinks {
     Partial<
       Pick<
         Settings,
+        | 'nodes'
         | 'paymentTimeoutMillis'
         | 'keepMessagesMillis'
         | 'refreshEveryMillis'

@@ -119,6 +119,9 @@ export const MAX_BACKED_UP = 1_000;
 /** The maximum number of keys in one `epochs` or `attributes` message. */
 export const MAX_EPOCHS = 1_000;
 
+/** The maximum number of chains in a greeting. */
+export const MAX_CHAINS = 64;
+
 const MAX_DISCARDED = 1_024;
 
 /** A request id. It is a hash of 32 bytes, so that nobody can find two requests with the same id. */
@@ -148,6 +151,8 @@ export const CONTROL_SCHEMAS = {
     policy: bytesField(32).nullable(),
     /** Origin of the sender's console. */
     console: z.string().max(300).nullable(),
+    /** The chains for which the sender has a node. */
+    chains: z.array(z.int().min(1)).max(MAX_CHAINS).exactOptional(),
     /** What a requester needs to name the sender as a signer: who decides there, and its folder's id. */
     signer: z
       .strictObject({

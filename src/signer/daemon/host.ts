@@ -171,14 +171,20 @@ export class Host implements Disposable {
     return this.#settings;
   }
 
+  /** Throws `CONFIG` if these files need a restart. */
+  checkReloadable(cluster: ClusterConfig, settings: Settings): void {
+    const { self, party } = this.#options;
+    checkChange(party.cluster, cluster);
+    checkSameListener([party.cluster, this.#settings], [cluster, settings], self);
+  }
+
   /**
    * Applies a new cluster file and new settings, and reloads the certificate and the approval policy. Throws
    * `CONFIG`, `FILE` or `CERTIFICATE` if one of them cannot be used. Nothing has changed then.
    */
   async reload(cluster: ClusterConfig, settings: Settings): Promise<void> {
     const { self, party } = this.#options;
-    checkChange(party.cluster, cluster);
-    checkSameListener([party.cluster, this.#settings], [cluster, settings], self);
+    this.checkReloadable(cluster, settings);
     const files = readOperatorFiles(cluster, settings);
     const backups = new Backups(settings.backup, cluster, self, this.context, files);
     this.#checkRecoveryKey(backups);

@@ -48,6 +48,7 @@ import { lockKey } from './lock-key.js';
 import { findRequest, idBeginningWith, idsBeginningWith, listRequests } from './open-requests.js';
 import { parse } from './parse.js';
 import type { PublicParts, ServiceParts, User } from './parts.js';
+import { keysWithoutQuorum, peerChoices } from './setup-queries.js';
 
 type CommandHandler<N extends CommandName> = (
   parts: ServiceParts,
@@ -210,6 +211,13 @@ const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
     if (reload === undefined) throw new MpcError('USAGE', 'this daemon has no files to read again');
     return { event: 'files-read', party: self, warnings: await reload() };
   },
+  'restart-needed': ({ context, whyRestart }) => ({
+    event: 'restart-needed',
+    party: context.self,
+    reason: whyRestart?.(),
+  }),
+  'peer-choices': peerChoices,
+  'keys-without-quorum': keysWithoutQuorum,
   nodes: async ({ context, nodes }) => ({
     event: 'nodes',
     party: context.self,

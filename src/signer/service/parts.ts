@@ -34,6 +34,8 @@ export interface ServiceParts {
    * Undefined if the daemon has no files to reload.
    */
   readonly reload?: (() => Promise<string[] | undefined>) | undefined;
+  /** Says which change of the daemon's files needs a restart, if any. Throws if the files are invalid. */
+  readonly whyRestart?: (() => string | undefined) | undefined;
   readonly nodes?: (() => Promise<NodeHealth[]>) | undefined;
   /** Undefined until `treasury/payments/payments.ts` has attached itself to the service. */
   readonly payments?: PaymentCommands | undefined;

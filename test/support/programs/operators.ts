@@ -206,6 +206,7 @@ export class Operator {
       'To create it here': undefined,
       'To do that here': undefined,
       'Refresh all keys': 'no',
+      'Name of an application': '',
     };
   }
 }

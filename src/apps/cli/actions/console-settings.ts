@@ -75,10 +75,10 @@ export function writeConsole(options: SharedOptions, planned: ConsoleAddress, fo
   printLine(`the console will be at ${planned.origin}, listening on ${planned.address}${proxy}`);
 }
 
-export function setup(url: string | undefined, options: ConsoleOptions): void {
+/** Writes the settings of the console, and returns the former console if approvers still need it. */
+export function changeConsole(options: SharedOptions, planned: ConsoleAddress): ConsoleAddress | undefined {
   const self = requireSelf(options);
-  const { cluster, settings } = readFiles(options, self);
-  const planned = planConsole(url, options, cluster);
+  const { settings } = readFiles(options, self);
   const file = inStateFolder(options, APPROVALS_FILE);
   const policy = exists(file) ? parseAcceptedPolicy(readPolicyText(file), file) : undefined;
   // Approvers may still use the console's old URL, which is in the approval policy. If the URL changes, keep
@@ -90,6 +90,13 @@ export function setup(url: string | undefined, options: ConsoleOptions): void {
       hint: 'choose another port in the URL, or with --console-listen',
     });
   writeConsole(options, planned, former);
+  return former;
+}
+
+export function setup(url: string | undefined, options: ConsoleOptions): void {
+  const self = requireSelf(options);
+  const planned = planConsole(url, options, readFiles(options, self).cluster);
+  const former = changeConsole(options, planned);
   const event = { event: 'console-setup', party: self, origin: planned.origin, former: former?.origin };
   if (options.json) printJson(event);
   else

@@ -26,6 +26,7 @@ import { uncertified } from './checklist.js';
 import { type Dialog, wrongAnswer } from './dialog.js';
 import { invitationTo } from './invitation.js';
 import type { Machine } from './machine.js';
+import type { LostMachine } from './notes.js';
 
 /** Reads the CA's key from a paste or a file, and checks that it belongs to the cluster's CA. */
 export function caKeyIn(text: string, cluster: ClusterConfig): KeyObject {
@@ -43,8 +44,8 @@ export interface Newcomers {
   readonly names: readonly PartyName[];
   /** The next cluster file, if it changes. It is written once a CSR is confirmed. */
   readonly clusterText?: string | undefined;
-  /** The addresses of the consoles in the approval policy. */
-  readonly consoles?: Readonly<Record<string, string>> | undefined;
+  /** What each invitation tells the new machine about its predecessor. */
+  readonly known?: ReadonlyMap<PartyName, LostMachine> | undefined;
 }
 
 /** Signs the CSRs of all parties of a new cluster. */
@@ -60,14 +61,14 @@ export async function certifyFounders(machine: Machine, dialog: Dialog): Promise
 /** Invites the new machines, and signs their CSRs. */
 export async function certify(machine: Machine, dialog: Dialog, newcomers: Newcomers): Promise<void> {
   const { config } = machine.options;
-  const { names, clusterText = readText(config), consoles } = newcomers;
+  const { names, clusterText = readText(config), known } = newcomers;
   const cluster = parseCluster(clusterText, config, { withoutHosts: true });
   await confirmIfRestored(cluster, false, machine.context.signal);
   setAsideLeftovers(cluster);
   for (const name of names)
     dialog.hand(
       `Send this invitation to the operator of ${name}, who runs \`ecdsa-mpc setup\` and answers with a CSR:`,
-      invitationTo(name, cluster, consoles?.[name], clusterText),
+      invitationTo(name, cluster, known?.get(name), clusterText),
     );
   const pending = new Set(names);
   let caKey: KeyObject | undefined;

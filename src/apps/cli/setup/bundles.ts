@@ -3,12 +3,16 @@ import { join } from 'node:path';
 import type { PartyName } from '../../../core/errors.js';
 import { installBundle, previewBundle } from '../../../signer/certificates/bundle.js';
 import { createCsr } from '../../../signer/certificates/csr.js';
-import { exists, PUBLIC, putInPlace, readText } from '../../../signer/storage/files/files.js';
+import { isAsRestored } from '../../../signer/certificates/restored.js';
+import { clusterParty } from '../../../signer/config/cluster.js';
+import { displayPath, exists, PUBLIC, putInPlace, readText } from '../../../signer/storage/files/files.js';
 import { warn } from '../backup-warnings.js';
 import { isPacked, unpack } from '../pasted-text.js';
 import { printFolded, printLine } from '../ui.js';
 import { type Dialog, wrongAnswer } from './dialog.js';
+import { followOwnAddress } from './listeners.js';
 import type { Machine } from './machine.js';
+import { withAddresses } from './parties.js';
 
 export async function requestCertificate(machine: Machine, dialog: Dialog): Promise<void> {
   const { self } = machine;
@@ -19,6 +23,10 @@ export async function requestCertificate(machine: Machine, dialog: Dialog): Prom
     content: readText(request),
   });
   dialog.explain('They compare this fingerprint with you, and answer with a bundle.');
+  if (exists(clusterParty(machine.cluster(), self).certPath))
+    dialog.explain(
+      `For a renewal, they sign the file ${displayPath(request)} with \`ecdsa-mpc certs sign\`.`,
+    );
   printLine(`  Public key: SHA-256 ${publicKey}`);
   await receiveBundle(machine, dialog);
 }
@@ -28,9 +36,20 @@ export function receiveBundle(machine: Machine, dialog: Dialog): Promise<void> {
   return dialog.paste(`the bundle for ${self}`, async ({ text }) => {
     const content =
       !isPacked(text) && text.trimStart().startsWith('{') ? text : unpack(text, 'bundle', self)[0].content;
-    const { clusterHash, changes, removed } = previewBundle(options.config, content, self);
+    const { clusterHash, changes, removed, address } = previewBundle(options.config, content, self);
     for (const change of changes) printFolded(`  It changes ${change}`);
     await checkLeavers(machine, dialog, removed);
+    const own = clusterParty(machine.cluster(), self);
+    // Installing keeps an address that differs, because it may have been edited on purpose.
+    const isCorrected = address !== own.address && !exists(own.certPath) && !isAsRestored(options.config);
+    if (
+      isCorrected &&
+      !(await dialog.confirm(`The bundle has ${address} for ${self}, not ${own.address}. Is that right?`))
+    )
+      throw wrongAnswer(
+        'nothing was installed',
+        'have its sender choose "Correct an address or a port" in `ecdsa-mpc setup`, and send the new bundle',
+      );
     await dialog.compare(
       'Cluster',
       clusterHash,
@@ -39,7 +58,10 @@ export function receiveBundle(machine: Machine, dialog: Dialog): Promise<void> {
     );
     const file = join(machine.folder, `${self}.bundle`);
     if (!exists(file) || readText(file) !== content) putInPlace(file, content, PUBLIC);
+    if (isCorrected)
+      putInPlace(options.config, withAddresses(readText(options.config), new Map([[self, address]])), PUBLIC);
     installOwnBundle(machine, file);
+    await followOwnAddress(machine, dialog, own.address);
   });
 }
 

@@ -2,60 +2,44 @@
 import { dirname, join } from 'node:path';
 import type { PartyName } from '../../../core/errors.js';
 import { isSatisfied } from '../../../mpc/crypto/access/policy.js';
-import { setAt } from '../../../policy/authoring/json-edits.js';
 import { countOf } from '../../../policy/content/message-type.js';
 import type { Status } from '../../../signer/api/schemas.js';
 import { certifiedKey } from '../../../signer/certificates/files.js';
-import { installedBundles } from '../../../signer/certificates/installed-bundles.js';
 import { clusterParty, parseCluster, partiesOf } from '../../../signer/config/cluster.js';
 import { exists, PUBLIC, putInPlace, readText, removeFile } from '../../../signer/storage/files/files.js';
 import { addParty as addConsole, makeEdit } from '../actions/approvals-edit.js';
 import { refresh } from '../actions/refresh.js';
 import { reshare } from '../actions/reshare.js';
 import { warn } from '../backup-warnings.js';
-import { editSettings } from '../settings-file.js';
+import { correctAddress, withPublicAddress } from './addresses.js';
+import { chooseApplications, knownClientsOf } from './applications.js';
 import { certify, handOutBundles, type Newcomers } from './authority.js';
 import { checkLeavers, receiveBundle } from './bundles.js';
-import { awaitedPeers, hasRecoveredShares, lackedKeys, peersWithoutShares } from './checklist.js';
-import { awaitBackups, awaitDaemon, awaitKey } from './cluster-steps.js';
+import { awaitedPeers, hasRecoveredShares, keyProblem, lackedKeys, peersWithoutShares } from './checklist.js';
+import { awaitBackups, awaitKey, showPolicyHash } from './cluster-steps.js';
+import { applyFiles, awaitDaemon } from './daemon.js';
 import { type Dialog, wrongAnswer } from './dialog.js';
-import type { Machine } from './machine.js';
+import type { Change, Machine } from './machine.js';
+import type { LostMachine } from './notes.js';
 import { askAddress, checkedName, clusterAfter, oneOf, withAddresses, wordsIn } from './parties.js';
+import { noteNewCluster } from './safe.js';
 
-export type Change = (machine: Machine, dialog: Dialog) => Promise<void>;
+export const CORRECT_ADDRESS: readonly [string, Change] = ['Correct an address or a port', correctAddress];
+export const INSTALL_BUNDLE: readonly [string, Change] = [
+  'Install a bundle from another operator',
+  takeBundle,
+];
 
 /** The changes by their names in the menu. A machine that only keeps the CA's key does their first half. */
 export const changesAt = (machine: Machine): (readonly [string, Change])[] => [
   ['Replace a lost machine', withPublicAddress(replaceMachine)],
   ['Add a party', withPublicAddress(addParty)],
   ['Remove a party', withPublicAddress(removeParty)],
-  ...(machine.isParty() ? [['Install a bundle from another operator', takeBundle] as const] : []),
+  ...(machine.isParty() ? [INSTALL_BUNDLE] : []),
   ['Print the bundles again', withPublicAddress(handOutAgain)],
+  CORRECT_ADDRESS,
+  ...(machine.isParty() ? [['Add an application', chooseApplications] as const] : []),
 ];
-
-/**
- * A party behind NAT may have its private address in its cluster file, as versions without the setting
- * `listen` required. Bundles from here would tell the peers to dial that address, so it moves to the setting.
- */
-const withPublicAddress =
-  (change: Change): Change =>
-  async (machine, dialog) => {
-    const { self, config } = machine.options;
-    const own = machine.isParty() ? clusterParty(machine.cluster(), self!).address : undefined;
-    const dialled = own && installedBundles(machine.cluster(), self!).at(-1)?.address;
-    if (
-      dialled &&
-      dialled !== own &&
-      (await dialog.confirm(`${config} has ${own} for ${self}. Do the peers dial ${dialled}?`))
-    ) {
-      if (!machine.settings().listen)
-        editSettings(machine.settingsFile, (text) => setAt(text, ['listen'], own));
-      putInPlace(config, withAddresses(readText(config), new Map([[self!, dialled]])), PUBLIC);
-    }
-    await change(machine, dialog);
-    if (machine.isParty())
-      dialog.explain("If a separate machine keeps the CA's key, copy cluster.json there.");
-  };
 
 const othersOf = (machine: Machine): PartyName[] =>
   partiesOf(machine.cluster()).filter((name) => name !== machine.options.self);
@@ -104,7 +88,10 @@ export async function completeKeys(machine: Machine, dialog: Dialog): Promise<vo
     await awaitNewcomers(machine, dialog, names);
     return await replaceShares(machine, dialog, names);
   }
-  if (!hasRecoveredShares(status)) return await awaitKey(machine, dialog);
+  if (!hasRecoveredShares(status))
+    return keyProblem(status) === undefined
+      ? await awaitKey(machine, dialog)
+      : dialog.explain('`ecdsa-mpc status` says what to do about that.');
   if (await isLedHere('refresh', (now) => (hasRecoveredShares(now) ? 'a holder to refresh' : undefined))) {
     await awaitNewcomers(machine, dialog, []);
     await refreshAll(machine, dialog);
@@ -181,8 +168,9 @@ async function admit(machine: Machine, dialog: Dialog, newcomers: Newcomers): Pr
       'When all have installed their bundles, one party makes the same choice in `ecdsa-mpc setup`, for the shares.',
     );
   }
-  const { consoles } = await machine.ask('approval-policy', {});
-  await certify(machine, dialog, { ...newcomers, consoles });
+  const known = new Map<PartyName, LostMachine>();
+  for (const name of names) known.set(name, await knownAbout(machine, name));
+  await certify(machine, dialog, { ...newcomers, known });
   // Without a certificate here, another machine has signed the CSR, and has handed out the bundles.
   if (names.some((name) => certifiedKey(clusterParty(machine.cluster(), name))))
     await handOutBundles(machine, dialog);
@@ -190,7 +178,14 @@ async function admit(machine: Machine, dialog: Dialog, newcomers: Newcomers): Pr
   await awaitNewcomers(machine, dialog, names);
 }
 
+async function knownAbout(machine: Machine, name: PartyName): Promise<LostMachine> {
+  const { consoles } = await machine.ask('approval-policy', {});
+  const clients = await knownClientsOf(machine, name);
+  return { console: consoles[name], clients: clients.length > 0 ? clients : undefined };
+}
+
 async function awaitNewcomers(machine: Machine, dialog: Dialog, names: readonly PartyName[]): Promise<void> {
+  if (names.length > 0) showPolicyHash(machine, dialog);
   // A party that still accepts a stolen key would send its part of the new share to the thief.
   while (!(await dialog.confirm('Has every operator installed their bundle?')))
     dialog.explain('Wait for them: until then, a party may still accept the lost machine.');
@@ -268,7 +263,9 @@ async function handOutAgain(machine: Machine, dialog: Dialog): Promise<void> {
   if (machine.isParty()) await awaitDaemon(machine, dialog);
 }
 
-async function takeBundle(machine: Machine, dialog: Dialog): Promise<void> {
+export async function takeBundle(machine: Machine, dialog: Dialog): Promise<void> {
   await receiveBundle(machine, dialog);
-  await awaitDaemon(machine, dialog);
+  await applyFiles(machine, dialog);
+  showPolicyHash(machine, dialog);
+  noteNewCluster(machine, dialog);
 }

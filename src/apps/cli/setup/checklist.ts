@@ -1,123 +1,117 @@
 /** Finds out which steps of `setup` are done, and what each open one waits for. */
 
 import type { PartyName } from '../../../core/errors.js';
-import { parseJson } from '../../../core/json-file.js';
 import { formatPolicy } from '../../../mpc/crypto/access/policy.js';
 import { policyWords } from '../../../mpc/crypto/access/policy-words.js';
 import { countOf } from '../../../policy/content/message-type.js';
 import type { Status } from '../../../signer/api/schemas.js';
+import { loadIdentity } from '../../../signer/certificates/identity.js';
 import { type ClusterConfig, clusterParty, partiesOf } from '../../../signer/config/cluster.js';
-import { nodesOf } from '../../../signer/config/node-list.js';
 import { pinOf } from '../../../signer/network/certificate.js';
-import { ownAddressProblem } from '../../../signer/network/own-address.js';
-import { displayPath, exists, readText } from '../../../signer/storage/files/files.js';
-import type { ApprovalPolicyReport } from '../actions/approvals-drafts.js';
+import { exists } from '../../../signer/storage/files/files.js';
+import { lockOutOf } from '../actions/approvals-surroundings.js';
 import { printFolded } from '../ui.js';
+import { applicationsFinding } from './applications.js';
+import { chatFinding } from './chat.js';
+import { daemonFinding } from './daemon.js';
+import { isRecoverable } from './dialog.js';
+import { done, type Finding, NOT_YET, open, unused } from './finding.js';
+import { consoleFinding, listenFinding } from './listeners.js';
 import type { Machine } from './machine.js';
+import { nodeFinding } from './nodes.js';
+import { recoveryKeyFinding } from './recovery-key.js';
 
-/** The steps in their order, each with its title. */
-export const TITLES = {
-  party: 'Party',
-  listen: 'Address',
-  console: 'Console',
-  recovery: 'Recovery key',
-  certificate: 'Certificate',
-  daemon: 'Daemon',
-  node: 'Node',
-  chat: 'Chat',
-  peers: 'Peers',
-  approvers: 'Approvers',
-  key: 'Keys',
-  backups: 'Backups',
-} as const;
-export type StepName = keyof typeof TITLES;
-export const STEPS = Object.keys(TITLES) as readonly StepName[];
+type Check<S> = (machine: Machine, status: S) => Finding | Promise<Finding>;
 
-interface Finding {
-  readonly done: boolean;
-  readonly text: string;
-  /** For an open step: the command that does it without `setup`. */
-  readonly command?: string;
-}
+const withDaemon =
+  (check: Check<Status>): Check<Status | undefined> =>
+  (machine, status) =>
+    status === undefined ? NOT_YET : check(machine, status);
+
+/** The steps in their order. The node comes after the peers and the rules, with whose chains it is compared. */
+const CHECKS = {
+  party: { title: 'Party', check: partyFinding },
+  listen: { title: 'Address', check: listenFinding },
+  console: {
+    title: 'Console',
+    check: (machine, status) => consoleFinding(machine, isCertified(machine, status)),
+  },
+  recovery: { title: 'Recovery key', check: recoveryKeyFinding },
+  certificate: { title: 'Certificate', check: certificateFinding },
+  daemon: { title: 'Daemon', check: daemonFinding },
+  chat: { title: 'Chat', check: chatFinding },
+  peers: { title: 'Peers', check: withDaemon((_machine, status) => peersFinding(status)) },
+  approvers: { title: 'Approvers', check: withDaemon(approversFinding) },
+  node: { title: 'Node', check: nodeFinding },
+  key: { title: 'Keys', check: withDaemon((_machine, status) => keyFinding(status)) },
+  backups: { title: 'Backups', check: withDaemon(backupsFinding) },
+  applications: { title: 'Applications', check: applicationsFinding },
+} satisfies Record<string, { title: string; check: Check<Status | undefined> }>;
+export type StepName = keyof typeof CHECKS;
+export const STEPS = Object.keys(CHECKS) as readonly StepName[];
+
+export const titleOf = (step: StepName): string => CHECKS[step].title;
 
 export interface Item extends Finding {
   readonly step: StepName;
 }
 
-const done = (text: string): Finding => ({ done: true, text });
-const open = (text: string, command: string): Finding => ({
-  done: false,
-  text,
-  command: `ecdsa-mpc ${command}`,
-});
-
 const INIT = 'init --self NAME --parties NAME=HOST:PORT,… --passphrase-file passphrase';
 
 export async function checklistOf(machine: Machine): Promise<Item[]> {
-  const findings: Partial<Record<StepName, Finding>> = machine.isParty()
-    ? await findingsOf(machine)
-    : { party: open('not created', machine.hasCluster() ? INIT.replace(/ --parties \S+/, '') : INIT) };
-  return STEPS.map((step) => ({ step, ...(findings[step] ?? { done: false, text: '' }) }));
+  const status = await machine.status();
+  const items: Item[] = [];
+  for (const step of STEPS) items.push({ step, ...(await findingOf(machine, step, status)) });
+  return items;
+}
+
+export async function findingOf(
+  machine: Machine,
+  step: StepName,
+  status: Status | undefined,
+): Promise<Finding> {
+  if (!machine.isParty())
+    return step === 'party'
+      ? open('not created', machine.hasCluster() ? INIT.replace(/ --parties \S+/, '') : INIT)
+      : NOT_YET;
+  // No step can correct invalid settings, so their error ends the command.
+  machine.settings();
+  try {
+    return await CHECKS[step].check(machine, status);
+  } catch (error) {
+    if (!isRecoverable(error)) throw error;
+    return { done: false, text: error.message, command: error.hint ?? 'ecdsa-mpc setup' };
+  }
 }
 
 export function printChecklist(items: readonly Item[]): void {
-  for (const { step, done: isDone, text } of items)
-    printFolded(`[${isDone ? 'x' : ' '}] ${TITLES[step].padEnd(13)} ${text}`.trimEnd());
+  for (const { step, done: isDone, unused: isUnused, text } of items) {
+    const tick = isDone ? 'x' : ' ';
+    printFolded(`[${isUnused ? '-' : tick}] ${titleOf(step).padEnd(13)} ${text}`.trimEnd());
+  }
 }
 
-async function findingsOf(machine: Machine): Promise<Partial<Record<StepName, Finding>>> {
+function partyFinding(machine: Machine): Finding {
+  return done(`${machine.self}; signing needs ${policyWords(formatPolicy(machine.cluster().policy))}`);
+}
+
+/** Without the pins, a bundle was not installed to its end. A daemon that runs has got its files otherwise. */
+export function isCertified(machine: Machine, status: Status | undefined): boolean {
   const cluster = machine.cluster();
-  const settings = machine.settings();
-  const status = await machine.status();
-  const { self } = machine;
-  const { address, certPath } = clusterParty(cluster, self);
-  const problem = settings.listen ? undefined : await ownAddressProblem(cluster, self);
-  // Without the pins, a bundle was not installed to its end. A daemon that runs has got its files otherwise.
-  const isCertified = exists(certPath) && (status !== undefined || cluster.parties.every(pinOf));
-  const nodes = nodesOf(settings).length;
-  return {
-    party: done(`${self}; signing needs ${policyWords(formatPolicy(cluster.policy))}`),
-    listen:
-      problem === undefined
-        ? done(`${address}${settings.listen ? `, listening on ${settings.listen.address}` : ''}`)
-        : { done: false, text: problem, command: `set "listen" in ${displayPath(machine.settingsFile)}` },
-    console:
-      isCertified || hasChosenConsole(machine)
-        ? done(settings.console?.origin ?? 'none')
-        : open(
-            'no address for approvers yet',
-            'console setup URL --console-cert web.pem --console-key web.key',
-          ),
-    recovery: settings.backup ? done('set') : open('none, so shares get no backup', 'backup setup FILE'),
-    certificate: isCertified
-      ? done(`Cluster SHA-256 ${machine.clusterHash().slice(0, 16)}…`)
-      : certificateFinding(machine, cluster),
-    daemon: daemonFinding(machine, status),
-    node: nodes > 0 ? done(countOf(nodes, 'node')) : open('none; payments need one', 'nodes add URL'),
-    chat: settings.notifications ? done('set') : open('no webhook for notifications', 'notifications setup'),
-    ...(status && {
-      peers: awaiting(awaitedPeers(status), `connected to all`, 'status'),
-      approvers: approversFinding(status, await machine.ask('approval-policy', {})),
-      key: keyFinding(status),
-      backups: awaiting(awaitedBackups(status), 'every share has one', 'status'),
-    }),
-  };
-}
-
-const awaiting = (what: string | undefined, otherwise: string, command: string): Finding =>
-  what === undefined ? done(otherwise) : open(`waits for ${what}`, command);
-
-/** `init` gives every party a console on localhost. Only a chosen one has its `origin` written out. */
-function hasChosenConsole({ settingsFile }: Machine): boolean {
-  const json = parseJson(readText(settingsFile), settingsFile) as { console?: { origin?: string } };
-  return json.console?.origin !== undefined;
+  const { certPath } = clusterParty(cluster, machine.self);
+  return exists(certPath) && (status !== undefined || cluster.parties.every(pinOf));
 }
 
 /** The parties for which this machine has neither a certificate nor a pin. */
 export const uncertified = ({ parties }: ClusterConfig): readonly PartyName[] =>
   partiesOf({ parties: parties.filter((party) => !exists(party.certPath) && !pinOf(party)) });
 
-function certificateFinding(machine: Machine, cluster: ClusterConfig): Finding {
+function certificateFinding(machine: Machine, status: Status | undefined): Finding {
+  const cluster = machine.cluster();
+  if (isCertified(machine, status)) {
+    const until = loadIdentity(cluster, machine.self).expires.toISOString().slice(0, 10);
+    return done(`until ${until}; Cluster SHA-256 ${machine.clusterHash().slice(0, 16)}…`);
+  }
   const install = `certs install ${machine.self}.bundle`;
   if (!machine.hasCaKey()) return open("waits for a bundle from the operator with the CA's key", install);
   const missing = uncertified(cluster);
@@ -126,25 +120,56 @@ function certificateFinding(machine: Machine, cluster: ClusterConfig): Finding {
   return open(`waits for the CSR of ${others.join(', ') || machine.self}`, 'certs sign certs/*.csr');
 }
 
-/** Whether the daemon still works with an earlier cluster file. */
-export const isBehindFile = (machine: Machine, { clusterHash }: Status): boolean =>
-  clusterHash !== undefined && clusterHash !== machine.clusterHash();
-
-function daemonFinding(machine: Machine, status: Status | undefined): Finding {
-  if (status === undefined)
-    return open('not running', `serve --passphrase-file ${displayPath(machine.options.passphraseFile!)}`);
-  return isBehindFile(machine, status) ? open('uses an earlier cluster file', 'reload') : done('running');
-}
-
 export function awaitedPeers({ links }: Status, peers?: readonly PartyName[]): string | undefined {
   const absent = links.filter(({ peer, version, up }) => (peers?.includes(peer) ?? true) && !(up && version));
   if (absent.length === 0) return undefined;
   return absent.map(({ peer, problem }) => (problem ? `${peer} (${problem})` : peer)).join(', ');
 }
 
-function approversFinding({ approval, keys }: Status, { people, rules }: ApprovalPolicyReport): Finding {
-  if (approval === 'policy' && people.length + rules.length > 0)
-    return done(people.map(({ name }) => name).join(', ') || 'none, the rules decide');
+/** A peer announces its recovery key shortly after it has connected. */
+export function awaitedPeerReports(status: Status): string | undefined {
+  const silent = partiesWhose(status, 'unknown');
+  return awaitedPeers(status) ?? (silent.length > 0 ? `the report of ${silent.join(', ')}` : undefined);
+}
+
+const partiesWhose = ({ backups: { parties = [] } }: Status, wanted: 'unknown' | 'declined'): PartyName[] =>
+  parties.flatMap(({ party, state }) => (state === wanted ? party : []));
+
+function peersFinding(status: Status): Finding {
+  const awaited = awaitedPeerReports(status);
+  if (awaited !== undefined) return open(`waits for ${awaited}`, 'status');
+  const { twoMachines = [], peerProblems = [] } = status;
+  const [problem] = [...twoMachines.map(({ message }) => message), ...peerProblems];
+  return problem === undefined ? done('connected to all') : open(problem, 'status');
+}
+
+/** Whether an approval policy decides here, other than the one that only lets approvers enrol. */
+export async function hasOwnPolicy(machine: Machine): Promise<boolean> {
+  const { people, rules } = await machine.ask('approval-policy', {});
+  return (await machine.ask('status', {})).approval === 'policy' && people.length + rules.length > 0;
+}
+
+/** Returns what approvers wait for although the approval policy is installed. */
+export async function policyProblem(machine: Machine): Promise<string | undefined> {
+  const { hash, peers, people } = await machine.ask('approval-policy', {});
+  const differing = peers.flatMap((each) => (each.hash === undefined || each.hash === hash ? [] : each.peer));
+  if (differing.length > 0) return `the same approval policy here and at ${differing.join(', ')}`;
+  if (people.length === 0) return undefined;
+  const { consolesElsewhere } = (await machine.ask('status', {})).approvalPolicy;
+  if (consolesElsewhere.length > 0)
+    return `the console of ${consolesElsewhere.join(', ')} to be where the approval policy says`;
+  const lockOut = await lockOutOf(machine.options, machine.context);
+  return lockOut && `enough approvers: ${lockOut}`;
+}
+
+async function approversFinding(machine: Machine, { approval, keys }: Status): Promise<Finding> {
+  if (await hasOwnPolicy(machine)) {
+    const problem = await policyProblem(machine);
+    if (problem !== undefined) return open(`waits for ${problem}`, 'approvals show');
+    const { people, hash } = await machine.ask('approval-policy', {});
+    const names = people.map(({ name, suspended }) => (suspended ? `${name} (suspended)` : name));
+    return done(`${names.join(', ') || 'none, the rules decide'}; policy ${hash!.slice(0, 16)}…`);
+  }
   const isChosen = approval !== 'policy' && (approval !== 'manual' || keys.length > 0);
   return isChosen ? done(`none, the approval mode is ${approval}`) : open('not enrolled', 'approvals setup');
 }
@@ -163,6 +188,20 @@ export const peersWithoutShares = ({ party, staleShares = [] }: Status): PartyNa
 export const hasRecoveredShares = ({ keys }: Status): boolean =>
   keys.some(({ share }) => share === 'recovered');
 
+/** Returns the first reason in the status why a key may not sign or pay as it should. */
+export function keyProblem(status: Status): string | undefined {
+  const {
+    damagedKeys = [],
+    recovery = [],
+    staleShares = [],
+    differentAttributes = [],
+    paymentIdProblems = [],
+  } = status;
+  const lostIds = paymentIdProblems.filter(({ kind }) => kind === 'lost');
+  const messages = [...staleShares, ...differentAttributes, ...lostIds].map(({ message }) => message);
+  return [...damagedKeys, ...recovery, ...messages][0];
+}
+
 function keyFinding(status: Status): Finding {
   const lacked = lackedKeys(status);
   if (lacked.length > 0)
@@ -175,6 +214,8 @@ function keyFinding(status: Status): Finding {
     return open(`${replaced.join(', ')} must get new shares`, `reshare --all --lost ${replaced.join(',')}`);
   if (hasRecoveredShares(status))
     return open('recovered from a backup, and not refreshed since', 'refresh --all --again');
+  const problem = keyProblem(status);
+  if (problem !== undefined) return open(problem, 'status');
   const held = status.keys.filter(({ share }) => share !== 'pending').length + (status.moreKeys ?? 0);
   if (held === 0) return open('none', 'keygen --name treasury --curve secp256k1 --kinds text,ethereum');
   // A party may be meant to hold only other keys, so this leaves the step done.
@@ -183,8 +224,22 @@ function keyFinding(status: Status): Finding {
   return done(countOf(held, 'key') + (names && `, with no share at ${names}; "Add a party" gives it shares`));
 }
 
-export function awaitedBackups({ backups: { keys, missing } }: Status): string | undefined {
+function backupsFinding(_machine: Machine, status: Status): Finding {
+  const [problem] = status.backups.problems ?? [];
+  if (problem !== undefined) return open(problem, 'status');
+  const awaited = awaitedBackups(status);
+  if (awaited !== undefined) return open(`waits for ${awaited}`, 'status');
+  if (status.backups.missing.length === 0) return done('every share has one');
+  return unused(`none wanted at ${partiesWhose(status, 'declined').join(', ')}; every other share has one`);
+}
+
+export function awaitedBackups(status: Status): string | undefined {
+  const { keys, missing, needRefresh } = status.backups;
   if (keys === 0) return 'a key';
-  const parties = [...new Set(missing.flatMap((each) => each.parties))].toSorted();
-  return parties.length === 0 ? undefined : `the backups of ${parties.join(', ')}`;
+  if (needRefresh) return "`ecdsa-mpc refresh --all`, which gives the parties copies of each other's backups";
+  const declined = partiesWhose(status, 'declined');
+  const parties = [...new Set(missing.flatMap((each) => each.parties))].filter(
+    (party) => !declined.includes(party),
+  );
+  return parties.length === 0 ? undefined : `the backups of ${parties.toSorted().join(', ')}`;
 }

@@ -1,7 +1,7 @@
 /** The steps of `setup` that need the daemon, and the other parties. */
-import { fileURLToPath } from 'node:url';
 import { MpcError } from '../../../core/errors.js';
 import { quoted } from '../../../core/untrusted.js';
+import { fingerprintsIn } from '../../../policy/authoring/adoption.js';
 import { DEFAULT_APPROVALS } from '../../../policy/authoring/draft.js';
 import { applyEdits } from '../../../policy/authoring/edit-list.js';
 import { readApprovalPolicy } from '../../../policy/authoring/flaws.js';
@@ -11,72 +11,30 @@ import { parseAcceptedPolicy } from '../../../policy/parse.js';
 import type { ApprovalPolicy } from '../../../policy/policy.js';
 import type { Status } from '../../../signer/api/schemas.js';
 import { readPolicyText } from '../../../signer/approvals/policy-text.js';
-import { certifiedKey } from '../../../signer/certificates/files.js';
-import { clusterParty } from '../../../signer/config/cluster.js';
-import { listenProblem } from '../../../signer/network/address-checks.js';
-import { displayPath, exists, PUBLIC, putInPlace } from '../../../signer/storage/files/files.js';
+import { loadIdentity } from '../../../signer/certificates/identity.js';
+import { exists, PUBLIC, putInPlace } from '../../../signer/storage/files/files.js';
 import { defaultDraftPath, newDraft } from '../actions/approvals-drafts.js';
 import { setup as setUpApprovals } from '../actions/approvals-setup.js';
 import { keygen } from '../actions/keygen.js';
 import { warn } from '../backup-warnings.js';
 import { editSettings } from '../settings-file.js';
 import { printFolded, printLine } from '../ui.js';
-import { handOutBundles } from './authority.js';
-import { awaitedBackups, awaitedPeers, isBehindFile, lackedKeys } from './checklist.js';
-import { type Dialog, wrongAnswer } from './dialog.js';
+import { awaitedBackups, hasOwnPolicy, lackedKeys, policyProblem } from './checklist.js';
+import { applyFiles } from './daemon.js';
+import { type Dialog, GO_ON, wrongAnswer } from './dialog.js';
+import { chooseConsole } from './listeners.js';
 import type { Machine } from './machine.js';
 import { wordsIn } from './parties.js';
 
-const SERVICE_SCRIPT = fileURLToPath(new URL('../../../../scripts/service.sh', import.meta.url));
-
-const GO_ON = 'Press Enter to go on without waiting: ';
-
-export async function awaitDaemon(machine: Machine, dialog: Dialog): Promise<void> {
-  const { self } = machine;
-  await reloadDaemon(machine);
-  const status = await machine.status();
-  if (status === undefined) {
-    const passphrase = displayPath(machine.options.passphraseFile!);
-    const listen = machine.settings().listen ?? clusterParty(machine.cluster(), self);
-    const problem = await listenProblem(listen);
-    if (problem !== undefined) warn(`${listen.address} ${problem}`);
-    dialog.explain(
-      `Copy the content of the file ${passphrase} into a password manager. Then start the daemon in a second terminal, from your own account:`,
-    );
-    printLine(`  sudo bash ${SERVICE_SCRIPT} ${self}`);
-    dialog.explain('Without systemd, run in this folder:');
-    printLine(`  ecdsa-mpc serve --passphrase-file ${passphrase}`);
-  } else if (isBehindFile(machine, status)) {
-    dialog.explain('Restart the daemon in a second terminal, so that it uses the new cluster file:');
-    printLine(`  sudo systemctl restart ecdsa-mpc@${self}`);
-  }
-  await dialog.waitFor(machine.awaiting((now) => (isBehindFile(machine, now) ? 'the restart' : undefined)));
-}
-
-export async function reloadDaemon(machine: Machine): Promise<void> {
-  if ((await machine.status()) === undefined) return;
-  try {
-    await machine.ask('reload', {});
-  } catch (error) {
-    if (!(error instanceof MpcError && error.code === 'CONFIG')) throw error;
-    warn(`the daemon has not taken its changed files: ${error.message}`);
-  }
-}
-
-export async function awaitPeers(machine: Machine, dialog: Dialog): Promise<void> {
-  const cluster = machine.cluster();
-  const hasIssued = cluster.parties.some((party) => party.name !== machine.self && certifiedKey(party));
-  const prompt = `${hasIssued ? 'Type bundles to print the bundles again. ' : ''}${GO_ON}`;
-  // The operator of a new machine is asked for this again before it gets shares.
-  printLine(`  Public key: SHA-256 ${certifiedKey(clusterParty(cluster, machine.self))}`);
-  while ((await dialog.waitOrAsk(machine.awaiting(awaitedPeers), prompt)) === 'bundles' && hasIssued)
-    await handOutBundles(machine, dialog);
-}
-
 export async function enrolApprovers(machine: Machine, dialog: Dialog): Promise<void> {
   const { options, context } = machine;
+  if (await hasOwnPolicy(machine)) return void (await dialog.waitOrAsk(() => policyProblem(machine), GO_ON));
   const offers = await offersOfPeers(machine);
-  if (offers.some(({ people }) => people.size > 0)) return await setUpApprovals([], options, context);
+  const offer = offers.find(({ people }) => people.size > 0);
+  if (offer !== undefined) {
+    await matchConsole(machine, dialog, offer);
+    return await setUpApprovals([], options, context);
+  }
   if (offers.some(({ rules }) => rules.length > 0))
     throw wrongAnswer(
       'the approval policy of the other parties has no approvers, so it cannot be taken from them',
@@ -99,6 +57,15 @@ export async function enrolApprovers(machine: Machine, dialog: Dialog): Promise<
     'Send each approver their link directly. They create a passkey at one console, and confirm it at a second one.',
   );
   await setUpApprovals(names, options, context);
+}
+
+/** Passkeys work only at the address that the policy names, so `approvals setup` refuses any other. */
+async function matchConsole(machine: Machine, dialog: Dialog, { consoles }: ApprovalPolicy): Promise<void> {
+  const expected = consoles.get(machine.self);
+  if (expected === undefined || expected === machine.settings().console?.origin) return;
+  printFolded(`The approval policy of the other parties expects this console at ${expected}.`);
+  await chooseConsole(machine, dialog, expected);
+  await applyFiles(machine, dialog);
 }
 
 /** These are unverified claims. They only decide which question is asked. */
@@ -153,6 +120,17 @@ async function listPayees(machine: Machine, dialog: Dialog): Promise<void> {
   while (await dialog.ask('Address of a payee, or Enter to go on', add));
 }
 
+/** The operator of a new machine is asked to compare these before it takes the approval policy. */
+export function showPolicyHash(machine: Machine, dialog: Dialog): void {
+  const policy = machine.policy();
+  if (policy === undefined || policy.people.size === 0) return;
+  dialog.explain(
+    'The operator of a new machine compares the passkeys and the hash of the approval policy with you:',
+  );
+  for (const [fingerprint, person] of fingerprintsIn(policy)) printLine(`  ${fingerprint} ${person}`);
+  printLine(`  Approval policy: ${policy.hash}`);
+}
+
 export async function awaitKey(machine: Machine, dialog: Dialog): Promise<void> {
   const { self, options, context } = machine;
   const shares = (status: Status): string | undefined => {
@@ -165,6 +143,11 @@ export async function awaitKey(machine: Machine, dialog: Dialog): Promise<void> 
   };
   const awaited = machine.awaiting(shares);
   const isReplacement = lackedKeys(await machine.ask('status', {})).length > 0;
+  // The request for a resharing names each party that gets a share in this form.
+  dialog.explain(
+    `Whoever approves new shares for ${self} compares this fingerprint of its certificate with you:`,
+  );
+  printLine(`  ${self} SHA256:${loadIdentity(machine.cluster(), self).fingerprint}`);
   if (isReplacement) return void (await dialog.waitOrAsk(awaited, GO_ON));
   dialog.explain(
     'In a new cluster, one operator creates the first key, which signs texts and Ethereum transactions. ' +

@@ -10,6 +10,9 @@ import { readLine, readPaste } from './keyboard.js';
 
 const POLL_MILLIS = 500;
 
+/** The usual prompt of {@link Dialog.waitOrAsk}. */
+export const GO_ON = 'Press Enter to go on without waiting: ';
+
 /** Turns an answer into a value, or throws an error that says what is wrong with the answer. */
 type Check<Answer, T> = (answer: Answer) => T | Promise<T>;
 
@@ -26,7 +29,7 @@ export const wrongAnswer = (message: string, hint?: string): MpcError =>
   new MpcError('USAGE', message, { hint });
 
 /** Whether the operator can do something about the error, and try again. */
-const isRecoverable = (error: unknown): error is MpcError =>
+export const isRecoverable = (error: unknown): error is MpcError =>
   error instanceof MpcError && error.code !== 'INTERRUPTED' && error.code !== 'BUG';
 
 export class Dialog {

@@ -9,6 +9,7 @@ import { type ClusterConfig, clusterSchema } from '../../../signer/config/cluste
 import { readText } from '../../../signer/storage/files/files.js';
 import type { PastedFile } from '../pasted-text.js';
 import { wrongAnswer } from './dialog.js';
+import { type LostMachine, lostMachineSchema } from './notes.js';
 import { clusterText } from './parties.js';
 
 /**
@@ -16,27 +17,25 @@ import { clusterText } from './parties.js';
  * change. Otherwise an invitation could bring a list of tokens or contracts that nobody has read.
  */
 const party = z.strictObject({ name: z.string(), address: z.string(), cert: z.string(), key: z.string() });
-const invitationSchema = z.strictObject({
+const invitationSchema = lostMachineSchema.extend({
   cluster: z.strictObject({
     ca_cert: z.string(),
     parties: z.array(party),
     multiplication: clusterSchema.shape.multiplication,
     policy: z.unknown().optional(),
   }),
-  /** For a replacement: the address at which the approval policy expects the party's console. */
-  console: z.string().optional(),
 });
 
 export interface Invitation {
   readonly clusterText: string;
-  readonly console: string | undefined;
+  readonly lost: LostMachine;
 }
 
 /** `text` is the cluster file, which may not be written yet. */
 export function invitationTo(
   name: string,
   cluster: ClusterConfig,
-  console?: string,
+  lost: LostMachine = {},
   text = readText(cluster.path),
 ): PastedFile {
   const { ca_cert, parties, policy } = clusterJsonOf(text);
@@ -47,7 +46,7 @@ export function invitationTo(
     key,
   }));
   const file = { ca_cert, parties: entries, multiplication: cluster.multiplication, policy };
-  return { kind: 'invitation', party: name, content: JSON.stringify({ cluster: file, console }) };
+  return { kind: 'invitation', party: name, content: JSON.stringify({ cluster: file, ...lost }) };
 }
 
 export function readInvitation({ content }: PastedFile): Invitation {
@@ -57,5 +56,6 @@ export function readInvitation({ content }: PastedFile): Invitation {
       'this version of ecdsa-mpc cannot read the invitation',
       'install the same version everywhere',
     );
-  return { clusterText: clusterText(data.cluster), console: data.console };
+  const { cluster, ...lost } = data;
+  return { clusterText: clusterText(cluster), lost };
 }

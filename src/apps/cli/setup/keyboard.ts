@@ -2,12 +2,11 @@
  * Reads typed lines and pasted text from the terminal. Each call takes the terminal and gives it back, so
  * that the commands that `setup` calls can ask their own questions.
  */
-import { createInterface, type Interface } from 'node:readline';
-import { Writable } from 'node:stream';
 import { whenAborted } from '../../../core/abort-signal.js';
 import { MpcError } from '../../../core/errors.js';
 import { MAX_FILE_BYTES } from '../../../signer/storage/files/files.js';
 import { isUnfinished } from '../pasted-text.js';
+import { LineReader } from './line-reader.js';
 
 /** The lines of a paste arrive together, so a pause of this length ends it. */
 const PAUSE_MILLIS = 120;
@@ -54,19 +53,16 @@ export function readPaste(prompt: string, options: ReadOptions): Promise<string>
 async function withReader(
   prompt: string,
   { signal, isHidden = false }: ReadOptions,
-  listen: (reader: Interface, resolve: (text: string) => void, reject: (error: MpcError) => void) => void,
+  listen: (reader: LineReader, resolve: (text: string) => void, reject: (error: MpcError) => void) => void,
 ): Promise<string> {
   await discardEarlierInput(signal);
-  const output = isHidden ? new Writable({ write: (_text, _encoding, done) => done() }) : process.stdout;
-  const reader = createInterface({ input: process.stdin, output, prompt, terminal: true, historySize: 0 });
+  const reader = new LineReader(prompt, isHidden);
   let release = (): void => {};
   let isLineOpen = true;
   try {
-    if (isHidden) process.stdout.write(prompt);
-    else reader.prompt();
     return await new Promise<string>((resolve, reject) => {
       release = whenAborted(signal, reject);
-      for (const event of ['SIGINT', 'close']) reader.once(event, () => reject(interrupted()));
+      reader.once('close', () => reject(interrupted()));
       reader.on('line', () => {
         isLineOpen = false;
       });

@@ -1,9 +1,11 @@
 /**
- * This folder is `ecdsa-mpc setup`, which leads an operator through the steps of the other commands. It keeps
- * no state of its own: this file reads from the party's folder and from its daemon what is done.
+ * This folder is `ecdsa-mpc setup`, which leads an operator through the steps of the other commands. It does
+ * not record which steps are done: this file reads that from the party's folder and from its daemon.
  */
 import { dirname, join, resolve } from 'node:path';
 import { MpcError, type PartyName } from '../../../core/errors.js';
+import { parseAcceptedPolicy } from '../../../policy/parse.js';
+import { APPROVALS_FILE, type ApprovalPolicy } from '../../../policy/policy.js';
 import type {
   CommandName,
   CommandParams,
@@ -11,6 +13,7 @@ import type {
   KeyDescription,
   Status,
 } from '../../../signer/api/schemas.js';
+import { readPolicyText } from '../../../signer/approvals/policy-text.js';
 import { caKeyPath } from '../../../signer/certificates/files.js';
 import { type ClusterConfig, clusterParty, loadParties } from '../../../signer/config/cluster.js';
 import { loadSettings, SETTINGS_FILE, type Settings } from '../../../signer/config/settings.js';
@@ -22,6 +25,10 @@ import { askDaemon } from '../daemon.js';
 import { type CommandContext, type SharedOptions, stateFolder } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { settingsSource } from '../party-files.js';
+import type { Dialog } from './dialog.js';
+
+/** Something that `setup` does at a machine, in a dialogue with its operator. */
+export type Change = (machine: Machine, dialog: Dialog) => Promise<void>;
 
 export class Machine {
   #options: SharedOptions;
@@ -83,7 +90,14 @@ export class Machine {
   }
 
   settings(): Settings {
-    return loadSettings(settingsSource(this.#options, this.self));
+    // A missing recovery key is an open step, and must not stop the others.
+    return loadSettings({ ...settingsSource(this.#options, this.self), replacesRecoveryKey: true });
+  }
+
+  /** The installed approval policy, if there is one. */
+  policy(): ApprovalPolicy | undefined {
+    const file = join(stateFolder(this.#options, this.self), APPROVALS_FILE);
+    return exists(file) ? parseAcceptedPolicy(readPolicyText(file), file) : undefined;
   }
 
   ask<N extends CommandName>(name: N, params: CommandParams<N>): Promise<CommandResult<N>> {

@@ -15,15 +15,11 @@ import { printLine } from '../ui.js';
 import { type Dialog, wrongAnswer } from './dialog.js';
 import { readInvitation } from './invitation.js';
 import type { Machine } from './machine.js';
+import { note } from './notes.js';
 import { askAddress, checkedName, oneOf, wordsIn } from './parties.js';
 
-/** What an invitation has suggested for later steps of this run. */
-export interface Suggestions {
-  console?: string | undefined;
-}
-
 /** Leaves the machine without a party if it only keeps the CA's key. */
-export async function newParty(machine: Machine, dialog: Dialog, suggestions: Suggestions): Promise<void> {
+export async function newParty(machine: Machine, dialog: Dialog): Promise<void> {
   if (machine.hasCluster()) {
     const cluster = machine.cluster();
     // A machine that has signed certificates, and has no party's key, only keeps the CA.
@@ -31,7 +27,7 @@ export async function newParty(machine: Machine, dialog: Dialog, suggestions: Su
       await askOwnName(machine, dialog, cluster, machine.hasCaKey());
   } else {
     checkFolder(machine.folder);
-    const joinAs = (help: string) => () => joinCluster(machine, dialog, help, suggestions);
+    const joinAs = (help: string) => () => joinCluster(machine, dialog, help);
     printLine(`The files of this party will be in ${machine.folder}.`);
     printLine('What is this machine?');
     const start = await dialog.choose([
@@ -115,12 +111,7 @@ async function isConfirmed(dialog: Dialog, { parties, policy }: ClusterConfig): 
   return await dialog.confirm('Is that right?');
 }
 
-async function joinCluster(
-  machine: Machine,
-  dialog: Dialog,
-  help: string,
-  suggestions: Suggestions,
-): Promise<void> {
+async function joinCluster(machine: Machine, dialog: Dialog, help: string): Promise<void> {
   const { config } = machine.options;
   dialog.explain(help);
   await dialog.paste('the invitation', async ({ text }) => {
@@ -139,8 +130,8 @@ async function joinCluster(
         printLine(`  It will write ${displayPath(path)}, not ${displayPath(usual[at]!)}`);
     if (!(await isConfirmed(dialog, cluster)))
       throw wrongAnswer('nothing was created', 'ask for another invitation');
+    note(machine, invitation.lost);
     writeNewFile(config, invitation.clusterText, PUBLIC);
     machine.become(name);
-    suggestions.console = invitation.console;
   });
 }

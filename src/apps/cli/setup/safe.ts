@@ -24,8 +24,13 @@ export async function printNextSteps(machine: Machine, dialog: Dialog): Promise<
   printLine('  ecdsa-mpc pay AMOUNT ETH --to PAYEE --id INVOICE');
 }
 
+export const noteNewCluster = (machine: Machine, dialog: Dialog): void =>
+  dialog.explain(
+    `Put the Cluster fingerprint ${machine.clusterHash()} into your safe, in place of the earlier one.`,
+  );
+
 export async function fillSafe(machine: Machine, dialog: Dialog): Promise<void> {
-  const backup = machine.settings().backup;
+  const backup = machine.settings().backup?.to;
   const folder = (await machine.status())?.backups.folder;
   const caKey = displayPath(caKeyPath(machine.cluster()));
   dialog.heading('What belongs in the safe');

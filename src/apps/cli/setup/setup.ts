@@ -1,41 +1,53 @@
 /** `ecdsa-mpc setup`: leads the operator through the open steps of the checklist, or through a change. */
 import { MpcError } from '../../../core/errors.js';
 import type { CommandContext, SharedOptions } from '../options.js';
-import { printJson, printLine } from '../ui.js';
+import { printFolded, printJson, printLine } from '../ui.js';
+import { chooseApplications } from './applications.js';
 import { certifyFounders } from './authority.js';
 import { requestCertificate } from './bundles.js';
-import { type Change, changesAt, completeKeys } from './changes.js';
+import { CORRECT_ADDRESS, changesAt, completeKeys, INSTALL_BUNDLE } from './changes.js';
+import { chooseChat } from './chat.js';
 import {
   checklistOf,
+  findingOf,
   type Item,
+  isCertified,
   printChecklist,
   STEPS,
   type StepName,
-  TITLES,
+  titleOf,
   uncertified,
 } from './checklist.js';
-import { awaitBackups, awaitDaemon, awaitPeers, enrolApprovers, reloadDaemon } from './cluster-steps.js';
+import { awaitBackups, enrolApprovers } from './cluster-steps.js';
+import { awaitDaemon, reloadDaemon } from './daemon.js';
 import { Dialog } from './dialog.js';
-import { chooseChat, chooseConsole, chooseListen, chooseNode, chooseRecoveryKey } from './local-steps.js';
-import { Machine } from './machine.js';
-import { newParty, type Suggestions } from './new-party.js';
+import { chooseConsole, chooseListen } from './listeners.js';
+import { type Change, Machine } from './machine.js';
+import { newParty } from './new-party.js';
+import { chooseNode } from './nodes.js';
+import { awaitPeers } from './peers.js';
+import { chooseRecoveryKey } from './recovery-key.js';
 import { fillSafe, printNextSteps } from './safe.js';
 
-const ACTIONS = {
+const ACTIONS: Readonly<Record<StepName, Change>> = {
   party: newParty,
   listen: chooseListen,
-  console: chooseConsole,
+  console: async (machine, dialog) => {
+    await chooseConsole(machine, dialog);
+    await reloadDaemon(machine);
+  },
   recovery: chooseRecoveryKey,
   certificate: (machine, dialog) =>
     (machine.hasCaKey() ? certifyFounders : requestCertificate)(machine, dialog),
   daemon: awaitDaemon,
-  node: chooseNode,
   chat: chooseChat,
   peers: awaitPeers,
   approvers: enrolApprovers,
+  node: chooseNode,
   key: completeKeys,
   backups: awaitBackups,
-} satisfies Record<StepName, (machine: Machine, dialog: Dialog, suggestions: Suggestions) => Promise<void>>;
+  applications: chooseApplications,
+};
 
 export async function setup(options: SharedOptions, context: CommandContext): Promise<void> {
   if (options.self === undefined && options.selfDoubt !== undefined) throw options.selfDoubt;
@@ -46,12 +58,8 @@ export async function setup(options: SharedOptions, context: CommandContext): Pr
   let action: Change = completeSteps;
   try {
     printChecklist(items);
-    if (await isInService(machine)) action = await chooseAction(machine, dialog, items);
+    if (machine.isParty()) action = await chooseAction(machine, dialog, items);
     await action(machine, dialog);
-    if (action !== completeSteps)
-      dialog.explain(
-        `Put the Cluster fingerprint ${machine.clusterHash()} into your safe, in place of the earlier one.`,
-      );
   } catch (cause) {
     if (!(cause instanceof MpcError && cause.code === 'INTERRUPTED')) throw cause;
     const hint = `to go on, run \`ecdsa-mpc setup\` again${action === completeSteps ? '' : ', and make the same choice'}`;
@@ -76,27 +84,47 @@ async function isInService(machine: Machine): Promise<boolean> {
   return status.keys.length > 0 || (await machine.ask('approval-policy', {})).people.length > 0;
 }
 
-function chooseAction(machine: Machine, dialog: Dialog, items: readonly Item[]): Promise<Change> {
+async function chooseAction(machine: Machine, dialog: Dialog, items: readonly Item[]): Promise<Change> {
   const isComplete = items.every(({ done }) => done);
   const first = isComplete ? 'Show what belongs in the safe' : 'Go on with the open steps';
+  const changes = (await isInService(machine)) ? changesAt(machine) : earlyChanges(machine);
   dialog.heading('What do you want to do?');
-  return dialog.choose([[first, completeSteps], ...changesAt(machine)], '1');
+  return await dialog.choose([[first, completeSteps], ...changes], '1');
+}
+
+/** The changes that may be needed before the daemon can connect to its peers. The open steps follow them. */
+function earlyChanges(machine: Machine): (readonly [string, Change])[] {
+  const changes = [CORRECT_ADDRESS, ...(isCertified(machine, undefined) ? [INSTALL_BUNDLE] : [])];
+  return changes.map(([text, change]) => [
+    text,
+    async (_machine, dialog) => {
+      await change(machine, dialog);
+      await completeSteps(machine, dialog);
+    },
+  ]);
 }
 
 async function completeSteps(machine: Machine, dialog: Dialog): Promise<void> {
-  const suggestions: Suggestions = {};
+  // A party in service has decided on the optional steps, and finds them in the menu.
+  const offersUnused = !(await isInService(machine));
+  const isResumed = machine.hasCluster();
   // An earlier run may have ended after it changed the settings, and before it told the daemon.
   await reloadDaemon(machine);
-  for (const [at, step] of STEPS.entries()) {
-    await dialog.retrying(async () => {
-      const items = await checklistOf(machine);
-      if (items[at]!.done) return;
-      dialog.heading(`${TITLES[step]} (step ${at + 1} of ${STEPS.length})`);
+  const complete = (step: StepName): Promise<void> =>
+    dialog.retrying(async () => {
+      const { done, unused, text } = await findingOf(machine, step, await machine.status());
+      if (done && !(unused && offersUnused)) return;
+      dialog.heading(`${titleOf(step)} (step ${STEPS.indexOf(step) + 1} of ${STEPS.length})`);
       // From here on, the operator depends on the others.
-      if (step === 'certificate') printChecklist(items);
-      await ACTIONS[step](machine, dialog, suggestions);
+      if (step === 'certificate') printChecklist(await checklistOf(machine));
+      else if (machine.isParty()) printFolded(`(${text})`);
+      await ACTIONS[step](machine, dialog);
     });
-    if (!machine.isParty()) return await actAsCa(machine, dialog);
+  for (const step of STEPS) {
+    await complete(step);
+    if (!machine.isParty()) return await actAsCa(machine, dialog, isResumed);
+    // Only the peers can tell whether one of them has the same recovery key.
+    if (step === 'peers') await complete('recovery');
   }
   dialog.heading('Checklist');
   printChecklist(await checklistOf(machine));
@@ -104,8 +132,12 @@ async function completeSteps(machine: Machine, dialog: Dialog): Promise<void> {
   await fillSafe(machine, dialog);
 }
 
-async function actAsCa(machine: Machine, dialog: Dialog): Promise<void> {
+async function actAsCa(machine: Machine, dialog: Dialog, isResumed: boolean): Promise<void> {
   const isFounding = uncertified(machine.cluster()).length > 0;
+  if (isFounding && isResumed) {
+    const choices = [['Go on with the certificates', undefined], CORRECT_ADDRESS] as const;
+    await (await dialog.choose<Change | undefined>(choices, '1'))?.(machine, dialog);
+  }
   await (isFounding ? certifyFounders : await dialog.choose(changesAt(machine)))(machine, dialog);
   dialog.explain("This folder has the CA's key. Keep it offline, with a copy in a second place.");
 }

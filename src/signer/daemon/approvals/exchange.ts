@@ -18,10 +18,11 @@ import { parseAcceptedPolicy } from '../../../policy/parse.js';
 import type { ApprovalPolicy } from '../../../policy/policy.js';
 import type { FirstUse } from '../../approvals/people/enrolments.js';
 import { partiesOf } from '../../config/cluster.js';
+import { nodesOf } from '../../config/node-list.js';
 import type { TransportLogger } from '../../network/log.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
 import type { DaemonContext } from '../context.js';
-import type { ControlBody } from '../control-messages.js';
+import { type ControlBody, MAX_CHAINS } from '../control-messages.js';
 import { connectedPeers } from '../peer-states.js';
 import { PolicyOffers } from './offers.js';
 import type { PolicyChange } from './stored-changes.js';
@@ -45,13 +46,25 @@ export interface Greeting {
   readonly policy?: string | undefined;
   /** The origin (URL) of the peer's console. */
   readonly console?: string | undefined;
+  /** The chains for which the peer has a node. */
+  readonly chains?: readonly number[] | undefined;
   readonly signer?: ControlBody<'greeting'>['signer'];
 }
 
 export interface ExchangeOptions {
   readonly context: Pick<
     DaemonContext,
-    'self' | 'cluster' | 'store' | 'policyApprovals' | 'rows' | 'isUp' | 'post' | 'emit' | 'clock' | 'signal'
+    | 'self'
+    | 'cluster'
+    | 'settings'
+    | 'store'
+    | 'policyApprovals'
+    | 'rows'
+    | 'isUp'
+    | 'post'
+    | 'emit'
+    | 'clock'
+    | 'signal'
   >;
   /** The version of ecdsa-mpc that this daemon announces to its peers. */
   readonly version: string;
@@ -268,11 +281,11 @@ export class ApprovalExchange {
     const policy = greeting.policy === null ? undefined : toHex(greeting.policy);
     const before = this.#greetings.get(peer);
     const hasNewPolicy = before?.policy !== policy;
-    const { version, signer } = greeting;
+    const { version, signer, chains } = greeting;
     this.rulesNumber += 1;
     this.#updateAndReportCaughtUp(() => {
       if (hasNewPolicy) this.#withoutSuccessor.delete(peer);
-      this.#greetings.set(peer, { version, policy, signer, console: greeting.console ?? undefined });
+      this.#greetings.set(peer, { version, policy, signer, chains, console: greeting.console ?? undefined });
       if (policy === this.#ownHash || this.#differing.has(peer)) return;
       this.#differing.add(peer);
       clock.after(DIFFERENCE_MILLIS, () => this.#reportDifference(peer));
@@ -304,15 +317,17 @@ export class ApprovalExchange {
     });
   }
 
-  /** Sends `peer` this daemon's version, approval policy hash, console origin and approval mode. */
+  /** Sends `peer` this daemon's version, approval policy hash, console origin, chains and approval mode. */
   #greet(peer: PartyName): void {
     const { context, version } = this.#options;
     const { file, mode } = context.policyApprovals;
     const signer = { mode, folder: context.rows.folder };
+    const chains = [...new Set(nodesOf(context.settings).map(({ chain }) => chain))].slice(0, MAX_CHAINS);
     context.post(peer, 'greeting', {
       version,
       policy: file.policy === undefined ? null : fromHex(file.policy.hash)!,
       console: this.consoleOf(context.self) ?? null,
+      ...(chains.length > 0 && { chains }),
       signer: this.#isRecovering ? { ...signer, isRecovering: true } : signer,
     });
   }

@@ -8,6 +8,7 @@
 import { z } from 'zod';
 import { equalBytes } from '../../../core/bytes.js';
 import { bytesField, decodeAs, encodeAs } from '../../../core/codec.js';
+import { groupBy } from '../../../core/collections.js';
 import { MpcError } from '../../../core/errors.js';
 import { formatPolicy, type Policy } from '../../../mpc/crypto/access/policy.js';
 import { policyWords } from '../../../mpc/crypto/access/policy-words.js';
@@ -88,10 +89,6 @@ function groupsOf(entries: readonly BatchEntry[], store: Keystore): readonly Ent
       resharing === null
         ? [{ name: 'held by', value: wordsOf(before) }]
         : [...holderRows(before, { ...resharing, parties }, outsidersOf(stored, []), wordsOf)];
-    if (resharing?.newcomers.length) {
-      const { kinds, state } = resharing.terms;
-      rows.push({ name: 'terms of those who get a share', value: `signs ${kinds.join(' ')}, ${state}` });
-    }
     const text = JSON.stringify(rows);
     if (!groups.has(text)) groups.set(text, { rows, entries: [] });
     groups.get(text)!.entries.push(entry);
@@ -99,19 +96,24 @@ function groupsOf(entries: readonly BatchEntry[], store: Keystore): readonly Ent
   return [...groups.values()];
 }
 
-function groupText({ entries }: EntryGroup): string {
-  const [{ before, resharing }] = entries as [BatchEntry];
+function changeText({ before, resharing }: BatchEntry): string {
   const now = wordsOf(before);
   const after = resharing && wordsOf(resharing.policy);
   const then = after === null ? '' : `, then by ${after === now ? 'the same' : after}`;
   const lost = resharing?.lost.length ? `, lost: ${resharing.lost.join(', ')}` : '';
-  return `${countOf(entries.length, 'key')} held by ${now}${then}${lost}`;
+  return `held by ${now}${then}${lost}`;
 }
 
-const keyRow = ({ key, name, epoch }: BatchEntry): DisplayField => ({
-  name: name === null ? 'key' : `key ${name}`,
-  value: `${printId(key)}, epoch ${epoch}`,
-});
+function keyRow({ key, name, epoch, resharing }: BatchEntry): DisplayField {
+  // A party that gets a share takes these attributes from the request.
+  const attributes = resharing?.newcomers.length
+    ? `, signs ${resharing.terms.kinds.join(' ')}, ${resharing.terms.state}`
+    : '';
+  return {
+    name: name === null ? 'key' : `key ${name}`,
+    value: `${printId(key)}, epoch ${epoch}${attributes}`,
+  };
+}
 
 /**
  * Describes the entries for approvers. The summary states the changes first and the key names last, because a
@@ -125,7 +127,10 @@ export function describeEntries(
   const names = groups.flatMap((group) => group.entries.map(nameIn));
   const destroyed =
     'all backups of these keys and epochs, but only once the new backups are verified and off the machines: together they still rebuild the keys';
-  const title = groups.map(groupText).join('; ');
+  const title = Array.from(
+    groupBy(entries, changeText),
+    ([text, { length }]) => `${countOf(length, 'key')} ${text}`,
+  ).join('; ');
   return {
     title,
     summary: `${title}. Keys: ${names.join(', ')}`,

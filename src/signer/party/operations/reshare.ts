@@ -307,7 +307,7 @@ export function holderRows(
     ],
     ['said to have lost its share: whoever has it can use it with others', lost],
     [
-      'gets a share, known by its certificate only: compare with what `certs check` shows there',
+      'gets a share, known by its certificate only: compare with what `setup` or `certs check` shows there',
       newcomers.map(({ party, fingerprint }) => `${party} SHA256:${fingerprint}`),
     ],
   ]);

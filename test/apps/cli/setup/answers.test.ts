@@ -132,6 +132,7 @@ test('each answer and each pasted text is checked at once', { skip: NO_TERMINAL 
     'Paste the public recovery key',
     [read('offline/recovery.key.pem'), /that is a private key/],
     ['../offline/recovery.key.pem', /contains a private key/],
+    ['../offline/recovery.pub.pem', /the private recovery key is on this machine/],
     ['nowhere.pem', /neither a file nor the whole text/],
   );
   await alice.answer('Paste the public recovery key', read('offline/recovery.pub.pem'));
@@ -150,6 +151,7 @@ test('each answer and each pasted text is checked at once', { skip: NO_TERMINAL 
     /\[x\] Recovery key.*\[ \] Certificate +waits for the CSR of bob.*next: ecdsa-mpc certs sign/s,
   );
   const again = setup('alice');
+  await again.answer('Your choice', '');
   await again.sees(/Paste the CSR of bob.*: $/);
   const invitation = blockIn(again.text, 'invitation for bob')!;
 
@@ -175,13 +177,19 @@ test('each answer and each pasted text is checked at once', { skip: NO_TERMINAL 
   await bob.sees(/It will write backups\/bob\/key\.pem/);
   await refuses(bob, 'Is that right', ['no', /nothing was created/]);
   assert.deepEqual(readdirSync(at('bob')), []);
-  await bob.answer('Paste the invitation', lines.join(' '));
+  // If the time grew with the square of a line's length, this would take an hour.
+  await bob.answer('Paste the invitation', `${'x'.repeat(300_000)} ${lines.join(' ')}`);
   await bob.answer('Is that right', 'yes');
   await bob.answer('Listen for peers', `${HOST}:${await freePort()}`);
   await bob.answer('URL of the console', 'http://localhost:9002');
   await bob.answer('The console listens', `${HOST}:${await freePort()}`);
   await bob.answer('Paste the public recovery key', '');
-  await bob.sees(/warning: without backups.*Paste the bundle.*: $/s);
+  await refuses(bob, 'Do without backups', ['no', /takes no share without a recovery key/]);
+  assert.doesNotMatch(read('bob/state/bob/settings.json'), /backup/);
+  await bob.answer('Paste the public recovery key', '');
+  await bob.answer('Do without backups', 'yes');
+  await bob.sees(/\[x\] Recovery key +none wanted.*Paste the bundle.*: $/s);
+  assert.deepEqual(JSON.parse(read('bob/state/bob/settings.json')).backup, { to: null });
 
   // An answer that comes with the paste confirms nothing.
   const csr = blockIn(bob.text, 'CSR for bob')!;

@@ -5,10 +5,16 @@ import assert from 'node:assert/strict';
 import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { pastedLines } from '#src/apps/cli/pasted-text.js';
 import { freePort, HOST } from '../../../signer/network/node.js';
 import { Operator, type Script, SHORTCUTS } from '../../../support/programs/operators.js';
+import {
+  approvingAt,
+  createRecoveryKeys,
+  interrupt,
+  newMachine,
+  onceReady,
+} from '../../../support/programs/setup-scripts.js';
 import { NO_TERMINAL, Terminal } from '../../../support/programs/terminal.js';
 import { temporaryFolder } from '../../../support/storage/stored-keys.js';
 import { TORTURE } from '../../../support/torture.js';
@@ -28,49 +34,10 @@ for (const name of ['alice', 'bob', 'charlie'])
 
 const read = ({ folder }: Operator, file: string): string => readFileSync(join(folder, file), 'utf8');
 
-async function newMachine(choice: string): Promise<Script> {
-  const port = await freePort();
-  return {
-    'Your choice:': choice,
-    'Your choice [1]': '1',
-    'URL of the console': `http://localhost:${port}`,
-    'The console listens on': '',
-    'Paste the public recovery key': '../recovery.pub.pem',
-    'Has `backup keygen` printed': 'yes',
-    'URL of the node': '',
-    'URL of the webhook': '',
-    'Names of the approvers': 'none',
-  };
-}
-
-/** Approves every request at every daemon until `work` has ended. Then clears the screens. */
-async function approving(...work: Promise<void>[]): Promise<string> {
-  let isOver = false;
-  const approve = async (operator: Operator): Promise<void> => {
-    for (const { id } of (await operator.call('requests', {})).requests)
-      await operator.call('approve', { id });
-  };
-  const all = Promise.all(work).finally(() => (isOver = true));
-  // A daemon may not run yet, or may have approved the request already.
-  for (all.catch(() => {}); !isOver; await sleep(500)) await Promise.allSettled(team.map(approve));
-  await all;
-  const shown = team.map(({ text }) => text).join('\n');
-  for (const operator of team) operator.clearScreen();
-  return shown;
-}
+const approving = (...work: Promise<void>[]): Promise<string> => approvingAt(team, ...work);
 
 const RECOVER =
-  'backup recover copy --recovery-key ../recovery.key.pem --self charlie --passphrase-file passphrase';
-
-/** A new machine refuses every request until its operator has chosen how it approves. */
-const onceReady =
-  (operator: Operator, answer = 'yes') =>
-  (): string | undefined =>
-    operator.text.includes('Requests now wait') ? answer : undefined;
-
-function interrupt(): never {
-  throw new Error('interrupted');
-}
+  'backup recover copy --recovery-key ../offline/charlie.key.pem --self charlie --passphrase-file passphrase';
 
 const holdersAt = async (operator: Operator): Promise<string[][]> =>
   (await operator.call('keys', {})).keys.map(({ parties, policy }) => [...parties, policy.slice(0, 11)]);
@@ -78,11 +45,12 @@ const holdersAt = async (operator: Operator): Promise<string[][]> =>
 test('parties are added, replaced and removed without an editor', { skip: NO_TERMINAL }, async (context) => {
   const [ca, alice] = [arrive('ca'), arrive('alice')];
   let bob = arrive('bob');
-  await ca.type('ecdsa-mpc backup keygen --type p256 --out recovery', root);
+  createRecoveryKeys(root, ['alice', 'bob', 'charlie']);
   await approving(
     ca.setup(
       {
         'Your choice': () => (existsSync(join(ca.folder, 'cluster.json')) ? '4' : '1'),
+        'Your choice [1]': '1',
         'Names of all': 'alice bob',
         ...addresses,
         'How many': '',
@@ -90,15 +58,15 @@ test('parties are added, replaced and removed without an editor', { skip: NO_TER
       },
       TORTURE,
     ),
-    alice.setup({ ...(await newMachine('2')), 'To create it here': onceReady(bob, 'treasury') }),
-    bob.setup(await newMachine('2')),
+    alice.setup({ ...(await newMachine(alice, '2')), 'To create it here': onceReady(bob, 'treasury') }),
+    bob.setup(await newMachine(bob, '2')),
   );
   assert.ok(!existsSync(join(ca.folder, 'state')));
   assert.deepEqual(await holdersAt(bob), [['alice', 'bob', 'Threshold(2']]);
 
   // The CA's machine certifies charlie, and alice gives him shares.
   const charlie = arrive('charlie');
-  const joined = charlie.setup(await newMachine('4'));
+  const joined = charlie.setup(await newMachine(charlie, '4'));
   const installed = Promise.all([
     ca.setup(
       { 'Your choice': '2', 'Name of the new party': 'charlie', 'charlie is listed': 'yes', ...addresses },
@@ -132,7 +100,7 @@ test('parties are added, replaced and removed without an editor', { skip: NO_TER
   });
   await bob.leave();
   bob = new Operator('bob', join(root, 'new bob'), team);
-  const replaced = bob.setup(await newMachine('3'));
+  const replaced = bob.setup(await newMachine(bob, '3'));
   const certified = charlie.setup({ 'Your choice': '5' });
   await assert.rejects(alice.setup({ ...replacing('bob'), 'Has every operator': interrupt }), /interrupted/);
   await Promise.all([certified, alice.hangUp()]);
@@ -141,7 +109,7 @@ test('parties are added, replaced and removed without an editor', { skip: NO_TER
   const settings = { ...JSON.parse(read(alice, 'state/alice/settings.json')), refreshEvery: '300d' };
   writeFileSync(join(alice.folder, 'state/alice/settings.json'), JSON.stringify(settings));
   const resumed = alice.setup({
-    ...(await newMachine('')),
+    ...(await newMachine(alice, '')),
     'Your choice [1]': '',
     'To do that here': 'reshare',
     'Has every operator': onceReady(bob),
@@ -227,7 +195,7 @@ test('parties are added, replaced and removed without an editor', { skip: NO_TER
     /Waiting for a holder to refresh/.test(next.text) ? 'yes' : undefined;
   await approving(
     alice.setup({ ...leading, 'Refresh all keys': isShown }),
-    next.setup(await newMachine('1')),
+    next.setup(await newMachine(next, '1')),
   );
   assert.equal(await epochAt(next), epoch + 1);
   assert.equal(read(next, 'cluster.json'), read(alice, 'cluster.json'));

@@ -106,6 +106,20 @@ test('each operator decides once, and sees the keys with their holders before an
   assert.deepEqual([again.done, again.skipped, seen.length], [0, 2, 3]);
 });
 
+test('a change that is the same for several keys is said once, whatever they sign', async () => {
+  const { seen, approval } = operator();
+  const holders = await start({
+    approval: async (request, signal) =>
+      request.operation === 'keygen' ? { decision: 'approved', by: 'user' } : await approval(request, signal),
+  });
+  await holders.runOperation('alice', 'keygen', { name: 'three', policy: { and: HOLDERS }, kinds: ['text'] });
+  await submitBatchOperation(holders.at('alice'), 'reshare-all', { replace: [['charlie', 'dave']] });
+  const { summary, fields } = seen.at(-1)!.messages[0]!;
+  assert.match(summary, /^1 key held by 2 of 3 [^;]*; 2 keys held by 3 of 3 [^;]*$/);
+  assert.equal(fields.filter(({ value }) => value.startsWith('dave SHA256:')).length, 2);
+  assert.match(fields.find(({ name }) => name === 'key three')!.value, /signs text, enabled$/);
+});
+
 test('one batch operation can contain keys on several curves', async () => {
   const holders = await start({});
   const alice = holders.at('alice');
