@@ -139,6 +139,7 @@ test('every file that declares rounds has its place in the table', () => {
     'signer/party/operations/majority.ts',
     'signer/party/operations/attributes.ts',
     'mpc/protocol/agree-on-sharing.ts',
+    'mpc/protocol/backup-step.ts',
     'mpc/protocol/dealing.ts',
     'mpc/protocol/deliver-partials.ts',
     'mpc/protocol/import.ts',

@@ -11,6 +11,7 @@ import { decode, decodeAs, encode, encodeAs, type PlainData, UndecodableError } 
 import { type Policy, parsePolicy } from '#src/mpc/crypto/access/policy.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import { agreeOnSharing, agreeOnSharingRounds } from '#src/mpc/protocol/agree-on-sharing.js';
+import { announceRounds, backupRounds } from '#src/mpc/protocol/backup-step.js';
 import { dkgRounds } from '#src/mpc/protocol/dkg.js';
 import { completePending, pendingRounds } from '#src/mpc/protocol/pending.js';
 import { presignRounds } from '#src/mpc/protocol/presign.js';
@@ -27,6 +28,7 @@ import {
   spoiledData,
   unlessRefused,
 } from '../support/input/fuzz.js';
+import { hashedBackups } from '../support/protocol/hashed-backups.js';
 import { type Intercept, runParties, valuesOf } from '../support/protocol/memory-network.js';
 import {
   copyOf,
@@ -65,8 +67,10 @@ before(async () => {
   const act = async (party: Parameters<typeof presignAt>[0]) => {
     const multiplication = testMultiplication(curve, PARTIES.indexOf(party.self));
     const { share } = states.get(party.self)!;
-    using refreshed = await party.session({ rounds: refreshRounds(share.sharing, multiplication) }, (run) =>
-      refresh(run, share, multiplication, UNRECORDED),
+    const backups = hashedBackups(party.self);
+    const rounds = refreshRounds(share.sharing, multiplication, backups);
+    using refreshed = await party.session({ rounds }, (run) =>
+      refresh(run, share, multiplication, UNRECORDED, undefined, backups),
     );
     // Sign once for each receiver. Alice sends a partial signature when bob is the receiver, and an answer
     // when she is the receiver.
@@ -97,8 +101,11 @@ before(async () => {
 });
 
 const SHARING = { curve, policy: POLICY } as Parameters<typeof refreshRounds>[0];
+const WITH_BACKUPS = { policy: POLICY, backups: hashedBackups('alice') };
 
 const ROUNDS: readonly AnyRound[] = [
+  ...announceRounds(WITH_BACKUPS),
+  ...backupRounds(WITH_BACKUPS),
   ...dkgRounds({ curve, policy: POLICY }),
   ...setupRounds(MULTIPLICATION),
   ...Object.values(presignRounds(MULTIPLICATION, 1)),

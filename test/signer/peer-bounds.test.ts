@@ -31,7 +31,6 @@ const FILL_THEIR_MESSAGE = [
   'request.content.items.message',
   // `maxBytes` of the round.
   'refresh/keys.direct',
-  'back up/backup.direct',
   // A participant refuses a list that differs from its own.
   'request.content.newcomers',
   'request.content.newcomers.party',

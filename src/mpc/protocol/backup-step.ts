@@ -12,10 +12,11 @@
 import { z } from 'zod';
 import { equalBytes, sortedUnique, toHex } from '../../core/bytes.js';
 import { byteString, bytesField } from '../../core/codec.js';
-import { MpcError, type PartyName } from '../../core/errors.js';
+import type { MpcError, PartyName } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { indispensable, isSatisfied, leaves, MAX_PARTIES, type Policy } from '../crypto/access/policy.js';
 import type { KeyShare, Sharing } from './key-share.js';
+import { DisclosedError } from './session/blame.js';
 import { type AnyRound, broadcastRound, directRound, ofPeer, peerMap, type Run } from './session/run.js';
 
 /** The maximum size of a backup. It is enough for 64 parties and 16 trustees with RSA keys. */
@@ -42,6 +43,8 @@ export type Announcements = ReadonlyMap<PartyName, Announcement>;
 export interface BackupScheme {
   /** Returns null if this party wants no backup. Throws if it cannot create a required one. */
   announce(isRequired: boolean): Announcement | null;
+  /** Called before anything is dealt if this party must store a peer's backup. Throws if it cannot. */
+  checkStorage?(): void;
   create(share: KeyShare, isRequired: boolean): Promise<Uint8Array | undefined>;
   /** Whether `backup` holds the share of `holder` in `sharing`, for the recipient that it has announced. */
   verify(backup: Uint8Array, sharing: Sharing, holder: PartyName, announced: Announcement): Promise<boolean>;
@@ -87,7 +90,7 @@ const announceRound = broadcastRound({
 const backupRound = directRound({
   step,
   name: 'backup',
-  direct: byteString.nullable(),
+  direct: byteString.refine((bytes) => bytes.length <= MAX_BACKUP_BYTES).nullable(),
   maxBytes: MAX_BACKUP_BYTES + 8,
 });
 
@@ -136,6 +139,8 @@ export async function announceBackups(run: Run, params: BackupParams, purpose: P
   if (shared !== undefined) throw sharedKeyError(shared);
 
   const senders = indispensableOf(policy).filter((holder) => announced.has(holder));
+  const owing = holders.includes(run.self) ? senders.filter((holder) => holder !== run.self) : [];
+  if (isRequired && owing.length > 0) scheme.checkStorage?.();
   return async (made) => {
     const backup = own !== null && 'x' in made ? await scheme.create(made, isRequired) : undefined;
     const result = { ...NONE, announced, own: backup, isRequired };
@@ -146,7 +151,6 @@ export async function announceBackups(run: Run, params: BackupParams, purpose: P
       backupRound,
       peerMap(run.peers, (peer) => (holders.includes(peer) ? sent : null)),
     );
-    const owing = 'x' in made ? senders.filter((holder) => holder !== run.self) : [];
     const verified = await Promise.all(
       owing.map(async (peer) => {
         const bytes = ofPeer(received, peer);
@@ -183,7 +187,7 @@ export function sharedRecoveryKey(policy: Policy, announced: Announcements): Sha
 }
 
 export const sharedKeyError = ({ fingerprint, holders }: SharedRecoveryKey): MpcError =>
-  new MpcError(
+  new DisclosedError(
     'CONFIG',
     `one recovery key (SHA-256 ${fingerprint}) would open the backups of ${holders.join(', ')}, and so the whole key`,
     { hint: 'give each holder its own recovery key; no key was created' },

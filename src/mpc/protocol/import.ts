@@ -70,8 +70,8 @@ const dealingOf = ({ curve, policy, importer, publicKey }: ImportParams): Dealin
 export function importRounds(params: ImportParams): readonly AnyRound[] {
   const { known, confirm } = roundsOf(params.curve);
   return [
-    known,
     ...announceRounds(params),
+    known,
     ...Object.values(dealingRounds(dealingOf(params))),
     ...backupRounds(params),
     confirm,
@@ -90,10 +90,11 @@ export async function importKey(
 ): Promise<KeyShare> {
   const { curve, policy, publicKey } = params;
   const { known, confirm } = roundsOf(curve);
+  // With a round between the announcements and `beforeDealing`, a peer's refusal arrives in time.
+  const backUp = await announceBackups(run, params, 'new key');
   const told = await run.broadcast(known, { epoch: own });
   const epochs = peerMap(run.parties, (party) => told.get(party)?.epoch ?? own);
   const epoch = await nextEpoch(run, 0, epochs);
-  const backUp = await announceBackups(run, params, 'new key');
   await beforeDealing?.();
   const { share: x, publicShares, rid } = await deal(run, dealingOf(params), privateKey?.toBigint());
   const sharing = makeSharing(

@@ -9,8 +9,9 @@
 
 import { z } from 'zod';
 import { disposeOnFailure, equalBytes, Secret } from '../../core/bytes.js';
+import type { PartyName } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
-import { leaves } from '../crypto/access/policy.js';
+import { isSatisfied, leaves } from '../crypto/access/policy.js';
 import { coefficients, isConsistent, publicSummands } from '../crypto/access/sharing.js';
 import { onNetwork } from '../crypto/curve/bitcoin-networks.js';
 import type { Curve } from '../crypto/curve/curve.js';
@@ -23,8 +24,15 @@ import {
   type StoreShare,
 } from './backup-step.js';
 import { deal, dealingRounds } from './dealing.js';
-import { type Confirmation, type KeyShare, makeKeyShare, makeSharing, type Sharing } from './key-share.js';
-import type { AnyRound, Run } from './session/run.js';
+import {
+  type ClaimedSharing,
+  type Confirmation,
+  type KeyShare,
+  makeKeyShare,
+  makeSharing,
+  type Sharing,
+} from './key-share.js';
+import type { AnyRound, PeerMap, Run } from './session/run.js';
 import { broadcastRound, confirmRound, ofPeer, peerMap } from './session/run.js';
 import { confirmShare, shareProofRound } from './share-proof.js';
 import { RECORD_MAX_BYTES, recordField } from './stored-sharing.js';
@@ -125,7 +133,8 @@ export async function reshare(
   );
   const [inForce] = held === undefined ? [] : own.filter(({ confirmed }) => confirmed);
   const epoch = await nextEpoch(run, old.epoch, epochs, inForce?.sharing.epoch);
-  const purpose = revokes(succession, all) ? 'revocation' : 'renewal';
+  const reports = peerMap(run.parties, (party) => told.get(party)?.sharings ?? known);
+  const purpose = revokes(succession, run.self, reports) ? 'revocation' : 'renewal';
   const backUp = await announceBackups(run, { policy, backups }, purpose);
   await confirmShare(run, rounds.old, 'holding', held ?? { sharing: old }, holders);
 
@@ -171,11 +180,23 @@ export async function reshare(
   }
 }
 
-/** Whether a party loses its share of the sharing in force, or of a later attempt. */
-function revokes({ old, policy, lost }: Succession, known: readonly KnownSharing[]): boolean {
-  const later = known.map(({ sharing }) => sharing).filter(({ epoch }) => epoch > old.epoch);
-  const holders = leaves(policy);
-  return (
-    lost.length > 0 || [old, ...later].some(({ parties }) => parties.some((each) => !holders.includes(each)))
+/**
+ * Whether a party loses its share of the sharing in force, or of a later attempt. Nobody can check a reported
+ * attempt, and one liar must not switch off the backups. So an attempt counts only if this party knows of it,
+ * or a quorum does. A quorum has noted every attempt of which a share exists.
+ */
+function revokes(
+  { old, policy, lost }: Succession,
+  self: PartyName,
+  reports: PeerMap<readonly KnownSharing[]>,
+): boolean {
+  const staying = leaves(policy).filter((party) => !lost.includes(party));
+  const losesHolder = ({ epoch, parties }: ClaimedSharing): boolean =>
+    epoch >= old.epoch && parties.some((party) => !staying.includes(party));
+  const witnesses = new Set(
+    [...reports].flatMap(([party, known]) =>
+      known.some(({ sharing }) => losesHolder(sharing)) ? party : [],
+    ),
   );
+  return losesHolder(old) || witnesses.has(self) || isSatisfied(old.policy, witnesses);
 }

@@ -52,7 +52,7 @@ function largest(honest: Uint8Array, fits: Fits): Uint8Array | Absent {
       concatBytes(head, Uint8Array.of(lead), new Uint8Array(length).fill(0xff));
     let length = Math.max(0, honest.length - 2);
     if (!fits(ones(1, length))) return [];
-    while (fits(ones(1, length + 1))) length += 1;
+    for (const stride of [4096, 64, 1]) while (fits(ones(1, length + stride))) length += stride;
     const lead = [0xff, 0x7f, 0x3f, 0x1f, 0x0f, 7, 3, 1].find((byte) => fits(ones(byte, length)));
     return lead === undefined ? [] : [ones(lead, length)];
   });

@@ -34,6 +34,7 @@ import {
 import { signRounds } from '#src/mpc/protocol/sign.js';
 import { schnorrRounds } from '#src/mpc/protocol/sign-schnorr.js';
 import { agreeOnNumber, numberRound, storedRound } from '#src/signer/party/operations/attributes.js';
+import { hashedBackup, hashedBackups } from '../protocol/hashed-backups.js';
 import { runParties, type TestParty, valueAt, valuesOf } from '../protocol/memory-network.js';
 import {
   copyOf,
@@ -182,6 +183,30 @@ function keygen(): Scenario<Sharing> {
     act: (party, kept) =>
       party.session({ operation: 'keygen', rounds }, async (run) => {
         using share = await dkg(run, params, async (pending) => keep(kept, party.self, pending.sharing));
+        return share.sharing;
+      }),
+    settle: (ended, kept) => sameSharing(three, ended, kept),
+  };
+}
+
+/** Key generation with the step for backups. adversary/backups.test.ts forges real backups. */
+function backingUp(): Scenario<Sharing> {
+  const policy = policyOf(three);
+  const paramsOf = (self: PartyName) => ({ curve, policy, backups: hashedBackups(self) });
+  const rounds = dkgRounds(paramsOf(CHEAT));
+  return {
+    name: 'backups of a new key',
+    parties: three,
+    rounds,
+    asElsewhere: ['keygen'],
+    act: (party, kept) =>
+      party.session({ operation: 'keygen', rounds }, async (run) => {
+        using share = await dkg(run, paramsOf(party.self), async ({ sharing }, { announced, ofPeers }) => {
+          const senders = run.peers.filter((peer) => announced.has(peer));
+          for (const peer of senders)
+            assert.deepEqual(ofPeers.get(peer), hashedBackup(sharing, peer, announced.get(peer)!));
+          keep(kept, party.self, sharing);
+        });
         return share.sharing;
       }),
     settle: (ended, kept) => sameSharing(three, ended, kept),
@@ -479,6 +504,7 @@ export async function allScenarios(): Promise<readonly Scenario[]> {
     settling(shares),
     completing(shares),
     keygen(),
+    backingUp(),
     importing(),
     resharing(shares),
     ...withKinds.flat(),

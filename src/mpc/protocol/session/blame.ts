@@ -106,9 +106,14 @@ const SHARED = new Set<ErrorCode>([
   'TIMEOUT',
 ]);
 
+/** An error whose message reveals nothing about this machine, so peers may see it whatever its code is. */
+export class DisclosedError extends MpcError {}
+
 /** The part of `error` that peers may see: at most `max` printable characters. */
-export const toldOf = (error: MpcError, max: number): string =>
-  legible(SHARED.has(error.code) ? error.message : ERROR_CODES[error.code].meaning, max);
+export function toldOf(error: MpcError, max: number): string {
+  const isDisclosed = SHARED.has(error.code) || error instanceof DisclosedError;
+  return legible(isDisclosed ? error.message : ERROR_CODES[error.code].meaning, max);
+}
 
 export const abortFrame = (operation: string, error: MpcError): AbortFrame => ({
   kind: 'abort',

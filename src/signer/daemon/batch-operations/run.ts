@@ -5,6 +5,7 @@
 import { whenAborted } from '../../../core/abort-signal.js';
 import { asMpcError, MpcError } from '../../../core/errors.js';
 import type { KeyTally } from '../../party/batch-operations/tally.js';
+import type { EventSink } from '../../party/events.js';
 import type { BackupInputs, BackupOutcome } from '../../party/operation.js';
 import { treeOf } from '../../party/operations/batch-operation.js';
 import type { DaemonContext } from '../context.js';
@@ -59,7 +60,11 @@ async function runKey(
   );
   if (culprits.length > 0)
     throw new MpcError('PEER_LEFT', `${culprits.join(', ')} has left since the approval`, { culprits });
-  const own = daemon.open(request, { emit() {}, signal, backupTarget });
+  // The tally reports each key, but does not know that a removal has gone on without a backup.
+  const emit: EventSink = (event) => {
+    if (event.event === 'backup-warning') batchOperation.caller.emit(event);
+  };
+  const own = daemon.open(request, { emit, signal, backupTarget });
   const stopListening = whenAborted(batchOperation.signal, () =>
     own.endWithBatchOperation(batchOperation.ending!),
   );

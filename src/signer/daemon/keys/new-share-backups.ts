@@ -7,6 +7,7 @@ import type { MpcError, PartyName } from '../../../core/errors.js';
 import { leaves } from '../../../mpc/crypto/access/policy.js';
 import { sharedKeyError, sharedRecoveryKey } from '../../../mpc/protocol/backup-step.js';
 import { undecidedError } from '../../party/backups/party-backups.js';
+import { possibleHolders } from '../../party/operations/reshare.js';
 import type { OperationRequest } from '../../party/operations/table.js';
 import { inForce } from '../../party/sharings.js';
 import type { DaemonContext } from '../context.js';
@@ -45,9 +46,9 @@ function holdersNeedingBackups({ store }: CheckContext, content: OperationReques
     case 'reshare': {
       // No backup may stand in the way of removing a party, nor one that an interrupted resharing has added.
       const holders = leaves(content.policy);
-      const stored = store.list([content.sharing.keyId]).flatMap(({ sharings }) => sharings);
-      const involved = [content, content.sharing, ...stored.map(({ sharing }) => sharing)];
-      const removes = involved.some(({ parties }) => parties.some((party) => !holders.includes(party)));
+      const possible = store.list([content.sharing.keyId]).flatMap(possibleHolders);
+      const involved = [...content.parties, ...content.sharing.parties, ...possible];
+      const removes = involved.some((party) => !holders.includes(party));
       return removes || content.lost.length > 0 ? [] : holders;
     }
     default:

@@ -17,6 +17,7 @@ import { inForce, isPending } from '../sharings.js';
 import { isBackupFailure } from './auto-backup.js';
 import type { PartyBackups } from './party-backups.js';
 import { storePeerCopy } from './peer-copies.js';
+import { replacedKeyError } from './replaced-key.js';
 import {
   type BackupContext,
   type BackupDestination,
@@ -70,7 +71,7 @@ export class NewShareBackups implements BackupScheme {
   readonly #requested: BackupDestination | undefined;
   readonly #context: BackupContext;
   readonly #keyId: Uint8Array | undefined;
-  /** The peers get the backup to the configured recovery key, if there is one. */
+  /** The peers get the backup to the configured recovery key, unless that is missing or may be replaced. */
   readonly #recipient: Recipient | undefined;
   #made: VerifiedBackup | undefined;
 
@@ -84,7 +85,9 @@ export class NewShareBackups implements BackupScheme {
     this.#requested = requested;
     this.#context = context;
     this.#keyId = keyId;
-    this.#recipient = settings.auto?.recipient ?? requested?.recipient;
+    const { auto } = settings;
+    const isCurrent = auto !== undefined && replacedKeyError(context.store, auto.fingerprint) === undefined;
+    this.#recipient = isCurrent ? auto.recipient : (requested ?? auto)?.recipient;
   }
 
   announce(isRequired: boolean): Announcement | null {
@@ -94,6 +97,10 @@ export class NewShareBackups implements BackupScheme {
       this.#settings.auto?.checkFolder(this.#context.store, this.#keyId);
     }
     return this.#recipient === undefined ? null : announcementOf(this.#recipient);
+  }
+
+  checkStorage(): void {
+    this.#settings.folder.check(this.#context.store);
   }
 
   async create(share: KeyShare, isRequired: boolean): Promise<Uint8Array | undefined> {
@@ -131,7 +138,7 @@ export class NewShareBackups implements BackupScheme {
     for (const peer of failed) this.#warn(sharing, `${peer} has sent no valid backup of its new share`);
     if (ofPeers.size === 0) return;
     await this.#attempt(sharing, isRequired, () => {
-      folder.check(this.#context.store);
+      this.checkStorage();
       for (const [peer, bytes] of ofPeers) storePeerCopy(folder, peer, sharing, bytes);
     });
   }
@@ -142,7 +149,10 @@ export class NewShareBackups implements BackupScheme {
     const { auto } = this.#settings;
     const requested = this.#requested;
     const made = this.#made;
-    if (made === undefined) return undefined;
+    if (made === undefined) {
+      await this.#attempt(sharing, isRequired, () => this.#settings.checkDecided());
+      return undefined;
+    }
     if (requested === undefined)
       return await this.#attempt(sharing, isRequired, () => auto!.backUp(share, this.#context, made));
     const written = await this.#attempt(sharing, isRequired, () => {

@@ -1,8 +1,9 @@
 /** What a party's setting `backup` says about its new shares. */
 
 import { equalBytes } from '../../../core/bytes.js';
-import { MpcError, type PartyName } from '../../../core/errors.js';
+import type { MpcError, PartyName } from '../../../core/errors.js';
 import type { KeyShare } from '../../../mpc/protocol/key-share.js';
+import { DisclosedError } from '../../../mpc/protocol/session/blame.js';
 import type { ClusterConfig } from '../../config/cluster.js';
 import type { BackupSettings } from '../../config/settings.js';
 import { AutoBackup } from './auto-backup.js';
@@ -47,7 +48,7 @@ export class PartyBackups {
 export function undecidedError(parties: readonly PartyName[]): MpcError {
   const names = parties.join(', ');
   const [has, takes] = parties.length === 1 ? ['has', 'takes'] : ['have', 'take'];
-  return new MpcError(
+  return new DisclosedError(
     'CONFIG',
     `${names} ${has} no recovery key, and ${takes} no new share without a backup: run \`ecdsa-mpc backup setup PUBLIC-KEY\` at ${names}`,
     {

@@ -415,7 +415,9 @@ async function reshareKey(
     },
   };
   await carryFreezes(context, { sharing: old, holders, newcomers: newcomers.map(({ party }) => party) });
-  using held = holders.includes(self) ? store.loadShare(keyId, shid) : undefined;
+  // The holders' proofs of their old shares are a confirmation of `old`, which may be pending here.
+  const brought = stored?.sharings.find(({ sharing }) => equalBytes(sharing.shid, shid));
+  using held = holders.includes(self) ? await keys.loadToProve(context, brought!) : undefined;
   const sharing = await openSession(session, plan, (run) =>
     reshareSession(
       run,
