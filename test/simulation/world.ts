@@ -183,7 +183,7 @@ export class Wires {
   /** The value that daemons get as their shortest measured round trip. */
   roundTrip = 0;
   /** Called before each message that a daemon sends. */
-  sending: (() => void) | undefined;
+  sending: ((from: PartyName) => void) | undefined;
   /** Called when the connection between two parties comes up or goes down. */
   linked: ((one: PartyName, other: PartyName, isUp: boolean) => void) | undefined;
   /** Called when a message leaves, with the time that it will take to arrive. */
@@ -357,7 +357,7 @@ export class Wires {
     if (this.#listeners.get(self) !== listener) return;
     const side = this.#side(self, to);
     if (side.lost !== undefined) throw side.lost;
-    this.sending?.();
+    this.sending?.(self);
     for (const each of this.liars.get(self)?.says(sent, to) ?? [sent]) this.sendUndistorted(self, to, each);
   }
 

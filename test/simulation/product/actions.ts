@@ -253,6 +253,7 @@ export class Actions {
 
     'lose-and-restore': (step, site) => this.#lose(step, site, true),
     'lose-and-restore-stale': (step, site) => this.#lose(step, site, true),
+    'lose-with-folder': (step, site) => this.#lose({ ...step, usesCopies: true }, site, false),
     'lose-and-reshare': async (step, site) => {
       await this.#lose(step, site, false);
       const peer = this.#cluster.sites.find((each) => each !== site && each.running);
@@ -428,7 +429,7 @@ export class Actions {
     site: Site,
     hasBackups: boolean,
   ): Promise<void> {
-    site.lose(hasBackups);
+    site.lose(hasBackups, step.usesCopies);
     const recover = async (): Promise<void> => {
       await this.#during(step);
       await procedures.recover(this.#cluster, site, step);

@@ -122,11 +122,14 @@ async function noteStatus(cluster: Cluster): Promise<void> {
   }
 }
 
-/** Runs `backup setup` at each party whose `status` reports a problem with the recovery key. */
-async function confirmRecoveryKeys(cluster: Cluster): Promise<void> {
-  for (const site of cluster.sites)
-    if ((await site.command('status')).backups.problems?.some((problem) => problem.includes('recovery key')))
+/** Runs `backup setup` at each party that has not decided, or whose `status` doubts its recovery key. */
+async function confirmRecoveryKeys({ sites, plan }: Cluster): Promise<void> {
+  for (const site of sites) {
+    const { problems = [] } = (await site.command('status')).backups;
+    const isUndecided = plan.backupSettings?.[site.name] === 'undecided';
+    if (isUndecided || problems.some((problem) => problem.includes('recovery key')))
       await site.setUpBackups();
+  }
 }
 
 /**

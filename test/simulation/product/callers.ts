@@ -136,7 +136,7 @@ async function storedEnd({ world }: Cluster, site: Site, id: string): Promise<An
 
 /** Simulates `backup create --all`, and then creates a new off-site copy of the backup folder. */
 export async function backUpAll({ world }: Cluster, site: Site): Promise<void> {
-  const to = recoveryKeyOf(site.newestRecoveryKey).publicPem;
+  const to = recoveryKeyOf(site.name, site.newestRecoveryKey).publicPem;
   for (const { keyId, share } of (await site.command('keys')).keys) {
     const file = join(site.backupFolder, `${keyId}-${world.time}.backup`);
     if (share === 'complete') await site.command('backup', { key: keyId, backup: { to, file } });

@@ -1,13 +1,14 @@
 /** The simulated cluster of one run: its parties, and the trace of observations about them. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { allOf, parsePolicy } from '#src/mpc/crypto/access/policy.js';
 import type { ClusterConfig } from '#src/signer/config/cluster.js';
 import { Authority, type Bundle } from '../certificates.js';
 import type { Disk } from '../machine.js';
 import { clusterOf } from '../scenario.js';
 import { Wires, World } from '../world.js';
+import { BackupWatch } from './backup-watch.js';
 import { Endpoint } from './chain/endpoint.js';
 import { firstPolicy } from './fixtures.js';
 import { Invoices } from './invoices/invoices.js';
@@ -21,6 +22,8 @@ export interface Snapshot {
   /** The key ids, keyed by each key's original name. */
   readonly keyIds: ReadonlyMap<string, string>;
   readonly disks: ReadonlyMap<string, Disk>;
+  /** The backups that the parties keep for their peers, by their paths in {@link Cluster.folder}. */
+  readonly copies: ReadonlyMap<string, string>;
 }
 
 /** If a message takes this long, a question and its answer may take two seconds. */
@@ -34,6 +37,7 @@ export class Cluster implements Disposable {
   readonly endpoint: Endpoint;
   readonly invoices: Invoices;
   readonly authority: Authority;
+  readonly backups: BackupWatch = new BackupWatch(this);
   /** All parties, including those that have not joined yet or have left. */
   readonly allSites: readonly Site[];
   /**
@@ -78,6 +82,10 @@ export class Cluster implements Disposable {
     this.endpoint = new Endpoint(this);
     this.invoices = new Invoices(this);
     this.allSites = parties.map((name) => new Site(name, this, snapshot?.disks.get(name)));
+    for (const [path, text] of snapshot?.copies ?? []) {
+      mkdirSync(dirname(join(this.folder, path)), { recursive: true });
+      writeFileSync(join(this.folder, path), text);
+    }
   }
 
   /** The parties that have joined, and have not been shut down permanently. */

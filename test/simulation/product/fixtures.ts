@@ -33,10 +33,13 @@ const WITH_SPARE = [...APPROVERS, 'dora'];
 
 export const PASSKEYS = new Map<string, Authenticator>(WITH_SPARE.map((name) => [name, passkeyOf(name)]));
 
-/** Derives the recovery key with this number. A party's recovery keys are numbered from 0. */
-export function recoveryKeyOf(number: number): { readonly privatePem: string; readonly publicPem: string } {
+/** Derives a recovery key of `party`. Its recovery keys are numbered from 0. */
+export function recoveryKeyOf(
+  party: string,
+  number: number,
+): { readonly privatePem: string; readonly publicPem: string } {
   const pair = createECDH('prime256v1');
-  pair.setPrivateKey(sha256(`recovery ${number}`));
+  pair.setPrivateKey(sha256(`recovery ${party} ${number}`));
   const point = pair.getPublicKey();
   const [d, x, y] = [
     pair.getPrivateKey('base64url'),

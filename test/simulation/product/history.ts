@@ -5,6 +5,7 @@
 import { setMaxListeners } from 'node:events';
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
+import { join, sep } from 'node:path';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { bytesToBigint } from '#src/core/bytes.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
@@ -16,6 +17,7 @@ import { displayPath } from '#src/signer/storage/files/files.js';
 import { replaceGroup } from '../stand-ins.js';
 import { Actions } from './actions.js';
 import { aftermath } from './aftermath.js';
+import { backupsIn } from './backup-watch.js';
 import { ask } from './callers.js';
 import { closeChats } from './chat.js';
 import { Cluster, type Snapshot } from './cluster.js';
@@ -98,7 +100,7 @@ export async function simulate(plan: Plan, { told = false } = {}): Promise<Histo
 
 const snapshots = new Map<Plan['shape'], Snapshot>();
 
-async function snapshotOf(plan: Plan): Promise<Snapshot> {
+export async function snapshotOf(plan: Plan): Promise<Snapshot> {
   const { shape } = plan;
   const parties = PARTIES.slice(0, SHAPES[shape].holders);
   for (let seed = -1; !snapshots.has(shape); seed -= 1) {
@@ -107,6 +109,7 @@ async function snapshotOf(plan: Plan): Promise<Snapshot> {
       seed,
       parties,
       newcomer: undefined,
+      backupSettings: undefined,
       dishonest: [],
       approval: 'auto',
       presignatures: 0,
@@ -143,7 +146,10 @@ async function createKeys(cluster: Cluster): Promise<Snapshot | undefined> {
   for (const site of sites) {
     await site.command('add-client', { name: 'shop', keys: ['treasury'], may: ['sign'] });
   }
+  // A daemon writes its own backups again, but cannot get those of its peers.
+  const copies = backupsIn(cluster.folder).filter((path) => path.split(sep).length > 2);
   return {
+    copies: new Map(copies.map((path) => [path, fs.readFileSync(join(cluster.folder, path), 'utf8')])),
     keyIds: new Map(
       keys.map(({ keyId, terms: attributes }) => [attributes.name!, Buffer.from(keyId).toString('hex')]),
     ),

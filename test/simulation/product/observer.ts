@@ -45,20 +45,26 @@ export class Observer {
       // of each attempt.
       if (this.#isNew(request.id, Number.parseInt(options.operation.slice(64), 10)))
         cluster.note({ type: 'began', party: machine.self, id: request.id });
-      return await honest(options, body).finally(() => this.#lookSoon());
+      const watched: typeof body = (run) => {
+        cluster.backups.opened(run.sid, options.descriptor);
+        return body(run);
+      };
+      return await honest(options, watched).finally(() => this.#lookSoon());
     };
   }
 
   started(): void {
     this.#cluster.note({ type: 'started', party: this.#machine.self });
+    this.#cluster.backups.started(this.#machine.life!.context.store);
     this.#isOutdated = true;
     this.look();
   }
 
-  lost(hasBackups: boolean, isCurrent: boolean): void {
+  lost(hasBackups: boolean, isCurrent: boolean, usesCopies: boolean): void {
     this.look();
+    this.#cluster.backups.look();
     this.#noted.clear();
-    this.#cluster.note({ type: 'lost', party: this.#machine.self, hasBackups, isCurrent });
+    this.#cluster.note({ type: 'lost', party: this.#machine.self, hasBackups, isCurrent, usesCopies });
   }
 
   recorded(event: AuditEvent): void {

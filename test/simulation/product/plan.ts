@@ -4,6 +4,7 @@
  * removed when a plan is shrunk.
  */
 import { Dice } from '../world.js';
+import { BACKUP_DRAWS, backupPlanOf, FIRST_BACKUP_SEED } from './backup-draws.js';
 import { type BUDGET_EDITS, type PlannedBudget, withBudget } from './budgets.js';
 import { CALLER_DRAWS, CHAIN_AREAS, CHAIN_NEEDS, NODE_DRAWS } from './chain/draws.js';
 import { FIRST_CORRECTION_SEED, withCorrection } from './invoices/correction-draws.js';
@@ -17,7 +18,7 @@ import {
 } from './invoices/file-draws.js';
 import { FIRST_MOVE_SEED, movesOf } from './invoices/moves.js';
 import { FIRST_SENDER_SEED, withSenders } from './invoices/sender-draws.js';
-import type { Rule } from './model/trace.js';
+import type { Cast, Rule } from './model/trace.js';
 import { calmActionsOf, FIRST_UNWELL_SEED, UNWELL_DRAWS, withUnwellParty } from './unwell/draws.js';
 
 export const PARTIES = ['alice', 'bob', 'carol', 'dave', 'erin'] as const;
@@ -36,6 +37,7 @@ export const REFRESH_MILLIS = 10 * MINUTE;
  * dishonest without forming a quorum.
  */
 export const SHAPES = {
+  '2 of 2': { holders: 2, tolerates: 1, policy: { and: PARTIES.slice(0, 2) } },
   '2 of 3': { holders: 3, tolerates: 1, policy: { threshold: 2, of: PARTIES.slice(0, 3) } },
   '2 of 4': { holders: 4, tolerates: 1, policy: { threshold: 2, of: PARTIES.slice(0, 4) } },
   '3 of 3': { holders: 3, tolerates: 2, policy: { threshold: 3, of: PARTIES.slice(0, 3) } },
@@ -43,7 +45,7 @@ export const SHAPES = {
   nested: { holders: 4, tolerates: 1, policy: { and: ['alice', { threshold: 2, of: PARTIES.slice(1, 4) }] } },
 } as const;
 
-export interface Setup {
+export interface Setup extends Pick<Cast, 'backupSettings'> {
   readonly shape: keyof typeof SHAPES;
   /** The holders, and in some clusters a party that holds no key yet. */
   readonly parties: readonly string[];
@@ -328,12 +330,13 @@ const DRAWS = {
   ...INVOICE_DRAWS,
   ...FILE_DRAWS,
   ...UNWELL_DRAWS,
+  ...BACKUP_DRAWS,
 } satisfies Record<string, Draw>;
 
 export type Action = keyof typeof DRAWS;
 /** The actions of plans without invoices. */
 export const ACTIONS = Object.keys(DRAWS).filter(
-  (name) => !(name in INVOICE_DRAWS || name in FILE_DRAWS || name in UNWELL_DRAWS),
+  (name) => !(name in { ...INVOICE_DRAWS, ...FILE_DRAWS, ...UNWELL_DRAWS, ...BACKUP_DRAWS }),
 ) as readonly Action[];
 
 /**
@@ -492,6 +495,8 @@ function invoiceActionsOf(dice: Dice): Action[] {
 
 export function planOf(seed: number): Plan {
   const dice = new Dice(seed);
+  if (seed >= FIRST_BACKUP_SEED)
+    return { seed, ...backupPlanOf(dice, (action, setup) => DRAWS[action](dice, setup, MINUTE)) };
   if (seed >= FIRST_FILE_SEED) {
     const plan = { seed, ...filePlanOf(dice, (action, setup) => DRAWS[action](dice, setup, MINUTE)) };
     if (seed >= FIRST_CORRECTION_SEED) return withCorrection(dice, plan);

@@ -330,6 +330,8 @@ export interface Recovery extends Partial<Pace> {
   readonly hasNewCa?: boolean;
   /** The items that are restored from the last off-site copy although newer versions exist. */
   readonly stale?: readonly ('backups' | 'settings' | 'approvals')[];
+  /** Whether the party's own folder is gone, so that the operator uses the folders of its peers. */
+  readonly usesCopies?: boolean;
   /** The epoch that the operator names for all keys. */
   readonly epoch?: number;
   /** If set, the new daemon starts when one peer has installed its bundle. The others wait for this. */
@@ -347,7 +349,8 @@ export async function recover(cluster: Cluster, site: Site, recovery: Recovery):
   // Files that the operator has put there first take precedence over those of the backup folder.
   if (stale.includes('settings')) site.restoreSettings(true);
   if (stale.includes('approvals')) site.installPolicy(site.offSitePolicy);
-  await site.recoverShares(stale.includes('backups'), trust, recovery.epoch);
+  if (recovery.usesCopies) await site.recoverFromCopies();
+  else await site.recoverShares(stale.includes('backups'), trust, recovery.epoch);
   // A party without a usable folder is set up anew.
   site.restoreSettings(false);
   if (hasNewCa) newCa(cluster, site);

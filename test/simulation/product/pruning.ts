@@ -34,6 +34,7 @@ export async function pruneBackups(cluster: Cluster, site: Site): Promise<void> 
   const { name: party, backupFolder: folder } = site;
   const copies = cluster.sites.map(copyOf).filter(existsSync);
   const before = subjectsIn(folder);
+  cluster.backups.look();
   const { signal } = new AbortController();
   try {
     await pruneFolder({ party, folder, copies, signal, compute: withoutBackupProofs(randomBytes) });

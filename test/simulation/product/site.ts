@@ -15,7 +15,9 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { type AssembledService, assembleService } from '#src/apps/serve/assemble-service.js';
+import { toHex } from '#src/core/bytes.js';
 import { asMpcError, MpcError } from '#src/core/errors.js';
+import { recoverShare } from '#src/mpc/backup/backup.js';
 import { fingerprint, privateKeyFromPem, type RecipientPrivateKey } from '#src/mpc/backup/recipient.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import { APPROVALS_FILE, type ApprovalPolicy } from '#src/policy/policy.js';
@@ -26,7 +28,9 @@ import { NO_LOG } from '#src/signer/party/key-log.js';
 import { findConfiguration } from '#src/signer/party/recovery/configuration.js';
 import { restoreProhibitions } from '#src/signer/party/recovery/configuration-prohibitions.js';
 import { BackupEpochs, withEpochs } from '#src/signer/party/recovery/epochs.js';
-import type { BackupFolder } from '#src/signer/party/recovery/folder.js';
+import { readBackup } from '#src/signer/party/recovery/files.js';
+import { type BackupFolder, readBackupFolder } from '#src/signer/party/recovery/folder.js';
+import { recoverOne } from '#src/signer/party/recovery/one-backup.js';
 import { recoverInto } from '#src/signer/party/recovery/shares.js';
 import { Clients } from '#src/signer/service/clients/clients.js';
 import { ClientSession } from '#src/signer/service/clients/session.js';
@@ -54,8 +58,8 @@ export interface Running extends Life, AssembledService {
   client(): ClientSession | undefined;
 }
 
-const privateKeyOf = (number: number): RecipientPrivateKey =>
-  privateKeyFromPem(Buffer.from(recoveryKeyOf(number).privatePem));
+const privateKeyOf = (party: string, number: number): RecipientPrivateKey =>
+  privateKeyFromPem(Buffer.from(recoveryKeyOf(party, number).privatePem));
 const multiplication = openMultiplication(curveByName('secp256k1'));
 
 export class Site {
@@ -106,11 +110,11 @@ export class Site {
       bundle,
       settings: {
         approval: { by: plan.dishonest.includes(name) ? 'auto' : this.isMember ? plan.approval : 'manual' },
-        approveAlso: ['reshare', 'delete'],
+        approveAlso: ['reshare', 'delete', 'import'],
         presignatures: plan.presignatures,
         requestTimeoutMillis: DAY,
         keepResultsMillis: 7 * DAY,
-        backup: this.#backupSetting(0),
+        backup: this.#firstBackupSetting(),
       },
       files: () => {
         const { cluster: own, settings } = this.#deployment;
@@ -119,7 +123,7 @@ export class Site {
           knownHosts: null,
           settings: { approval: settings.approval.by },
           omitted: {},
-          recoveryKey: readFileSync(settings.backup!.to!, 'utf8'),
+          recoveryKey: settings.backup?.to ? readFileSync(settings.backup.to, 'utf8') : null,
         };
       },
     };
@@ -293,6 +297,11 @@ export class Site {
     this.machine.disk.files.set(APPROVALS_FILE, new TextEncoder().encode(text));
   }
 
+  /** Where the files of the backup folder are, also while it is not mounted. */
+  get backupDisk(): string {
+    return existsSync(this.backupFolder) ? this.backupFolder : `${this.backupFolder}.away`;
+  }
+
   mountBackups(isMounted: boolean): void {
     const paths = [this.backupFolder, `${this.backupFolder}.away`];
     const [from, to] = isMounted ? paths.toReversed() : paths;
@@ -319,10 +328,10 @@ export class Site {
     this.offSitePolicy = this.policy?.text ?? this.offSitePolicy;
   }
 
-  lose(hasBackups: boolean): void {
+  lose(hasBackups: boolean, usesCopies = false): void {
     this.mountBackups(true);
     const isCurrent = this.running?.daemon.backups.problems().length === 0;
-    this.#observer.lost(hasBackups && readdirSync(this.backupFolder).length > 0, isCurrent);
+    this.#observer.lost(hasBackups && readdirSync(this.backupFolder).length > 0, isCurrent, usesCopies);
     this.isLost = true;
     this.#hasSettings = false;
     this.machine.replace();
@@ -357,7 +366,7 @@ export class Site {
     machine.crash = machine.diskFault = undefined;
     const { cluster, compute } = this.#deployment;
     const trusted = trust?.filter((peer) => cluster.parties.some(({ name }) => name === peer));
-    const read = await readWithForgeries(folder, party, privateKeyOf(this.newestRecoveryKey));
+    const read = await readWithForgeries(folder, party, privateKeyOf(party, this.newestRecoveryKey));
     const named = read.keys.filter(
       ({ keyId }) => epoch !== undefined && new BackupEpochs([folder], party).read(keyId, epoch).length > 0,
     );
@@ -369,12 +378,50 @@ export class Site {
     for (let number = this.newestRecoveryKey; number >= 0 && found.keys.length > 0; number -= 1) {
       using store = machine.openStore();
       const { signal } = new AbortController();
-      const job = { found, key: privateKeyOf(number), signal, compute, tell: () => {} };
+      const job = { found, key: privateKeyOf(party, number), signal, compute, tell: () => {} };
       const outcome = await recoverInto(store, cluster, job, trusted);
       this.#cluster.world.log(party, `recovers: ${JSON.stringify(outcome)}`);
       if (outcome.recovered.length > 0)
         this.#cluster.note({ type: 'recovered', party, recoveryKey: number, isStale });
       if (outcome.left.length === 0) return;
+    }
+  }
+
+  /** Simulates `backup recover FOLDER --trust PEERS` with the folder of each peer. */
+  async recoverFromCopies(): Promise<void> {
+    const { name: party, machine } = this;
+    this.installBundle();
+    machine.crash = machine.diskFault = undefined;
+    const { cluster, compute } = this.#deployment;
+    const peers = this.#cluster.sites.filter((site) => site !== this);
+    const trusted = peers.map(({ name }) => name);
+    const recoveryKey = this.newestRecoveryKey;
+    for (const { backupDisk } of peers) {
+      const found = readBackupFolder(backupDisk, party);
+      using store = machine.openStore();
+      const { signal } = new AbortController();
+      const job = { found, key: privateKeyOf(party, recoveryKey), signal, compute, tell: () => {} };
+      const outcome = await recoverInto(store, cluster, job, trusted);
+      this.#cluster.world.log(party, `recovers: ${JSON.stringify(outcome)}`);
+      // A peer that has missed the confirmation of a new key takes it for unfinished. The operator has seen
+      // that key, and names its file, as the command advises.
+      for (const { file, keyId } of outcome.skipped) {
+        const isSeen = this.#cluster.trace.last('confirmed', { key: keyId ?? '' }) !== undefined;
+        if (!isSeen || !file.endsWith('.backup') || store.find(keyId!).length > 0) continue;
+        const backup = readBackup(file);
+        using share = recoverShare(backup, job.key);
+        const opened = { file, backup, share, manifest: undefined, newer: undefined, isSingle: true };
+        await recoverOne(
+          store,
+          cluster,
+          { opened, others: [], trust: trusted, warn() {}, checkRecoveryKey() {} },
+          NO_LOG,
+        );
+      }
+      for (const { sharing } of store.list().flatMap(({ sharings }) => sharings))
+        this.#cluster.note({ type: 'from-copy', party, sharing: toHex(sharing.shid) });
+      if (outcome.recovered.length > 0)
+        this.#cluster.note({ type: 'recovered', party, recoveryKey, isStale: false });
     }
   }
 
@@ -395,9 +442,9 @@ export class Site {
     const first = findConfiguration(folder, party, found);
     const saved =
       first.state === 'unvouched' ? findConfiguration(folder, party, vouchingIn(found, first.file)) : first;
-    let opened = await openSaved(saved, party, read, privateKeyOf(this.newestRecoveryKey));
+    let opened = await openSaved(saved, party, read, privateKeyOf(party, this.newestRecoveryKey));
     for (let number = this.newestRecoveryKey - 1; number >= 0 && opened.state === 'locked'; number -= 1)
-      opened = await openSaved(saved, party, read, privateKeyOf(number));
+      opened = await openSaved(saved, party, read, privateKeyOf(party, number));
     if (opened.state !== 'opened') {
       if (this.isLost)
         this.#cluster.note({ type: 'configured', party, policy: undefined, failure: opened.reason });
@@ -433,10 +480,16 @@ export class Site {
     return `${this.backupFolder}.off-site`;
   }
 
+  #firstBackupSetting(): Deployment['settings']['backup'] {
+    const setting = this.#cluster.plan.backupSettings?.[this.name];
+    if (setting === 'none') return { to: null, folder: this.backupFolder };
+    return setting === 'undecided' ? undefined : this.#backupSetting(0);
+  }
+
   #backupSetting(number: number): Deployment['settings']['backup'] {
-    const to = join(this.#cluster.folder, `recovery-${number}.pem`);
-    if (!existsSync(to)) writeFileSync(to, recoveryKeyOf(number).publicPem);
-    this.#recoveryKeys[number] ??= fingerprint(privateKeyOf(number).recipient);
+    const to = join(this.#cluster.folder, `recovery-${this.name}-${number}.pem`);
+    if (!existsSync(to)) writeFileSync(to, recoveryKeyOf(this.name, number).publicPem);
+    this.#recoveryKeys[number] ??= fingerprint(privateKeyOf(this.name, number).recipient);
     return { to, folder: this.backupFolder };
   }
 

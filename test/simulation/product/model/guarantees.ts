@@ -2,6 +2,7 @@
  * Checks a trace against the guarantees G1 to G9 of docs/security/guarantees.md. Each check yields the
  * observations that violate its guarantee, each with a description.
  */
+import { BACKUP_CHECKS } from './backup-guarantees.js';
 import { DECISION_CHECKS } from './decision-guarantees.js';
 import { INVOICE_CHECKS } from './invoice-guarantees.js';
 import { LIMIT_CHECKS } from './limit-guarantees.js';
@@ -130,6 +131,7 @@ export const CHECKS = {
   ...DECISION_CHECKS,
   ...LIMIT_CHECKS,
   ...UNWELL_CHECKS,
+  ...BACKUP_CHECKS,
 
   /** A lock lasts until it is lifted, or its machine is lost. */
   *'G5 locked key'(trace) {

@@ -91,6 +91,14 @@ const heard = make('heard', { name: 'ban' });
 const lifted = make('lifted', { name: 'ban', isLocal: false });
 const lost = make('lost', { hasBackups: true, isCurrent: true });
 const configured = make('configured', { policy: 'first', failure: undefined });
+const confirmed = make('confirmed', { key: 'treasury', sharing: 'new', epoch: 2, policy: WITHOUT_BOB });
+/** Each entry names the party whose folder has the backup, and its owner. */
+const stored = (...pairs: readonly string[]): Entry[] =>
+  pairs.map((pair) => {
+    const [party, owner] = pair.split(' ') as [string, string];
+    return { type: 'stored-backup', party, owner, key: 'treasury', sharing: 'new', epoch: 2 };
+  });
+const OWN_BACKUPS = stored('alice alice', 'carol carol');
 const status = make('status', { unrestricted: ['ann', 'treasury'], suspendedAt: {}, differs: [] });
 const probed = make('probed', { key: 'treasury', purpose: 'sign', failure: 'an error' });
 const step = make('step', { action: 'stall-disk' });
@@ -251,6 +259,39 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
   },
   'G2 recovery': {
     'a key that does not sign': (wrong) => [lost(), probed(wrong ? {} : { failure: undefined })],
+  },
+  'G2 backups first': {
+    'a holder without its own backup': (wrong) => [
+      ...OWN_BACKUPS,
+      ...stored(wrong ? 'alice bob' : 'bob bob'),
+      confirmed({ policy: POLICY }),
+    ],
+    'a holder without the backup of a peer that it needs': (wrong) => [
+      ...OWN_BACKUPS,
+      ...stored('alice carol', ...(wrong ? [] : ['carol alice'])),
+      confirmed(),
+    ],
+    'a backup that comes after the confirmation': (wrong) => [
+      ...stored('alice alice', 'alice carol', 'carol alice'),
+      wrong && confirmed(),
+      ...stored('carol carol'),
+      confirmed(),
+    ],
+    'a resharing that removes nobody': (wrong) => [
+      confirmed({ lost: [], policy: wrong ? POLICY : WITHOUT_BOB }),
+    ],
+    'a lost party that held no share': (wrong) => [
+      confirmed({ lost: [wrong ? 'dave' : 'bob'], policy: POLICY }),
+    ],
+    'a resharing after an attempt that had no other holder': (wrong) => [
+      make('noted', { key: 'treasury', epoch: 1, policy: wrong ? POLICY : `And(Leaf(dave), ${POLICY})` })(),
+      confirmed({ lost: [], policy: POLICY }),
+    ],
+    'a holder that has not come back from a copy': (wrong) => [
+      ...stored('alice alice', 'alice carol'),
+      make('from-copy', { sharing: wrong ? 'old' : 'new' })({ party: 'carol' }),
+      confirmed(),
+    ],
   },
   'G2 rules': {
     'a folder with an earlier policy': (wrong) => [1000, lost(), configured(wrong ? { policy: 'old' } : {})],
@@ -841,6 +882,12 @@ test('a lost share must be recoverable only if its backup was not reported missi
     lost({ party: 'carol', hasBackups: false }),
   ];
   assert.deepEqual(intactHolders(traceOf(losses), 'treasury'), ['alice']);
+});
+
+test('a share that is lost with its folder must be recoverable if a peer has stored a copy', () => {
+  const losses = ['alice', 'bob'].map((party) => lost({ party, hasBackups: false, usesCopies: true }));
+  const entries = [key({ party: 'carol', epoch: 2 }), ...stored('carol alice', 'bob bob'), ...losses];
+  assert.deepEqual(intactHolders(traceOf(entries), 'treasury'), ['alice', 'carol']);
 });
 
 test('the model imports only its own files', () => {

@@ -26,6 +26,13 @@ export function satisfies(parties: readonly string[], policy: string): boolean {
   return reduced === policy ? policy === 'true' : satisfies(parties, reduced);
 }
 
+/** Whether the other holders are no quorum without `party`. */
+export const isIndispensable = (party: string, policy: string): boolean =>
+  !satisfies(
+    holdersOf(policy).filter((holder) => holder !== party),
+    policy,
+  );
+
 /**
  * Returns a minimal quorum of `candidates` that includes the parties in `wanted`. Earlier candidates are
  * preferred.
@@ -293,14 +300,19 @@ export const deletionOf = (trace: Trace, key: string, end = Infinity): Fact<'key
 
 /**
  * Returns the holders that must have a share. These are still in the cluster, and for each machine that they
- * lost there were backups, none of which was reported missing.
+ * lost there were backups, none of which was reported missing, or a copy at a peer.
  */
 export function intactHolders(trace: Trace, key: string): string[] {
-  return holdersOf(sharingOf(trace, key)?.policy ?? '').filter((party) => {
+  const { policy = '', epoch = 0 } = sharingOf(trace, key) ?? {};
+  return holdersOf(policy).filter((party) => {
     const since = trace.last('key', { party, key, share: 'complete' });
     const losses = trace.all('lost', { party }).filter(({ n }) => n > (since?.n ?? -1));
+    const hasCopy = trace
+      .all('stored-backup', { owner: party, key, epoch })
+      .some((each) => each.party !== party);
     return (
-      !trace.last('left', { party }) && losses.every(({ hasBackups }) => hasBackups && since?.isBackedUp)
+      !trace.last('left', { party }) &&
+      losses.every(({ hasBackups, usesCopies }) => (usesCopies ? hasCopy : hasBackups && since?.isBackedUp))
     );
   });
 }

@@ -186,9 +186,24 @@ export interface Observations extends PaymentObservations, LimitObservations, In
   broke: { reason: string };
   /**
    * The machine is lost. With `hasBackups`, its operator will recover from its backup folder. `isCurrent`
-   * means that the daemon was running, and reported no problem with that folder.
+   * means that the daemon was running, and reported no problem with that folder. With `usesCopies`, the
+   * operator will recover from the folders of the peers.
    */
-  lost: { hasBackups: boolean; isCurrent: boolean };
+  lost: { hasBackups: boolean; isCurrent: boolean; usesCopies?: boolean };
+  /** The party has helped to deal a sharing in a resharing, which may never be confirmed. */
+  noted: { key: string; epoch: number; policy: string };
+  /** The party has the confirmation of a sharing of this run. `lost` is set if a resharing has dealt it. */
+  confirmed: {
+    key: string;
+    sharing: string;
+    epoch: number;
+    policy: string;
+    lost?: readonly string[] | undefined;
+  };
+  /** The party's folder has a backup of the share of `owner`. It may have been there for a while. */
+  'stored-backup': { owner: string; key: string; sharing: string; epoch: number };
+  /** The operator recovers the party's share from a copy in the folder of a peer. */
+  'from-copy': { sharing: string };
   /**
    * The recovery of a lost machine has found a configuration with this approval policy in the backup folder,
    * or has found none that counts because of `failure`. With `takesScript`, a forged one would have counted.
@@ -273,6 +288,8 @@ export interface Cast {
   readonly dishonest: readonly string[];
   readonly approval: 'policy' | 'auto';
   readonly refreshesAllKeys?: boolean;
+  /** The parties that have no recovery key: they want no backup, or decide only after the last step. */
+  readonly backupSettings?: Readonly<Record<string, 'none' | 'undecided'>> | undefined;
 }
 
 export class Trace {
