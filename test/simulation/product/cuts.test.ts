@@ -3,7 +3,7 @@
 // together with its backup folder. The short form takes a sample; `CUT_STRIDE=1` takes all cuts.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { either } from '../../support/torture.js';
+import { either, TORTURE } from '../../support/torture.js';
 import { CUT_KINDS, runTrial, type Trial } from './cuts.js';
 import { PARTIES, type Plan } from './plan.js';
 
@@ -59,7 +59,7 @@ for (const [index, { plan, call, cut, victims }] of CASES.entries())
             ...victims.map((victim) => ({ victim, retries: false })),
           ];
           let hasStruck = true;
-          for (const ending of STRIDE === 1 ? endings : [endings[count % endings.length]!]) {
+          for (const ending of TORTURE ? endings : [endings[count % endings.length]!]) {
             const trial = { plan, call, cut: { party, kind, after }, ...ending };
             hasStruck &&= await runTrial(trial).catch((error: Error) => {
               failures.push(`${party}, ${kind} ${after}, ${JSON.stringify(ending)}: ${error.message}`);
