@@ -50,6 +50,7 @@ const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
   'keys export-public': [...OF_KEYS, '--key', '--derive'],
   'keys freeze': OF_KEYS,
   'keys erase': OF_KEYS,
+  'keys confirm': OF_DAEMON,
   'keys forget': OF_DAEMON,
   pay: [...OF_DAEMON, ...TIMES],
   payments: [...OF_DAEMON, ...TIMES, '--key', '--path', '--id', '--wait'],

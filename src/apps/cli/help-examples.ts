@@ -91,6 +91,7 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   $ ecdsa-mpc keys unfreeze treasury
   # Ask to lift the freeze of an approver
   $ ecdsa-mpc keys unfreeze treasury --id 3f9a`,
+  'keys confirm': '$ ecdsa-mpc keys confirm',
   'keys forget': '$ ecdsa-mpc keys forget old-key',
   'keys disable': '$ ecdsa-mpc keys disable old-key',
   'keys enable': '$ ecdsa-mpc keys enable old-key',

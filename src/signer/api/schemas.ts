@@ -22,6 +22,7 @@ import { earlierRejections, historyCommands, paymentWarnings } from './history-s
 import { LIMIT_COMMANDS, noEffect, waitsBecause } from './limit-schemas.js';
 import { CONFIRM_PAYMENT_IDS, PAYMENT_COMMANDS } from './payment-schemas.js';
 import { PEER_KEY_COMMANDS } from './peer-key-schemas.js';
+import { RECOVERY_COMMANDS } from './recovery-schemas.js';
 import { SETUP_COMMANDS } from './setup-schemas.js';
 import { keyList, network, publicKey, solana, status } from './status-schemas.js';
 import { WAITING_COMMANDS } from './waiting-schemas.js';
@@ -407,6 +408,7 @@ export const COMMANDS = {
   ...DRY_RUN_COMMANDS,
   ...LIMIT_COMMANDS,
   ...PEER_KEY_COMMANDS,
+  ...RECOVERY_COMMANDS,
   ...PAYMENT_COMMANDS,
   'confirm-payment-ids': CONFIRM_PAYMENT_IDS,
   /**

@@ -408,7 +408,7 @@ const minuteWarnings = (json: Record<string, unknown>): string[] =>
  * invalid, or name executables that are missing.
  */
 export const loadSetting = <
-  F extends 'control' | 'listen' | 'backup' | 'approval' | 'notifications' | 'proxy',
+  F extends 'control' | 'listen' | 'backup' | 'approval' | 'notifications' | 'proxy' | 'console',
 >(
   source: SettingsSource,
   field: F,

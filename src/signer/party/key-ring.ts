@@ -217,10 +217,15 @@ export class KeyRing {
     this.#changed(sharing.keyId);
   }
 
-  /** Stores attributes that this party has approved. */
-  changeAttributes(keyId: Uint8Array, terms: KeyAttributes): void {
+  /**
+   * Stores attributes that this party has approved. If a peer has asked for them and the operator has not seen
+   * them (`isUnattended`), a key that was recovered without its manifest still signs nothing.
+   */
+  changeAttributes(keyId: Uint8Array, terms: KeyAttributes, isUnattended = false): void {
     this.#storeAttributes(keyId, terms);
-    recoveryStateOf(this.store).markAttributesApproved(printId(keyId));
+    const recoveryState = recoveryStateOf(this.store);
+    if (!isUnattended || recoveryState.stageOf(printId(keyId)) !== 'unknown')
+      recoveryState.markAttributesApproved(printId(keyId));
     this.#changed(keyId);
   }
 
@@ -246,7 +251,7 @@ export class KeyRing {
   }
 
   /** Ends the hold on a recovered key. `stage` is what remains of its recovery. */
-  release(keyId: Uint8Array, stage: 'usable' | 'deleted' | undefined): void {
+  release(keyId: Uint8Array, stage: 'deleted' | undefined): void {
     recoveryStateOf(this.store).setStage(printId(keyId), stage);
     this.#changed(keyId);
   }

@@ -291,6 +291,8 @@ export interface KeyContext extends OperationContext {
   readonly gate: Gate;
   /** Whether other operations may be using the key at the same time: see `KeyUse`. */
   readonly shared?: boolean | undefined;
+  /** Whether a peer has made the request, and something other than this party's operator has approved it. */
+  readonly isUnattended?: boolean | undefined;
 }
 
 export interface SignInputs {

@@ -48,6 +48,7 @@ import { lockKey } from './lock-key.js';
 import { findRequest, idBeginningWith, idsBeginningWith, listRequests } from './open-requests.js';
 import { parse } from './parse.js';
 import type { PublicParts, ServiceParts, User } from './parts.js';
+import { confirmAttributes, reportedAttributes } from './recovered-keys.js';
 import { keysWithoutQuorum, peerChoices } from './setup-queries.js';
 
 type CommandHandler<N extends CommandName> = (
@@ -113,6 +114,8 @@ const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
   'request-state': requestState,
   cancel,
   'lasting-requests': listAllDurable,
+  'reported-terms': reportedAttributes,
+  'confirm-terms': confirmAttributes,
   async forget({ context: { self, store }, daemon }, { key }, { signal }) {
     const stored = chooseKey(store, key);
     await daemon.confirmations.forget(stored, signal);

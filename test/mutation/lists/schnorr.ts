@@ -5,10 +5,6 @@ const session = { file: 'mpc/protocol/sign-schnorr', test: 'mpc/protocol/sign-sc
 const known = { ...session, test: 'mpc/protocol/known-answers/schnorr', named: 'the program gives' };
 const vectors = { file: 'mpc/crypto/schnorr/frost', test: 'mpc/crypto/schnorr/frost', named: 'RFC 9591' };
 const group = { file: 'mpc/crypto/curve/kernel-groups', test: 'mpc/crypto/curve/ed25519' };
-const recovered = {
-  test: 'signer/daemon/keys/recovery',
-  named: 'an Ed25519 key that all holders recovered from single backups signs bytes, but no payment',
-};
 const life = { test: 'apps/cli/ed25519' };
 
 export const mutants: readonly Mutant[] = [
@@ -161,18 +157,6 @@ export const mutants: readonly Mutant[] = [
     file: 'apps/cli/actions/import',
     edits: [['?? read.kinds', '']],
     named: 'keys of OpenSSL, OpenSSH and Solana',
-  },
-  {
-    name: 'a recovered key on Ed25519 signs payments as bytes',
-    ...recovered,
-    file: 'signer/party/backups/recovered-attributes',
-    edits: [['items.some(containsSigningKey)', 'false']],
-  },
-  {
-    name: 'a key on Ed25519 whose attributes are lost keeps the message type bytes permanently',
-    ...recovered,
-    file: 'signer/daemon/keys/recovery',
-    edits: [["stage === 'single' ? 'usable'", "false ? 'usable'"]],
   },
   {
     name: 'a Solana key pair is not compared with its public key',

@@ -38,7 +38,7 @@ test('converts `losses` files of versions 1 and 2, refuses later versions, and n
   });
   assert.deepEqual(
     losses.keys.map((key) => losses.stageOf(key)),
-    ['unknown', 'usable', 'unknown'],
+    ['unknown', 'unknown', 'unknown'],
   );
   assert.throws(() => losses.noteOldCopy(Number.NaN));
   losses.noteHeard('charlie');

@@ -13,7 +13,7 @@ import { inForce } from '#src/signer/party/sharings.js';
 import type { Daemons } from './daemons.js';
 
 export interface Replacement {
-  readonly from?: 'manifest' | 'old folder' | 'single file' | 'nothing';
+  readonly from?: 'manifest' | 'old folder' | 'nothing';
   readonly trust?: readonly PartyName[];
 }
 
@@ -36,7 +36,7 @@ export async function replaceMachine(
   rmSync(daemons.homes.folderOf(party), { recursive: true });
   using store = await daemons.homes.open(party);
   for (const { sharing, x } of shares)
-    storeRecovered(store, context.cluster, { ...sharing, party, label: 'backup' }, x, from !== 'single file');
+    storeRecovered(store, context.cluster, { ...sharing, party, label: 'backup' }, x);
   for (const key of from === 'manifest' ? keys : []) {
     const { sharing, confirmation } = inForce(key);
     const attributes = key.terms;

@@ -14,6 +14,7 @@ import {
   openConfiguration,
   type ShareSources,
 } from '../../../signer/party/recovery/configuration-opening.js';
+import { allOf } from '../../../signer/party/recovery/folder.js';
 import type { AskTrustees } from '../../../signer/party/recovery/opened-shares.js';
 import { FileRestorer } from '../../../signer/party/recovery/restore-files.js';
 import { displayPath, exists } from '../../../signer/storage/files/files.js';
@@ -85,8 +86,21 @@ async function open(
   const opened =
     saved.state === 'valid' ? await openConfiguration(saved, { ...opening, askTrustees }) : saved;
   if (opened.state === 'opened') return opened;
-  reportUnusable(opened, options);
+  const { keys, copies } = opening.whole;
+  if (keys.flatMap(allOf).every(({ file }) => copies.has(file)) && opened.state === 'missing')
+    checkHasCluster(opening, options);
+  else reportUnusable(opened, options);
   return undefined;
+}
+
+/** A peer's folder has no configuration of the party, so the operator must provide the cluster file. */
+function checkHasCluster({ folder, party }: ConfigurationOpening, { config, check }: RecoverOptions): void {
+  if (check || exists(config)) return;
+  throw new MpcError(
+    'FILE',
+    `${displayPath(config)} does not exist, and ${displayPath(folder)} has only a peer's copies of the shares of ${party}`,
+    { hint: "copy another party's cluster.json here, and repeat the command; nothing was written" },
+  );
 }
 
 /**

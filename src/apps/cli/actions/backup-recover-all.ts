@@ -1,15 +1,19 @@
 /** `ecdsa-mpc backup recover FOLDER`: recovers all shares of a party, and its configuration. */
 
+import { dirname, resolve } from 'node:path';
 import { MpcError, type PartyName } from '../../../core/errors.js';
 import { withHint } from '../../../core/with-hint.js';
 import { type ClusterConfig, clusterParty, loadCluster } from '../../../signer/config/cluster.js';
 import { migrateJournal } from '../../../signer/migrations/migrate.js';
+import { defaultBackupFolder } from '../../../signer/party/backups/backup-folder.js';
+import { recoveryStateOf } from '../../../signer/party/backups/losses.js';
 import { CommandLog } from '../../../signer/party/key-log.js';
 import { findConfiguration } from '../../../signer/party/recovery/configuration.js';
 import type { ConfigurationFacts } from '../../../signer/party/recovery/configuration-facts.js';
 import { openJournal } from '../../../signer/party/recovery/configuration-prohibitions.js';
 import { withEpochs } from '../../../signer/party/recovery/epochs.js';
 import {
+  allOf,
   type BackupFolder,
   epochOf,
   manifestFacts,
@@ -40,13 +44,14 @@ import { printJson, printLine } from '../ui.js';
 import { programVersion } from '../version.js';
 import { checkConfiguration, confirmConfiguration } from './backup-configuration.js';
 import { describeManifest, firstOf, type RecoverOptions, readRecoveryKey } from './backup-files.js';
+import { keysWithoutAttributes, nextStepLines, type RecoverResult } from './backup-next-steps.js';
 import { onlyParty, openAllWithTrustees } from './backup-trustees.js';
 
 export async function recoverFolder(
   folder: string,
   options: RecoverOptions,
   context: CommandContext,
-): Promise<void> {
+): Promise<RecoverResult> {
   const { check = false, json, recoveryKey, decryptWith } = options;
   if (options.out !== undefined)
     throw new MpcError('USAGE', '--out is for a single backup, and this is a folder', {
@@ -81,7 +86,7 @@ export async function recoverFolder(
       });
     const about = manifest
       ? describeManifest(manifest)
-      : 'no manifest: its attributes must come from its other holders';
+      : 'no manifest: it signs nothing until it has its attributes';
     printLine(
       `✓ ${done}/${total} key ${keyId.slice(0, 8)}${options.verbose ? `, epoch ${epoch}` : ''}, ${about}`,
     );
@@ -95,7 +100,8 @@ export async function recoverFolder(
   const opening = { folder, party, saved, whole, shares: early, used, signal: context.signal };
   if (check) {
     const configuration = await checkConfiguration(opening, options);
-    return finish(party, await checkRecovery(job), found, options, { configuration });
+    finish(party, await checkRecovery(job), found, options, { configuration });
+    return { withoutAttributes: [] };
   }
   const checkCluster = (cluster: ClusterConfig): ClusterConfig => {
     clusterParty(cluster, party);
@@ -115,29 +121,49 @@ export async function recoverFolder(
   const isStoreFirst = hasCluster && isStateFolder(stateFolder(options, party));
   let files = isStoreFirst ? undefined : await confirmConfiguration(opening, options, checkCluster);
   const cluster = given ?? files!.cluster;
+  warnOfCopiesInOwnFolder(found, defaultBackupFolder(cluster, party));
   const beforeOpen = async (): Promise<void> => files?.restoreCluster();
-  await withStore(options, { self: party, create: true, cluster, beforeOpen, ...context }, async (store) => {
-    checkEpochsUsable(store, found, options.epoch);
-    if (isStoreFirst) {
-      files = await confirmConfiguration({ ...opening, store }, options, checkCluster);
-      files?.restoreCluster();
-    }
-    using log = new CommandLog(store, programVersion(), () => {});
-    if (files !== undefined) {
-      using journal = openJournal(store);
-      await migrateJournal(store, journal);
-      files.restoreState(store, journal, log);
-    }
-    const outcome = await recoverInto(store, cluster, job, options.trust, log);
-    finish(party, outcome, found, options, {
-      state: displayPath(store.folder),
-      request: await requestCertificate(cluster, party),
-      warning: warnOfReplacedKey(store, options, party),
-      configuration: files?.facts,
-      restored: files?.restored,
-      toSetAgain: files?.toSetAgain,
-    });
-  });
+  return await withStore(
+    options,
+    { self: party, create: true, cluster, beforeOpen, ...context },
+    async (store) => {
+      checkEpochsUsable(store, found, options.epoch);
+      if (isStoreFirst) {
+        files = await confirmConfiguration({ ...opening, store }, options, checkCluster);
+        files?.restoreCluster();
+      }
+      using log = new CommandLog(store, programVersion(), () => {});
+      if (files !== undefined) {
+        using journal = openJournal(store);
+        await migrateJournal(store, journal);
+        files.restoreState(store, journal, log);
+      }
+      const outcome = await recoverInto(store, cluster, job, options.trust, log);
+      const request = await requestCertificate(cluster, party);
+      const withoutAttributes = keysWithoutAttributes(store);
+      const notes = {
+        state: displayPath(store.folder),
+        request,
+        withoutAttributes,
+        warning: warnOfReplacedKey(store, options, party),
+        configuration: files?.facts,
+        restored: files?.restored,
+        toSetAgain: files?.toSetAgain,
+      };
+      const isUnfinished = recoveryStateOf(store).holdsAny || request !== undefined;
+      const nextSteps = nextStepLines(store, options, { request, hasConfiguration: files !== undefined });
+      finish(party, outcome, found, options, notes, isUnfinished ? nextSteps : []);
+      return { withoutAttributes };
+    },
+  );
+}
+
+/** Among the party's new backups, a copy that it does not recover would look like a key without its manifest. */
+function warnOfCopiesInOwnFolder({ unused }: BackupFolder, ownFolder: string): void {
+  if (unused.flatMap(allOf).some(({ file }) => resolve(dirname(file)) === ownFolder))
+    warn(
+      `new backups go to ${displayPath(ownFolder)} by default: move the peer's folder away before you run \`backup setup\``,
+    );
 }
 
 /**
@@ -172,6 +198,7 @@ const MAX_SKIPPED = 20;
 interface RecoveryNotes {
   readonly state?: string;
   readonly request?: string | undefined;
+  readonly withoutAttributes?: readonly string[];
   readonly warning?: string | undefined;
   readonly configuration?: ConfigurationFacts | undefined;
   /** The files that were restored from the configuration. */
@@ -186,6 +213,7 @@ function finish(
   { keys, ignored }: BackupFolder,
   { json }: RecoverOptions,
   notes: RecoveryNotes,
+  nextSteps: readonly string[] = [],
 ): void {
   const { state, request, restored = [], toSetAgain = [] } = notes;
   const count = `${recovered.length} of ${keys.length} ${keys.length === 1 ? 'key' : 'keys'}`;
@@ -200,17 +228,8 @@ function finish(
     ...restored.map((file) => `restored ${file}`),
     ...(toSetAgain.length === 0 ? [] : ['The backup folder has no secrets. Set these again:']),
     ...toSetAgain.map((what) => `  ${what}`),
-    ...(request === undefined
-      ? []
-      : [
-          `made ${request}: have it signed with \`certs sign\` where the CA's key is`,
-          'then every party, including this one, installs its new bundle with `certs install`; add --reload where a daemon runs',
-        ]),
-    ...(state === undefined || recovered.length === 0
-      ? []
-      : [
-          'next: start the daemon, and see `ecdsa-mpc status`; when all holders have shares, run `ecdsa-mpc refresh --all`',
-        ]),
+    ...(request === undefined ? [] : [`made ${request}`]),
+    ...nextSteps,
   ];
   if (json)
     printJson({

@@ -26,10 +26,15 @@ import { withStore } from '../store.js';
 import { printLine } from '../ui.js';
 import { programVersion } from '../version.js';
 import { describeManifest, printOutcome, type RecoverOptions, readRecoveryKey } from './backup-files.js';
+import { keysWithoutAttributes, type RecoverResult } from './backup-next-steps.js';
 import { openWithTrustees } from './backup-open.js';
 import { recoverFolder, warnOfReplacedKey } from './backup-recover-all.js';
 
-export async function recover(file: string, options: RecoverOptions, context: CommandContext): Promise<void> {
+export async function recover(
+  file: string,
+  options: RecoverOptions,
+  context: CommandContext,
+): Promise<RecoverResult> {
   if (isFolder(file)) return await recoverFolder(file, options, context);
   const { check, out } = options;
   if (options.epoch !== undefined)
@@ -47,11 +52,12 @@ export async function recover(file: string, options: RecoverOptions, context: Co
     checkTrusted(loadCluster(options.config, options), self, options.trust);
   }
   using share = await openBackup(file, backup, options, context);
-  if (self !== undefined) await recoverIntoStore(self, { file, backup }, share, options, context);
-  else if (out !== undefined) {
+  if (self !== undefined) return await recoverIntoStore(self, { file, backup }, share, options, context);
+  if (out !== undefined) {
     writeShare(out, share);
     printOutcome(backup, options, { recovered: true, out }, `written to ${out}`);
   } else printOutcome(backup, options, { recovered: true }, 'not written, because of --check');
+  return { withoutAttributes: [] };
 }
 
 async function openBackup(
@@ -82,31 +88,36 @@ async function recoverIntoStore(
   share: Secret,
   options: RecoverOptions,
   context: CommandContext,
-): Promise<void> {
+): Promise<RecoverResult> {
   const { manifest: foundManifest, others } = await readRelatedFiles({ file, backup }, warn);
   const newer = await newerBackupOf(backup, others);
-  await withStore(options, { self, create: true, ...context }, async (keystore, cluster) => {
+  return await withStore(options, { self, create: true, ...context }, async (keystore, cluster) => {
     using log = new CommandLog(keystore, programVersion(), () => {});
     let warning: string | undefined;
     const checkRecoveryKey = (): void => {
       warning = warnOfReplacedKey(keystore, options, self);
     };
-    const opened = { file, backup, share, manifest: foundManifest, isSingle: true, newer };
+    const opened = { file, backup, share, manifest: foundManifest, newer };
     const job = { opened, others, trust: options.trust, warn, checkRecoveryKey };
     const manifest = await recoverOne(keystore, cluster, job, log);
     const keyId = printId(backup.subject.keyId);
     const state = displayPath(keystore.folder);
-    const next = `stored in ${state}; next, refresh the key: ecdsa-mpc refresh --key ${keyId.slice(0, 8)} --self ${self}`;
+    const withoutAttributes = keysWithoutAttributes(keystore);
+    const digits = keyId.slice(0, 8);
+    const first = withoutAttributes.includes(keyId)
+      ? `it signs nothing without its attributes: start the daemon and run \`ecdsa-mpc keys confirm\`, or run \`ecdsa-mpc keys terms ${digits} --name NAME --kinds KINDS\` at all holders; `
+      : '';
+    const next = `stored in ${state}; ${first}next, refresh the key: ecdsa-mpc refresh --key ${digits} --self ${self}`;
     printOutcome(
       backup,
       options,
-      { recovered: true, keyId, state, manifest: manifestFacts(manifest), warning },
+      { recovered: true, keyId, state, manifest: manifestFacts(manifest), warning, withoutAttributes },
       next,
     );
-    if (manifest === undefined) return;
-    if (!options.json) printLine(`  ${describeManifest(manifest)}`);
-    if (isSuperseded(backup.subject, manifest))
+    if (manifest !== undefined && !options.json) printLine(`  ${describeManifest(manifest)}`);
+    if (manifest !== undefined && isSuperseded(backup.subject, manifest))
       warn(`this backup is superseded: its manifest names epoch ${manifest.sharing.epoch}`);
+    return { withoutAttributes };
   });
 }
 

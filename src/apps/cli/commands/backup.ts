@@ -161,7 +161,7 @@ function recoverCommand(context: CommandContext): Command {
     .addOption(decryptWithOption())
     .option(
       '--trust <parties>',
-      'rely on these peers alone for key attributes, freezes and spend totals',
+      'rely on these peers alone for freezes, spend totals and changes of key attributes',
       namesOption,
     )
     .option(
@@ -175,9 +175,9 @@ function recoverCommand(context: CommandContext): Command {
       '--out <file>',
       'write the unencrypted share as 64 hex digits to this new file (mode 0600) instead of storing ' + 'it',
     )
-    .action(async (file: string, _options, self: Command) =>
-      (await import('../actions/backup-recover.js')).recover(file, self.optsWithGlobals(), context),
-    );
+    .action(async (file: string, _options, self: Command) => {
+      await (await import('../actions/backup-recover.js')).recover(file, self.optsWithGlobals(), context);
+    });
 }
 
 function epochsOption(text: string): Map<string, number> {

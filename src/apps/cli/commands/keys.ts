@@ -22,6 +22,7 @@ export function keysCommand(context: CommandContext): Command {
     .action(async (_options, self: Command) => (await actions()).keys(self.optsWithGlobals(), context))
     .addCommand(exportCommand(context))
     .addCommand(attributesCommand(context))
+    .addCommand(confirmCommand(context))
     .addCommand(freezeCommand(context))
     .addCommand(unfreezeCommand(context))
     .addCommand(forgetCommand(context));
@@ -65,6 +66,20 @@ function attributesCommand(context: CommandContext): Command {
       (await changeActions()).changeAttributes(key, self.optsWithGlobals(), context),
     );
   return withSubmitFlags(command);
+}
+
+function confirmCommand(context: CommandContext): Command {
+  return new Command('confirm')
+    .summary('check and accept the attributes of recovered keys')
+    .description(
+      'A share that was recovered without its manifest signs nothing. This command shows the name, message ' +
+        'types and state that the other holders report for each such key, and sets them at this party if you ' +
+        'type "yes". No other party has to agree, but the daemons must be running.',
+    )
+    .argument('[keys...]', 'reported names or id prefixes (default: all keys that lack their attributes)')
+    .action(async (keys: string[], _options, self: Command) =>
+      (await import('../actions/keys-confirm.js')).confirm(keys, self.optsWithGlobals(), context),
+    );
 }
 
 function freezeCommand(context: CommandContext): Command {

@@ -197,7 +197,9 @@ export class PolicyApprovals {
   }
 
   #isRecovering({ operation, key }: ApprovalRequest): boolean {
-    return operation === 'sign' && key !== undefined && recoveryStateOf(this.#context.store).isHeld(key);
+    return (
+      operation === 'sign' && key !== undefined && recoveryStateOf(this.#context.store).isRecovering(key)
+    );
   }
 
   /**

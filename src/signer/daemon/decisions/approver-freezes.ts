@@ -157,7 +157,8 @@ export class ApproverFreezes {
       const enough = Math.min(parties.length - 1, Math.floor(parties.length / 2) + 1);
       const recoveryState = recoveryStateOf(store);
       const isTrusted =
-        recoveryState.isHeld(freeze.key) && witnesses.some((peer) => recoveryState.trusted.includes(peer));
+        recoveryState.isRecovering(freeze.key) &&
+        witnesses.some((peer) => recoveryState.trusted.includes(peer));
       if (!isTrusted && witnesses.length < Math.max(1, enough)) throw error;
     }
     if (sender === self && freeze.policy !== policy?.hash)

@@ -10,6 +10,7 @@ import type { PartyName } from '../../../core/errors.js';
 import { hash } from '../../../core/transcript.js';
 import { printId } from '../../../mpc/protocol/key-share.js';
 import { nameOf } from '../../../policy/key-attributes.js';
+import { recoveryStateOf } from '../../party/backups/losses.js';
 import { inForce } from '../../party/sharings.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
@@ -53,13 +54,19 @@ export class AttributeDifferences {
 
   linkUp(peer: PartyName): void {
     for (const claims of this.#claims.values()) claims.delete(peer);
-    const keys = this.#context.store.list().filter((key) => holdersOf(key).includes(peer));
+    const keys = this.#context.store
+      .list()
+      .filter((key) => holdersOf(key).includes(peer) && this.#isKnown(key));
     this.#peers.sendList(peer, keys.map(claimOf), MAX_EPOCHS, (keys) => ({ isAnswer: false, keys }));
   }
 
   changed(keyId: Uint8Array): void {
     const [key] = this.#context.store.list([keyId]);
-    if (key !== undefined && this.#peers.update(printId(keyId), [key.terms, holdersOf(key)]))
+    if (
+      key !== undefined &&
+      this.#isKnown(key) &&
+      this.#peers.update(printId(keyId), [key.terms, holdersOf(key)])
+    )
       this.#peers.broadcast(holdersOf(key), { isAnswer: false, keys: [claimOf(key)] });
   }
 
@@ -75,9 +82,14 @@ export class AttributeDifferences {
       this.#claims.get(id)?.delete(peer);
       if (key === undefined || !differs(key, peer, claim)) return [];
       this.#claims.set(id, (this.#claims.get(id) ?? new Map()).set(peer, claim));
-      return [claimOf(key)];
+      return this.#isKnown(key) ? [claimOf(key)] : [];
     });
     if (!isAnswer && answers.length > 0) post(peer, 'attributes', { isAnswer: true, keys: answers });
+  }
+
+  /** The placeholders of a recovered key are no difference. The recovery says what to do about them. */
+  #isKnown({ keyId }: ListedKey): boolean {
+    return !recoveryStateOf(this.#context.store).lacksAttributes(printId(keyId));
   }
 
   list(): AttributeDifference[] {
@@ -85,7 +97,7 @@ export class AttributeDifferences {
     return [...this.#claims].flatMap(([id, claims]) => {
       const [key] = store.list([fromHex(id)!]);
       const others = [...claims].filter(([peer, claim]) => key !== undefined && differs(key, peer, claim));
-      if (key === undefined || others.length === 0) return [];
+      if (key === undefined || others.length === 0 || !this.#isKnown(key)) return [];
       const parties = others.map(([peer]) => peer).toSorted();
       const newer = others.find(([, { number }]) => number > key.terms.number)?.[0];
       // Suggest a command that changes nothing at this party, such as `keys enable` for a key that is already

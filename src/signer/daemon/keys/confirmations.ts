@@ -226,7 +226,7 @@ export class Confirmations {
   }
 
   #isRecovering(keyId: Uint8Array): boolean {
-    return recoveryStateOf(this.#context.store).isHeld(printId(keyId));
+    return recoveryStateOf(this.#context.store).isRecovering(printId(keyId));
   }
 
   /** Changes whenever this party's answer about the key does. */

@@ -198,7 +198,7 @@ export class Epochs {
     else if (ahead.length > 0) found.push(stale(self, own, reports.toSorted().join(', ')));
     // While this party is recovering, `recovery-step.ts` finds out whose share is right.
     for (const { peer, held } of behind)
-      if (held === null || !recoveryStateOf(store).isHeld(id))
+      if (held === null || !recoveryStateOf(store).isRecovering(id))
         found.push(stale(peer, held, `${self} has epoch ${own!.oldest}`));
     return found;
   }
@@ -214,7 +214,7 @@ export class Epochs {
   #sharesOf(key: ListedKey): EpochClaim {
     const claim = { key: key.keyId, held: epochRangeOf(key) };
     if (inForce(key).origin !== 'backup') return claim;
-    const isHeld = recoveryStateOf(this.#context.store).isHeld(printId(key.keyId));
+    const isHeld = recoveryStateOf(this.#context.store).isRecovering(printId(key.keyId));
     return { ...claim, recovered: isHeld ? 'held' : 'released' };
   }
 

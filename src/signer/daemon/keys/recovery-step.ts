@@ -71,14 +71,16 @@ export function nextStep(evidence: RecoveryEvidence): RecoveryStep {
 
 /**
  * Returns a reason to wait if a holder has another approval policy. This party's policy may come from an old
- * copy of the backup folder, and allow what the cluster has since forbidden.
+ * copy of the backup folder, and allow what the cluster has since forbidden. If the operator had to set the
+ * attributes, there may be no policy at all, so trust in a peer is then no way around it.
  */
 function whyPolicyMayBeOld(evidence: RecoveryEvidence): string | undefined {
   const holders = holdersOf(evidence);
-  if (trustedAmong(evidence, holders).length > 0) return undefined;
+  const mayTrust = evidence.stage !== 'agreed';
+  if (mayTrust && trustedAmong(evidence, holders).length > 0) return undefined;
   const others = holders.filter((peer) => evidence.withOtherPolicy?.includes(peer));
   if (others.length === 0) return undefined;
-  return `the approval policy differs at ${others.join(', ')}; run \`ecdsa-mpc approvals install FILE\` here with the current policy, or ${TRUST_HINT}`;
+  return `the approval policy differs at ${others.join(', ')}; run \`ecdsa-mpc approvals install FILE\` here with the current policy, or \`ecdsa-mpc approvals setup\` if this party has none${mayTrust ? `, or ${TRUST_HINT}` : ''}`;
 }
 
 /** Returns the holders that report the same attributes as this party has stored. */
@@ -220,23 +222,41 @@ function newerAttributesFrom(evidence: RecoveryEvidence, peer: PartyName): KeyAt
   return lacksAttributesAt(stage) || ahead > 0 || hasName ? { ...attributes, number } : undefined;
 }
 
-function newerAttributes(evidence: RecoveryEvidence): RecoveryStep | undefined {
+export interface ReportedAttributes {
+  readonly terms: KeyAttributes;
+  readonly parties: PartyName[];
+}
+
+/** Groups the holders that report newer attributes than the stored ones by what they report. */
+export function reportedAttributes(evidence: RecoveryEvidence): ReportedAttributes[] {
   const groups = groupBy(holdersOf(evidence), (peer) => {
     const attributes = newerAttributesFrom(evidence, peer);
     return attributes && `${textOf(attributes)} ${attributes.deletedAt === null}`;
   });
-  const [parties, another] = [...groups.values()].filter((group) => isCredible(evidence, group));
-  if (parties === undefined || another !== undefined) return undefined;
-  // If the holders report different numbers or deletion dates, take the safest ones: the lowest number and
-  // the latest date.
-  const all = parties.map((peer) => newerAttributesFrom(evidence, peer)!);
-  const deletedAt =
-    all
-      .map((attributes) => attributes.deletedAt)
-      .toSorted()
-      .at(-1) ?? null;
-  const number = Math.min(...all.map((attributes) => attributes.number));
-  return { do: 'take', terms: { ...all[0]!, deletedAt, number }, parties };
+  return Array.from(groups.values(), (parties) => {
+    // If the holders report different numbers or deletion dates, take the safest ones: the lowest number and
+    // the latest date.
+    const all = parties.map((peer) => newerAttributesFrom(evidence, peer)!);
+    const deletedAt =
+      all
+        .map((attributes) => attributes.deletedAt)
+        .toSorted()
+        .at(-1) ?? null;
+    const number = Math.min(...all.map((attributes) => attributes.number));
+    return { terms: { ...all[0]!, deletedAt, number }, parties };
+  });
+}
+
+/**
+ * Without a manifest, trust is not enough: the operator must see the attributes (`keys confirm`). Holders that
+ * are a quorum are still believed, because they can sign anything without this party.
+ */
+function newerAttributes(evidence: RecoveryEvidence): RecoveryStep | undefined {
+  const isBelieved = evidence.stage === 'unknown' ? satisfyPolicy : isCredible;
+  const [reported, another] = reportedAttributes(evidence).filter(({ parties }) =>
+    isBelieved(evidence, parties),
+  );
+  return reported === undefined || another !== undefined ? undefined : { do: 'take', ...reported };
 }
 
 /**
@@ -257,6 +277,8 @@ function objectionOf(evidence: RecoveryEvidence, peer: PartyName): string | unde
       ? `${peer} reports newer shares, which ${self} has recovered, but too few holders confirm them; start any holder that is down`
       : `${peer} reports newer shares; run \`ecdsa-mpc reshare --all --lost ${self}\` at ${peer}, or recover the newest backups`;
   }
+  // Placeholders conflict with nothing. The key waits for its attributes anyway.
+  if (stage === 'unknown') return undefined;
   // Normally a report conflicts only if its attributes are newer. But the manifest of an unconfirmed sharing
   // may be forged, with a high `number`. In that case any difference is a conflict, unless the peer is
   // recovering too.
@@ -266,12 +288,9 @@ function objectionOf(evidence: RecoveryEvidence, peer: PartyName): string | unde
     ? attributesOf(evidence, peer)
     : newerAttributesFrom(evidence, peer);
   if (attributes === undefined || textOf(attributes) === textOf(key.terms)) return undefined;
-  const allowsDefaults =
-    attributes.state === 'enabled' && key.terms.kinds.every((kind) => attributes.kinds.includes(kind));
-  // In the stage `single`, the backup had no manifest, so the key has default attributes. They do not
-  // conflict with a report that allows at least as much.
-  if (stage === 'single' && allowsDefaults) return undefined;
-  return `${peer} reports other attributes (${textOf(attributes)}), and too few holders confirm them; run \`ecdsa-mpc keys terms\` at ${peer}`;
+  const command =
+    stage === 'outdated' ? '`ecdsa-mpc keys confirm` here' : `\`ecdsa-mpc keys terms\` at ${peer}`;
+  return `${peer} reports other attributes (${textOf(attributes)}), and too few holders confirm them; run ${command}`;
 }
 
 /**
@@ -322,7 +341,9 @@ function whyNotReleased(evidence: RecoveryEvidence): string | undefined {
     return silent.length > 0
       ? noAnswer
       : `too few holders have shares that fit those of ${self}; recover the newest backups of each, or ${TRUST_HINT}`;
-  if (stage === 'unknown' || stage === 'usable' || (stage === 'outdated' && witnesses.length === 0))
+  if (stage === 'unknown' && reportedAttributes(evidence).length > 0)
+    return 'the attributes are missing, so nothing is signed; check and accept those of the other holders with `ecdsa-mpc keys confirm`';
+  if (stage === 'unknown' || (stage === 'outdated' && witnesses.length === 0))
     return `too few holders know the attributes; set them with \`ecdsa-mpc keys terms KEY --name NAME --kinds KINDS\`; if a holder has no share, first ${TRUST_HINT}`;
   return undefined;
 }

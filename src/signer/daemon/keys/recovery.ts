@@ -26,6 +26,8 @@ import {
   type RecoveryEvidence,
   type RecoveryReport,
   type RecoveryStep,
+  type ReportedAttributes,
+  reportedAttributes,
 } from './recovery-step.js';
 
 type RecoveryContext = Pick<
@@ -67,6 +69,7 @@ export class Recovery {
     this.#context = context;
     this.#recoveryState = recoveryStateOf(context.store);
     this.#recoveryState.noteIfEmpty(context.clock.now());
+    this.#recoveryState.reported = (key) => this.reported(fromHex(key)!).map(({ terms }) => terms);
   }
 
   linkUp(peer: PartyName): void {
@@ -152,6 +155,12 @@ export class Recovery {
   isAbandoned(keyId: Uint8Array): boolean {
     const evidence = this.#evidenceOn(keyId);
     return evidence !== undefined && isAbandoned(evidence);
+  }
+
+  /** Returns what the other holders say about the attributes of a key that lacks its own. */
+  reported(keyId: Uint8Array): ReportedAttributes[] {
+    const evidence = this.#evidenceOn(keyId);
+    return evidence === undefined ? [] : reportedAttributes(evidence);
   }
 
   /** Returns messages that say what is not fully recovered yet, and what the operator can do. */
@@ -243,7 +252,7 @@ export class Recovery {
     const { store, keys } = this.#context;
     const evidence = this.#evidenceOn(keyId);
     if (evidence === undefined) return;
-    const { key, stage, reports } = evidence;
+    const { key, reports } = evidence;
     const step = this.#stepOf(evidence);
     if (step.do === 'use') keys.useUnconfirmed(step.sharing);
     if (step.do === 'take') {
@@ -254,9 +263,8 @@ export class Recovery {
     if (step.do !== 'release') return;
     for (const { held } of reports.values())
       if (typeof held === 'object') store.backdateSharing(keyId, held.shid, held.since);
-    if (stage !== 'single') this.#reports.delete(printId(keyId));
-    const deleted = key.terms.deletedAt === null ? undefined : 'deleted';
-    keys.release(keyId, stage === 'single' ? 'usable' : deleted);
+    this.#reports.delete(printId(keyId));
+    keys.release(keyId, key.terms.deletedAt === null ? undefined : 'deleted');
   }
 
   #sendReports(peer: PartyName, keyIds: readonly Uint8Array[]): void {

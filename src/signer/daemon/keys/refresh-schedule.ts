@@ -374,7 +374,7 @@ export class RefreshSchedule implements Disposable {
     if (down !== undefined) return `${down} is down`;
     const stale = peers.find((peer) => differs(peer, id));
     if (stale !== undefined) return `the shares of ${self} and ${stale} do not fit together`;
-    if (recoveryStateOf(store).isHeld(id)) return 'the recovery is not complete';
+    if (recoveryStateOf(store).isRecovering(id)) return 'the recovery is not complete';
     return whyNoBackups(key);
   }
 }

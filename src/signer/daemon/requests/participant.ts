@@ -459,7 +459,7 @@ export class Participant implements Disposable {
   }
 
   #recoveryDelayOf({ request: { operation, facts } }: PeerRequest): Delay | undefined {
-    return operation.name === 'sign' && recoveryStateOf(this.#context.store).isHeld(facts.key!)
+    return operation.name === 'sign' && recoveryStateOf(this.#context.store).isRecovering(facts.key!)
       ? 'recovery'
       : undefined;
   }

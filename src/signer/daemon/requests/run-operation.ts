@@ -120,6 +120,7 @@ export async function runOperation(
         // The session name must be unique. A request never reuses an attempt number.
         name: `${id} ${number}`,
         shared: !exclusive,
+        isUnattended: first.from !== self && context.policyApprovals.mode !== 'manual',
         messages: requests.flatMap(({ messages }) => messages),
         presignatures: presignatures.length > 0 ? presignatures : undefined,
         presigned,

@@ -17,9 +17,7 @@ const oldLoss = z
   }));
 
 const common = { trusted: z.array(z.string()), folder: oldLoss.nullable() };
-const stageOfVersion1 = z
-  .enum(['held', 'usable', 'erased'])
-  .transform((state) => (state === 'usable' ? state : 'unknown'));
+const stageOfVersion1 = z.enum(['held', 'usable', 'erased']).transform(() => 'unknown');
 
 const oldLosses = z.union([
   z.strictObject({ version: z.literal(2), keys: z.record(z.string(), z.string()), ...common }),

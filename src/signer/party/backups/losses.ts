@@ -14,24 +14,18 @@ import { z } from 'zod';
 import { Secret } from '../../../core/bytes.js';
 import { MpcError, type PartyName } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
+import type { KeyAttributes } from '../../../policy/key-attributes.js';
 import { displayPath, jsonIn } from '../../storage/files/files.js';
 import { checkFileVersion } from '../../storage/files/folder-version.js';
 import type { PublicStore } from '../../storage/keystore/keystore.js';
 
 /**
- * The stages of a recovered key. `lacksTerms` means that the key has no trustworthy attributes. `isHeld`
- * means that the key is on hold: a daemon does not sign with it.
+ * The stages of a recovered key. `lacksTerms` means that the key has no trustworthy attributes, so that
+ * nothing signs with it. `isHeld` means that the key is on hold: a daemon does not sign with it.
  */
 const STAGES = {
-  /** The key was recovered from a folder without a manifest. */
+  /** The key was recovered without its manifest, so its stored attributes are placeholders. */
   unknown: { lacksTerms: true, isHeld: true },
-  /**
-   * The key was recovered from a single backup file without a manifest, so it has the default attributes. It
-   * moves to the stage `usable` if the other holders' attributes are no stricter than the defaults. It then
-   * signs with the default attributes.
-   */
-  single: { lacksTerms: true, isHeld: true },
-  usable: { lacksTerms: true, isHeld: false },
   /**
    * The attributes come from a manifest that may have been signed with an old share, and so possibly by a
    * thief. They are not trusted, even if they claim to be the newest revision.
@@ -54,6 +48,9 @@ export type RecoveryStage = keyof typeof STAGES;
 
 export const lacksAttributesAt = (stage: RecoveryStage): boolean => STAGES[stage].lacksTerms;
 
+/** Earlier releases wrote `single` and `usable` for a key that could sign without its manifest. */
+const STORED_STAGES = ['unknown', 'single', 'usable', 'outdated', 'unverified', 'agreed', 'deleted'] as const;
+
 const lossSchema = z.strictObject({
   /** The time at which the state folder was found empty or old, in milliseconds since 1970. */
   at: z.int(),
@@ -69,7 +66,7 @@ const lossSchema = z.strictObject({
 export const lossesSchema = z.strictObject({
   version: z.literal(3),
   /** The stage of each recovered key, by key id in hex. */
-  keys: z.record(z.string(), z.enum(Object.keys(STAGES) as RecoveryStage[])),
+  keys: z.record(z.string(), z.enum(STORED_STAGES)),
   /**
    * The peers that the operator named with `--trust` in the last recovery. If all of them report the same,
    * this party believes it, even if they are not a quorum.
@@ -113,6 +110,8 @@ export class RecoveryState {
    * this field. Without a daemon there are no reports, so the default returns false.
    */
   lacksShare: (peer: PartyName, key: string) => boolean = () => false;
+  /** The attributes that the other holders have reported for a recovered key. A daemon sets this field, too. */
+  reported: (key: string) => readonly KeyAttributes[] = () => [];
   changed: () => void = () => {};
   readonly #store: PublicStore;
   #file: LossesFile;
@@ -129,7 +128,7 @@ export class RecoveryState {
   }
 
   get holdsAny(): boolean {
-    return Object.values(this.#file.keys).some((stage) => STAGES[stage].isHeld);
+    return Object.keys(this.#file.keys).some((key) => this.isRecovering(key));
   }
 
   get trusted(): readonly PartyName[] {
@@ -154,20 +153,17 @@ export class RecoveryState {
   }
 
   stageOf(key: string): RecoveryStage | undefined {
-    return this.#file.keys[key];
+    const stage = this.#file.keys[key];
+    return stage === 'single' || stage === 'usable' ? 'unknown' : stage;
   }
 
   lacksAttributes(key: string): boolean {
     return STAGES[this.stageOf(key) ?? 'deleted'].lacksTerms;
   }
 
-  isHeld(key: string): boolean {
-    return STAGES[this.stageOf(key) ?? 'deleted'].isHeld;
-  }
-
-  /** Whether the recovery of the key is unfinished: the key lacks its attributes, or is on hold. */
+  /** Whether the recovery of the key is unfinished. The key is then on hold. */
   isRecovering(key: string): boolean {
-    return this.lacksAttributes(key) || this.isHeld(key);
+    return STAGES[this.stageOf(key) ?? 'deleted'].isHeld;
   }
 
   /** Whether the attributes of the key are missing, or may be outdated. */
@@ -199,7 +195,7 @@ export class RecoveryState {
 
   /** Records that this party has approved all attributes of the key. */
   markAttributesApproved(key: string): void {
-    this.setStage(key, this.isHeld(key) ? 'agreed' : undefined);
+    this.setStage(key, this.isRecovering(key) ? 'agreed' : undefined);
   }
 
   /**
@@ -274,12 +270,24 @@ export class RecoveryState {
 /** Returns the single {@link RecoveryState} instance of a key store. */
 export const recoveryStateOf = memoized((store: PublicStore) => new RecoveryState(store));
 
-/** Throws `DISAGREEMENT` if the key was recovered and is still on hold. `key` is the id in hex. */
-export function checkNotOnHold(store: PublicStore, key: string): void {
-  if (!recoveryStateOf(store).isHeld(key)) return;
+/** Throws `DISAGREEMENT` if the key was recovered and lacks its attributes. `key` is the id in hex. */
+export function checkHasAttributes(store: PublicStore, key: string): void {
+  if (!recoveryStateOf(store).lacksAttributes(key)) return;
   throw new MpcError(
     'DISAGREEMENT',
-    `${store.party} has recovered the key ${key}, and waits until its other holders agree on its attributes`,
+    `${store.party} has recovered the key ${key} without its attributes, so it signs nothing`,
+    {
+      hint: `check and accept those of the other holders with \`ecdsa-mpc keys confirm\`; without daemons, all holders run \`ecdsa-mpc keys terms ${key.slice(0, 8)} --name NAME --kinds KINDS\``,
+    },
+  );
+}
+
+/** Throws `DISAGREEMENT` if the key was recovered and is still on hold. `key` is the id in hex. */
+export function checkNotOnHold(store: PublicStore, key: string): void {
+  if (!recoveryStateOf(store).isRecovering(key)) return;
+  throw new MpcError(
+    'DISAGREEMENT',
+    `${store.party} has recovered the key ${key}, and waits until its other holders agree on its attributes and the approval policy`,
     { hint: `see what is missing: ecdsa-mpc status --self ${store.party}` },
   );
 }

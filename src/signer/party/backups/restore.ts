@@ -25,8 +25,6 @@ export interface BackupFile {
 export interface DecryptedBackup extends BackupFile {
   readonly share: Secret;
   readonly manifest: BackupManifest | undefined;
-  /** Whether the user named this file itself, rather than its folder. */
-  readonly isSingle?: boolean;
   /** A backup of the same share that uses a newer recovery key. See replaced-key.ts. */
   readonly newer: BackupFile | undefined;
 }
@@ -36,12 +34,12 @@ export interface DecryptedBackup extends BackupFile {
  * {@link storeRecovered}.
  */
 export function restoreShare(store: Keystore, cluster: ClusterConfig, opened: DecryptedBackup): void {
-  const { backup, share, manifest, isSingle, newer } = opened;
+  const { backup, share, manifest, newer } = opened;
   const { keyId } = backup.subject;
   const isManifestUsable = manifest !== undefined && whyOverruled(manifest, store.key(keyId)) === undefined;
   const origin = (isManifestUsable && manifest.pending) || 'backup';
   const lastKey = fingerprint((newer ?? opened).backup.recipient);
-  storeRecovered(store, cluster, backup.subject, share, !isSingle, origin, lastKey);
+  storeRecovered(store, cluster, backup.subject, share, origin, lastKey);
   recordFound(store, opened);
   if (newer !== undefined) recordFound(store, newer);
 }

@@ -23,6 +23,8 @@ import {
 } from '../../../mpc/protocol/key-share.js';
 import type { Compute } from '../../../mpc/protocol/session/run.js';
 import { isSameSharing } from '../../../mpc/protocol/stored-sharing.js';
+import { defaultKindsOn } from '../../../policy/content/content.js';
+import { DEFAULT_ATTRIBUTES } from '../../../policy/key-attributes.js';
 import type { ClusterConfig } from '../../config/cluster.js';
 import { checkNewFile, displayPath, PUBLIC, readText, writeNewFile } from '../../storage/files/files.js';
 import type { Keystore, SharingInfo, StoredKey } from '../../storage/keystore/keystore.js';
@@ -33,7 +35,6 @@ import type { backupField } from './backup-field.js';
 import { BackupMaker } from './backup-maker.js';
 import { recoveryStateOf } from './losses.js';
 import { manifestsOf } from './manifests.js';
-import { recoveredAttributes } from './recovered-attributes.js';
 
 export interface BackupTarget {
   readonly recipient: Recipient;
@@ -148,12 +149,11 @@ export function confirmedOf(key: StoredKey): Sharing {
 
 /**
  * Stores the share `x`, which was decrypted from the backup that `subject` describes. A backup does not
- * contain the key's attributes (name, message types and state), so a key that is not yet stored gets default
- * attributes.
+ * contain the key's attributes (name, message types and state), so a key that is not yet stored gets
+ * placeholders, and signs nothing until the real attributes are known.
  *
- * - If `needsAttributes` is set, a daemon does not sign with the key until the real attributes are known.
- * - `newestRecoveryKey` is the fingerprint of the recovery key that the share's newest backup uses (see
- *   replaced-key.ts).
+ * `newestRecoveryKey` is the fingerprint of the recovery key that the share's newest backup uses (see
+ * replaced-key.ts).
  *
  * Throws `BACKUP` if the backup belongs to another party, or if its share is already stored or superseded.
  * Throws `CONFIG` if the key's parties are not all in the cluster.
@@ -163,7 +163,6 @@ export function storeRecovered(
   cluster: ClusterConfig,
   subject: BackupSubject,
   x: Secret,
-  needsAttributes = false,
   origin: SharingInfo['origin'] = 'backup',
   newestRecoveryKey?: string,
 ): void {
@@ -177,8 +176,7 @@ export function storeRecovered(
   const id = printId(keyId);
   const hasAttributes = keystore.key(keyId) !== undefined && !losses.lacksAttributes(id);
   const stage = losses.stageOf(id);
-  const stageWithoutAttributes =
-    stage === 'unknown' || stage === 'outdated' ? stage : needsAttributes ? 'unknown' : 'single';
+  const stageWithoutAttributes = stage === 'outdated' ? stage : 'unknown';
   losses.noteIfEmpty(keystore.clock.now());
   losses.trust([]);
   if (newestRecoveryKey !== undefined) losses.noteRecoveryKey(newestRecoveryKey);
@@ -188,7 +186,7 @@ export function storeRecovered(
   // single sharing. `addSharing` below adds a second sharing, so mark the attributes as outdated.
   if (stage === 'unverified' && !keystore.key(keyId)?.sharings.some(({ confirmed }) => confirmed))
     losses.outdate(id);
-  keystore.addSharing(share, origin, undefined, recoveredAttributes(curve.name));
+  keystore.addSharing(share, origin, undefined, { ...DEFAULT_ATTRIBUTES, kinds: defaultKindsOn(curve.name) });
   // The share is at least as old as its backup.
   const madeAt = dateInLabel(subject.label);
   if (madeAt !== undefined) keystore.backdateSharing(keyId, shid, madeAt);

@@ -126,9 +126,10 @@ export const attributes: CallableOperation<z.output<typeof params>, AttributesRe
     const stored = chooseKey(store, key);
     // An omitted attribute keeps its stored value. In a daemon (only there is `fingerprintOf` set), all
     // parties adopt the initiator's stored value, so that value must be correct. Without daemons, the parties
-    // compare their values instead.
-    if (fingerprintOf !== undefined && (name === undefined || kinds === undefined))
+    // compare their values instead, but they may all have the same placeholder for the message types.
+    if (kinds === undefined || (fingerprintOf !== undefined && name === undefined))
       checkAttributesKnown(store, stored);
+    const current = { ...stored, terms: newestKnown(store, stored) };
     const { sharing } = newestOf(stored);
     checkParties(cluster, sharing);
     const wanted = kinds ?? kindsField.parse(stored.terms.kinds);
@@ -137,10 +138,10 @@ export const attributes: CallableOperation<z.output<typeof params>, AttributesRe
       operation: 'terms',
       ...commonFieldsFor({ clock, random, client, note }),
       key: stored.keyId,
-      number: effectiveRevisionOf(stored.terms, clock) + 1,
+      number: effectiveRevisionOf(current.terms, clock) + 1,
       name: name ?? stored.terms.name,
       kinds: wanted,
-      state: state ?? keptState(stored),
+      state: state ?? keptState(current),
     };
   },
 
@@ -177,15 +178,24 @@ export const attributes: CallableOperation<z.output<typeof params>, AttributesRe
  * holders.
  */
 function checkAttributesKnown(store: KeyHolder['store'], { keyId }: StoredKey): void {
-  const stage = recoveryStateOf(store).stageOf(printId(keyId));
-  if (stage !== 'unknown' && stage !== 'outdated') return;
+  if (!recoveryStateOf(store).lacksAttributes(printId(keyId))) return;
   throw new MpcError(
     'USAGE',
     `${store.party} has recovered the key ${printId(keyId)}, and does not know its name and message types yet`,
     {
-      hint: 'run the command at another party, or give both to `ecdsa-mpc keys terms`: --name and --kinds',
+      hint: 'run `ecdsa-mpc keys confirm` first, or give both to `ecdsa-mpc keys terms`: --name and --kinds',
     },
   );
+}
+
+/**
+ * Returns the attributes that a change must follow. For a key that lacks its own, these are the newest that a
+ * holder reports: the holders refuse a lower revision number, and a key that they have disabled must stay so.
+ */
+function newestKnown(store: KeyHolder['store'], { keyId, terms }: StoredKey): KeyAttributes {
+  const losses = recoveryStateOf(store);
+  const reported = losses.lacksAttributes(printId(keyId)) ? losses.reported(printId(keyId)) : [];
+  return reported.reduce((newest, each) => (each.number > newest.number ? each : newest), terms);
 }
 
 /**
@@ -253,7 +263,7 @@ export function holdersOf(
  * `changed`. Succeeds only once all participants have stored them.
  */
 export async function changeAttributes(
-  { keys, session, name: id, clock, gate }: Pick<KeyContext, 'gate' | 'keys' | 'session' | 'name' | 'clock'>,
+  { keys, session, name: id, clock, gate, isUnattended }: KeyContext,
   { key, number }: Pick<AttributeChange, 'key' | 'number'>,
   text: string,
   changed: Partial<KeyAttributes>,
@@ -284,7 +294,7 @@ export async function changeAttributes(
       await gate();
       const highest = await agreeOnNumber(run, number, maxRevisionAt(clock.now()));
       if (changed.kinds === undefined) keys.changeState(key, { ...changed, number: highest });
-      else keys.changeAttributes(key, { ...stored.terms, ...changed, number: highest });
+      else keys.changeAttributes(key, { ...stored.terms, ...changed, number: highest }, isUnattended);
       isStored = true;
       await run.confirm(storedRound, run.sid);
       return { sharing };

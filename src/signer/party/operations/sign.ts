@@ -28,7 +28,7 @@ import { signedOriginalSchema } from '../../../policy/content/signed-original.js
 import type { ClusterConfig } from '../../config/cluster.js';
 import { MAX_ROWS, paymentRequestField, predecessorsField } from '../../storage/audit/fields.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
-import { checkNoSolanaPayment } from '../backups/recovered-attributes.js';
+import { checkHasAttributes } from '../backups/losses.js';
 import { checkComplete, checkEnabled, checkParties, chooseKey } from '../choose-key.js';
 import { checkUnfrozen, frozenLast } from '../freezes/check.js';
 import { gated } from '../gate.js';
@@ -116,6 +116,7 @@ export const sign: CallableOperation<z.output<typeof order>, SignRequest, typeof
     const stored = chooseKey(store, key);
     const { sharing } = newestOf(stored);
     checkComplete(stored);
+    checkHasAttributes(store, printId(stored.keyId));
     checkEnabled(stored, store.party, 'USAGE');
     checkParties(cluster, sharing);
     const { parties, policy, keyId } = sharing;
@@ -161,7 +162,6 @@ export const sign: CallableOperation<z.output<typeof order>, SignRequest, typeof
     if (other !== undefined)
       throw refused(`the key signs ${kinds.join(', ')} at ${party.store.party}, not ${other.kind}`);
     checkPaymentTags(asked);
-    checkNoSolanaPayment(party.store, inForce(stored).sharing, items);
     return signers;
   },
 

@@ -73,9 +73,12 @@ export async function recoverOne(
   const isRepeated = store
     .key(backup.subject.keyId)
     ?.sharings.some(({ sharing }) => isSameSharing(sharing, backup.subject));
+  // An interrupted run may have stored the share, but not the attributes, without which it signs nothing.
+  const isUnfinished =
+    manifest !== undefined && recoveryStateOf(store).lacksAttributes(printId(backup.subject.keyId));
   await noteLaterKeys(store, [{ file, backup }, ...others]);
   try {
-    if (!(trust && isRepeated)) restoreShare(store, cluster, opened);
+    if (!(isRepeated && (trust || isUnfinished))) restoreShare(store, cluster, opened);
   } finally {
     // The warning is useful even if `restoreShare` throws, for example because the share is already stored.
     checkRecoveryKey();

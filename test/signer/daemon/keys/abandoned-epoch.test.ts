@@ -62,7 +62,7 @@ async function recover(
   using store = await holders.daemons.homes.open(party);
   for (const known of copies) {
     using share = shareOf(known, party);
-    storeRecovered(store, cluster, { ...known.sharing, party, label: 'backup' }, share.x, true);
+    storeRecovered(store, cluster, { ...known.sharing, party, label: 'backup' }, share.x);
     restoreManifest(new KeyRing(store, NO_LOG), manifestOf(known, { party, attributes }));
   }
   recoveryStateOf(store).trust(trust);

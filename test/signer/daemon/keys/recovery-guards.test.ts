@@ -2,9 +2,9 @@
 // peers are simulated.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Secret } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
-import type { CurveName } from '#src/mpc/crypto/curve/names.js';
 import { printId } from '#src/mpc/protocol/key-share.js';
 import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '#src/policy/key-attributes.js';
 import type { DaemonContext } from '#src/signer/daemon/context.js';
@@ -12,8 +12,7 @@ import { Recovery } from '#src/signer/daemon/keys/recovery.js';
 import { reportFor } from '#src/signer/daemon/keys/recovery-report.js';
 import type { RecoveryReport } from '#src/signer/daemon/keys/recovery-step.js';
 import { awaitedWitnesses } from '#src/signer/daemon/limits/lost-witnesses.js';
-import { recoveryStateOf } from '#src/signer/party/backups/losses.js';
-import { checkNoSolanaPayment } from '#src/signer/party/backups/recovered-attributes.js';
+import { checkHasAttributes, recoveryStateOf } from '#src/signer/party/backups/losses.js';
 import { NO_LOG } from '#src/signer/party/key-log.js';
 import { KeyRing } from '#src/signer/party/key-ring.js';
 import { Keystore } from '#src/signer/storage/keystore/keystore.js';
@@ -32,9 +31,9 @@ const heldWith = (attributes: Partial<KeyAttributes>): Held => ({
 });
 
 /** Creates alice's state just after she recovered one key into an empty state folder. */
-function recovered(curve: CurveName = 'P-256') {
+function recovered() {
   const store = Keystore.inMemory('alice');
-  using share = testKey(curve, POLICY).share(1);
+  using share = testKey('P-256', POLICY).share(1);
   const { sharing } = share;
   const { keyId } = sharing;
   recoveryStateOf(store).noteIfEmpty(LOST_AT);
@@ -71,14 +70,18 @@ test('skips a damaged key, but does not hide other errors', (t) => {
     assert.throws(() => bothTell('none'), /a bug/);
 });
 
-test('treats only a `bytes` message that contains the Ed25519 public key as a possible payment', () => {
-  const check = (curve: CurveName, kind: string): void => {
-    const { store, sharing } = recovered(curve);
-    checkNoSolanaPayment(store, sharing, [{ kind, path: [], message: sharing.publicKey.toUncompressed() }]);
+test('a key that an earlier release let sign without its manifest now lacks its attributes', () => {
+  const store = Keystore.inMemory('alice');
+  const file = {
+    version: 3,
+    keys: { a: 'single', b: 'usable' },
+    trusted: [],
+    folder: null,
+    recoveryKeys: [],
   };
-  assert.throws(() => check('Ed25519', 'bytes'), /could be a payment/);
-  check('Ed25519', 'ssh');
-  check('P-256', 'bytes');
+  store.writeOwn('losses', Secret.own(new TextEncoder().encode(JSON.stringify(file))));
+  assert.deepEqual(recoveryStateOf(store).keys, ['a', 'b']);
+  for (const key of ['a', 'b']) assert.throws(() => checkHasAttributes(store, key), { code: 'DISAGREEMENT' });
 });
 
 test('trusting a peer unblocks the daily limits only after that peer has sent its spend totals', () => {

@@ -81,7 +81,7 @@ test('accepts newer attributes only from holders that satisfy the signing policy
   );
   waits(
     stepOf(allThree, { bob: {}, charlie: { number: 9 } }, { stage: 'unknown', terms: DEFAULT_ATTRIBUTES }),
-    /too few/,
+    /keys confirm/,
   );
   waits(stepOf(twoOfThree, { bob: NEWER, charlie: {} }), /other attributes/);
   waits(stepOf(twoOfThree, { bob: NEWER, charlie: {} }, { trusted: ['bob', 'charlie'] }), /other attributes/);
@@ -143,16 +143,15 @@ test('does not advise to recover newer shares that the party has recovered alrea
   waits(after({ confirmed: 2, ...holding() }), /recover the newest backups/);
 });
 
-test('without attributes, only a key from a single backup file can sign, and only if its holders allow that', () => {
-  const after = (stage: RecoveryStage, says: Says): RecoveryStep =>
-    stepOf(allThree, { bob: says, charlie: says }, { stage, terms: DEFAULT_ATTRIBUTES });
-  for (const stage of ['unknown', 'usable'] as const)
-    waits(after(stage, { held: 'lost' }), /keys terms KEY --name/);
-  released(after('single', { held: 'lost' }));
-  released(after('single', { kinds: ['text', 'bytes'] }));
-  waits(after('single', {}), /other attributes/);
-  waits(after('single', { kinds: ['bytes'], state: 'disabled' }), /other attributes/);
-  waits(after('unverified', { kinds: ['bytes'] }), /other attributes/);
+test('without a manifest, a key takes attributes only from a quorum, and not from a trusted peer', () => {
+  const lacking = { stage: 'unknown' as RecoveryStage, terms: DEFAULT_ATTRIBUTES };
+  const lost: Says = { held: 'lost' };
+  waits(stepOf(allThree, { bob: lost, charlie: lost }, lacking), /keys terms KEY --name/);
+  waits(stepOf(allThree, { bob: DEFAULT_ATTRIBUTES, charlie: DEFAULT_ATTRIBUTES }, lacking), /keys confirm/);
+  waits(stepOf(stored(2, 2), { bob: {} }, { ...lacking, trusted: ['bob'] }), /keys confirm/);
+  takes(stepOf(twoOfThree, { bob: {}, charlie: {} }, lacking), {}, 'bob', 'charlie');
+  const bytes = { kinds: ['bytes'] };
+  waits(stepOf(allThree, { bob: bytes, charlie: bytes }, { terms: DEFAULT_ATTRIBUTES }), /other attributes/);
 });
 
 test('a recovered share stays held while the holders that are not recovering use other shares', () => {

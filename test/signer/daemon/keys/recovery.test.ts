@@ -13,7 +13,6 @@ import { recoveryStateOf } from '#src/signer/party/backups/losses.js';
 import { storeRecovered } from '#src/signer/party/backups/stored-backup.js';
 import { type OperationName, operationOf, type ParamsOf } from '#src/signer/party/operations/table.js';
 import { sharesSince } from '#src/signer/party/share-age.js';
-import { keyAt } from '#src/signer/party/signing/scheme.js';
 import { runCommand } from '#src/signer/service/commands.js';
 import type { ServiceParts } from '#src/signer/service/parts.js';
 import { PAYEE } from '../../../support/approvals/approvals.js';
@@ -35,7 +34,6 @@ import {
   signContent,
 } from '../../../support/daemons/daemons.js';
 import { type Replacement, replaceMachine } from '../../../support/daemons/recovering.js';
-import { solanaTransfer } from '../../../support/input/solana.js';
 import { until } from '../../../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -108,7 +106,7 @@ test("one peer's report does not restore attributes, and meanwhile the key canno
     /waits until its other holders agree/,
   );
 
-  await until(() => /too few holders confirm them/.test(daemon.recovery.problems().join()), 'the difference');
+  await until(() => /keys confirm/.test(daemon.recovery.problems().join()), 'the difference');
   await bob.daemon.ask(refreshContent(sharing), nobody());
   assert.deepEqual([attributesAt('alice'), isBack('alice')], [DEFAULT_ATTRIBUTES, false]);
   await assertWaitsForAlice(daemons, sharing);
@@ -141,35 +139,91 @@ test('a recovered key stays held while a holder has another approval policy, unt
 
 test('the operator can trust one peer', async () => {
   const trusting = await start();
-  await trusting.replace('alice', { trust: ['bob'] });
+  await trusting.replace('alice', { from: 'manifest', trust: ['bob'] });
   trusting.daemons.kill('charlie');
   await trusting.daemons.start('alice');
-  await until(() => trusting.termsAt('alice').name === 'treasury', 'the word of bob');
+  await until(() => trusting.isBack('alice'), 'the word of bob');
 });
 
-test('an Ed25519 key that all holders recovered from single backups signs bytes, but no payment without attributes', async () => {
-  using edwards = new DaemonsWithKey(PARTIES, 2, curveByName('Ed25519'));
-  const { daemons, sharing, key, replace } = await start({ ...TREASURY, kinds: ['solana'] }, {}, edwards);
-  for (const self of PARTIES) await replace(self, { from: 'single file' });
-  await daemons.startAll();
-  await until(
-    () => PARTIES.every((self) => !recoveryStateOf(daemons.at(self).keystore).isHeld(key)),
-    'the release',
+const confirmAt = async (daemons: Daemons, self: PartyName): Promise<void> => {
+  const parts = daemons.at(self) as unknown as ServiceParts;
+  const { keyId, reports } = await until(async () => {
+    const { keys } = await runCommand(parts, 'reported-terms', {}, nobody());
+    return keys.find((key) => key.reports.length > 0);
+  }, 'the reports');
+  await runCommand(parts, 'confirm-terms', { key: keyId, terms: reports[0]!.terms }, nobody());
+};
+
+const allThree = new DaemonsWithKey(PARTIES, 3, curveByName('Ed25519'));
+after(() => allThree[Symbol.dispose]());
+
+test('without its manifest a share signs nothing, whatever the peers report or change, until the operator confirms', async () => {
+  const {
+    daemons,
+    key,
+    replace,
+    termsAt: attributesAt,
+    isBack,
+    order: submit,
+  } = await start(DEFAULT_ATTRIBUTES, {}, allThree);
+  await replace('alice', { trust: ['bob'] });
+  const alice = await daemons.start('alice');
+  await until(() => /keys confirm/.test(alice.daemon.recovery.problems().join()), 'the advice');
+  const items = [{ message: Buffer.from('hello') }];
+  const withoutDaemon = {
+    cluster: alice.context.cluster,
+    store: alice.keystore,
+    clock: alice.context.clock,
+    random: alice.context.random,
+  };
+  const isLacking = { code: 'DISAGREEMENT', hint: /keys confirm/ };
+  assert.throws(() => operationOf('sign').requestOf({ key, items }, withoutDaemon), isLacking);
+  assert.throws(() => operationOf('terms').requestOf({ key, state: 'enabled' }, withoutDaemon), {
+    code: 'USAGE',
+  });
+
+  await submit('bob', 'terms', { name: 'treasury', kinds: ['bytes'] });
+  await settled();
+  assert.throws(() => submit('alice', 'sign', { items }), isLacking);
+
+  await confirmAt(daemons, 'alice');
+  await until(() => isBack('alice'), 'the release');
+  assert.deepEqual(attributesAt('alice'), attributesAt('bob'));
+  await submit('alice', 'sign', { items });
+  const again = { key, terms: DEFAULT_ATTRIBUTES };
+  await assert.rejects(
+    async () => await runCommand(alice as unknown as ServiceParts, 'confirm-terms', again, nobody()),
+    { code: 'USAGE' },
   );
-  const { daemon, context } = daemons.at('alice');
-  assert.match(daemon.recovery.problems()[0]!, /too few holders know the attributes/);
-  const sign = (message: Uint8Array, path?: string) =>
-    daemon.ask(
-      operationOf('sign').requestOf({ key, items: [{ message, path }] }, { ...context, client: undefined }),
-      nobody(),
-    );
-  const paymentAt = (path: number[]) => solanaTransfer(keyAt(sharing, path).publicKey.toBytes());
-  await sign(Buffer.from('hello'));
-  await assert.rejects(async () => await sign(paymentAt([])), /could be a payment on Solana/);
-  await assert.rejects(async () => await sign(paymentAt([0, 5]), '0/5'), /could be a payment on Solana/);
-  for (const self of PARTIES)
-    daemons.at(self).context.keys.changeAttributes(sharing.keyId, DEFAULT_ATTRIBUTES);
-  await sign(paymentAt([]));
+});
+
+test("the operator's own attributes follow the holders' revision, and leave a disabled key disabled", async () => {
+  const disabled: KeyAttributes = { ...DEFAULT_ATTRIBUTES, name: 'treasury', state: 'disabled', number: 7 };
+  const {
+    daemons,
+    replace,
+    termsAt: attributesAt,
+    isBack,
+    order: submit,
+  } = await start(disabled, {}, allThree);
+  await replace('alice');
+  const { daemon } = await daemons.start('alice');
+  await until(() => /keys confirm/.test(daemon.recovery.problems().join()), 'the reports');
+  await submit('alice', 'terms', { name: 'vault', kinds: ['solana'] });
+  await until(() => isBack('alice'), 'the release');
+  assert.deepEqual(attributesAt('bob'), { ...disabled, name: 'vault', kinds: ['solana'], number: 8 });
+});
+
+test('a confirmed key stays held until the operator has installed an approval policy, even with trust', async () => {
+  const current = policyWith({ name: 'all', operation: 'refresh', approvals: 1 });
+  const { daemons, replace, isBack } = await start(DEFAULT_ATTRIBUTES, { policy: current }, allThree);
+  await replace('alice', { trust: ['bob'] });
+  const alice = await daemons.start('alice', {});
+  await confirmAt(daemons, 'alice');
+  await until(() => /approval policy differs/.test(alice.daemon.recovery.problems().join()), 'the advice');
+  assert.deepEqual([isBack('alice'), alice.context.policyApprovals.file.policy], [false, undefined]);
+  await runCommand(alice as unknown as ServiceParts, 'install-approvals', { text: current }, nobody());
+  await until(() => isBack('alice'), 'the release');
 });
 
 const policy = policyWith({
@@ -250,13 +304,13 @@ test("a party that waits for a key's attributes never sends its defaults to the 
 
 test('trust in a peer applies to one recovery, and not to the next', async () => {
   const { daemons, sharing, replace, isBack } = await start();
-  await replace('alice', { trust: ['bob'] });
+  await replace('alice', { from: 'manifest', trust: ['bob'] });
   daemons.kill('charlie');
   const { keystore, context } = await daemons.start('alice');
   await until(() => isBack('alice'), 'the word of bob');
   using share = keystore.loadShare(sharing.keyId, sharing.shid);
   keystore.eraseKey(sharing.keyId);
-  storeRecovered(keystore, context.cluster, { ...sharing, party: 'alice', label: 'backup' }, share.x, true);
+  storeRecovered(keystore, context.cluster, { ...sharing, party: 'alice', label: 'backup' }, share.x);
   const { daemon } = await daemons.restart('alice');
   await settled();
   assert.match(daemon.recovery.problems().join(), /no answer from charlie/);
@@ -292,6 +346,7 @@ test('without manifests, a quorum with mutual trust sets the attributes and resh
   );
   await assert.rejects(ask(daemons, 'alice', sharing), /waits until its other holders agree/);
   await submit('alice', 'terms', { name: 'treasury', kinds: ['bytes'] });
+  await confirmAt(daemons, 'bob');
   await until(() => PARTIES.every(isBack), 'the release');
   await submit('alice', 'reshare', { lost: ['charlie'] });
   assert.equal(attributesAt('charlie').name, 'treasury');
@@ -414,7 +469,6 @@ test('peers without shares do not cause a recovered key to be deleted, but its o
 });
 
 test('a recovered deletion erases the share only if the holders that agree satisfy the signing policy', async () => {
-  using allThree = new DaemonsWithKey(PARTIES, 3, curveByName('Ed25519'));
   const due: KeyAttributes = { ...BYTES, state: 'pending-deletion', deletedAt: '2021-01-01T00:00:00.000Z' };
   for (const keys of [shared, allThree]) {
     const { daemons, sharing, replace } = await start(due, {}, keys);

@@ -112,9 +112,9 @@ test('a recovered key is put on hold before its share is stored, and the recover
   }
   using keystore = await openKeystore(path);
   const stage = () => recoveryStateOf(keystore).stageOf(printId(share.sharing.keyId));
-  assert.deepEqual([keystore.keys().length, stage()], [0, 'single']);
+  assert.deepEqual([keystore.keys().length, stage()], [0, 'unknown']);
   recover(keystore, share);
-  assert.deepEqual([keystore.keys().length, stage()], [1, 'single']);
+  assert.deepEqual([keystore.keys().length, stage()], [1, 'unknown']);
 });
 
 test('refuses a backup that is superseded, is another party’s, has unknown parties, or is forged', async () => {
