@@ -307,7 +307,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'peers are sent the text of every failure',
     file: 'mpc/protocol/session/blame',
-    edits: [['SHARED.has(error.code) ?', 'true ?']],
+    edits: [['isDisclosed ?', 'true ?']],
     test: 'mpc/protocol/session/blame',
     named: 'peers are told what concerns them',
   },
