@@ -40,6 +40,13 @@ export const mutants: readonly Mutant[] = [
     named: 'without its manifest a share signs nothing',
   },
   {
+    name: 'a trusted peer that knows the attributes sets them without the operator',
+    file: 'signer/daemon/requests/run-operation',
+    edits: [['reported(facts.key).length > 0', 'false']],
+    test,
+    named: 'without its manifest a share signs nothing',
+  },
+  {
     name: 'one operator changes the attributes of any key',
     file: 'signer/service/recovered-keys',
     edits: [['!recoveryStateOf(store).lacksAttributes(key)', 'false']],

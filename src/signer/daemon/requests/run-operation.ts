@@ -8,6 +8,7 @@ import { toHex } from '../../../core/bytes.js';
 import { asMpcError, invariant } from '../../../core/errors.js';
 import { printId } from '../../../mpc/protocol/key-share.js';
 import type { Presignature } from '../../../mpc/protocol/presign.js';
+import { recoveryStateOf } from '../../party/backups/losses.js';
 import type { EventSink, PartyEvent } from '../../party/events.js';
 import type { OperationOutcome, RunContext } from '../../party/operation.js';
 import { reportsNewShares } from '../../party/operations/table.js';
@@ -120,7 +121,7 @@ export async function runOperation(
         // The session name must be unique. A request never reuses an attempt number.
         name: `${id} ${number}`,
         shared: !exclusive,
-        isUnattended: first.from !== self && context.policyApprovals.mode !== 'manual',
+        isUnattended: step === 'terms' && isUnattended(context, first),
         messages: requests.flatMap(({ messages }) => messages),
         presignatures: presignatures.length > 0 ? presignatures : undefined,
         presigned,
@@ -152,6 +153,19 @@ export async function runOperation(
       return own;
     });
   });
+}
+
+/**
+ * See `KeyContext`. If no holder knows the attributes of a recovered key, the operator of a trusted peer may
+ * set them for all.
+ */
+function isUnattended(
+  { self, store, policyApprovals }: Pick<DaemonContext, 'self' | 'store' | 'policyApprovals'>,
+  { from, facts }: ValidRequest,
+): boolean {
+  if (from === self || policyApprovals.mode === 'manual') return false;
+  const { trusted, reported } = recoveryStateOf(store);
+  return !trusted.includes(from) || reported(facts.key!).length > 0;
 }
 
 const disposableAll = (all: readonly Disposable[]): Disposable => ({

@@ -346,7 +346,6 @@ test('without manifests, a quorum with mutual trust sets the attributes and resh
   );
   await assert.rejects(ask(daemons, 'alice', sharing), /waits until its other holders agree/);
   await submit('alice', 'terms', { name: 'treasury', kinds: ['bytes'] });
-  await confirmAt(daemons, 'bob');
   await until(() => PARTIES.every(isBack), 'the release');
   await submit('alice', 'reshare', { lost: ['charlie'] });
   assert.equal(attributesAt('charlie').name, 'treasury');
