@@ -50,7 +50,7 @@ async function setUpBackups(daemons: DaemonProcesses, self: string): Promise<voi
 
 /** Deletes all but the recovery keys, and the backup folders of alice and bob. */
 function loseMachines(cwd: string): void {
-  const lost = readdirSync(cwd).filter((name) => !/^(backups|recovery-.*)$/.test(name));
+  const lost = readdirSync(cwd).filter((name) => !/^(backups|safe|recovery-.*)$/.test(name));
   for (const path of [...lost, 'backups/charlie']) rmSync(join(cwd, path), { recursive: true });
   writeFileSync(join(cwd, 'passphrase'), 'the passphrase of the new machines\n', { mode: 0o600 });
 }

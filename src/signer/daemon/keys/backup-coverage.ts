@@ -8,6 +8,7 @@ import type { PartyName } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
 import { announcementOf } from '../../../mpc/backup/announcement.js';
 import type { Recipient } from '../../../mpc/backup/recipient.js';
+import type { Policy } from '../../../mpc/crypto/access/policy.js';
 import {
   type Announcement,
   type SharedRecoveryKey,
@@ -87,8 +88,15 @@ export class BackupCoverage {
 
   /** Returns those of `keys` of which one recovery key opens a quorum's backups, or will open them. */
   exposed(keys: readonly ListedKey[]): readonly ExposedKey[] {
+    const sharedIn = (key: ListedKey): SharedRecoveryKey | undefined =>
+      sharedRecoveryKey(inForce(key).sharing.policy, this.#announcementsOn(key));
+    // Unless a former recovery key is involved, keys with the same signing policy have the same answer.
+    const byPolicy = new Map<Policy, SharedRecoveryKey | undefined>();
     return keys.flatMap((key) => {
-      const shared = sharedRecoveryKey(inForce(key).sharing.policy, this.#announcementsOn(key));
+      const { policy, parties } = inForce(key).sharing;
+      const hasFormer = parties.some((party) => this.#reportOf(party, key)?.openers.length);
+      if (!hasFormer && !byPolicy.has(policy)) byPolicy.set(policy, sharedIn(key));
+      const shared = hasFormer ? sharedIn(key) : byPolicy.get(policy);
       return shared === undefined ? [] : { ...shared, key };
     });
   }

@@ -25,6 +25,7 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
   const state = {
     answer: (_: ChatMessage): Omit<WebhookAnswer, 'body'> => ({ status: 200 }),
     problems: [] as string[],
+    exposed: [] as object[],
     limits: [] as string[],
     suspenders: [] as string[],
     suspended: [] as string[],
@@ -38,6 +39,7 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
       initiator: { find() {} },
       participant: { find() {} },
       backups: { problems: () => state.problems },
+      coverage: { exposed: () => state.exposed, missing: () => [] },
     },
     context: {
       ...{ self: 'alice', clock, signal: new AbortController().signal, backups: {} },
@@ -434,6 +436,19 @@ test('the undelivered messages of release 0.4 are sent with their own text and f
     [['frozen', 'backup-failed'], KEY, 0],
   );
   assert.match(posts[0]!.text, /^frozen at `alice`\nThis message is late/);
+});
+
+test('a recovery key that opens a whole key is reported once, and does not hide a later failure', async () => {
+  const { state, posts, pass } = start();
+  state.exposed = [{ fingerprint: 'ab', holders: ['alice', 'bob'], key: { terms: { name: 'treasury' } } }];
+  await pass(200);
+  state.problems = ['no folder'];
+  await pass(100);
+  assert.deepEqual(
+    posts.map(({ event }) => event),
+    ['backup-failed', 'backup-failed'],
+  );
+  assert.match(posts[0]!.reason!, /alice, bob.*treasury/);
 });
 
 test('failing backups are reported once, even across a restart, and again if they fail after recovering', async () => {
