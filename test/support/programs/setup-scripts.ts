@@ -57,3 +57,9 @@ export const onceReady =
 export function interrupt(): never {
   throw new Error('interrupted');
 }
+
+/** Gives the answers in turn, and then repeats the last one. */
+export const inTurn =
+  (...answers: string[]) =>
+  (): string =>
+    answers.length > 1 ? answers.shift()! : answers[0]!;

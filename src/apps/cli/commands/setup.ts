@@ -8,8 +8,8 @@ export function setupCommand(context: CommandContext): Command {
     .summary('set up this machine step by step, or change the parties')
     .description(
       'Found a cluster or join one: the command asks, checks each answer, and says what to send to whom. ' +
-        'At a running party, it replaces a lost machine, adds a party or removes one. You can interrupt it ' +
-        'anywhere, and run it again.\n\n' +
+        'It also replaces a lost machine or restores it from backups, adds or removes a party, corrects an ' +
+        'address, and adds an application. You can interrupt it anywhere, and run it again.\n\n' +
         'Without a terminal, or with --json, it changes nothing, and prints the checklist and the next ' +
         'command.',
     )

@@ -8,7 +8,7 @@ import type { Status } from '../../../signer/api/schemas.js';
 import { loadIdentity } from '../../../signer/certificates/identity.js';
 import { type ClusterConfig, clusterParty, partiesOf } from '../../../signer/config/cluster.js';
 import { pinOf } from '../../../signer/network/certificate.js';
-import { exists } from '../../../signer/storage/files/files.js';
+import { displayPath, exists } from '../../../signer/storage/files/files.js';
 import { lockOutOf } from '../actions/approvals-surroundings.js';
 import { printFolded } from '../ui.js';
 import { applicationsFinding } from './applications.js';
@@ -19,7 +19,9 @@ import { done, type Finding, NOT_YET, open, unused } from './finding.js';
 import { consoleFinding, listenFinding } from './listeners.js';
 import type { Machine } from './machine.js';
 import { nodeFinding } from './nodes.js';
+import { notesOf } from './notes.js';
 import { recoveryKeyFinding } from './recovery-key.js';
+import { privateKeysAt } from './restore.js';
 
 type Check<S> = (machine: Machine, status: S) => Finding | Promise<Finding>;
 
@@ -92,6 +94,7 @@ export function printChecklist(items: readonly Item[]): void {
 }
 
 function partyFinding(machine: Machine): Finding {
+  if (notesOf(machine).needsBackup) return open('its shares are not all restored', 'backup recover FOLDER');
   return done(`${machine.self}; signing needs ${policyWords(formatPolicy(machine.cluster().policy))}`);
 }
 
@@ -190,16 +193,10 @@ export const hasRecoveredShares = ({ keys }: Status): boolean =>
 
 /** Returns the first reason in the status why a key may not sign or pay as it should. */
 export function keyProblem(status: Status): string | undefined {
-  const {
-    damagedKeys = [],
-    recovery = [],
-    staleShares = [],
-    differentAttributes = [],
-    paymentIdProblems = [],
-  } = status;
+  const { damagedKeys = [], staleShares = [], differentAttributes = [], paymentIdProblems = [] } = status;
   const lostIds = paymentIdProblems.filter(({ kind }) => kind === 'lost');
   const messages = [...staleShares, ...differentAttributes, ...lostIds].map(({ message }) => message);
-  return [...damagedKeys, ...recovery, ...messages][0];
+  return [...damagedKeys, ...messages][0];
 }
 
 function keyFinding(status: Status): Finding {
@@ -212,6 +209,7 @@ function keyFinding(status: Status): Finding {
   const replaced = peersWithoutShares(status);
   if (replaced.length > 0)
     return open(`${replaced.join(', ')} must get new shares`, `reshare --all --lost ${replaced.join(',')}`);
+  if (status.recovery !== undefined) return open(status.recovery[0]!, 'status');
   if (hasRecoveredShares(status))
     return open('recovered from a backup, and not refreshed since', 'refresh --all --again');
   const problem = keyProblem(status);
@@ -224,7 +222,14 @@ function keyFinding(status: Status): Finding {
   return done(countOf(held, 'key') + (names && `, with no share at ${names}; "Add a party" gives it shares`));
 }
 
-function backupsFinding(_machine: Machine, status: Status): Finding {
+function backupsFinding(machine: Machine, status: Status): Finding {
+  const [privateKey] = privateKeysAt(machine).map(displayPath);
+  if (privateKey !== undefined)
+    return {
+      done: false,
+      text: `the private recovery key ${privateKey} is still here`,
+      command: `remove ${privateKey}`,
+    };
   const [problem] = status.backups.problems ?? [];
   if (problem !== undefined) return open(problem, 'status');
   const awaited = awaitedBackups(status);

@@ -9,7 +9,6 @@ import { setAt } from '../../../policy/authoring/json-edits.js';
 import { approverName } from '../../../policy/fields.js';
 import { parseAcceptedPolicy } from '../../../policy/parse.js';
 import type { ApprovalPolicy } from '../../../policy/policy.js';
-import type { Status } from '../../../signer/api/schemas.js';
 import { readPolicyText } from '../../../signer/approvals/policy-text.js';
 import { loadIdentity } from '../../../signer/certificates/identity.js';
 import { exists, PUBLIC, putInPlace } from '../../../signer/storage/files/files.js';
@@ -19,7 +18,7 @@ import { keygen } from '../actions/keygen.js';
 import { warn } from '../backup-warnings.js';
 import { editSettings } from '../settings-file.js';
 import { printFolded, printLine } from '../ui.js';
-import { awaitedBackups, hasOwnPolicy, lackedKeys, policyProblem } from './checklist.js';
+import { awaitedBackups, hasOwnPolicy, policyProblem } from './checklist.js';
 import { applyFiles } from './daemon.js';
 import { type Dialog, GO_ON, wrongAnswer } from './dialog.js';
 import { chooseConsole } from './listeners.js';
@@ -131,24 +130,23 @@ export function showPolicyHash(machine: Machine, dialog: Dialog): void {
   printLine(`  Approval policy: ${policy.hash}`);
 }
 
-export async function awaitKey(machine: Machine, dialog: Dialog): Promise<void> {
-  const { self, options, context } = machine;
-  const shares = (status: Status): string | undefined => {
-    const lacked = lackedKeys(status);
-    if (lacked.length > 0)
-      return `new shares of ${lacked.join(', ')}: a holder runs \`ecdsa-mpc setup\` to replace ${self}`;
-    return status.keys.some(({ share }) => share !== 'pending')
-      ? undefined
-      : 'a key, which one operator creates or reshares';
-  };
-  const awaited = machine.awaiting(shares);
-  const isReplacement = lackedKeys(await machine.ask('status', {})).length > 0;
-  // The request for a resharing names each party that gets a share in this form.
+/** The request for a resharing names each party that gets a share in this form. */
+export function showCertificate(machine: Machine, dialog: Dialog): void {
+  const { self } = machine;
   dialog.explain(
     `Whoever approves new shares for ${self} compares this fingerprint of its certificate with you:`,
   );
   printLine(`  ${self} SHA256:${loadIdentity(machine.cluster(), self).fingerprint}`);
-  if (isReplacement) return void (await dialog.waitOrAsk(awaited, GO_ON));
+}
+
+export async function awaitKey(machine: Machine, dialog: Dialog): Promise<void> {
+  const { options, context } = machine;
+  const awaited = machine.awaiting(({ keys }) =>
+    keys.some(({ share }) => share !== 'pending')
+      ? undefined
+      : 'a key, which one operator creates or reshares',
+  );
+  showCertificate(machine, dialog);
   dialog.explain(
     'In a new cluster, one operator creates the first key, which signs texts and Ethereum transactions. ' +
       'The others wait, and so does a party that joins later. ' +

@@ -15,8 +15,9 @@ import { printLine } from '../ui.js';
 import { type Dialog, wrongAnswer } from './dialog.js';
 import { readInvitation } from './invitation.js';
 import type { Machine } from './machine.js';
-import { note } from './notes.js';
+import { note, notesOf } from './notes.js';
 import { askAddress, checkedName, oneOf, wordsIn } from './parties.js';
+import { askBackups, hasConfiguration, restoreShares } from './restore.js';
 
 /** Leaves the machine without a party if it only keeps the CA's key. */
 export async function newParty(machine: Machine, dialog: Dialog): Promise<void> {
@@ -27,6 +28,8 @@ export async function newParty(machine: Machine, dialog: Dialog): Promise<void> 
       await askOwnName(machine, dialog, cluster, machine.hasCaKey());
   } else {
     checkFolder(machine.folder);
+    // An earlier run may have ended after another choice.
+    note(machine, { needsBackup: undefined });
     const joinAs = (help: string) => () => joinCluster(machine, dialog, help);
     printLine(`The files of this party will be in ${machine.folder}.`);
     printLine('What is this machine?');
@@ -40,15 +43,39 @@ export async function newParty(machine: Machine, dialog: Dialog): Promise<void> 
       ],
       ['The replacement of a lost machine', joinAs(invitationHelp('Replace a lost machine'))],
       ['A new party of a running cluster', joinAs(invitationHelp('Add a party'))],
+      ['A lost machine that comes back from backups', () => comeBack(machine, dialog)],
     ]);
     await start();
   }
+  if (machine.options.self !== undefined && notesOf(machine).needsBackup)
+    await restoreInvited(machine, dialog);
   const { options, context } = machine;
   if (options.self === undefined) return;
   const folder = stateFolder(options, options.self);
   // The approval policy denies everything until it is installed, so the party cannot be used too early.
   if (!isStateFolder(folder)) await createParty({ ...options, approval: 'policy' }, context);
   else if (!machine.isParty()) makeSettings(machine.settingsFile, machine.cluster(), options.self, 'policy');
+}
+
+async function comeBack(machine: Machine, dialog: Dialog): Promise<void> {
+  const backups = await askBackups(machine, dialog);
+  if (backups === undefined) throw wrongAnswer('nothing was restored');
+  if (!hasConfiguration(backups)) {
+    dialog.explain(`That folder has the shares of ${backups.party}, but not its cluster file.`);
+    await joinCluster(machine, dialog, invitationHelp('Replace a lost machine'), backups.party);
+  }
+  await restoreShares(machine, dialog, backups);
+}
+
+async function restoreInvited(machine: Machine, dialog: Dialog): Promise<void> {
+  dialog.explain(
+    `The shares of ${machine.self} must come from backups, because the other parties cannot replace them.`,
+  );
+  const backups = await askBackups(machine, dialog);
+  if (backups !== undefined) return await restoreShares(machine, dialog, backups);
+  if (!(await dialog.confirm('A key that needs those shares cannot sign without them. Go on anyway?')))
+    throw wrongAnswer('nothing was restored', 'get the backup folder first');
+  note(machine, { needsBackup: undefined });
 }
 
 const invitationHelp = (choice: string): string =>
@@ -111,11 +138,16 @@ async function isConfirmed(dialog: Dialog, { parties, policy }: ClusterConfig): 
   return await dialog.confirm('Is that right?');
 }
 
-async function joinCluster(machine: Machine, dialog: Dialog, help: string): Promise<void> {
+async function joinCluster(
+  machine: Machine,
+  dialog: Dialog,
+  help: string,
+  self = machine.options.self,
+): Promise<void> {
   const { config } = machine.options;
   dialog.explain(help);
   await dialog.paste('the invitation', async ({ text }) => {
-    const [file, other] = unpack(text, 'invitation', machine.options.self);
+    const [file, other] = unpack(text, 'invitation', self);
     if (other !== undefined) throw wrongAnswer('that text has several invitations', 'paste only your own');
     const invitation = readInvitation(file);
     const cluster = parseCluster(invitation.clusterText, config);

@@ -22,10 +22,15 @@ export const lostMachineSchema = z.strictObject({
   /** The address at which the approval policy expects the party's console. */
   console: z.string().optional(),
   clients: z.array(clientNameField).optional(),
+  /** Set while the party's shares are still to be restored from backups. */
+  needsBackup: z.literal(true).optional(),
 });
 export type LostMachine = z.output<typeof lostMachineSchema>;
 
-const notesSchema = lostMachineSchema;
+const notesSchema = lostMachineSchema.extend({
+  /** The files of the private recovery keys that were brought to this machine. */
+  privateKeys: z.array(z.string()).optional(),
+});
 type Notes = z.output<typeof notesSchema>;
 
 const fileOf = ({ folder }: Machine): string => join(folder, 'setup-notes.json');

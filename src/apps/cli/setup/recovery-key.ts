@@ -5,7 +5,7 @@ import { fingerprint, recipientFromPem } from '../../../mpc/backup/recipient.js'
 import { recipientFromText } from '../../../mpc/backup/trustees-file.js';
 import type { Status } from '../../../signer/api/schemas.js';
 import { readRecipientText } from '../../../signer/party/backups/recipient-text.js';
-import { PUBLIC, putInPlace, removeFile } from '../../../signer/storage/files/files.js';
+import { exists, PUBLIC, putInPlace, removeFile } from '../../../signer/storage/files/files.js';
 import {
   planBackups,
   planNoBackups,
@@ -18,6 +18,7 @@ import { printLine } from '../ui.js';
 import { type Dialog, type Input, wrongAnswer } from './dialog.js';
 import { done, type Finding, open } from './finding.js';
 import type { Machine } from './machine.js';
+import { privateKeysAt } from './restore.js';
 
 export async function recoveryKeyFinding(machine: Machine, status: Status | undefined): Promise<Finding> {
   const { backup } = machine.settings();
@@ -41,6 +42,10 @@ export async function chooseRecoveryKey(machine: Machine, dialog: Dialog): Promi
     "Backups are encrypted to a recovery key, which must be this party's alone. If you have none, create it on an offline computer, " +
       `which prints the text to paste. Keep the private key there. ${hasKey ? 'A bare Enter keeps the present key.' : 'If you want no backups, press Enter.'}`,
   );
+  if (privateKeysAt(machine).length > 0)
+    dialog.explain(
+      'The recovery key that you have just used has been on this machine, so a new one is safer.',
+    );
   printLine(`  ecdsa-mpc backup keygen --type p256 --out recovery-${self}`);
   const pasted = join(machine.folder, `pasted-recovery-${self}.pub.pem`);
   await dialog.paste('the public recovery key', async (input) => {
@@ -65,7 +70,10 @@ async function useRecoveryKey(machine: Machine, dialog: Dialog, file: string): P
     'Has `backup keygen` printed the same?',
     'get the public key again from the computer that has the private one',
   );
-  if (await machine.status()) return await setUpBackups(file, options, context);
+  // Restored shares accept another recovery key only from `backup setup`, which needs the daemon or the
+  // passphrase.
+  if (exists(options.passphraseFile!) || (await machine.status()))
+    return await setUpBackups(file, options, context);
   writeBackupSettings(plan, () => {});
   warnOfSameFileSystem(plan);
 }

@@ -5,7 +5,7 @@ import { printFolded, printJson, printLine } from '../ui.js';
 import { chooseApplications } from './applications.js';
 import { certifyFounders } from './authority.js';
 import { requestCertificate } from './bundles.js';
-import { CORRECT_ADDRESS, changesAt, completeKeys, INSTALL_BUNDLE } from './changes.js';
+import { CORRECT_ADDRESS, changesAt, INSTALL_BUNDLE } from './changes.js';
 import { chooseChat } from './chat.js';
 import {
   checklistOf,
@@ -27,7 +27,9 @@ import { newParty } from './new-party.js';
 import { chooseNode } from './nodes.js';
 import { awaitPeers } from './peers.js';
 import { chooseRecoveryKey } from './recovery-key.js';
+import { removePrivateKeys } from './restore.js';
 import { fillSafe, printNextSteps } from './safe.js';
+import { completeKeys } from './shares.js';
 
 const ACTIONS: Readonly<Record<StepName, Change>> = {
   party: newParty,
@@ -45,7 +47,10 @@ const ACTIONS: Readonly<Record<StepName, Change>> = {
   approvers: enrolApprovers,
   node: chooseNode,
   key: completeKeys,
-  backups: awaitBackups,
+  backups: async (machine, dialog) => {
+    await awaitBackups(machine, dialog);
+    await removePrivateKeys(machine, dialog);
+  },
   applications: chooseApplications,
 };
 

@@ -36,9 +36,6 @@ const read = ({ folder }: Operator, file: string): string => readFileSync(join(f
 
 const approving = (...work: Promise<void>[]): Promise<string> => approvingAt(team, ...work);
 
-const RECOVER =
-  'backup recover copy --recovery-key ../offline/charlie.key.pem --self charlie --passphrase-file passphrase';
-
 const holdersAt = async (operator: Operator): Promise<string[][]> =>
   (await operator.call('keys', {})).keys.map(({ parties, policy }) => [...parties, policy.slice(0, 11)]);
 
@@ -170,7 +167,7 @@ test('parties are added, replaced and removed without an editor', { skip: NO_TER
   assert.equal(JSON.parse(read(alice, 'state/alice/settings.json')).listen, local);
   for (const each of [alice, charlie]) assert.equal((await each.call('status', {})).links.length, 1);
 
-  // charlie is lost, and comes back from his backup at another address, because alice cannot reshare alone.
+  // charlie is lost, and comes back from his own backups at another address, because alice cannot reshare alone.
   // A key that is to be deleted does not hold that up.
   for (const line of ['keygen --name trial --curve Ed25519', 'keys delete trial'])
     await approving(alice.type(`ecdsa-mpc ${line}`).then(() => {}));
@@ -182,21 +179,24 @@ test('parties are added, replaced and removed without an editor', { skip: NO_TER
   await Promise.all([bob.leave(), charlie.leave()]);
   const next = new Operator('charlie', join(root, 'new charlie'), team);
   cpSync(join(charlie.folder, 'backups/charlie'), join(next.folder, 'copy'), { recursive: true });
-  const recovery = new Terminal(next.folder, RECOVER, SHORTCUTS);
-  context.after(() => recovery.kill());
-  await recovery.answer('restore them', 'yes');
-  assert.equal(await recovery.ends(), 0, recovery.text);
   const epochAt = async (operator: Operator): Promise<number> =>
     (await operator.call('keys', {})).keys.find(({ name }) => name === 'treasury')!.epoch;
   const [epoch, moved] = [await epochAt(alice), `${HOST}:${await freePort()}`];
   const leading = { ...replacing('charlie'), 'Address of charlie': moved, 'Has every operator': 'yes' };
-  // alice answers only when charlie's checklist has shown that his shares are the lost ones.
-  const isShown = (): string | undefined =>
-    /Waiting for a holder to refresh/.test(next.text) ? 'yes' : undefined;
-  await approving(
-    alice.setup({ ...leading, 'Refresh all keys': isShown }),
-    next.setup(await newMachine(next, '1')),
+  cpSync(join(root, 'offline/charlie.key.pem'), join(next.folder, 'recovery.key.pem'));
+  const restored = await approving(
+    alice.setup(leading),
+    next.setup({
+      ...(await newMachine(next, '5')),
+      'Folder with the backups': 'copy',
+      'File with the private recovery key': 'recovery.key.pem',
+      'Compare these with another party': 'yes',
+      'To do that here': 'refresh',
+      'Has every operator': 'yes',
+      'If your safe has another copy': '',
+    }),
   );
+  assert.match(restored, /\[ \] Backups +the private recovery key recovery.key.pem is still here/);
   assert.equal(await epochAt(next), epoch + 1);
   assert.equal(read(next, 'cluster.json'), read(alice, 'cluster.json'));
 });

@@ -11,6 +11,7 @@ import { Operator } from '../../../support/programs/operators.js';
 import {
   approvingAt,
   createRecoveryKeys,
+  inTurn,
   interrupt,
   newMachine,
   onceReady,
@@ -35,12 +36,6 @@ after(async () => {
 const options = { skip: NO_TERMINAL };
 const newAddress = async (): Promise<string> => `${HOST}:${await freePort()}`;
 const read = ({ folder }: Operator, file: string): string => readFileSync(join(folder, file), 'utf8');
-
-/** Gives the answers in turn, and then repeats the last one. */
-const inTurn =
-  (...answers: string[]) =>
-  (): string =>
-    answers.length > 1 ? answers.shift()! : answers[0]!;
 
 async function checklistAt(operator: Operator): Promise<Record<string, Item>> {
   const { steps }: { steps: Item[] } = JSON.parse(await operator.type('ecdsa-mpc setup --json'));
