@@ -10,6 +10,20 @@ export const mutants: readonly Mutant[] = [
     named: 'a prover who garbles a chosen set',
   },
   {
+    name: 'the ephemeral keys of a new backup choose what the kernel reads',
+    file: 'mpc/backup/pve',
+    edits: [["all, message, 'secret')", "all, message, 'public')"]],
+    test: 'mpc/backup/secrecy',
+    named: 'only the verification of a backup',
+  },
+  {
+    name: 'the masks of a new backup choose what the kernel reads',
+    file: 'mpc/backup/pve',
+    edits: [["'compressed', 'secret')", "'compressed', 'public')"]],
+    test: 'mpc/backup/secrecy',
+    named: 'only the verification of a backup',
+  },
+  {
     name: 'the challenge leaves out the ciphertexts',
     file: 'mpc/backup/pve',
     edits: [['[info, R, c]', '[info, R]']],
