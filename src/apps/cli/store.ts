@@ -1,5 +1,6 @@
 /** Opens the state folder of `--self` for one command. */
 
+import type { Secret } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { isDeletionDue, nameOf } from '../../policy/key-attributes.js';
@@ -29,6 +30,8 @@ export interface StoreOptions extends CommandContext {
   readonly migrates?: boolean;
   /** The cluster configuration to use if the cluster file has not been written yet. */
   readonly cluster?: ClusterConfig;
+  /** The passphrase, if it has been read already. The caller keeps ownership of it. */
+  readonly passphrase?: Secret | undefined;
   /** Runs when the passphrase has been read, before the folder is opened or created. */
   readonly beforeOpen?: () => Promise<void>;
 }
@@ -47,25 +50,36 @@ export async function withStore<T>(
   return await withKeystore(stateFolder(options, self), options, how, (keystore) => body(keystore, cluster));
 }
 
+/** Reads the passphrase of a state folder. For a new folder, creates a passphrase file that is missing. */
+export const passphraseOf = (folder: string, options: SharedOptions, signal: AbortSignal): Promise<Secret> =>
+  readPassphrase({
+    environment: process.env,
+    isNew: !isStateFolder(folder),
+    file: options.passphraseFile,
+    prompt: terminalPrompt(signal),
+    made: (file) => process.stderr.write(`made ${terminalSafe(displayPath(file))}, a random passphrase\n`),
+  });
+
 /** Like {@link withStore}, but does not read the cluster file. */
 export async function withKeystore<T>(
   folder: string,
   options: SharedOptions,
-  { self, create = false, tellsDue = true, migrates = true, signal, beforeOpen }: StoreOptions,
+  {
+    self,
+    create = false,
+    tellsDue = true,
+    migrates = true,
+    signal,
+    beforeOpen,
+    passphrase: given,
+  }: StoreOptions,
   body: (keystore: Keystore) => Promise<T>,
 ): Promise<T> {
   // The folder is checked before the user is asked for a passphrase.
   if (!create) checkStateFolder(folder);
   await choosePartyArithmetic(options, folder, 'openssl');
   const isNew = !isStateFolder(folder);
-  const prompt = terminalPrompt(signal);
-  using passphrase = await readPassphrase({
-    environment: process.env,
-    isNew,
-    file: options.passphraseFile,
-    prompt,
-    made: (file) => process.stderr.write(`made ${terminalSafe(displayPath(file))}, a random passphrase\n`),
-  });
+  using passphrase = given?.clone() ?? (await passphraseOf(folder, options, signal));
   await beforeOpen?.();
   using keystore = await Keystore.open({ folder, party: self, passphrase, create });
   if (isNew) process.stderr.write(`made the state folder ${terminalSafe(displayPath(folder))}\n`);

@@ -239,6 +239,9 @@ test('trustees are asked once, nothing is stored before "yes", and a repeated re
   const cwd = folderOf();
   const args = ['backup', 'recover', party.folder, '--self=alice', `--passphrase-file=${safe}/passphrase`];
 
+  const withoutPassphrase = await command(args.slice(0, -1), { cwd, input: '' });
+  assert.deepEqual([withoutPassphrase.status, /--request/.test(withoutPassphrase.stderr)], [2, false]);
+
   const child = spawn(process.execPath, [LAUNCHER, ...args], { cwd, signal: t.signal });
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (part) => (output += part));

@@ -39,7 +39,7 @@ import { type CommandContext, stateFolder } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { hasStateFolder } from '../party-files.js';
 import { replacedKeyOfSettings } from '../replaced-key.js';
-import { withStore } from '../store.js';
+import { passphraseOf, withStore } from '../store.js';
 import { printJson, printLine } from '../ui.js';
 import { programVersion } from '../version.js';
 import { checkConfiguration, confirmConfiguration } from './backup-configuration.js';
@@ -118,14 +118,19 @@ export async function recoverFolder(
       hint: 'stop the daemon, recover, and start it again',
     });
   // A stored share may decrypt the configuration. But a new state folder is created only after the question.
-  const isStoreFirst = hasCluster && isStateFolder(stateFolder(options, party));
+  const state = stateFolder(options, party);
+  const isStoreFirst = hasCluster && isStateFolder(state);
+  // A missing or mistyped passphrase must not waste the trustees' answers.
+  const wouldCreateFile = options.passphraseFile !== undefined && !exists(options.passphraseFile);
+  using passphrase =
+    key === undefined && !wouldCreateFile ? await passphraseOf(state, options, context.signal) : undefined;
   let files = isStoreFirst ? undefined : await confirmConfiguration(opening, options, checkCluster);
   const cluster = given ?? files!.cluster;
   warnOfCopiesInOwnFolder(found, defaultBackupFolder(cluster, party));
   const beforeOpen = async (): Promise<void> => files?.restoreCluster();
   return await withStore(
     options,
-    { self: party, create: true, cluster, beforeOpen, ...context },
+    { self: party, create: true, cluster, passphrase, beforeOpen, ...context },
     async (store) => {
       checkEpochsUsable(store, found, options.epoch);
       if (isStoreFirst) {
@@ -139,31 +144,16 @@ export async function recoverFolder(
         files.restoreState(store, journal, log);
       }
       const outcome = await recoverInto(store, cluster, job, options.trust, log);
-      const request = await requestCertificate(cluster, party);
-      const withoutAttributes = keysWithoutAttributes(store);
-      const notes = {
+      finish(party, outcome, found, options, {
         state: displayPath(store.folder),
-        request,
-        withoutAttributes,
+        request: await requestCertificate(cluster, party),
         warning: warnOfReplacedKey(store, options, party),
         configuration: files?.facts,
         restored: files?.restored,
         toSetAgain: files?.toSetAgain,
-      };
-      const isUnfinished = recoveryStateOf(store).holdsAny || request !== undefined;
-      const nextSteps = nextStepLines(store, options, { request, hasConfiguration: files !== undefined });
-      finish(party, outcome, found, options, notes, isUnfinished ? nextSteps : []);
-      return { withoutAttributes };
+      });
     },
   );
-}
-
-/** Among the party's new backups, a copy that it does not recover would look like a key without its manifest. */
-function warnOfCopiesInOwnFolder({ unused }: BackupFolder, ownFolder: string): void {
-  if (unused.flatMap(allOf).some(({ file }) => resolve(dirname(file)) === ownFolder))
-    warn(
-      `new backups go to ${displayPath(ownFolder)} by default: move the peer's folder away before you run \`backup setup\``,
-    );
 }
 
 /**
