@@ -52,7 +52,6 @@ import { command, LAUNCHER } from '../../support/processes/command.js';
 import { newRecoveryKey } from '../../support/protocol/backups.js';
 import { FIXTURES } from '../../support/released/released-formats.js';
 import { PASSPHRASE } from '../../support/storage/stored-keys.js';
-import { until } from '../../support/until.js';
 
 const folderOf = backupFolders();
 const recoveryKey = await newRecoveryKey('hpke-p256');
@@ -246,8 +245,13 @@ test('trustees are asked once, nothing is stored before "yes", and a repeated re
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (part) => (output += part));
   const ended = once(child, 'close');
-  await until(() => output.includes('answers: ') || child.exitCode !== null, 'the request');
-  assert.match(output, /--request/);
+  const asks = async (question: string): Promise<void> => {
+    while (!output.includes(question)) {
+      assert.equal(child.exitCode, null, output);
+      await Promise.race([once(child.stderr, 'data'), ended]);
+    }
+  };
+  await asks('answers: ');
   const [, request] = /--request (\S+)/.exec(output)!;
   // The third trustee's lines are not needed, and must not be taken for the answer to the question.
   for (const trustee of trustees)
@@ -261,7 +265,7 @@ test('trustees are asked once, nothing is stored before "yes", and a repeated re
       );
       child.stdin.write(`${tag}:${answer}\n`);
     }
-  await until(() => output.includes('Type "yes"'), 'the question');
+  await asks('Type "yes"');
   assert.deepEqual(fs.readdirSync(cwd), []);
   child.stdin.end('yes\n');
   assert.deepEqual(await ended, [0, null], output);

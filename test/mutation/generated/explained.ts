@@ -34,7 +34,7 @@ const BY_REASON: Readonly<Record<string, readonly string[]>> = {
     'mpc/backup/opening requestFromText: always true bytes !== undefined',
   ],
   'The operand narrows a type: the catch block gives the same result.': [
-    'mpc/backup/recipient recipientFromSpki: always true recipient !== undefined',
+    'mpc/backup/recipient parseSpki: always true recipient !== undefined',
   ],
   'The assertion narrows a type: the compiler checks which parts a round has, and checkShape refuses a message without them.':
     [
