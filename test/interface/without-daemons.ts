@@ -57,6 +57,9 @@ export async function certificatesAndCeremony(product: Product): Promise<void> {
   );
 }
 
+/** The names of the recovery keys, because the drill fails if one of them opens a quorum. */
+const RECOVERY_KEYS = { alice: 'stored/recovery', bob: 'stored/bob' };
+
 export async function storedKeysAndBackups(product: Product): Promise<void> {
   const run = (line: string, input?: string) => product.run(`${line} --config stored/cluster.json`, input);
   const both = (line: string) =>
@@ -76,13 +79,11 @@ export async function storedKeysAndBackups(product: Product): Promise<void> {
   await run('status --self alice');
   await run('requests --self alice');
 
-  await run('backup keygen --type p256 --out stored/recovery');
+  for (const name of Object.values(RECOVERY_KEYS)) await run(`backup keygen --type p256 --out ${name}`);
   const key = '--recovery-key stored/recovery.key.pem';
   await Promise.all(
-    ['alice', 'bob'].map((self) =>
-      run(
-        `refresh --self ${self} ${PATIENT} --backup-to stored/recovery.pub.pem --backup-out stored/${self}.backup`,
-      ),
+    Object.entries(RECOVERY_KEYS).map(([self, name]) =>
+      run(`refresh --self ${self} ${PATIENT} --backup-to ${name}.pub.pem --backup-out stored/${self}.backup`),
     ),
   );
   await run('backup inspect stored/alice.backup');
@@ -93,7 +94,7 @@ export async function storedKeysAndBackups(product: Product): Promise<void> {
   await run(`backup recover stored/alice.backup ${key} --out stored/share.hex`);
   await run(`backup recover stored/alice.backup ${key} --self alice --state stored/recovered`);
   await run(
-    `backup export stored/alice.backup stored/bob.backup --out stored/whole.pem ${key}`,
+    `backup export stored/alice.backup stored/bob.backup --out stored/whole.pem ${key} stored/bob.key.pem`,
     `${keyId.slice(0, 8)}\n`,
   );
 
@@ -116,15 +117,18 @@ export async function storedKeysAndBackups(product: Product): Promise<void> {
 /** Continues with the key of {@link storedKeysAndBackups}. */
 export async function maintenance(product: Product): Promise<void> {
   const run = (line: string) => product.run(`${line} --config stored/cluster.json`);
-  // `backup setup` refuses a recovery key while its private half is there.
-  const privateKey = product.read('stored/recovery.key.pem');
-  product.write('stored/recovery.key.pem', '');
-  for (const self of ['alice', 'bob']) await run(`backup setup stored/recovery.pub.pem --self ${self}`);
-  product.write('stored/recovery.key.pem', privateKey);
+  for (const [self, name] of Object.entries(RECOVERY_KEYS)) {
+    // `backup setup` refuses a recovery key while its private half is there.
+    const privateKey = product.read(`${name}.key.pem`);
+    product.write(`${name}.key.pem`, '');
+    await run(`backup setup ${name}.pub.pem --self ${self}`);
+    product.write(`${name}.key.pem`, privateKey);
+  }
   await run('backup verify stored/backups/alice stored/backups/bob');
   await run('backup verify stored/backups/alice');
+  await run('backup verify stored/backups/alice/bob');
   await run(
-    'backup recover stored/backups/bob --recovery-key stored/recovery.key.pem --self bob --state stored/restored',
+    'backup recover stored/backups/bob --recovery-key stored/bob.key.pem --self bob --state stored/restored',
   );
   await run('keys freeze stored --self alice');
   await run('keys unfreeze stored --self alice');
