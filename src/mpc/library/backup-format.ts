@@ -7,69 +7,87 @@
  */
 import { z } from 'zod';
 import { checkArgument, isBytes } from '../../core/arguments.js';
-import { concatBytes, equalBytes } from '../../core/bytes.js';
+import { bytesToBigint, concatBytes, equalBytes } from '../../core/bytes.js';
 import { byteString, bytesField, decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
 import { NENC } from '../backup/hpke.js';
-import { HPKE_BYTES } from '../backup/hpke-recipient.js';
-import { cover, cutOf, SALT_BYTES, SEED_BYTES } from '../backup/pve.js';
 import { isPartyName } from '../crypto/access/policy.js';
 import { POINT_BYTES, SCALAR_BYTES } from '../crypto/curve/curve.js';
+import { proofContext } from '../crypto/zk/context.js';
+import * as dlog from '../crypto/zk/dlog.js';
 import { MAX_SHARINGS } from '../protocol/session/frames.js';
+import { sharingOfRecord } from '../protocol/stored-sharing.js';
+import { proofField } from './backup-proofs.js';
+import { type NamedKeys, namedKeysField } from './named-keys.js';
+import { isRecoveryPublicKey, recipientOf } from './recovery-key.js';
 import type { Key } from './types.js';
 
 const MAGIC = 'ecdsa-mpc backup';
-export const BACKUP_VERSION = 1;
+export const BACKUP_VERSION = 2;
 const CHECKSUM_BYTES = 16;
-/** 1 MiB. The most sharings of the most parties take about 700 kB. */
-const MAX_BYTES = 1_048_576;
+/** 1 MiB. */
+export const MAX_BYTES = 1_048_576;
 
-/**
- * The schema is built on demand, so that a bundler can leave it out. It decodes no point, because that is
- * slow, and the verifier first compares the claims with its own share.
- */
-export function contentSchema() {
-  const cut = cutOf('hpke-p256');
-  const isAscending = (closed: Uint8Array): boolean => closed.every((j, k) => k === 0 || j > closed[k - 1]!);
-  const ciphertext = z.strictObject({
-    salt: bytesField(SALT_BYTES),
-    closed: bytesField(cut.closed).refine(isAscending, 'not ascending'),
-    seeds: byteString,
-    rows: z
-      .array(z.strictObject({ c: bytesField(HPKE_BYTES), z: bytesField(SCALAR_BYTES) }))
-      .length(cut.closed),
-  });
-  const signature = z.strictObject({ A: bytesField(POINT_BYTES), z: bytesField(SCALAR_BYTES) });
-  return z.strictObject({
-    self: z.string().refine(isPartyName, 'not a name'),
+const holderField = z.string().refine(isPartyName, 'not a name');
+
+/** The schemas are built on demand, so that a bundler can leave them out. */
+export const contentSchema = () =>
+  z.strictObject({
+    self: holderField,
     pending: z.boolean(),
-    recoveryPublicKey: bytesField(NENC),
+    /** Newest first. Each is encrypted to the recovery key that it records for `self`. */
     sharings: z
-      .array(z.strictObject({ record: byteString, ciphertext, signature }))
+      .array(z.strictObject({ record: byteString, recoveryKeys: namedKeysField, ciphertext: proofField }))
       .min(1)
       .max(MAX_SHARINGS),
   });
-}
+
+const version1Schema = () =>
+  z.strictObject({
+    self: holderField,
+    pending: z.boolean(),
+    recoveryPublicKey: bytesField(NENC).refine(isRecoveryPublicKey, 'not a key of P-256'),
+    sharings: z
+      .array(
+        z.strictObject({
+          record: byteString,
+          ciphertext: proofField,
+          signature: z.strictObject({ A: bytesField(POINT_BYTES), z: bytesField(SCALAR_BYTES) }),
+        }),
+      )
+      .min(1)
+      .max(MAX_SHARINGS),
+  });
 
 export type Content = z.output<ReturnType<typeof contentSchema>>;
 /** What a backup holds for one sharing. */
 export type Entry = Content['sharings'][number];
 
+export interface ReadBackup extends Content {
+  /** The sharings of version 1 record no recovery keys: their entries name only that of the backup. */
+  readonly version: number;
+}
+
 const magic = (): Uint8Array => new TextEncoder().encode(MAGIC);
 const checksumOf = (body: Uint8Array): Uint8Array => hash('library backup', [body], CHECKSUM_BYTES);
+
+export const beginsLikeBackup = (bytes: Uint8Array): boolean =>
+  equalBytes(bytes.subarray(0, MAGIC.length), magic());
 
 export function writeBackup(content: Content): Key['share'] {
   const body = concatBytes(magic(), Uint8Array.of(BACKUP_VERSION), encodeAs(contentSchema(), content));
   return concatBytes(body, checksumOf(body)) as Key['share'];
 }
 
-/** Returns a copy of the content, with nothing proved yet. Throws `BACKUP` unless it is well-formed. */
-export function readBackup(given: Uint8Array): Content {
-  checkArgument(isBytes(given), 'backup is not a Uint8Array', 'give the bytes from createBackup');
+/**
+ * Returns a copy of the content, with no ciphertext verified yet. Throws `BACKUP` unless it is well-formed.
+ */
+export function readBackup(given: Uint8Array): ReadBackup {
+  checkArgument(isBytes(given), 'backup is not a Uint8Array', 'give the bytes from backupOf');
   if (given.length > MAX_BYTES) throw damaged(`it has more than ${MAX_BYTES} bytes`);
   const bytes = new Uint8Array(given.buffer, given.byteOffset, given.length);
-  if (!equalBytes(bytes.subarray(0, MAGIC.length), magic())) throw damaged('it does not begin like a backup');
+  if (!beginsLikeBackup(bytes)) throw damaged('it does not begin like a backup');
   const body = bytes.slice(0, -CHECKSUM_BYTES);
   if (!equalBytes(bytes.subarray(-CHECKSUM_BYTES), checksumOf(body))) throw damaged('its checksum is wrong');
   const version = body[MAGIC.length] ?? 0;
@@ -81,12 +99,39 @@ export function readBackup(given: Uint8Array): Content {
         hint: 'upgrade ecdsa-mpc',
       },
     );
-  if (version !== BACKUP_VERSION) throw damaged('it has no version');
-  const content = orDamaged(() => decodeAs(contentSchema(), body.subarray(MAGIC.length + 1), MAX_BYTES));
-  const hasItsSeeds = ({ ciphertext: { closed, seeds } }: Entry): boolean =>
-    seeds.length === SEED_BYTES * cover([...closed]).length;
-  if (!content.sharings.every(hasItsSeeds)) throw damaged('a proof has too few or too many seeds');
-  return content;
+  if (version === 0) throw damaged('it has no version');
+  const content = body.subarray(MAGIC.length + 1);
+  return {
+    version,
+    ...orDamaged(() =>
+      version === 1 ? readVersion1(content) : decodeAs(contentSchema(), content, MAX_BYTES),
+    ),
+  };
+}
+
+/** In version 1, the share of each sharing has signed all claims of the backup. */
+function readVersion1(bytes: Uint8Array): Content {
+  const { self, pending, recoveryPublicKey, sharings } = decodeAs(version1Schema(), bytes, MAX_BYTES);
+  const records = sharings.map(({ record }) => record);
+  const sid = hash('library backup claims', [
+    self,
+    BigInt(pending),
+    recipientOf(recoveryPublicKey).encoded,
+    records,
+  ]);
+  for (const { record, signature } of sharings) {
+    const { curve, shid, publicShares } = sharingOfRecord(record);
+    const X = publicShares.get(self);
+    const A = curve.point(signature.A);
+    const context = proofContext({ sid }, { step: 'library backup', curve }, self, '*', shid);
+    if (!(X && A && dlog.verify(context, { X }, { A, z: bytesToBigint(signature.z) }))) throw wrongProof();
+  }
+  const recoveryKeys: NamedKeys = [{ holder: self, key: recoveryPublicKey }];
+  return {
+    self,
+    pending,
+    sharings: sharings.map(({ record, ciphertext }) => ({ record, recoveryKeys, ciphertext })),
+  };
 }
 
 /** Runs a decoder on a part of a backup. */
@@ -100,5 +145,10 @@ export function orDamaged<T>(decode: () => T): T {
 
 export const damaged = (why: string): MpcError =>
   new MpcError('BACKUP', `the backup is damaged: ${why}`, {
-    hint: 'give exactly the bytes from createBackup; to keep them as text, use base64 or hex',
+    hint: 'give exactly the bytes from backupOf; to keep them as text, use base64 or hex',
+  });
+
+export const wrongProof = (): MpcError =>
+  new MpcError('BACKUP', 'the backup has a wrong proof: it is forged, or was changed', {
+    hint: 'do not rely on this backup: get another copy',
   });

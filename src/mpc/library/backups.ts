@@ -1,24 +1,40 @@
-/** Creates, verifies and opens backups of shares (docs/security/protocol.md §10, the library). */
+/** Hands out, verifies and opens backups of shares (docs/security/protocol.md §10, the library). */
 
 import { checkArgument, checkOptions } from '../../core/arguments.js';
-import { bytesToBigint, equalBytes, Secret, toHex } from '../../core/bytes.js';
-import { decodeAs, encode } from '../../core/codec.js';
+import { equalBytes, Secret, toHex } from '../../core/bytes.js';
+import { decodeAs, encode, encodeAs } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { isPrivateKey } from '../backup/hpke.js';
 import { pointOf } from '../backup/hpke-recipient.js';
-import type { Recipient } from '../backup/recipient.js';
-import { policyBytes } from '../crypto/access/policy.js';
 import { SCALAR_BYTES } from '../crypto/curve/curve.js';
 import { isEcdsa } from '../crypto/curve/names.js';
-import { acceptUnproven, type KeyShare, makeKeyShare, type Sharing } from '../protocol/key-share.js';
-import { RECORD_MAX_BYTES, recordOf, recordSchema, sharingOfRecord } from '../protocol/stored-sharing.js';
+import {
+  acceptUnproven,
+  type ClaimedSharing,
+  isProven,
+  makeKeyShare,
+  type Sharing,
+} from '../protocol/key-share.js';
+import { MAX_SHARINGS } from '../protocol/session/frames.js';
+import { isSameSharing, recordOf, sharingOfRecord } from '../protocol/stored-sharing.js';
 import { limitAfter } from '../protocol/succession.js';
-import { type Content, damaged, type Entry, orDamaged, readBackup, writeBackup } from './backup-format.js';
-import { Proofs } from './backup-proofs.js';
-import type { CreateBackupOptions, RecoverShareOptions, VerifyBackupOptions } from './backup-types.js';
-import { compressed } from './options.js';
+import {
+  type Content,
+  damaged,
+  type Entry,
+  orDamaged,
+  readBackup,
+  writeBackup,
+  wrongProof,
+} from './backup-format.js';
+import { type Claim, isRecoverable, MAX_PROOF_BYTES, open, proofField } from './backup-proofs.js';
+import type { RecoverShareOptions, VerifyBackupOptions } from './backup-types.js';
+import { UPGRADE } from './errors.js';
+import { keyOfHolder, needsAll } from './named-keys.js';
+import { compressed, storageOf } from './options.js';
 import { readRecoveryKey, readRecoveryPublicKey } from './recovery-key.js';
-import { readShare, writeShare } from './share.js';
+import { Saving } from './saving.js';
+import { type HeldShare, readShare, writeShare } from './share.js';
 import type { Key } from './types.js';
 
 /** The milliseconds of work after which the event loop gets a turn. */
@@ -35,74 +51,180 @@ export function createRecoveryKey(): Key['share'] {
 export const recoveryPublicKey = (recoveryKey: Uint8Array): Key['publicKey'] =>
   new Uint8Array(pointOf(readRecoveryKey(recoveryKey).recipient.encoded));
 
-/**
- * Encrypts a share to a recovery key, with a proof that the other holders can verify. Call it inside `save`,
- * because a refresh makes earlier backups useless. A backup shows the key's xpub and its holders.
- */
-export async function createBackup(options: CreateBackupOptions): Promise<Key['share']> {
-  checkOptions(options, ['share', 'recoveryPublicKey']);
-  using held = readShare(options.share);
-  const { shares, pending } = held;
-  const { self } = shares[0]!;
-  const recipient = readRecoveryPublicKey(options.recoveryPublicKey, held.sharing.publicKey);
-  const proofs = new Proofs({ self, pending, recipient, sharings: shares.map(({ sharing }) => sharing) });
-  const sharings = await inTurns(shares, ({ sharing, x }) => proofs.prove(sharing, x));
-  return writeBackup({ self, pending, recoveryPublicKey: pointOf(recipient.encoded), sharings });
-}
-
-/**
- * Resolves if the recovery key opens `backup` to a share of `holder` that signs with the verifier's `share`.
- * Otherwise throws `BACKUP`. Verify again after each refresh.
- */
-export async function verifyBackup(options: VerifyBackupOptions): Promise<void> {
-  checkOptions(options, ['backup', 'holder', 'share', 'recoveryPublicKey']);
-  const { holder } = options;
-  const held = sharingsOf(options.share);
-  const own = held[0]!;
-  checkArgument(
-    own.parties.includes(holder),
-    'holder is not a holder of the key',
-    `give one of ${own.parties.join(', ')}`,
-  );
-  const recipient = readRecoveryPublicKey(options.recoveryPublicKey, own.publicKey);
-  const content = readBackup(options.backup);
-  checkClaims(content, holder, own, recipient);
-  checkThirdHolders(content, held);
-  const { sharings, proofs } = await signedSharings(content, recipient);
-  await inTurns(content.sharings, (entry, k) => {
-    if (!proofs.isRecoverable(sharings[k]!, entry)) throw wrongProof();
+/** @deprecated The calls create the backups: give them `recoveryPublicKey`, and see {@link backupOf}. */
+export function createBackup(_options: never): never {
+  throw new MpcError('USAGE', 'createBackup is gone: the calls create backups, and every share keeps them', {
+    hint: `give recoveryPublicKey to keygen, and get a backup with backupOf(share, holder); ${UPGRADE}`,
   });
 }
 
-/** Returns the bytes of the share that was backed up, and saves nothing. Throws `BACKUP` if that fails. */
+/**
+ * Returns the backup of `holder` that `share` keeps, for every sharing that the key may still need. It has no
+ * secret, but shows the key's xpub and its holders. Throws `BACKUP` if there is none.
+ */
+export function backupOf(share: Uint8Array, holder: string): Key['share'] {
+  using held = readShare(share);
+  const holders = [...new Set(held.shares.flatMap(({ sharing }) => sharing.parties))];
+  checkArgument(
+    holders.includes(holder),
+    'holder is not a holder of the key',
+    `give one of ${holders.join(', ')}`,
+  );
+  const sharings = held.shares.flatMap(({ sharing, recovery = [] }) => {
+    const backup = recovery.find((each) => each.holder === holder)?.backup;
+    if (!backup) return [];
+    const recoveryKeys = recovery.map((each) => ({ holder: each.holder, key: each.key }));
+    return {
+      record: recordOf(sharing),
+      recoveryKeys,
+      ciphertext: decodeAs(proofField, backup, MAX_PROOF_BYTES),
+    };
+  });
+  if (sharings.length > 0) return writeBackup({ self: holder, pending: held.pending, sharings });
+  const { recovery, sharing } = held.shares[0]!;
+  throw refusal(
+    `the share keeps no backup of ${holder}`,
+    recovery === undefined
+      ? `the share is from an earlier version: use the backup that was made then; ${UPGRADE}`
+      : needsAll(sharing.policy)
+        ? `name a recovery key for ${holder} in recoveryPublicKeys, at every holder of a refresh`
+        : `the others can do without ${holder}, so replace it with reshare`,
+  );
+}
+
+/** Resolves if the recovery key opens `backup` to a share of `holder`. Otherwise throws `BACKUP`. */
+export async function verifyBackup(options: VerifyBackupOptions): Promise<void> {
+  checkOptions(options, ['backup', 'holder', 'recoveryPublicKey', 'publicKey', 'share']);
+  const { holder, share, publicKey } = options;
+  checkArgument(
+    share !== undefined || publicKey !== undefined,
+    'neither publicKey nor share is given',
+    "give the wallet's root key, because anybody can back up a key of their own",
+  );
+  checkArgument(typeof holder === 'string', 'holder is not a name', 'name the party whose backup it must be');
+  const expected = {
+    holder,
+    recoveryKey: readRecoveryPublicKey(options.recoveryPublicKey),
+    publicKey: publicKey === undefined ? undefined : compressed(publicKey),
+    held: share === undefined ? undefined : sharedSharings(share, holder),
+  };
+  await verifiedClaims(options.backup, expected);
+}
+
+/** What a verifier knows from elsewhere. */
+export interface Expected {
+  readonly holder?: PartyName | undefined;
+  /** That of the newest sharing. After a change that was cut off, older ones may have the earlier key. */
+  readonly recoveryKey?: Uint8Array | undefined;
+  /** Compressed. */
+  readonly publicKey?: Uint8Array | undefined;
+  /** The verifier's own sharings, newest first. */
+  readonly held?: readonly Sharing[] | undefined;
+}
+
+/** Returns what a backup proves, for each of its sharings. Compares first, because the proofs take longer. */
+export async function verifiedClaims(backup: Uint8Array, expected: Expected): Promise<Claim[]> {
+  const content = readBackup(backup);
+  if (expected.holder !== undefined && content.self !== expected.holder)
+    throw refusal(
+      `the backup is of another party: ${content.self}, not ${expected.holder}`,
+      `get the backup of ${expected.holder}`,
+    );
+  const claims = await claimsOf(content, expected.publicKey);
+  if (expected.held)
+    checkCurrent(
+      claims.map(({ sharing }) => sharing),
+      expected.held,
+    );
+  if (expected.recoveryKey && !equalBytes(claims[0]!.recoveryKey, expected.recoveryKey))
+    throw refusal(
+      'the backup is encrypted to another recovery key',
+      `check that recoveryPublicKey is the one that ${content.self} has named last`,
+    );
+  await inTurns(claims, (claim, k) => {
+    if (!isRecoverable(claim, content.sharings[k]!.ciphertext)) throw wrongProof();
+  });
+  return claims;
+}
+
+/** Returns the bytes of the share that was backed up. Throws `BACKUP` if that fails. */
 export async function recoverShare(options: RecoverShareOptions): Promise<Key['share']> {
-  checkOptions(options, ['backup', 'recoveryKey', 'publicKey']);
+  checkOptions(options, ['backup', 'recoveryKey', 'publicKey', 'load', 'save']);
+  checkArgument(
+    (options.load === undefined) === (options.save === undefined),
+    'only one of load and save is given',
+    'give both, so that the backup replaces no share that works',
+  );
+  const storage = options.save && storageOf({ load: options.load, save: options.save });
   const expected = options.publicKey === undefined ? undefined : compressed(options.publicKey);
   const key = readRecoveryKey(options.recoveryKey);
-  const content = readBackup(options.backup);
-  if (!isFor(key.recipient, content))
+  const { version, ...content } = readBackup(options.backup);
+  const claims = await claimsOf(content, expected);
+  const opens = ({ recoveryKey }: Claim): boolean => equalBytes(recoveryKey, pointOf(key.recipient.encoded));
+  if (!claims.some(opens))
     throw refusal(
       'wrong recovery key: the backup is encrypted to another one',
-      `give the private key whose public key is ${toHex(content.recoveryPublicKey)}`,
+      `give the private key whose public key is ${toHex(claims[0]!.recoveryKey)}`,
     );
-  const { sharings, proofs } = await signedSharings(content, key.recipient);
-  if (expected && !sharings.every(({ publicKey }) => equalBytes(publicKey.toBytes(), expected)))
-    throw refusal(
-      'the backup is of another key than publicKey',
-      "load this wallet's backup, and give its root key",
-    );
-  const shares: KeyShare[] = [];
+  const shares: HeldShare[] = [];
   try {
-    await inTurns(sharings, (sharing, k) => {
-      const x = proofs.open(sharing, content.sharings[k]!, key);
+    await inTurns(claims, (claim, k) => {
+      if (!opens(claim)) return;
+      const entry = content.sharings[k]!;
+      const x = open(claim, entry.ciphertext, key);
       if (x === undefined) throw wrongProof();
       // A backup has no confirmation, so a forger could as well invent a proven sharing.
-      shares.push(makeKeyShare(acceptUnproven(sharing), content.self, x));
+      const share = makeKeyShare(acceptUnproven(claim.sharing), content.self, x);
+      shares.push({ ...share, recovery: version === 1 ? undefined : recoveryOf(entry, content.self) });
     });
-    return writeShare(shares, content.pending);
+    if (!storage) return writeShare(shares, content.pending);
+    using saving = await Saving.open(storage, 'refresh');
+    return await saveRecovered(saving, shares, content.pending);
   } finally {
     for (const { x } of shares) x.dispose();
   }
+}
+
+const recoveryOf = ({ recoveryKeys, ciphertext }: Entry, self: PartyName): HeldShare['recovery'] =>
+  recoveryKeys.map(({ holder, key }) => ({
+    holder,
+    key,
+    backup: holder === self ? encodeAs(proofField, ciphertext) : null,
+  }));
+
+/** Adds the recovered sharings to those that are stored. Only the peers can tell which of them still work. */
+async function saveRecovered(
+  saving: Saving,
+  recovered: readonly HeldShare[],
+  pending: boolean,
+): Promise<Key['share']> {
+  const { self, sharing } = recovered[0]!;
+  saving.lock(
+    self,
+    recovered.map((each) => each.sharing),
+  );
+  using stored = saving.stored && readShare(saving.stored, self);
+  if (stored && !equalBytes(keyFactsOf(stored.sharing), keyFactsOf(sharing)))
+    throw refusal(
+      'the storage holds a share of another key, which the backup would overwrite',
+      'recover into an empty storage',
+    );
+  const kept = stored?.shares ?? [];
+  if (stored && sharing.epoch < stored.sharing.epoch)
+    throw refusal(
+      'the backup is older than the share that is stored',
+      'go on with the stored share, or get the current backup from another holder',
+    );
+  const added = recovered.filter((each) => !kept.some((other) => isSameSharing(other.sharing, each.sharing)));
+  const all = [...added, ...kept].toSorted((a, b) => b.sharing.epoch - a.sharing.epoch);
+  checkArgument(
+    all.length <= MAX_SHARINGS,
+    `the backup and the stored share have more than ${MAX_SHARINGS} sharings`,
+    'recover into an empty storage, and keep the stored share until a refresh has resolved',
+  );
+  const bytes = writeShare(all, pending && (stored?.pending ?? true));
+  await saving.store(bytes.slice());
+  return bytes;
 }
 
 /** Like `map`, but lets the event loop run between the items, so that messages and timers are not held up. */
@@ -120,94 +242,74 @@ async function inTurns<T, R>(items: readonly T[], step: (item: T, index: number)
   return results;
 }
 
-function sharingsOf(share: Uint8Array): Sharing[] {
+/** Returns those sharings of a verifier's share that `holder` holds too. */
+function sharedSharings(share: Uint8Array, holder: PartyName): Sharing[] {
   using held = readShare(share);
-  return held.shares.map(({ sharing }) => sharing);
+  const shared = held.shares.map(({ sharing }) => sharing).filter(({ parties }) => parties.includes(holder));
+  checkArgument(
+    shared.length > 0,
+    'holder is not a holder of the key',
+    `give one of ${held.sharing.parties.join(', ')}`,
+  );
+  return shared;
 }
 
-const isFor = (recipient: Recipient, content: Content): boolean =>
-  equalBytes(pointOf(recipient.encoded), content.recoveryPublicKey);
+/** What all sharings of a key have in common. Of the history, only the session id differs. */
+const keyFactsOf = ({ curve, publicKey, history }: ClaimedSharing): Uint8Array =>
+  encode([curve.name, publicKey.toBytes(), history ? { ...history, sid: null } : null]);
 
-/** Reads a record without the arithmetic on its points, which takes seconds for a policy of many parties. */
-function summaryOf(record: Uint8Array) {
-  const fields = orDamaged(() => decodeAs(recordSchema, record, RECORD_MAX_BYTES));
-  const { curve, publicKey, policy, epoch, history } = fields;
-  // Of the history, only the session id differs between the sharings of a key.
-  const key = encode([curve, publicKey, policyBytes(policy), history && { ...history, sid: null }]);
-  return { key, epoch };
+/** Decodes what a backup claims, and checks that it fits together, and is of `publicKey`. */
+async function claimsOf(
+  { self, sharings: entries }: Content,
+  publicKey: Uint8Array | undefined,
+): Promise<Claim[]> {
+  const claims = await inTurns(entries, ({ record, recoveryKeys }) => {
+    const sharing = orDamaged(() => sharingOfRecord(record));
+    const recoveryKey = keyOfHolder(recoveryKeys, self);
+    if (!isProven(sharing) || !isEcdsa(sharing.curve.name) || !sharing.parties.includes(self) || !recoveryKey)
+      throw damaged(`it has a sharing that is not an ECDSA key of ${self}`);
+    return { sharing, holder: self, recoveryKey };
+  });
+  const sharings = claims.map(({ sharing }) => sharing);
+  if (publicKey && !sharings.every((sharing) => equalBytes(sharing.publicKey.toBytes(), publicKey)))
+    throw refusal(
+      'the backup is of another key than publicKey',
+      "load this wallet's backup, and give its root key",
+    );
+  if (!sharings.every((sharing) => equalBytes(keyFactsOf(sharing), keyFactsOf(sharings[0]!))))
+    throw damaged('it has sharings of different keys');
+  if (sharings.some(({ epoch }, k) => k > 0 && epoch > sharings[k - 1]!.epoch))
+    throw damaged('its sharings are not in order');
+  if (new Set(sharings.map(({ shid }) => toHex(shid))).size < sharings.length)
+    throw damaged('it has a sharing twice');
+  return claims;
 }
 
 /**
- * Compares the claims of a backup with `own`, the verifier's newest sharing. A holder can make up further
- * sharings of its key, and the verifier cannot tell them from those of refreshes that were cut off. They must
- * not keep the recovered share from signing or refreshing.
+ * Compares the sharings of a backup with the verifier's own. A holder can make up further sharings of its
+ * key, and the verifier cannot tell them from those of calls that were cut off. They must not keep the
+ * recovered share from signing or refreshing.
  */
-function checkClaims(content: Content, party: PartyName, own: Sharing, recipient: Recipient): void {
-  const ownRecord = recordOf(own);
-  const { key } = summaryOf(ownRecord);
-  const records = content.sharings.map(({ record }) => record);
-  const summaries = records.map(summaryOf);
-  const again = `have ${party} back up the share of this key that it has saved last`;
-  if (!summaries.every((summary) => equalBytes(summary.key, key)))
+function checkCurrent(sharings: readonly ClaimedSharing[], held: readonly Sharing[]): void {
+  const own = held[0]!;
+  const has = (wanted: Sharing): boolean => sharings.some((sharing) => isSameSharing(sharing, wanted));
+  const isKnownPolicy = ({ parties, policy }: ClaimedSharing): boolean =>
+    held.some((each) => each.parties.join() === parties.join() && each.policy.threshold === policy.threshold);
+  const again = 'get the current one with backupOf, from the share that a holder has saved last';
+  if (!equalBytes(keyFactsOf(sharings[0]!), keyFactsOf(own)) || !sharings.every(isKnownPolicy))
     throw refusal('the backup is of another key, or has another chain code or other holders', again);
-  if (content.self !== party)
-    throw refusal(`the backup is of another party: ${content.self}, not ${party}`, again);
-  if (!isFor(recipient, content))
-    throw refusal(
-      'the backup is encrypted to another recovery key',
-      `check that ${party} and the verifier have the same recoveryPublicKey`,
-    );
-  const epochs = summaries.map(({ epoch }) => epoch);
-  if (epochs.some((epoch, k) => k > 0 && epoch > epochs[k - 1]!))
-    throw damaged('its sharings are not in order');
-  if (new Set(records.map(toHex)).size < records.length) throw damaged('it has a sharing twice');
-  const isCovered = records.some((record) => equalBytes(record, ownRecord));
-  if (!isCovered && epochs[0]! > own.epoch)
+  if (!has(own) && sharings[0]!.epoch > own.epoch)
     throw refusal(
       "the backup is newer than the verifier's share",
       'verify with the share that was saved last; if a refresh was cut off, refresh again first',
     );
-  if (!isCovered)
-    throw refusal(
-      "the backup is stale: it lacks the verifier's newest sharing",
-      `${again}; if a refresh was cut off, refresh again first`,
-    );
-  if (epochs[0]! > limitAfter(own.epoch)) throw damaged('it has a sharing that no refresh can have made');
-}
-
-/**
- * A key that needs all its holders is lost unless the backup also fits the holders other than the verifier.
- * After a refresh that was cut off, those may have only one of the verifier's older sharings.
- */
-function checkThirdHolders({ sharings }: Content, held: readonly Sharing[]): void {
-  const { parties, policy } = held[0]!;
-  if (parties.length === 2 || policy.threshold < parties.length) return;
-  if (!held.map(recordOf).every((own) => sharings.some(({ record }) => equalBytes(record, own))))
-    throw refusal(
-      'the backup may be stale: it lacks a sharing that another holder may still need',
-      'keep the earlier backup, refresh again, and verify the new one',
-    );
-}
-
-/** Decodes the sharings of a backup, and checks that the share of each has signed all claims. */
-async function signedSharings({ self, pending, sharings: entries }: Content, recipient: Recipient) {
-  const sharings = await inTurns(entries, ({ record }: Entry) => orDamaged(() => sharingOfRecord(record)));
-  if (!sharings.every(({ curve, parties }) => isEcdsa(curve.name) && parties.includes(self)))
-    throw damaged(`it has a sharing that is not an ECDSA key of ${self}`);
-  const isReduced = ({ ciphertext }: Entry, k: number): boolean =>
-    ciphertext.rows.every(({ z }) => bytesToBigint(z) < sharings[k]!.curve.q);
-  if (!entries.every(isReduced)) throw damaged('a number in a proof is out of range');
-  const proofs = new Proofs({ self, pending, recipient, sharings });
-  await inTurns(entries, (entry, k) => {
-    if (!proofs.isSigned(sharings[k]!, entry)) throw wrongProof();
-  });
-  return { sharings, proofs };
+  if (!has(own)) throw refusal("the backup is stale: it lacks the verifier's newest sharing", again);
+  // After a call that was cut off, a third holder may have only one of the verifier's older sharings.
+  if (own.parties.length > 2 && needsAll(own.policy) && !held.every(has))
+    throw refusal('the backup may be stale: it lacks a sharing that another holder may still need', again);
+  // The next refresh may have to start from the oldest one.
+  if (sharings[0]!.epoch > limitAfter(held.at(-1)!.epoch))
+    throw damaged('it has a sharing that no refresh can have made');
 }
 
 const refusal = (message: string, hint: string): MpcError => new MpcError('BACKUP', message, { hint });
-
-const wrongProof = (): MpcError =>
-  refusal(
-    'the backup has a wrong proof: it is forged, or was changed',
-    'do not rely on this backup: get another copy, or have its party create a new one',
-  );

@@ -22,6 +22,7 @@ const MAX_RUNNING = 256;
 
 export interface Call {
   readonly signal: AbortSignal;
+  readonly random: Work['random'];
   /**
    * Names the participants, so that they are told if the call fails before its first session. This uses up
    * the call's id with them, so name nobody who does not hold the key. A session names its own parties.
@@ -29,21 +30,24 @@ export interface Call {
   join(parties: readonly PartyName[]): void;
   /** Runs the call's next session. */
   session<T>(
-    options: Pick<SessionOptions, 'parties' | 'descriptor' | 'sharings' | 'rounds'>,
+    options: Pick<SessionOptions, 'parties' | 'descriptor' | 'sharings' | 'rounds' | 'tagBytes'>,
     body: (run: Run) => Promise<T>,
   ): Promise<T>;
-  /** Ends all calls with the culprits of a `PROTOCOL` error, and refuses later ones. */
+  /** Ends all signings with the culprits of a `PROTOCOL` error, and refuses later ones. */
   bar(error: MpcError): void;
 }
 
 interface Running extends RoutedCall {
   readonly controller: AbortController;
+  readonly kind: CallKind;
   /** The names of the peers that the call has named first. It counts towards their `MAX_RUNNING`. */
   group?: string;
 }
 
-/** Returns the error for a call with `peers`, one of whom is barred. */
-type Bar = (peers: readonly PartyName[]) => MpcError;
+export type CallKind = 'signing' | 'dealing';
+
+/** Returns the error for a call with a peer that is barred, or undefined if this call may go on. */
+type Bar = (call: Pick<Running, 'peers' | 'kind'>) => MpcError | undefined;
 
 export type Work = Pick<SessionOptions, 'random' | 'compute'>;
 
@@ -75,10 +79,14 @@ export class Calls {
   }
 
   /** Runs `body` as the call `session`. If it fails, its peers are told, even those that come later. */
-  async run<T>({ session, signal, timeout }: CheckedCall, body: (call: Call) => Promise<T>): Promise<T> {
+  async run<T>(
+    kind: CallKind,
+    { session, signal, timeout }: CheckedCall,
+    body: (call: Call) => Promise<T>,
+  ): Promise<T> {
     checkArgument(!this.#isClosed, 'this party is closed', 'create a new one');
     const controller = new AbortController();
-    const running: Running = { id: session, peers: [], channels: [], controller };
+    const running: Running = { id: session, peers: [], channels: [], controller, kind };
     this.#running.add(running);
     const timer = setTimeout(() => controller.abort(timedOut(`no result after ${timeout} ms`)), timeout);
     const stopListening = whenAborted(signal, () => controller.abort(abortedBy(signal?.reason)));
@@ -98,6 +106,22 @@ export class Calls {
     }
   }
 
+  /** Tells those of `parties` that make the call `session` that it has failed here before it began. */
+  refuse(session: string, parties: readonly PartyName[], failure: MpcError): void {
+    if (this.#isClosed) return;
+    const refused: Running = {
+      id: session,
+      peers: [],
+      channels: [],
+      controller: new AbortController(),
+      kind: 'dealing',
+    };
+    const peers = parties.filter((party) => party !== this.#self);
+    for (const peer of peers) this.#router.claim(refused, peer);
+    this.#router.end(refused, failure);
+    if (peers.length === 0) this.#router.failUnclaimed(session, failure);
+  }
+
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -110,11 +134,13 @@ export class Calls {
     const { signal } = running.controller;
     return {
       signal,
+      random: this.#work.random,
       join: (parties) => void this.#join(running, parties),
       bar: (error) => this.#barCulprits(error, running.peers),
       session: async (options, body) => {
         const peers = this.#join(running, options.parties);
-        for (const peer of peers) if (this.#barred.has(peer)) throw this.#barred.get(peer)!(running.peers);
+        const [refusal] = peers.flatMap((peer) => this.#barred.get(peer)?.(running) ?? []);
+        if (refusal) throw refusal;
         const own = { operation: PREFIXES[running.channels.length]! + running.id, signal, ...this.#work };
         try {
           return await withSession(this.#router.next(running), { ...options, ...own }, body);
@@ -161,7 +187,10 @@ export class Calls {
 
   #bar(peer: PartyName, bar: Bar): void {
     if (!this.#barred.has(peer)) this.#barred.set(peer, bar);
-    for (const { controller, peers } of this.#router.callsWith(peer)) controller.abort(bar(peers));
+    for (const running of this.#router.callsWith(peer)) {
+      const refusal = bar(running);
+      if (refusal) running.controller.abort(refusal);
+    }
   }
 
   #end(running: Running, failure: MpcError | undefined): void {
@@ -185,14 +214,20 @@ const notBytesBar =
   () =>
     notBytes(peer);
 
-/** Peers see the message, so it has details only if all are `witnesses`, who were in the cheater's call. */
+/**
+ * Bars a peer only from signing, where it could learn secrets by trying again. If the cheater is a thief, the
+ * owner must still be able to revoke it. Peers see the message, so it has details only if all are
+ * `witnesses`, who were in the cheater's call.
+ */
 function cheaterBar(peer: PartyName, { message, culprits }: MpcError, witnesses: readonly PartyName[]): Bar {
-  const hint = 'this party object makes no further call with that peer; find the cause, then create another';
-  return (peers) =>
-    peers.every((other) => witnesses.includes(other))
+  const hint = 'this party object signs no more with that peer; find the cause, then create another';
+  return ({ peers, kind }) => {
+    if (kind !== 'signing') return undefined;
+    return peers.every((other) => witnesses.includes(other))
       ? new MpcError('PROTOCOL', message, { culprits, hint })
       : new MpcError('PROTOCOL', `${peer} broke the protocol`, {
           culprits: [peer],
           hint: `${hint} (${message})`,
         });
+  };
 }

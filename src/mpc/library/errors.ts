@@ -4,6 +4,9 @@ import { printable } from '../../core/untrusted.js';
 import { brokeProtocol } from '../protocol/session/blame.js';
 import { OtherProtocolError } from '../protocol/session/hello.js';
 
+/** Ends the hint of an error that a program for an earlier version gets. */
+export const UPGRADE = 'see "Upgrade the library" in docs/operate/upgrading.md';
+
 export const messageOf = (cause: unknown): string => printable(asMpcError(cause).message);
 
 /**
@@ -34,7 +37,7 @@ export function explained(error: MpcError, peers: readonly PartyName[]): MpcErro
   }
   if (error instanceof OtherProtocolError)
     return new MpcError(code, message, {
-      hint: `${error.hint}: see "Upgrade the library" in docs/operate/upgrading.md`,
+      hint: `${error.hint}: ${UPGRADE}`,
     });
   // A peer's word on its shares is no reason to name anybody.
   if (code === 'DISAGREEMENT') {

@@ -51,19 +51,13 @@ export function exportKey(shares: readonly Uint8Array[]): ExportedKey {
 }
 
 function rebuilt(all: readonly HeldShares[]): ExportedKey {
-  const { keyId, parties, policy } = all[0]!.sharing;
+  const { keyId, parties, policy } = all[0]!.shares.at(-1)!.sharing;
   checkArgument(
     all.every(({ sharing }) => equalBytes(sharing.keyId, keyId)),
     'the shares belong to different keys',
     'give shares of one key',
   );
   const shares = all.flatMap((held) => held.shares);
-  const owners = new Set(shares.map(({ self }) => self));
-  checkArgument(
-    owners.size >= policy.threshold,
-    `the key needs the shares of ${policy.threshold} holders, and these are only of ${[...owners].join(', ')}`,
-    `add shares of ${parties.filter((party) => !owners.has(party)).join(' or ')}`,
-  );
   for (const sharing of new Map(shares.map((each) => [toHex(each.sharing.shid), each.sharing])).values()) {
     const fitting = shares.filter((share) => equalBytes(share.sharing.shid, sharing.shid));
     const secrets = new Map(fitting.map(({ self, x }) => [self, x]));
@@ -71,6 +65,12 @@ function rebuilt(all: readonly HeldShares[]): ExportedKey {
     using privateKey = rebuildKey(sharing, secrets);
     return { privateKey: privateKey.bytes.slice(), chainCode: sharing.history!.chainCode.slice() };
   }
+  const owners = new Set(shares.map(({ self }) => self));
+  checkArgument(
+    owners.size >= policy.threshold,
+    `the key needs the shares of ${policy.threshold} holders, and these are only of ${[...owners].join(', ')}`,
+    `add shares of ${parties.filter((party) => !owners.has(party)).join(' or ')}`,
+  );
   throw new MpcError('DISAGREEMENT', 'the shares do not fit together: one of them is from before a refresh', {
     hint: 'give the bytes that each holder has saved last',
   });

@@ -9,23 +9,33 @@ import type { PartyName } from '../../core/errors.js';
 import { isPartyName, MAX_PARTIES } from '../crypto/access/policy.js';
 import { type Path, parsePath } from '../crypto/curve/derivation.js';
 import { isEcdsa } from '../crypto/curve/names.js';
+import { UPGRADE } from './errors.js';
+import { isSameKey, keyOfHolder, type NamedKeys } from './named-keys.js';
+import { readRecoveryPublicKey } from './recovery-key.js';
 import type {
   CallOptions,
+  ConfirmOptions,
   ImportOptions,
   KeygenOptions,
   PartyOptions,
+  RecoveryOptions,
   RefreshOptions,
   ReshareOptions,
   SignOptions,
+  Storage,
 } from './types.js';
 
 const CALL_OPTIONS = ['session', 'signal', 'timeout'];
+const STORAGE_OPTIONS = ['save', 'load'];
+const RECOVERY_OPTIONS = ['recoveryPublicKey', 'recoveryPublicKeys'];
 const DEFAULT_TIMEOUT = 60_000;
+/** People need time to compare a code. */
+const DEFAULT_TIMEOUT_WITH_CODE = 300_000;
 /** `setTimeout` fires at once for longer times. */
 const MAX_TIMEOUT = 2 ** 31 - 1;
 
 const NAME_HINT = 'use up to 32 lower-case letters, digits and inner hyphens, but not "localhost"';
-const isName = (name: unknown): boolean => typeof name === 'string' && isPartyName(name);
+export const isName = (name: unknown): name is PartyName => typeof name === 'string' && isPartyName(name);
 
 /** Returns the names in alphabetical order. */
 export function namesOf(names: readonly string[], option: string, self?: PartyName): readonly PartyName[] {
@@ -56,11 +66,14 @@ export interface CheckedCall extends CallOptions {
   readonly timeout: number;
 }
 
-function callOptions(options: CallOptions, others: readonly string[]): CheckedCall {
+export const isSessionId = (id: unknown): id is string => typeof id === 'string' && /^[ -~]{1,100}$/.test(id);
+
+function callOptions(options: CallOptions & ConfirmOptions, others: readonly string[]): CheckedCall {
   checkOptions(options, [...others, ...CALL_OPTIONS]);
-  const { session, timeout = DEFAULT_TIMEOUT } = options;
+  const { session, timeout = options.confirm === undefined ? DEFAULT_TIMEOUT : DEFAULT_TIMEOUT_WITH_CODE } =
+    options;
   checkArgument(
-    typeof session === 'string' && /^[ -~]{1,100}$/.test(session),
+    isSessionId(session),
     'session is not 1 to 100 printable ASCII characters',
     'give all participants the same new id, such as one from crypto.randomUUID()',
   );
@@ -72,9 +85,94 @@ function callOptions(options: CallOptions, others: readonly string[]): CheckedCa
   return { session, timeout, signal: signalOf(options) };
 }
 
-function saveOf({ save }: Pick<KeygenOptions, 'save'>): KeygenOptions['save'] {
+export function storageOf({ save, load }: Storage): Storage {
   checkArgument(typeof save === 'function', 'save is not a function', 'give one that stores the share');
-  return save;
+  checkArgument(
+    load === undefined || typeof load === 'function',
+    'load is not a function',
+    'give one that returns the stored share',
+  );
+  return { save, load };
+}
+
+function confirmOf({ confirm }: ConfirmOptions): ConfirmOptions['confirm'] {
+  checkArgument(
+    confirm === undefined || confirm === null || typeof confirm === 'function',
+    'confirm is neither a function nor null',
+    'give one that shows the code, and returns whether the other devices show the same',
+  );
+  return confirm;
+}
+
+/** For a call in which a party has no share yet. With three parties, one may be relaying for the others. */
+export function checkConfirms({ confirm }: ConfirmOptions, parties: readonly PartyName[]): void {
+  checkArgument(
+    confirm !== undefined || parties.length === 2,
+    'confirm is missing, so anybody between the devices could take the place of one that has no share yet',
+    `give a function that has the user compare a code, or null at a party without a screen; ${UPGRADE}`,
+  );
+}
+
+function recoveryKeysOf(options: RecoveryOptions, self: PartyName): NamedKeys {
+  const { recoveryPublicKey: own, recoveryPublicKeys: all = {} } = options;
+  checkArgument(
+    Object.prototype.toString.call(all) === '[object Object]',
+    'recoveryPublicKeys is not a plain object',
+    'give the keys by holder, as in { phone: recoveryPublicKey(recoveryKey), server: null }',
+  );
+  const read = (key: unknown, name: string): Uint8Array | null =>
+    key === null ? null : readRecoveryPublicKey(key, name);
+  const named = Object.entries(all).map(([holder, key]) => {
+    checkArgument(isName(holder), 'recoveryPublicKeys has an invalid name', NAME_HINT);
+    return { holder, key: read(key, `recoveryPublicKeys.${holder}`) };
+  });
+  if (own === undefined) return named;
+  const key = read(own, 'recoveryPublicKey');
+  checkArgument(
+    named.every((each) => each.holder !== self || isSameKey(each.key, key)),
+    `recoveryPublicKey differs from recoveryPublicKeys.${self}`,
+    'give one of them',
+  );
+  return [{ holder: self, key }, ...named.filter(({ holder }) => holder !== self)];
+}
+
+/** A key under a misspelt name would leave its holder without a backup. */
+export function checkNamedHolders(named: NamedKeys, holders: readonly PartyName[]): void {
+  const other = named.find(({ holder }) => !holders.includes(holder));
+  checkArgument(
+    other === undefined,
+    `recoveryPublicKeys names ${other?.holder}, which is no holder`,
+    `choose from ${holders.join(', ')}`,
+  );
+}
+
+/** For a party's first share of a key that needs all its holders. */
+export function checkOwnKeyNamed(named: NamedKeys, self: PartyName): void {
+  checkArgument(
+    keyOfHolder(named, self) !== undefined,
+    `recoveryPublicKey is missing, and the key would be lost with the share of ${self}`,
+    `give recoveryPublicKey(createRecoveryKey()) at a user's device, and null at a server; ${UPGRADE}`,
+  );
+}
+
+/** Returns undefined if none is given. */
+function thresholdOf(threshold: number | undefined, parties: readonly PartyName[]): number | undefined {
+  checkArgument(
+    threshold === undefined || (Number.isInteger(threshold) && threshold >= 2 && threshold <= parties.length),
+    `threshold is not an integer from 2 to ${parties.length}`,
+    'give the number of parties that sign together',
+  );
+  return threshold;
+}
+
+/** The threshold of `parties` if a call names none. */
+export function impliedThreshold(parties: readonly PartyName[]): number {
+  checkArgument(
+    parties.length === 2,
+    'threshold is missing',
+    `give the number of parties that sign together: with ${parties.length}, the loss of any one stops the key; ${UPGRADE}`,
+  );
+  return 2;
 }
 
 /** Reads `0/5` or `m/0/5`. The root key has the empty path. */
@@ -98,30 +196,53 @@ export function compressed(publicKey: Uint8Array): Uint8Array {
 
 const has32Bytes = (value: unknown): boolean => isBytes(value) && value.length === 32;
 
-export type CheckedKeygen = KeygenOptions & CheckedCall & { readonly threshold: number };
+/** What all calls that deal shares have. */
+export interface CheckedDealing extends CheckedCall, ConfirmOptions {
+  readonly storage: Storage;
+  readonly recoveryKeys: NamedKeys;
+}
+
+function dealingOptions(
+  options: CallOptions & Storage & ConfirmOptions & RecoveryOptions,
+  self: PartyName,
+  others: readonly string[],
+): CheckedDealing {
+  return {
+    ...callOptions(options, [...others, ...STORAGE_OPTIONS, ...RECOVERY_OPTIONS]),
+    storage: storageOf(options),
+    confirm: confirmOf(options),
+    recoveryKeys: recoveryKeysOf(options, self),
+  };
+}
+
+export interface CheckedKeygen extends CheckedDealing, Pick<KeygenOptions, 'curve' | 'parties'> {
+  readonly threshold: number;
+}
 
 export function keygenOptions(
   options: KeygenOptions,
   self: PartyName,
   others: readonly string[] = [],
 ): CheckedKeygen {
-  const call = callOptions(options, ['curve', 'parties', 'threshold', 'save', ...others]);
+  const dealing = dealingOptions(options, self, ['curve', 'parties', 'threshold', 'confirm', ...others]);
   const parties = namesOf(options.parties, 'parties', self);
-  const { curve, threshold = parties.length } = options;
+  const { curve } = options;
   checkArgument(
     typeof curve === 'string' && isEcdsa(curve),
     'curve is unknown',
     "give 'secp256k1' or 'P-256'",
   );
-  checkArgument(
-    Number.isInteger(threshold) && threshold >= 2 && threshold <= parties.length,
-    `threshold is not an integer from 2 to ${parties.length}`,
-    'give the number of parties that sign together',
-  );
-  return { ...call, curve, parties, threshold, save: saveOf(options) };
+  const threshold = thresholdOf(options.threshold, parties) ?? impliedThreshold(parties);
+  checkConfirms(dealing, parties);
+  checkNamedHolders(dealing.recoveryKeys, parties);
+  if (threshold === parties.length) checkOwnKeyNamed(dealing.recoveryKeys, self);
+  return { ...dealing, curve, parties, threshold };
 }
 
-export function importOptions(options: ImportOptions, self: PartyName): ImportOptions & CheckedKeygen {
+export type CheckedImport = CheckedKeygen &
+  Pick<ImportOptions, 'importer' | 'publicKey' | 'chainCode' | 'privateKey'>;
+
+export function importOptions(options: ImportOptions, self: PartyName): CheckedImport {
   const keygen = keygenOptions(options, self, ['importer', 'publicKey', 'chainCode', 'privateKey']);
   const { importer, chainCode, privateKey } = options;
   checkArgument(
@@ -137,12 +258,18 @@ export function importOptions(options: ImportOptions, self: PartyName): ImportOp
     'give the bytes of the private key at the importer, and at no other party',
   );
   checkArgument(
-    chainCode === undefined || has32Bytes(chainCode),
-    'chainCode is not a Uint8Array of 32 bytes',
-    'give the chain code of the extended key, or none',
+    chainCode === 'new' || has32Bytes(chainCode),
+    "chainCode is neither a Uint8Array of 32 bytes nor 'new'",
+    `give that of the extended key, because 'new' changes every derived address; ${UPGRADE}`,
   );
   const publicKey = compressed(options.publicKey);
-  return { ...keygen, importer, publicKey, chainCode: chainCode && Uint8Array.from(chainCode), privateKey };
+  return {
+    ...keygen,
+    importer,
+    publicKey,
+    chainCode: chainCode === 'new' ? chainCode : Uint8Array.from(chainCode),
+    privateKey,
+  };
 }
 
 export type CheckedSign = Omit<SignOptions, 'path'> & CheckedCall & { readonly path: Path };
@@ -159,35 +286,71 @@ export function signOptions(options: SignOptions, self: PartyName): CheckedSign 
   return { ...call, share, digest: Uint8Array.from(digest), signers: names, path: pathOf(options.path) };
 }
 
-export function refreshOptions(options: RefreshOptions): RefreshOptions & CheckedCall {
-  const call = callOptions(options, ['share', 'save', 'settle']);
-  const { share, settle = false } = options;
-  checkArgument(typeof settle === 'boolean', 'settle is neither true nor false', 'give one of them');
-  return { ...call, share, settle, save: saveOf(options) };
+/** A database answers with null for a new device. */
+function shareOf(share: Uint8Array | null | undefined): Uint8Array | undefined {
+  checkArgument(
+    share === undefined || share === null || isBytes(share),
+    'share is not a Uint8Array',
+    'give the bytes that save has stored',
+  );
+  return share ?? undefined;
 }
 
-export type CheckedReshare = ReshareOptions & CheckedCall & { readonly share: Uint8Array | undefined };
+export interface CheckedRefresh extends CheckedDealing {
+  readonly share: Uint8Array | undefined;
+}
+
+export function refreshOptions(options: RefreshOptions, self: PartyName): CheckedRefresh {
+  const dealing = dealingOptions(options, self, ['share', 'settle']);
+  const { settle = true } = options;
+  checkArgument(typeof settle === 'boolean', 'settle is neither true nor false', 'leave it out');
+  return { ...dealing, share: shareOf(options.share) };
+}
+
+export interface CheckedReshare extends CheckedRefresh {
+  readonly parties: readonly PartyName[];
+  readonly threshold: number | undefined;
+  readonly lost: readonly PartyName[];
+  /** Compressed. */
+  readonly publicKey: Uint8Array;
+}
 
 export function reshareOptions(options: ReshareOptions, self: PartyName): CheckedReshare {
-  const call = callOptions(options, ['parties', 'lost', 'publicKey', 'share', 'save']);
-  const parties = namesOf(options.parties, 'parties', self);
-  // A database answers with null for a new device.
-  const share = options.share ?? undefined;
-  const lost = Array.isArray(options.lost) ? parties.filter((party) => options.lost.includes(party)) : [];
+  const dealing = dealingOptions(options, self, [
+    'parties',
+    'threshold',
+    'lost',
+    'publicKey',
+    'share',
+    'confirm',
+  ]);
+  const parties = namesOf(options.parties, 'parties');
   checkArgument(
-    lost.length > 0 && lost.length === options.lost.length,
-    'lost is not a list of some of parties',
-    "name each holder that is replaced once, as in ['phone']",
+    parties.includes(self),
+    `parties leaves out ${self}`,
+    'only those who hold the key afterwards take part; if the others are no quorum, first add a holder or lower the threshold',
+  );
+  const { lost = [] } = options;
+  checkArgument(
+    Array.isArray(lost) &&
+      lost.length <= MAX_PARTIES &&
+      [...lost].every(isName) &&
+      new Set(lost).size === lost.length,
+    'lost is not a list of names',
+    "name each holder that is replaced or removed once, as in ['phone']",
   );
   checkArgument(
-    parties.length - lost.length >= 2,
+    parties.filter((party) => !lost.includes(party)).length >= 2,
     'fewer than two holders are left, so they cannot replace the others',
     'recover the lost share from its backup',
   );
-  checkArgument(
-    share !== undefined || lost.includes(self),
-    `share is missing, and ${self} is not in lost`,
-    'give the bytes that save has stored last',
-  );
-  return { ...call, parties, lost, publicKey: compressed(options.publicKey), share, save: saveOf(options) };
+  checkNamedHolders(dealing.recoveryKeys, parties);
+  return {
+    ...dealing,
+    parties,
+    threshold: thresholdOf(options.threshold, parties),
+    lost: lost.toSorted(),
+    publicKey: compressed(options.publicKey),
+    share: shareOf(options.share),
+  };
 }

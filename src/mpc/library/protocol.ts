@@ -13,7 +13,14 @@ import type { Party, PartyOptions } from './types.js';
 
 export { MpcError } from '../../core/errors.js';
 export type * from './backup-types.js';
-export { createBackup, createRecoveryKey, recoverShare, recoveryPublicKey, verifyBackup } from './backups.js';
+export {
+  backupOf,
+  createBackup,
+  createRecoveryKey,
+  recoverShare,
+  recoveryPublicKey,
+  verifyBackup,
+} from './backups.js';
 export { memoryTransports } from './memory-transports.js';
 export { exportKey, isSettled, xpub } from './offline.js';
 export type * from './types.js';

@@ -5,10 +5,11 @@ import { concatBytes, equalBytes, Secret } from '../../core/bytes.js';
 import { isPrivateKey } from '../backup/hpke.js';
 import { decryptHpke, hpkeRecipient, P256_SPKI_PREFIX } from '../backup/hpke-recipient.js';
 import type { RecipientPrivateKey, RecoveryKeyRecipient } from '../backup/recipient.js';
-import { curveByName, POINT_BYTES, type Point, SCALAR_BYTES } from '../crypto/curve/curve.js';
+import { curveByName, POINT_BYTES, SCALAR_BYTES } from '../crypto/curve/curve.js';
 import { ecdhKey } from '../crypto/curve/ecdh.js';
 
-const recipientOf = (point: Uint8Array): RecoveryKeyRecipient =>
+/** `point` must be on the curve. */
+export const recipientOf = (point: Uint8Array): RecoveryKeyRecipient =>
   hpkeRecipient(concatBytes(P256_SPKI_PREFIX, point));
 
 export function readRecoveryKey(given: Uint8Array): RecipientPrivateKey {
@@ -29,28 +30,22 @@ export function readRecoveryKey(given: Uint8Array): RecipientPrivateKey {
   };
 }
 
-/** Reads the recovery key for backups of the key `publicKey`. */
-export function readRecoveryPublicKey(given: Uint8Array, publicKey: Point): RecoveryKeyRecipient {
+/** Returns a copy of the public recovery key in the option `name`. */
+export function readRecoveryPublicKey(given: unknown, name = 'recoveryPublicKey'): Uint8Array {
   const hint = 'give the bytes that the function recoveryPublicKey returns';
-  checkArgument(isBytes(given), 'recoveryPublicKey is not a Uint8Array', hint);
+  checkArgument(isBytes(given), `${name} is not a Uint8Array`, hint);
   checkArgument(
     given.length !== SCALAR_BYTES,
-    'recoveryPublicKey has 32 bytes, like a private key',
+    `${name} has 32 bytes, like a private key`,
     `${hint}, and keep the private key away from this device`,
   );
   const point = new Uint8Array(given);
-  checkArgument(isPoint(point), 'recoveryPublicKey is not a public key of P-256 in 65 bytes', hint);
-  // Opening such a backup would take the key that it is meant to save.
-  checkArgument(
-    !equalBytes(point, publicKey.toUncompressed()),
-    'recoveryPublicKey is the public key of the share itself',
-    hint,
-  );
-  return recipientOf(point);
+  checkArgument(isRecoveryPublicKey(point), `${name} is not a public key of P-256 in 65 bytes`, hint);
+  return point;
 }
 
 /** Refuses compressed keys: half of those on secp256k1 would pass, and nobody could open their backups. */
-function isPoint(bytes: Uint8Array): boolean {
+export function isRecoveryPublicKey(bytes: Uint8Array): boolean {
   const point = curveByName('P-256').point(bytes.slice(0, POINT_BYTES).fill(2 + (bytes.at(-1)! & 1), 0, 1));
   return point !== undefined && equalBytes(point.toUncompressed(), bytes);
 }

@@ -8,10 +8,11 @@
 import { z } from 'zod';
 import { checkArgument, isBytes } from '../../core/arguments.js';
 import { concatBytes, equalBytes, Secret } from '../../core/bytes.js';
-import { decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
+import { byteString, decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
 import { printable } from '../../core/untrusted.js';
+import { MAX_PARTIES } from '../crypto/access/policy.js';
 import { SCALAR_BYTES } from '../crypto/curve/curve.js';
 import { type DerivedKey, deriveKey, type Path } from '../crypto/curve/derivation.js';
 import { isEcdsa } from '../crypto/curve/names.js';
@@ -23,26 +24,43 @@ import {
   type Sharing,
 } from '../protocol/key-share.js';
 import { MAX_SHARINGS } from '../protocol/session/frames.js';
+import type { Run } from '../protocol/session/run.js';
 import { isShareOf } from '../protocol/share-check.js';
 import { RECORD_MAX_BYTES, recordField } from '../protocol/stored-sharing.js';
+import { MAX_PROOF_BYTES } from './backup-proofs.js';
+import { namedKeyField } from './named-keys.js';
 import type { Key } from './types.js';
 
 const MAGIC = new TextEncoder().encode('ecdsa-mpc share');
-const VERSION = 1;
+/** Version 2 adds the recovery keys and the backups. */
+const VERSION = 2;
 const HEAD_BYTES = MAGIC.length + 2;
 const CHECKSUM_BYTES = 16;
-const MAX_BYTES = (MAX_SHARINGS + 1) * RECORD_MAX_BYTES;
+const MAX_BYTES = (MAX_SHARINGS + 1) * (RECORD_MAX_BYTES + MAX_PARTIES * MAX_PROOF_BYTES);
+
+/** The backups stay encoded, because a signing has no use for them. */
+const recoveryField = z.array(namedKeyField.extend({ backup: byteString.nullable() })).max(MAX_PARTIES);
 
 const publicPart = z.strictObject({
   self: z.string(),
   pending: z.boolean(),
   sharings: z.array(recordField).min(1).max(MAX_SHARINGS),
+  /** One entry for each sharing. Version 1 lacks the field. */
+  recovery: z.array(recoveryField.nullable()).max(MAX_SHARINGS).exactOptional(),
 });
+
+export interface HeldShare extends KeyShare {
+  /**
+   * The holders' recovery keys, each with its backup if this party keeps that. Undefined for a sharing of
+   * version 0.6 or 0.7.
+   */
+  readonly recovery?: z.output<typeof recoveryField> | undefined;
+}
 
 export interface HeldShares extends Disposable {
   /** Newest first. All parties have confirmed the last one, unless the share is `pending`. */
-  readonly shares: readonly KeyShare[];
-  /** The newest sharing. All of them have the same key and policy. */
+  readonly shares: readonly HeldShare[];
+  /** The newest sharing. All have the same key, but a resharing that was cut off leaves several policies. */
   readonly sharing: Sharing;
   /** Whether this party has not seen any of its sharings confirmed, so that a peer may lack them all. */
   readonly pending: boolean;
@@ -50,14 +68,17 @@ export interface HeldShares extends Disposable {
 
 const checksumOf = (body: Uint8Array): Uint8Array => hash('library share', [body], CHECKSUM_BYTES);
 
-export function writeShare(shares: readonly KeyShare[], pending = false): Key['share'] {
-  const sharings = shares.map(({ sharing }) => sharing);
+/** Only sharings of an earlier version keep its format, so that a recovery gives the bytes that were lost. */
+export function writeShare(shares: readonly HeldShare[], pending = false): Key['share'] {
+  const fields = { self: shares[0]!.self, pending, sharings: shares.map(({ sharing }) => sharing) };
+  const recovery = shares.map((share) => share.recovery ?? null);
+  const isOld = recovery.every((each) => each === null);
   using body = Secret.own(
     concatBytes(
       MAGIC,
-      Uint8Array.of(VERSION, shares.length),
+      Uint8Array.of(isOld ? 1 : VERSION, shares.length),
       ...shares.map(({ x }) => x.bytes),
-      encodeAs(publicPart, { self: shares[0]!.self, pending, sharings }),
+      encodeAs(publicPart, isOld ? fields : { ...fields, recovery }),
     ),
   );
   return concatBytes(body.bytes, checksumOf(body.bytes)) as Key['share'];
@@ -72,12 +93,14 @@ export function readShare(given: Uint8Array, owner?: PartyName): HeldShares {
   if (bytes.length > MAX_BYTES || !equalBytes(bytes.subarray(-CHECKSUM_BYTES), checksumOf(body)))
     throw damaged('its checksum is wrong');
   const [version, count = 0] = body.subarray(MAGIC.length);
-  if (version !== VERSION)
+  if (version !== 1 && version !== VERSION)
     throw new MpcError('FILE', `the share has format ${version}, which this version cannot read`, {
       hint: 'upgrade ecdsa-mpc',
     });
   const fields = publicFields(body.subarray(HEAD_BYTES + count * SCALAR_BYTES));
-  const { self } = fields;
+  const { self, recovery } = fields;
+  if (recovery?.length !== (version === 1 ? undefined : fields.sharings.length))
+    throw damaged('its recovery keys do not fit its sharings');
   checkArgument(
     owner === undefined || self === owner,
     `the share belongs to ${printable(self)}, not to ${owner}`,
@@ -96,9 +119,10 @@ export function readShare(given: Uint8Array, owner?: PartyName): HeldShares {
     throw damaged('its secret does not belong to its key');
   }
   // This party has saved these records itself.
-  const shares = fields.sharings.map((sharing, k) =>
-    makeKeyShare(acceptUnproven(sharing), self, secrets[k]!),
-  );
+  const shares = fields.sharings.map((sharing, k) => ({
+    ...makeKeyShare(acceptUnproven(sharing), self, secrets[k]!),
+    recovery: recovery?.[k] ?? undefined,
+  }));
   return { shares, sharing: shares[0]!.sharing, pending: fields.pending, [Symbol.dispose]: dispose };
 }
 
@@ -114,6 +138,18 @@ const damaged = (why: string): MpcError =>
   new MpcError('FILE', `the share is damaged: ${why}`, {
     hint: 'give exactly the bytes that save has stored; to keep them as text, use base64 or hex',
   });
+
+export const sharingsOf = ({ shares }: Pick<HeldShares, 'shares'>): Sharing[] =>
+  shares.map(({ sharing }) => sharing);
+
+/** The share of the newest sharing that all participants of a session hold. */
+export const chosenShare = (run: Run, { shares }: HeldShares): HeldShare =>
+  shares.find(({ sharing }) => equalBytes(sharing.shid, run.sharing!.shid))!;
+
+/** A server may have the names from a user, who must not be able to use up another user's session ids. */
+export function holdersAmong({ shares }: HeldShares, names: readonly PartyName[]): PartyName[] {
+  return names.filter((name) => shares.some(({ sharing }) => sharing.parties.includes(name)));
+}
 
 export const keyAt = ({ publicKey, history }: Sharing, path: Path): DerivedKey =>
   deriveKey({ publicKey, chainCode: history!.chainCode }, path);

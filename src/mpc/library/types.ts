@@ -4,14 +4,14 @@
 type Bytes = ReturnType<Uint8Array['slice']>;
 
 /**
- * Carries messages between parties. It must be authenticated and confidential, and must deliver the messages
- * from one party to another in order and without loss.
+ * Carries messages between parties, directly or through a relay. It must deliver the messages from one party
+ * to another in order and without loss.
  */
 export interface Transport {
   /** Sends a message. If it returns a promise, the next message to `to` waits for that. */
   send(to: string, message: Bytes): unknown;
   /**
-   * Passes every message to `receive`, with the name of its authenticated sender. Returns a function that
+   * Passes every message to `receive`, with the name of its sender. Returns a function that
    * stops this.
    */
   subscribe(receive: (from: string, message: Uint8Array | ArrayBuffer) => void): () => void;
@@ -31,7 +31,9 @@ export interface CallOptions {
   readonly session: string;
   /** Ends the call with `INTERRUPTED`, or with `TIMEOUT` if it comes from `AbortSignal.timeout`. */
   readonly signal?: AbortSignal | undefined;
-  /** The milliseconds after which the call ends with `TIMEOUT`. Default: 60,000. */
+  /**
+   * The milliseconds after which the call ends with `TIMEOUT`. Default: 60,000, or with `confirm` 300,000.
+   */
   readonly timeout?: number | undefined;
 }
 
@@ -45,13 +47,49 @@ export interface CallOptions {
  */
 export type Save = (share: Bytes, previous?: Bytes | undefined) => unknown;
 
-export interface KeygenOptions extends CallOptions {
+/** Returns the share that `save` has stored last, or undefined or null if there is none. */
+export type Load = () => Uint8Array | null | undefined | PromiseLike<Uint8Array | null | undefined>;
+
+/** Where this party keeps its share of one key. */
+export interface Storage {
+  readonly save: Save;
+  /** With it, no call overwrites a share that it does not expect, and each save is read back. */
+  readonly load?: Load | undefined;
+}
+
+/**
+ * Shows `code`, and returns whether the user sees the same one on the other devices. `signal` is aborted when
+ * no answer is needed any more.
+ */
+export type Confirm = (code: string, signal: AbortSignal) => boolean | PromiseLike<boolean>;
+
+export interface ConfirmOptions {
+  /**
+   * Required if more than two parties take part, and one of them has no share yet. A party without a screen
+   * passes null, and must have a direct, authenticated connection to each of the others.
+   */
+  readonly confirm?: Confirm | null | undefined;
+}
+
+/** A public recovery key has the 65 bytes that the function `recoveryPublicKey` returns. Null means none. */
+export interface RecoveryOptions {
+  /**
+   * The key to which this party's shares are backed up. Required for a party's first share, if the others
+   * cannot sign without that party. A wallet's server passes null.
+   */
+  readonly recoveryPublicKey?: Uint8Array | null | undefined;
+  /**
+   * The keys of any holders, by name. A holder's key changes only if every holder's call names the new one.
+   */
+  readonly recoveryPublicKeys?: Readonly<Record<string, Uint8Array | null>> | undefined;
+}
+
+export interface KeygenOptions extends CallOptions, Storage, ConfirmOptions, RecoveryOptions {
   readonly curve: 'secp256k1' | 'P-256';
   /** All holders of the key, this party included, in any order. */
   readonly parties: readonly string[];
-  /** How many of them sign together, at least 2. Default: all. */
+  /** How many of them sign together, at least 2. Required for three or more parties. */
   readonly threshold?: number | undefined;
-  readonly save: Save;
 }
 
 export interface ImportOptions extends KeygenOptions {
@@ -59,8 +97,8 @@ export interface ImportOptions extends KeygenOptions {
   readonly importer: string;
   /** The key to import, in SEC 1's encoding of 33 or 65 bytes. */
   readonly publicKey: Uint8Array;
-  /** The 32 bytes of BIP-32, so that derived keys stay the same. Default: a new chain code. */
-  readonly chainCode?: Uint8Array | undefined;
+  /** The 32 bytes of BIP-32, so that derived keys stay the same, or `'new'` for a key that has none. */
+  readonly chainCode: Uint8Array | 'new';
   /** 32 bytes. Only the importer gives it. */
   readonly privateKey?: Uint8Array | undefined;
 }
@@ -75,27 +113,27 @@ export interface SignOptions extends CallOptions {
   readonly signers?: readonly string[] | undefined;
 }
 
-export interface RefreshOptions extends CallOptions {
-  /** The bytes that were saved last. */
-  readonly share: Uint8Array;
-  readonly save: Save;
-  /**
-   * Resolves only when every holder has dropped its old share, so that older copies sign no more. All holders
-   * must give the same value. Default: false.
-   */
+export interface RefreshOptions extends CallOptions, Storage, RecoveryOptions {
+  /** The bytes that were saved last. Required without `load`. */
+  readonly share?: Uint8Array | undefined;
+  /** Has no effect: every refresh resolves only when all holders have dropped their old shares. */
   readonly settle?: boolean | undefined;
 }
 
-export interface ReshareOptions extends CallOptions {
-  /** All holders of the key, in any order. All of them take part. */
+export interface ReshareOptions extends CallOptions, Storage, ConfirmOptions, RecoveryOptions {
+  /** All holders of the key after the call, in any order. All of them take part. */
   readonly parties: readonly string[];
-  /** The holders for which a new device takes part, under the same name. The others must be a quorum. */
-  readonly lost: readonly string[];
+  /** How many of them sign together. Required if three or more parties are not the present holders. */
+  readonly threshold?: number | undefined;
+  /**
+   * The present holders that bring no share. The others must be a quorum. If such a name is in `parties`, a
+   * new device takes its place.
+   */
+  readonly lost?: readonly string[] | undefined;
   /** The root key, in SEC 1's encoding of 33 or 65 bytes. A new device accepts a share of no other key. */
   readonly publicKey: Uint8Array;
-  /** The bytes that were saved last. A new device has none, unless it repeats the call. */
+  /** The bytes that were saved last, unless `load` gives them. A new device has none at its first attempt. */
   readonly share?: Uint8Array | null | undefined;
-  readonly save: Save;
 }
 
 export interface Key {
@@ -132,9 +170,9 @@ export interface Party {
   importKey(options: ImportOptions): Promise<Key>;
   /** Signs a digest with all of `signers`. Each of them gets the signature. */
   sign(options: SignOptions): Promise<Signature>;
-  /** Replaces the shares of all holders. The public key stays the same. */
+  /** Replaces the shares of all holders, and revokes the old ones. The public key stays the same. */
   refresh(options: RefreshOptions): Promise<Key>;
-  /** Gives new devices the places of lost ones, and all holders new shares. It settles like `refresh`. */
+  /** Like `refresh`, but also adds, replaces or removes holders, or changes the threshold. */
   reshare(options: ReshareOptions): Promise<Key>;
   /** The public key of a share, as in {@link Key}. Throws `UNDECIDED` if its first call was cut off. */
   publicKey(share: Uint8Array): Bytes;

@@ -22,6 +22,11 @@ export const viewsDiffer = (self: PartyName, peers: readonly PartyName[], what: 
     `${self}'s view of ${what} differs from ${peers.map((peer) => `${peer}'s`).join(', ')}: someone equivocated`,
   );
 
+/** Fails a session in which a peer has cheated, or somebody has stepped between two parties. */
+export function notGenuine(what: string): never {
+  throw new MpcError('EQUIVOCATION', `${what}: someone has changed messages, or is not who they claim to be`);
+}
+
 /** The error for a peer that is gone while the session still needed it. `loss` is the network's error. */
 export const peerLeft = (peer: PartyName, place: string, loss: MpcError): MpcError =>
   new MpcError('PEER_LEFT', `${loss.message}, while ${peer} was waited for in ${place}`, {

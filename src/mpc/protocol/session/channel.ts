@@ -45,6 +45,7 @@ export interface ChannelOptions {
   readonly parties: readonly PartyName[];
   readonly hello: HelloFrame;
   readonly rounds: readonly AnyRound[];
+  readonly tagBytes?: number | undefined;
 }
 
 type Sender = Omit<Network, 'subscribe'>;
@@ -115,7 +116,7 @@ export class Channel {
     this.#network = network;
     this.#notice = notice;
     this.#ownHello = options.hello;
-    this.#slots = new RoundMessages(options.rounds);
+    this.#slots = new RoundMessages(options.rounds, options.tagBytes);
     this.#states = peerMap(this.peers, () => ({}));
     this.hello = encodeFrame(options.hello);
     this.#hellos.set(this.self, { frame: options.hello, bytes: this.hello });

@@ -32,8 +32,11 @@ export class RoundMessages {
   readonly #stored = new Map<PartyName, (Stored | undefined)[]>();
   /** Index of the current round. */
   #current = -1;
+  readonly #tagBytes: number;
 
-  constructor(rounds: readonly AnyRound[]) {
+  /** Each part of a message may have `tagBytes` more than its round allows. */
+  constructor(rounds: readonly AnyRound[], tagBytes = 0) {
+    this.#tagBytes = tagBytes;
     for (const round of rounds) {
       this.#declare(round);
       if (round.echo === 'own') this.#declare(echoRound(round));
@@ -88,7 +91,7 @@ export class RoundMessages {
     if (earlier) throw brokeProtocol([peer], `two different messages of ${placeOf(round)}`);
     if (position > this.#current + 1)
       throw brokeProtocol([peer], `a message of ${placeOf(round)}, more than one round ahead`);
-    checkShape(peer, round, frame);
+    checkShape(peer, round, frame, this.#tagBytes);
     const needsEcho = position === 0 || this.#rounds[position - 1]!.echo === 'rides';
     if (needsEcho !== (frame.echo !== null))
       throw brokeProtocol([peer], `a message of ${placeOf(round)} ${needsEcho ? 'without' : 'with'} an echo`);
@@ -102,8 +105,9 @@ export class RoundMessages {
   }
 }
 
-function checkShape(peer: PartyName, round: AnyRound, frame: RoundFrame): void {
-  const size = (frame.broadcast?.length ?? 0) + (frame.direct?.length ?? 0);
+function checkShape(peer: PartyName, round: AnyRound, frame: RoundFrame, tagBytes: number): void {
+  const sizeOf = (part: Uint8Array | null): number => (part === null ? 0 : part.length - tagBytes);
+  const size = sizeOf(frame.broadcast) + sizeOf(frame.direct);
   if (size > round.maxBytes)
     throw brokeProtocol([peer], `${size} bytes in ${placeOf(round)}, at most ${round.maxBytes} allowed`);
   const fits =

@@ -130,6 +130,13 @@ export type Compute = <I, O>(
   options?: { readonly signal?: AbortSignal },
 ) => Promise<O>;
 
+/** Authenticated encryption between this party and each peer. No `label` occurs twice for one sender. */
+export interface Cipher {
+  seal(peer: PartyName, label: string, associated: Uint8Array, plaintext: Uint8Array): Uint8Array;
+  /** Returns undefined unless `peer` has sealed these bytes for this party, with the same other values. */
+  open(peer: PartyName, label: string, associated: Uint8Array, sealed: Uint8Array): Uint8Array | undefined;
+}
+
 /**
  * An open session, as one party's protocol code uses it. The protocol runs all rounds in the order in which
  * the session declares them. After the session's first failure every method throws that failure. A promise
@@ -179,6 +186,12 @@ export interface Run {
     round: R,
     work: (peer: PartyName, message: MessageOf<R>) => T | Promise<T>,
   ): (peer: PartyName) => Promise<T>;
+
+  /**
+   * Encrypts the messages of all later rounds, for a network that others can read. The session must have been
+   * opened with `tagBytes`.
+   */
+  encrypt(cipher: Cipher): void;
 
   /** H("echo"; sid, step, round, all broadcast parts) of a completed round. */
   echo(round: Round<unknown, unknown>): Uint8Array;

@@ -6,12 +6,13 @@ import { decodeAs, encodeAs, UndecodableError } from '../../../core/codec.js';
 import { invariant, MpcError, type PartyName } from '../../../core/errors.js';
 import { hash } from '../../../core/transcript.js';
 import { printable } from '../../../core/untrusted.js';
-import { brokeProtocol, viewsDiffer } from './blame.js';
+import { brokeProtocol, notGenuine, viewsDiffer } from './blame.js';
 import type { Agreement, Channel } from './channel.js';
 import type { RoundFrame } from './frames.js';
 import { echoRound, placeOf } from './round-messages.js';
 import {
   type AnyRound,
+  type Cipher,
   type Compute,
   type HeldSharing,
   type Job,
@@ -67,6 +68,7 @@ export class SessionRun implements Run {
   /** This party's hello echo, until it has been sent. */
   #helloEcho: Uint8Array | null;
   #riding: Riding | undefined;
+  #cipher: Cipher | undefined;
   #exchanging = false;
   #describe = (failure: MpcError): MpcError => failure;
 
@@ -141,6 +143,10 @@ export class SessionRun implements Run {
     const place = placeOf(round);
     this.#onArrival.set(place, [...(this.#onArrival.get(place) ?? []), begin]);
     return (peer) => ofPeer(results, peer);
+  }
+
+  encrypt(cipher: Cipher): void {
+    this.#cipher = cipher;
   }
 
   echo(round: AnyRound): Uint8Array {
@@ -229,7 +235,8 @@ export class SessionRun implements Run {
     let received: PeerMap<{ readonly frame: RoundFrame; readonly message: T }>;
     try {
       this.#send(round, sent);
-      received = await this.#channel.messages(from, (peer, frame) => {
+      received = await this.#channel.messages(from, (peer, sealed) => {
+        const frame = this.#opened(peer, round, sealed);
         const message = decode(peer, frame);
         // With another view, the message of an honest peer could fail its checks.
         if (!riding || equalBytes(present(frame.echo), riding.echo)) this.#arrived(round, peer, message);
@@ -260,18 +267,23 @@ export class SessionRun implements Run {
     for (const [peer, { broadcast, direct }] of sent) {
       const size = (broadcast?.length ?? 0) + (direct?.length ?? 0);
       invariant(size <= round.maxBytes, `a message of ${placeOf(round)} is longer than its limit`);
-      this.#channel.send([peer], {
-        kind: 'round',
-        operation,
-        sid,
-        step,
-        round: name,
-        echo,
-        broadcast,
-        direct,
-      });
+      const frame = { kind: 'round', operation, sid, step, round: name, echo, broadcast, direct } as const;
+      this.#channel.send([peer], this.#sealed(peer, round, frame));
     }
     this.#sendHelloEcho(this.peers.filter((peer) => !sent.has(peer)));
+  }
+
+  #sealed(peer: PartyName, round: AnyRound, frame: RoundFrame): RoundFrame {
+    const cipher = this.#cipher;
+    return cipher ? mapParts(round, frame, (...part) => cipher.seal(peer, ...part)) : frame;
+  }
+
+  /** Names nobody if that fails, because whoever carries a message can change it. */
+  #opened(peer: PartyName, round: AnyRound, frame: RoundFrame): RoundFrame {
+    const cipher = this.#cipher;
+    if (!cipher) return frame;
+    const reason = `a message of ${placeOf(round)} from ${peer} does not decrypt`;
+    return mapParts(round, frame, (...part) => cipher.open(peer, ...part) ?? notGenuine(reason));
   }
 
   /** Sends the hello echo in a frame of its own to `peers`, unless the first round is past. */
@@ -308,6 +320,17 @@ function kept<T>(work: () => Promise<T>): Promise<T> {
   const promise = (async () => work())();
   promise.catch(() => {});
   return promise;
+}
+
+/** Transforms the parts of a message, each with its own label, and with the echo that rides on them. */
+function mapParts(
+  round: AnyRound,
+  frame: RoundFrame,
+  transform: (label: string, associated: Uint8Array, part: Uint8Array) => Uint8Array,
+): RoundFrame {
+  const mapped = (name: keyof Parts): Uint8Array | null =>
+    frame[name] && transform(`${placeOf(round)} ${name}`, frame.echo ?? new Uint8Array(), frame[name]);
+  return { ...frame, broadcast: mapped('broadcast'), direct: mapped('direct') };
 }
 
 const present = (part: Uint8Array | null): Uint8Array => {

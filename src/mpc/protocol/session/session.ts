@@ -44,6 +44,8 @@ export interface SessionOptions {
   readonly sharings?: readonly HeldSharing[];
   /** All rounds of the session, in the order in which they run. */
   readonly rounds: readonly AnyRound[];
+  /** The bytes that {@link Run.encrypt} adds to each part of a message. */
+  readonly tagBytes?: number | undefined;
   readonly signal: AbortSignal;
   readonly random: Random;
   readonly compute: Compute;
@@ -64,9 +66,9 @@ export async function withSession<T>(
   options: SessionOptions,
   body: (run: Run) => Promise<T>,
 ): Promise<T> {
-  const { rounds, signal, random, compute, progress = () => {} } = options;
+  const { rounds, tagBytes, signal, random, compute, progress = () => {} } = options;
   const parties = options.parties.toSorted();
-  const channel = router.open({ parties, rounds, hello: helloOf(options, parties) });
+  const channel = router.open({ parties, rounds, tagBytes, hello: helloOf(options, parties) });
   const stopListening = whenAborted(signal, (reason) => channel.giveUp(reason));
   let run: SessionRun | undefined;
   try {
