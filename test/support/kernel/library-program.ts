@@ -21,6 +21,7 @@ async function program(library: typeof Library, digest: Uint8Array): Promise<Rep
       session: 'key',
       curve: 'secp256k1',
       parties,
+      recoveryPublicKey: null,
       save() {},
     });
     const signatures: number[][] = [];

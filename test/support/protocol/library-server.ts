@@ -5,6 +5,9 @@ import { DIGEST } from './library.js';
 
 export const SERVER = 'server';
 
+/** Options that suit a new key with any number of parties. */
+export const FIRST_SHARE = { threshold: 2, confirm: null, recoveryPublicKey: null } as const;
+
 export type Kind = 'keygen' | 'sign' | 'refresh';
 
 /** Returns 'ok', or the code of the call's error. */
@@ -51,7 +54,7 @@ export class Server implements Disposable {
     const save = (bytes: Uint8Array) => this.#shares.set(`${user} ${self}`, bytes);
     if (kind === 'sign') return party.sign({ session, share, digest: DIGEST, ...more });
     if (kind === 'refresh') return party.refresh({ session, share, save, ...more });
-    return party.keygen({ session, curve: 'P-256', parties: [user, SERVER], save, ...more });
+    return party.keygen({ session, curve: 'P-256', parties: [user, SERVER], save, ...FIRST_SHARE, ...more });
   }
 
   /** Makes a call at `user` and at the server. */

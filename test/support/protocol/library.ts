@@ -68,10 +68,23 @@ export async function errorOf(call: Promise<unknown>): Promise<MpcError> {
 /** Resolves when the parties have nothing left to do: they use no timer and no file. */
 export const idle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
+const CHAIN_CODE = new Uint8Array(32).fill(9);
+
+/** A user who does not look at the code. */
+const confirm = (): boolean => true;
+
+/** The `recoveryPublicKeys` of holders that want no backups. */
+export const noBackups = (names: readonly string[]): Record<string, null> =>
+  Object.fromEntries(names.map((name) => [name, null]));
+
 export class Team implements Disposable {
   readonly names: readonly string[];
   intercept: Intercept = () => undefined;
   readonly disks = new Map<string, Uint8Array>();
+  /** What a party names with its first share. The others want no backup. */
+  readonly recoveryPublicKeys = new Map<string, Uint8Array>();
+  /** The parties of an earlier release, which refuses the options that it does not know. */
+  readonly #released = new Set<string>();
   readonly #transports: Record<string, Transport>;
   readonly #parties = new Map<string, Party>();
   #sessions = 0;
@@ -97,6 +110,8 @@ export class Team implements Disposable {
       },
     });
     this.#parties.set(self, party);
+    if (create === createParty) this.#released.delete(self);
+    else this.#released.add(self);
     old?.close();
   }
 
@@ -118,7 +133,7 @@ export class Team implements Disposable {
   }
 
   keygenAt(name: string, options: Partial<KeygenOptions> & CallOptions): Promise<Key> {
-    return this.at(name).keygen({ curve: 'P-256', parties: this.names, save: this.saveAt(name), ...options });
+    return this.at(name).keygen({ ...this.#newKey(name, options), ...options });
   }
 
   signAt(name: string, options: Partial<SignOptions> & CallOptions): Promise<Signature> {
@@ -131,10 +146,10 @@ export class Team implements Disposable {
 
   reshareAt(
     name: string,
-    options: Partial<ReshareOptions> & CallOptions & Pick<ReshareOptions, 'lost' | 'publicKey'>,
+    options: Partial<ReshareOptions> & CallOptions & Pick<ReshareOptions, 'publicKey'>,
   ): Promise<Key> {
     const own = { parties: this.names, share: this.disks.get(name) ?? null, save: this.saveAt(name) };
-    return this.at(name).reshare({ ...own, ...options });
+    return this.at(name).reshare({ ...own, ...this.#unlessReleased(name, { confirm }), ...options });
   }
 
   /** The first party is the importer, and only it gets `privateKey`. */
@@ -143,7 +158,7 @@ export class Team implements Disposable {
     options: Partial<ImportOptions> & CallOptions & Pick<ImportOptions, 'publicKey'>,
   ): Promise<Key> {
     const importer = this.names[0]!;
-    const own = { curve: 'P-256', parties: this.names, importer, save: this.saveAt(name) } as const;
+    const own = { ...this.#newKey(name, options), importer, chainCode: CHAIN_CODE };
     const privateKey = name === importer ? options.privateKey : undefined;
     return this.at(name).importKey({ ...own, ...options, privateKey });
   }
@@ -163,7 +178,7 @@ export class Team implements Disposable {
   }
 
   /** Returns the public key. */
-  async keygen(curve: KeygenOptions['curve'] = 'P-256', threshold?: number): Promise<Uint8Array> {
+  async keygen(curve: KeygenOptions['curve'] = 'P-256', threshold = this.names.length): Promise<Uint8Array> {
     const keys = await Promise.all(
       this.each((name, call) => this.keygenAt(name, { ...call, curve, threshold })),
     );
@@ -178,8 +193,8 @@ export class Team implements Disposable {
   }
 
   /** Returns the public key. */
-  async refresh(): Promise<Uint8Array> {
-    const keys = await Promise.all(this.each((name, call) => this.refreshAt(name, call)));
+  async refresh(options: Partial<RefreshOptions> = {}): Promise<Uint8Array> {
+    const keys = await Promise.all(this.each((name, call) => this.refreshAt(name, { ...options, ...call })));
     return same(keys.map(({ publicKey }) => publicKey));
   }
 
@@ -193,6 +208,22 @@ export class Team implements Disposable {
 
   [Symbol.dispose](): void {
     for (const party of this.#parties.values()) party.close();
+  }
+
+  /** By default, a key needs all its holders. */
+  #newKey(name: string, { parties = this.names }: Partial<KeygenOptions>) {
+    const recoveryPublicKey = this.recoveryPublicKeys.get(name) ?? null;
+    return {
+      curve: 'P-256' as const,
+      parties,
+      threshold: parties?.length,
+      save: this.saveAt(name),
+      ...this.#unlessReleased(name, { recoveryPublicKey, confirm: parties?.length > 2 ? confirm : undefined }),
+    };
+  }
+
+  #unlessReleased<T>(name: string, options: T): Partial<T> {
+    return this.#released.has(name) ? {} : options;
   }
 }
 
