@@ -19,6 +19,7 @@ import type { RecipientPrivateKey } from '../backup/recipient.js';
 import { SCALAR_BYTES } from '../crypto/curve/curve.js';
 import type { ClaimedSharing } from '../protocol/key-share.js';
 import { recordOf } from '../protocol/stored-sharing.js';
+import type { NamedKeys } from './named-keys.js';
 import { recipientOf } from './recovery-key.js';
 
 /** More than the largest encrypted share. */
@@ -47,6 +48,11 @@ export interface Claim {
   readonly sharing: ClaimedSharing;
   readonly holder: PartyName;
   readonly recoveryKey: Uint8Array;
+  /**
+   * What the sharing records for all holders, since wrong ones would keep a recovered share from refreshing.
+   * Undefined in a backup of version 1.
+   */
+  readonly recoveryKeys: NamedKeys | undefined;
 }
 
 export function prove(claim: Claim, x: Secret, random: Random): Proof {
@@ -66,12 +72,12 @@ export function isRecoverable(claim: Claim, proof: Proof): boolean {
 export const open = (claim: Claim, proof: Proof, key: RecipientPrivateKey): Secret | undefined =>
   decrypt(statementOf(claim), ciphertextOf(proof), key);
 
-const statementOf = ({ sharing, holder, recoveryKey }: Claim): Statement => ({
+const statementOf = ({ sharing, holder, recoveryKey, recoveryKeys = [] }: Claim): Statement => ({
   curve: sharing.curve,
   label: 'library',
   Q: sharing.publicShares.get(holder)!,
   recipient: recipientOf(recoveryKey),
-  subject: [holder, recordOf(sharing)],
+  subject: [holder, recordOf(sharing), ...recoveryKeys.map((each) => [each.holder, each.key ?? ''])],
 });
 
 const ciphertextOf = ({ salt, closed, seeds, rows }: Proof): Ciphertext => ({

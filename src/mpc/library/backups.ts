@@ -8,21 +8,15 @@ import { isPrivateKey } from '../backup/hpke.js';
 import { pointOf } from '../backup/hpke-recipient.js';
 import { SCALAR_BYTES } from '../crypto/curve/curve.js';
 import { isEcdsa } from '../crypto/curve/names.js';
-import {
-  acceptUnproven,
-  type ClaimedSharing,
-  isProven,
-  makeKeyShare,
-  type Sharing,
-} from '../protocol/key-share.js';
+import { acceptUnproven, type ClaimedSharing, isProven, makeKeyShare } from '../protocol/key-share.js';
 import { MAX_SHARINGS } from '../protocol/session/frames.js';
 import { isSameSharing, recordOf, sharingOfRecord } from '../protocol/stored-sharing.js';
 import { limitAfter } from '../protocol/succession.js';
 import {
-  type Content,
   damaged,
   type Entry,
   orDamaged,
+  type ReadBackup,
   readBackup,
   writeBackup,
   wrongProof,
@@ -30,11 +24,11 @@ import {
 import { type Claim, isRecoverable, MAX_PROOF_BYTES, open, proofField } from './backup-proofs.js';
 import type { RecoverShareOptions, VerifyBackupOptions } from './backup-types.js';
 import { UPGRADE } from './errors.js';
-import { keyOfHolder, needsAll } from './named-keys.js';
+import { keyOfHolder, type NamedKeys, needsAll } from './named-keys.js';
 import { compressed, storageOf } from './options.js';
 import { readRecoveryKey, readRecoveryPublicKey } from './recovery-key.js';
 import { Saving } from './saving.js';
-import { type HeldShare, readShare, writeShare } from './share.js';
+import { type HeldShare, type HeldShares, readShare, writeShare } from './share.js';
 import type { Key } from './types.js';
 
 /** The milliseconds of work after which the event loop gets a turn. */
@@ -70,17 +64,20 @@ export function backupOf(share: Uint8Array, holder: string): Key['share'] {
     'holder is not a holder of the key',
     `give one of ${holders.join(', ')}`,
   );
-  const sharings = held.shares.flatMap(({ sharing, recovery = [] }) => {
-    const backup = recovery.find((each) => each.holder === holder)?.backup;
+  const backupIn = ({ recovery }: HeldShare): Uint8Array | null | undefined =>
+    recovery?.find((each) => each.holder === holder)?.backup;
+  const sharings = held.shares.flatMap((each) => {
+    const backup = backupIn(each);
     if (!backup) return [];
-    const recoveryKeys = recovery.map((each) => ({ holder: each.holder, key: each.key }));
     return {
-      record: recordOf(sharing),
-      recoveryKeys,
+      record: recordOf(each.sharing),
+      recoveryKeys: recoveryKeysOf(each)!,
       ciphertext: decodeAs(proofField, backup, MAX_PROOF_BYTES),
     };
   });
-  if (sharings.length > 0) return writeBackup({ self: holder, pending: held.pending, sharings });
+  // Only the last sharing is known to be confirmed.
+  const pending = held.pending || !backupIn(held.shares.at(-1)!);
+  if (sharings.length > 0) return writeBackup({ self: holder, pending, sharings });
   const { recovery, sharing } = held.shares[0]!;
   throw refusal(
     `the share keeps no backup of ${holder}`,
@@ -91,6 +88,9 @@ export function backupOf(share: Uint8Array, holder: string): Key['share'] {
         : `the others can do without ${holder}, so replace it with reshare`,
   );
 }
+
+const recoveryKeysOf = ({ recovery }: HeldShare): NamedKeys | undefined =>
+  recovery?.map(({ holder, key }) => ({ holder, key }));
 
 /** Resolves if the recovery key opens `backup` to a share of `holder`. Otherwise throws `BACKUP`. */
 export async function verifyBackup(options: VerifyBackupOptions): Promise<void> {
@@ -111,6 +111,8 @@ export async function verifyBackup(options: VerifyBackupOptions): Promise<void> 
   await verifiedClaims(options.backup, expected);
 }
 
+type Recorded = Pick<Claim, 'sharing' | 'recoveryKeys'>;
+
 /** What a verifier knows from elsewhere. */
 export interface Expected {
   readonly holder?: PartyName | undefined;
@@ -119,7 +121,7 @@ export interface Expected {
   /** Compressed. */
   readonly publicKey?: Uint8Array | undefined;
   /** The verifier's own sharings, newest first. */
-  readonly held?: readonly Sharing[] | undefined;
+  readonly held?: readonly Recorded[] | undefined;
 }
 
 /** Returns what a backup proves, for each of its sharings. Compares first, because the proofs take longer. */
@@ -131,11 +133,7 @@ export async function verifiedClaims(backup: Uint8Array, expected: Expected): Pr
       `get the backup of ${expected.holder}`,
     );
   const claims = await claimsOf(content, expected.publicKey);
-  if (expected.held)
-    checkCurrent(
-      claims.map(({ sharing }) => sharing),
-      expected.held,
-    );
+  if (expected.held) checkCurrent(claims, expected.held);
   if (expected.recoveryKey && !equalBytes(claims[0]!.recoveryKey, expected.recoveryKey))
     throw refusal(
       'the backup is encrypted to another recovery key',
@@ -158,7 +156,7 @@ export async function recoverShare(options: RecoverShareOptions): Promise<Key['s
   const storage = options.save && storageOf({ load: options.load, save: options.save });
   const expected = options.publicKey === undefined ? undefined : compressed(options.publicKey);
   const key = readRecoveryKey(options.recoveryKey);
-  const { version, ...content } = readBackup(options.backup);
+  const content = readBackup(options.backup);
   const claims = await claimsOf(content, expected);
   const opens = ({ recoveryKey }: Claim): boolean => equalBytes(recoveryKey, pointOf(key.recipient.encoded));
   if (!claims.some(opens))
@@ -175,11 +173,12 @@ export async function recoverShare(options: RecoverShareOptions): Promise<Key['s
       if (x === undefined) throw wrongProof();
       // A backup has no confirmation, so a forger could as well invent a proven sharing.
       const share = makeKeyShare(acceptUnproven(claim.sharing), content.self, x);
-      shares.push({ ...share, recovery: version === 1 ? undefined : recoveryOf(entry, content.self) });
+      shares.push({ ...share, recovery: claim.recoveryKeys && recoveryOf(entry, content.self) });
     });
-    if (!storage) return writeShare(shares, content.pending);
+    const pending = content.pending || !opens(claims.at(-1)!);
+    if (!storage) return writeShare(shares, pending);
     using saving = await Saving.open(storage, 'refresh');
-    return await saveRecovered(saving, shares, content.pending);
+    return await saveRecovered(saving, shares, pending);
   } finally {
     for (const { x } of shares) x.dispose();
   }
@@ -210,12 +209,16 @@ async function saveRecovered(
       'recover into an empty storage',
     );
   const kept = stored?.shares ?? [];
-  if (stored && sharing.epoch < stored.sharing.epoch)
+  const confirmed = confirmedEpochOf(stored);
+  if (sharing.epoch < confirmed)
     throw refusal(
       'the backup is older than the share that is stored',
       'go on with the stored share, or get the current backup from another holder',
     );
-  const added = recovered.filter((each) => !kept.some((other) => isSameSharing(other.sharing, each.sharing)));
+  const added = recovered.filter(
+    (each) =>
+      each.sharing.epoch >= confirmed && !kept.some((other) => isSameSharing(other.sharing, each.sharing)),
+  );
   const all = [...added, ...kept].toSorted((a, b) => b.sharing.epoch - a.sharing.epoch);
   checkArgument(
     all.length <= MAX_SHARINGS,
@@ -226,6 +229,13 @@ async function saveRecovered(
   await saving.store(bytes.slice());
   return bytes;
 }
+
+/**
+ * Sharings below this epoch are revoked. An unconfirmed one shows nothing: a thief's refresh can get a lower
+ * epoch than an attempt that only this device has saved.
+ */
+const confirmedEpochOf = (stored: HeldShares | undefined): number =>
+  stored && !stored.pending ? stored.shares.at(-1)!.sharing.epoch : 0;
 
 /** Like `map`, but lets the event loop run between the items, so that messages and timers are not held up. */
 async function inTurns<T, R>(items: readonly T[], step: (item: T, index: number) => R): Promise<R[]> {
@@ -243,15 +253,15 @@ async function inTurns<T, R>(items: readonly T[], step: (item: T, index: number)
 }
 
 /** Returns those sharings of a verifier's share that `holder` holds too. */
-function sharedSharings(share: Uint8Array, holder: PartyName): Sharing[] {
+function sharedSharings(share: Uint8Array, holder: PartyName): Recorded[] {
   using held = readShare(share);
-  const shared = held.shares.map(({ sharing }) => sharing).filter(({ parties }) => parties.includes(holder));
+  const shared = held.shares.filter(({ sharing }) => sharing.parties.includes(holder));
   checkArgument(
     shared.length > 0,
     'holder is not a holder of the key',
     `give one of ${held.sharing.parties.join(', ')}`,
   );
-  return shared;
+  return shared.map((each) => ({ sharing: each.sharing, recoveryKeys: recoveryKeysOf(each) }));
 }
 
 /** What all sharings of a key have in common. Of the history, only the session id differs. */
@@ -260,7 +270,7 @@ const keyFactsOf = ({ curve, publicKey, history }: ClaimedSharing): Uint8Array =
 
 /** Decodes what a backup claims, and checks that it fits together, and is of `publicKey`. */
 async function claimsOf(
-  { self, sharings: entries }: Content,
+  { version, self, sharings: entries }: ReadBackup,
   publicKey: Uint8Array | undefined,
 ): Promise<Claim[]> {
   const claims = await inTurns(entries, ({ record, recoveryKeys }) => {
@@ -268,7 +278,7 @@ async function claimsOf(
     const recoveryKey = keyOfHolder(recoveryKeys, self);
     if (!isProven(sharing) || !isEcdsa(sharing.curve.name) || !sharing.parties.includes(self) || !recoveryKey)
       throw damaged(`it has a sharing that is not an ECDSA key of ${self}`);
-    return { sharing, holder: self, recoveryKey };
+    return { sharing, holder: self, recoveryKey, recoveryKeys: version === 1 ? undefined : recoveryKeys };
   });
   const sharings = claims.map(({ sharing }) => sharing);
   if (publicKey && !sharings.every((sharing) => equalBytes(sharing.publicKey.toBytes(), publicKey)))
@@ -290,9 +300,11 @@ async function claimsOf(
  * key, and the verifier cannot tell them from those of calls that were cut off. They must not keep the
  * recovered share from signing or refreshing.
  */
-function checkCurrent(sharings: readonly ClaimedSharing[], held: readonly Sharing[]): void {
+function checkCurrent(claims: readonly Claim[], recorded: readonly Recorded[]): void {
+  const sharings = claims.map(({ sharing }) => sharing);
+  const held = recorded.map(({ sharing }) => sharing);
   const own = held[0]!;
-  const has = (wanted: Sharing): boolean => sharings.some((sharing) => isSameSharing(sharing, wanted));
+  const has = (wanted: ClaimedSharing): boolean => sharings.some((sharing) => isSameSharing(sharing, wanted));
   const isKnownPolicy = ({ parties, policy }: ClaimedSharing): boolean =>
     held.some((each) => each.parties.join() === parties.join() && each.policy.threshold === policy.threshold);
   const again = 'get the current one with backupOf, from the share that a holder has saved last';
@@ -308,8 +320,13 @@ function checkCurrent(sharings: readonly ClaimedSharing[], held: readonly Sharin
   if (own.parties.length > 2 && needsAll(own.policy) && !held.every(has))
     throw refusal('the backup may be stale: it lacks a sharing that another holder may still need', again);
   // The next refresh may have to start from the oldest one.
-  if (sharings[0]!.epoch > limitAfter(held.at(-1)!.epoch))
+  if (sharings[0]!.epoch > Math.max(own.epoch, limitAfter(held.at(-1)!.epoch)))
     throw damaged('it has a sharing that no refresh can have made');
+  const differ = (a: Recorded, b: Recorded): boolean =>
+    isSameSharing(a.sharing, b.sharing) &&
+    !equalBytes(encode(a.recoveryKeys ?? null), encode(b.recoveryKeys ?? null));
+  if (claims.some((claim) => recorded.some((each) => differ(claim, each))))
+    throw refusal("the backup records other recovery keys than the verifier's share", again);
 }
 
 const refusal = (message: string, hint: string): MpcError => new MpcError('BACKUP', message, { hint });

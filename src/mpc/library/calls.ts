@@ -62,6 +62,8 @@ export class Calls {
   readonly #counts = new Map<string, number>();
   /** This table has no limit, because a cheater who is forgotten could try again. */
   readonly #barred = new Map<PartyName, Bar>();
+  /** The peers whose last message was not bytes. A thief can send text, so that must not bar the owner. */
+  readonly #unreadable = new Set<PartyName>();
   #isClosed = false;
 
   constructor(self: PartyName, transport: Transport, work: Work) {
@@ -72,9 +74,14 @@ export class Calls {
     this.#unsubscribe = transport.subscribe((from, message) => {
       if (this.#isClosed) return;
       const bytes = isArrayBuffer(message) ? new Uint8Array(message) : message;
-      // The session keeps the bytes, and the transport may reuse its buffer.
-      if (isBytes(bytes)) this.#router.receive(from, new Uint8Array(bytes));
-      else this.#bar(from, notBytesBar(from));
+      if (isBytes(bytes)) {
+        this.#unreadable.delete(from);
+        // The session keeps the bytes, and the transport may reuse its buffer.
+        this.#router.receive(from, new Uint8Array(bytes));
+      } else {
+        this.#unreadable.add(from);
+        for (const { controller } of this.#router.callsWith(from)) controller.abort(notBytes(from));
+      }
     });
   }
 
@@ -139,6 +146,8 @@ export class Calls {
       bar: (error) => this.#barCulprits(error, running.peers),
       session: async (options, body) => {
         const peers = this.#join(running, options.parties);
+        const unreadable = peers.find((peer) => this.#unreadable.has(peer));
+        if (unreadable) throw notBytes(unreadable);
         const [refusal] = peers.flatMap((peer) => this.#barred.get(peer)?.(running) ?? []);
         if (refusal) throw refusal;
         const own = { operation: PREFIXES[running.channels.length]! + running.id, signal, ...this.#work };
@@ -208,11 +217,6 @@ export class Calls {
     ]);
   }
 }
-
-const notBytesBar =
-  (peer: PartyName): Bar =>
-  () =>
-    notBytes(peer);
 
 /**
  * Bars a peer only from signing, where it could learn secrets by trying again. If the cheater is a thief, the

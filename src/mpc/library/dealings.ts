@@ -223,7 +223,7 @@ export class Dealings {
         'give the root key, not a derived one, and never a share of another key, which the call would overwrite',
       );
       this.#lock(saving, held);
-    }
+    } else saving.checkEmpty(options.publicKey);
     const old = await chooseOldSharing(call, options, held);
     saving.lock(self, [{ keyId: old.keyId, parties }]);
 

@@ -19,7 +19,7 @@ import {
 import { Setups } from './setups.js';
 import { publicKeyOf, readShare } from './share.js';
 import { sign } from './signing.js';
-import type { Party, PartyOptions } from './types.js';
+import type { Load, Party, PartyOptions } from './types.js';
 
 export function partyWith(work: Work, options: PartyOptions): Party {
   const { self, transport } = partyOptions(options);
@@ -40,7 +40,7 @@ export function partyWith(work: Work, options: PartyOptions): Party {
       } catch (error) {
         // Otherwise the peers would wait until their time is up, and their users would see no cause.
         if (isObject(given) && 'session' in given && isSessionId(given.session))
-          calls.refuse(given.session, partiesMeantBy(given), asMpcError(error));
+          calls.refuse(given.session, await partiesMeantBy(given), asMpcError(error));
         throw error;
       }
       return await calls.run(kind, checked, (call) => body(call, checked));
@@ -64,13 +64,13 @@ export function partyWith(work: Work, options: PartyOptions): Party {
 }
 
 /** The participants of a call whose options are invalid, as far as these tell. */
-function partiesMeantBy(given: object): readonly PartyName[] {
-  const { parties, signers, share } = given as Readonly<Record<string, unknown>>;
+async function partiesMeantBy(given: object): Promise<readonly PartyName[]> {
+  const { parties, signers, share, load } = given as Readonly<Record<string, unknown>>;
   const namesIn = (list: unknown): PartyName[] | undefined =>
     Array.isArray(list) ? list.slice(0, MAX_PARTIES).filter(isName) : undefined;
   if (parties !== undefined) return namesIn(parties) ?? [];
   try {
-    using held = readShare(share as Uint8Array);
+    using held = readShare((share ?? (await (load as Load)())) as Uint8Array);
     return held.sharing.parties.filter((holder) => namesIn(signers)?.includes(holder) ?? true);
   } catch {
     return [];

@@ -15,8 +15,8 @@ import type { Key, Save, Storage } from './types.js';
  */
 const locked = new Set<string>();
 
-/** The functions that have stored a confirmed share. */
-const occupied = new WeakSet<Save>();
+/** The functions that have stored a confirmed share, with its compressed public key. */
+const occupied = new WeakMap<Save, Uint8Array>();
 
 /** Names a key with its holders, because several users may import the same key. */
 export const walletOf = ({ keyId, parties }: Pick<Sharing, 'keyId' | 'parties'>): string =>
@@ -74,12 +74,14 @@ export class Saving implements Disposable {
 
   /**
    * Throws `USAGE` if a party's first share would overwrite another. Without `load`, that shows only if
-   * `save` has stored one before, and does not take `previous`, by which it would refuse.
+   * `save` has stored one before, and does not take `previous`, by which it would refuse. A device that joins
+   * the key `publicKey` may have had a share of that one.
    */
-  checkEmpty(): void {
+  checkEmpty(publicKey?: Uint8Array): void {
     const { load, save } = this.#storage;
+    const isFree = !occupied.has(save) || isSame(occupied.get(save), publicKey);
     checkArgument(
-      load ? this.#stored === undefined : save.length !== 1 || !occupied.has(save),
+      load ? this.#stored === undefined : save.length !== 1 || isFree,
       load ? 'the storage holds a share already' : 'this save has stored a share already',
       `a new key would overwrite it: store each key in a place of its own${load ? '' : ', and give load'}`,
     );
@@ -112,7 +114,7 @@ export class Saving implements Disposable {
   /** Saves a share that all parties have confirmed, without the older ones. */
   async settle(share: HeldShare): Promise<void> {
     await this.store(writeShare([share]));
-    occupied.add(this.#storage.save);
+    occupied.set(this.#storage.save, share.sharing.publicKey.toBytes());
   }
 
   /** Like {@link settle}, but after the call's session has ended. */

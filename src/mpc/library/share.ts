@@ -33,7 +33,7 @@ import type { Key } from './types.js';
 
 const MAGIC = new TextEncoder().encode('ecdsa-mpc share');
 /** Version 2 adds the recovery keys and the backups. */
-const VERSION = 2;
+export const SHARE_VERSION = 2;
 const HEAD_BYTES = MAGIC.length + 2;
 const CHECKSUM_BYTES = 16;
 const MAX_BYTES = (MAX_SHARINGS + 1) * (RECORD_MAX_BYTES + MAX_PARTIES * MAX_PROOF_BYTES);
@@ -41,7 +41,7 @@ const MAX_BYTES = (MAX_SHARINGS + 1) * (RECORD_MAX_BYTES + MAX_PARTIES * MAX_PRO
 /** The backups stay encoded, because a signing has no use for them. */
 const recoveryField = z.array(namedKeyField.extend({ backup: byteString.nullable() })).max(MAX_PARTIES);
 
-const publicPart = z.strictObject({
+export const publicPart = z.strictObject({
   self: z.string(),
   pending: z.boolean(),
   sharings: z.array(recordField).min(1).max(MAX_SHARINGS),
@@ -76,7 +76,7 @@ export function writeShare(shares: readonly HeldShare[], pending = false): Key['
   using body = Secret.own(
     concatBytes(
       MAGIC,
-      Uint8Array.of(isOld ? 1 : VERSION, shares.length),
+      Uint8Array.of(isOld ? 1 : SHARE_VERSION, shares.length),
       ...shares.map(({ x }) => x.bytes),
       encodeAs(publicPart, isOld ? fields : { ...fields, recovery }),
     ),
@@ -93,7 +93,7 @@ export function readShare(given: Uint8Array, owner?: PartyName): HeldShares {
   if (bytes.length > MAX_BYTES || !equalBytes(bytes.subarray(-CHECKSUM_BYTES), checksumOf(body)))
     throw damaged('its checksum is wrong');
   const [version, count = 0] = body.subarray(MAGIC.length);
-  if (version !== 1 && version !== VERSION)
+  if (version !== 1 && version !== SHARE_VERSION)
     throw new MpcError('FILE', `the share has format ${version}, which this version cannot read`, {
       hint: 'upgrade ecdsa-mpc',
     });

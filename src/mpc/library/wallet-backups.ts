@@ -63,17 +63,17 @@ export class WalletBackups implements BackupScheme {
       'recoveryPublicKey is the public key of the share itself',
       'give the bytes that the function recoveryPublicKey returns',
     );
-    return encodeAs(proofField, prove({ sharing, holder: self, recoveryKey }, x, this.#random));
+    const claim = { sharing, holder: self, recoveryKey, recoveryKeys: this.#keys };
+    return encodeAs(proofField, prove(claim, x, this.#random));
   }
 
   /** Goes by the recovery key on which all have agreed, whatever the holder has announced since. */
   async verify(backup: Uint8Array, sharing: Sharing, holder: PartyName): Promise<boolean> {
     const recoveryKey = keyOfHolder(this.#keys, holder);
+    if (!recoveryKey) return false;
+    const claim = { sharing, holder, recoveryKey, recoveryKeys: this.#keys };
     try {
-      return (
-        !!recoveryKey &&
-        isRecoverable({ sharing, holder, recoveryKey }, decodeAs(proofField, backup, MAX_PROOF_BYTES))
-      );
+      return isRecoverable(claim, decodeAs(proofField, backup, MAX_PROOF_BYTES));
     } catch (error) {
       if (error instanceof UndecodableError) return false;
       throw error;
