@@ -124,12 +124,14 @@ test('every file that declares rounds has its place in the table', () => {
     'apps/cli/ceremony/ceremony.ts',
     // Its round `held` has only a party's own word: test/adversary/library.test.ts falsifies it.
     'mpc/library/setups.ts',
-    'mpc/library/operations.ts',
+    'mpc/library/dealings.ts',
+    // test/mpc/library/handshake.test.ts falsifies its rounds.
+    'mpc/library/handshake.ts',
     // test/mpc/library/derived.test.ts falsifies its proof.
     'mpc/library/import-proof.ts',
     // Its rounds have only a party's own word and public records: test/mpc/library/reshare.test.ts
     // falsifies them.
-    'mpc/library/replacement.ts',
+    'mpc/library/old-sharing.ts',
     // Its round has no secret and no proof: test/signer/daemon/freezes/resharing.test.ts falsifies it.
     'signer/party/freezes/carry.ts',
     // Its round has only a party's own word on its keys: test/signer/daemon/batch-operations/processes.test.ts runs

@@ -17,6 +17,7 @@ import {
   sharingsIn,
   Team,
 } from '../support/protocol/library.js';
+import { beforeSealing } from '../support/protocol/sealing.js';
 import { count, either } from '../support/torture.js';
 
 const CHEAT = 'mallory';
@@ -303,7 +304,7 @@ test('a peer that withholds its proof again and again fills no share, and the ke
   assert.deepEqual(await team.refresh(), publicKey);
 });
 
-test('a wrong oblivious transfer ends all running calls with its sender, and bars it from the party object', async () => {
+test('a wrong oblivious transfer ends all running signings with its sender, and bars it from the party object', async () => {
   const before = Secret.live;
   {
     using team = new Team([...pair, 'bob']);
@@ -323,15 +324,12 @@ test('a wrong oblivious transfer ends all running calls with its sender, and bar
     theirs.push(start(CHEAT, 'bad'));
     const errors = await Promise.all(running);
     team.intercept = () => undefined;
-    errors.push(
-      await start('alice', 'later'),
-      await errorOf(team.refreshAt('alice', { session: 'refresh', timeout: 1000 })),
-    );
+    errors.push(await start('alice', 'later'));
     for (const { code, culprits, message, hint } of errors) {
       assert.deepEqual([code, culprits], ['PROTOCOL', [CHEAT]], message);
       assert.match(`${message} ${hint}`, /the check of its oblivious transfers fails/);
     }
-    assert.match(errors.at(-1)!.hint!, /no further call with that peer/);
+    assert.match(errors.at(-1)!.hint!, /signs no more with that peer/);
     await Promise.all(theirs);
     assert.equal(partials.hits, 0);
     assertValid('P-256', publicKey, await team.sign(['alice', 'bob']));
@@ -350,12 +348,13 @@ test('a wrong reversal bars its sender before it is told, also while a third sig
     retries.push(errorOf(team.signAt('alice', { session: `again ${count}`, timeout: 1000 })));
     return [bytes];
   };
-  team.intercept = firstOf(
+  const cheats = firstOf(
     tamper({ from: CHEAT, to: 'alice', round: 'reversal' }, flipBit('direct.t')),
     tamper({ from: 'zoe', to: 'alice', round: 'reversal' }, () => []),
     tamper({ from: 'alice', to: CHEAT, kind: 'abort', operation: '2 first' }, retry),
     setups,
   );
+  team.intercept = beforeSealing(cheats);
   const [first] = await Promise.all(
     team.names.map((name) => errorOf(team.signAt(name, { session: 'first' }))),
   );
@@ -381,16 +380,19 @@ for (const [what, round, action, code] of CHEATS)
   test(`the only peer is named and barred for ${what}`, async () => {
     using team = new Team(pair);
     await team.keygen();
-    team.intercept = firstOf(
-      tamper({ from: CHEAT, round }, action),
-      tamper({ from: CHEAT, kind: 'abort' }, () => []),
+    const cheat = tamper({ from: CHEAT, round }, action);
+    team.intercept = beforeSealing(
+      firstOf(
+        cheat,
+        tamper({ from: CHEAT, kind: 'abort' }, () => []),
+      ),
     );
     const theirs = team.signAt(CHEAT, { session: 'one' }).catch(() => {});
     const error = await errorOf(team.signAt('alice', { session: 'one' }));
     await theirs;
     assert.deepEqual([error.code, error.culprits], [code, [CHEAT]]);
     assert.match(error.message, /mallory broke the protocol: /);
-    assert.doesNotMatch(error.message, /nobody/);
+    assert.doesNotMatch(error.message, /nobody|decrypt/);
     assert.equal((await errorOf(team.signAt('alice', { session: 'two', timeout: 1000 }))).code, 'PROTOCOL');
   });
 

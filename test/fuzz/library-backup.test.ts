@@ -2,9 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { concatBytes, equalBytes } from '#src/core/bytes.js';
+import { concatBytes, equalBytes, toHex } from '#src/core/bytes.js';
 import { decode, encode, type PlainData } from '#src/core/codec.js';
 import { recoverShare, verifyBackup } from '#src/mpc/library/protocol.js';
+import { readShare } from '#src/mpc/library/share.js';
 import { anythingFor, cases, plainData, refusalWith, spoiled, spoiledData } from '../support/input/fuzz.js';
 import { bodyOf, HEAD_BYTES, RELEASED_BACKUPS, withChecksum } from '../support/protocol/library-backups.js';
 
@@ -21,8 +22,15 @@ function encodeOrNothing(plain: PlainData): Uint8Array {
   }
 }
 
-for (const { what, backup: honest, recoveryKey, recoveryPublicKey, alice, bob } of RELEASED_BACKUPS)
-  test(`a mutated backup is refused, or opens to its share: ${what}`, async () => {
+function secretsIn(share: Uint8Array): string[] {
+  using held = readShare(share, 'alice');
+  return held.shares.map(({ sharing, x, recovery }) =>
+    [sharing.shid, x.bytes, ...recovery!.map(({ key }) => key ?? new Uint8Array())].map(toHex).join(),
+  );
+}
+
+for (const { release, what, backup: honest, recoveryKey, recoveryPublicKey, alice, bob } of RELEASED_BACKUPS)
+  test(`a mutated backup is refused, or opens to its share: ${release}, ${what}`, async () => {
     const body = bodyOf(honest);
     const content = decode(body.subarray(HEAD_BYTES), body.length) as { sharings: { record: Uint8Array }[] };
     const [first, ...others] = content.sharings;
@@ -43,9 +51,16 @@ for (const { what, backup: honest, recoveryKey, recoveryPublicKey, alice, bob } 
     await fc.assert(
       fc.asyncProperty(backups, async (backup) => {
         const share = await recoverShare({ backup, recoveryKey }).catch(refused);
-        if (share) assert.deepEqual(share, alice);
         const verifying = verifyBackup({ backup, holder: 'alice', share: bob, recoveryPublicKey });
-        assert.equal(await verifying.then(() => true, refused), equalBytes(backup, honest) || undefined);
+        const isAccepted = await verifying.then(() => true, refused);
+        if (release === '0.7.0' || equalBytes(backup, honest)) {
+          if (share) assert.deepEqual(share, alice);
+          assert.equal(isAccepted, equalBytes(backup, honest) || undefined);
+          return;
+        }
+        // Any holder puts such a backup together, so it may lack sharings, but has none that is wrong.
+        if (share) assert.ok(secretsIn(share).every((secret) => secretsIn(alice).includes(secret)));
+        if (isAccepted) assert.ok(secretsIn(share!).includes(secretsIn(alice)[0]!));
       }),
       cases(100),
     );

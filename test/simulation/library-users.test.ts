@@ -69,10 +69,10 @@ function* act(server: Server, user: string, plan: readonly Step[], link: Link, s
       deliver();
       yield;
     }
-    const isBarred = mayBeBarred && codes[SERVER] === 'PROTOCOL';
+    const isBarred = mayBeBarred && kind === 'sign' && codes[SERVER] === 'PROTOCOL';
     if (!fault && !isBarred)
       assert.deepEqual(codes, { [user]: 'ok', [SERVER]: 'ok' }, `${kind} ${k} of ${user}`);
-    // A peer that breaks the protocol while a setup is in use gets no further call.
+    // A peer that breaks the protocol while a setup is in use gets no further signature.
     mayBeBarred ||= kind === 'sign' && fault === 'garbage';
     link.send = undefined;
     for (const end of [() => atUser.abort(), () => atServer.abort(), endSend, deliver]) {

@@ -1,8 +1,10 @@
 // Random histories of `ecdsa-mpc/protocol`. Parties start, abort and overlap their calls, messages and saves
-// take any time, saves fail or arrive late, parties crash, and one of three devices is lost. Once any party
-// shows the public key, the saved shares must have a sharing in common, even if a store forgets the saves that
-// have failed. Once a call that settles has resolved anywhere, no store may have an older sharing.
+// take any time, saves fail or arrive late, users decline a code, and parties crash. One of three devices is
+// lost and replaced, or one of two is lost and recovered from its backup. Once any party shows the public key,
+// the saved shares must have a sharing in common, even if a store forgets the saves that have failed. Once a
+// refresh or a resharing has resolved anywhere, no store may have an older sharing.
 // No party may be blamed, and every call must end. The seed determines all events.
+import '../support/backups/short-proofs.js';
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -10,10 +12,14 @@ import { isDeepStrictEqual } from 'node:util';
 import { p256 } from '@noble/curves/nist.js';
 import { Secret, toHex } from '#src/core/bytes.js';
 import {
+  backupOf,
   createParty,
+  createRecoveryKey,
   type Key,
   type MpcError,
   type Party,
+  recoverShare,
+  recoveryPublicKey,
   type Signature,
 } from '#src/mpc/library/protocol.js';
 import { publicKeyOf, readShare } from '#src/mpc/library/share.js';
@@ -21,7 +27,7 @@ import { assertValid, DIGEST, fitTogether, idle, sharingsIn, Team } from '../sup
 import { Chance, count, either } from '../support/torture.js';
 
 const HISTORIES = Number(process.env.LIBRARY_HISTORIES ?? either(12, 400));
-const STEPS = 250;
+const STEPS = 300;
 const EXPECTED = [
   'INTERRUPTED',
   'PEER_LEFT',
@@ -31,13 +37,24 @@ const EXPECTED = [
   'UNDECIDED',
   'DISAGREEMENT',
   'USAGE',
+  'REJECTED',
 ];
 
-type Kind = 'keygen' | 'importKey' | 'sign' | 'refresh' | 'settle' | 'reshare';
+type Kind = 'keygen' | 'importKey' | 'sign' | 'refresh' | 'reshare';
 
 const PRIVATE_KEY = new Uint8Array(32).fill(7);
+const RECOVERY_KEY = createRecoveryKey();
+const RECOVERY_PUBLIC_KEY = recoveryPublicKey(RECOVERY_KEY);
 const PATH = '0/5';
-const nothingSeen = () => ({ refreshed: 0, settled: 0, reshared: 0, signed: 0, unconfirmed: 0, crashes: 0 });
+const nothingSeen = () => ({
+  refreshed: 0,
+  reshared: 0,
+  recovered: 0,
+  declined: 0,
+  signed: 0,
+  unconfirmed: 0,
+  crashes: 0,
+});
 
 interface Machine {
   readonly name: string;
@@ -54,7 +71,7 @@ class History {
   /** Set when the first party has saved a confirmed share. */
   publicKey: Uint8Array | undefined;
   #derivedKey: Uint8Array | undefined;
-  /** The holder whose device is lost, until a resharing that began after the loss has resolved somewhere. */
+  /** The holder whose device is lost, until it is recovered, or a resharing has replaced it somewhere. */
   lost: string | undefined;
   #losses = 0;
   #isCalm = false;
@@ -88,6 +105,8 @@ class History {
       for (let step = 0; step < STEPS * (this.#machines.length - 1); step += 1) {
         this.#step();
         await idle();
+        // A backup that is fetched during a call can be stale when that call has ended.
+        if (this.#running.size === 0) await this.recover();
         this.#check();
       }
     } finally {
@@ -98,19 +117,33 @@ class History {
     this.#check();
   }
 
+  /** Recovers the lost one of two devices. */
+  async recover(): Promise<void> {
+    if (this.lost === undefined || this.#machines.length > 2) return;
+    const share = await recoverShare({
+      backup: backupOf(this.#team.saved('bob'), 'alice'),
+      recoveryKey: RECOVERY_KEY,
+      publicKey: this.publicKey,
+    });
+    this.#team.disks.set('alice', share);
+    this.#durable.set('alice', share);
+    this.lost = undefined;
+    this.seen.recovered += 1;
+  }
+
   #step(): void {
     const chance = this.#chance;
     const machine = chance.pick(this.#machines);
     const links = [...this.#links.values()].filter((link) => link.length > 0);
     const saving = this.#machines.filter(({ saves }) => saves.some((end) => !this.#stalled.has(end)));
     const isStill = links.length + saving.length + this.#due.length === 0;
-    // A resharing has so many steps that a fault would end nearly each one, unless some calls are spared.
+    // A dealing has so many steps that a fault would end nearly each one, unless some calls are spared.
     const roll = this.#isCalm && !isStill ? chance.between(12, 195) : chance.between(0, 200);
     if (isStill && roll % 3 === 0) this.#stalled.clear();
     if (roll % 40 === 0) this.#lateWrites.pop()?.();
     // Crashes matter most while a share is being saved.
     if (roll < (saving.length > 0 ? 12 : 1)) this.#crash(machine);
-    else if (isStill && roll % 5 === 0 && this.#canLose()) this.#lose(machine);
+    else if (isStill && roll % 5 === 0 && this.#canLose(machine)) this.#lose(machine);
     else if (roll === 199 || (isStill && roll % 2 === 0 && this.#running.size > 0))
       chance.pick([...this.#running.keys()])?.abort();
     else if (roll > 194 || isStill) this.#ask();
@@ -137,17 +170,19 @@ class History {
     }
     // A signing after a refresh needs a setup, which takes as long as 50 refreshes.
     const chance = this.#chance;
-    const later: Kind[] = this.lost ? ['reshare', 'reshare', 'reshare', 'settle'] : ['refresh', 'settle'];
+    const isReplaced = this.lost !== undefined && this.#machines.length === 3;
+    const later: Kind[] = ['refresh', 'reshare', isReplaced ? 'reshare' : 'refresh'];
     const usual = chance.between(0, 16) === 0 ? 'sign' : chance.pick(later);
     const kind = hasShares ? usual : chance.pick(['keygen', 'importKey'] as const);
-    this.#isCalm = kind === 'reshare' && chance.between(0, 2) === 0;
+    this.#isCalm = chance.between(0, 2) === 0;
     const asked = { session: this.#team.newSession(), lost: this.lost, losses: this.#losses };
     for (const machine of kind === 'sign' ? this.#machines.slice(0, 2) : this.#machines)
       this.#due.push(() => this.#call(machine, kind, asked));
   }
 
-  #canLose(): boolean {
-    return this.#machines.length === 3 && this.publicKey !== undefined && this.lost === undefined;
+  #canLose({ name }: Machine): boolean {
+    const isCovered = this.#machines.length === 3 || name === 'alice';
+    return isCovered && this.publicKey !== undefined && this.lost === undefined;
   }
 
   #lose(machine: Machine): void {
@@ -187,33 +222,48 @@ class History {
       if (this.#derivedKey) assertValid('P-256', this.#derivedKey, signature);
       this.seen.signed += 1;
     };
-    const refreshed = (): void => {
-      this.seen.refreshed += 1;
-    };
+    // The user answers at any later time.
+    const confirm = () =>
+      new Promise<boolean>((resolve) => {
+        const isDeclined = !this.#isCalm && this.#chance.between(0, 3) === 0;
+        this.seen.declined += Number(isDeclined);
+        this.#due.push(() => resolve(!isDeclined));
+      });
+    const load = () => this.#team.disks.get(name);
+    const storage = this.#chance.pick([{ save }, { save, load }]);
     const settled = (key: Key): void => {
       this.#settledEpoch = Math.max(this.#settledEpoch, sharingsIn(key.share)[0]!.epoch);
-      this.seen[kind === 'reshare' ? 'reshared' : 'settled'] += 1;
-      if (kind === 'reshare' && losses === this.#losses) this.lost = undefined;
+      this.seen[kind === 'reshare' ? 'reshared' : 'refreshed'] += 1;
+      if (kind === 'reshare' && lost && losses === this.#losses) this.lost = undefined;
       this.#lastChecked = '';
     };
-    const fresh = { ...options, curve: 'P-256', parties, threshold: 2, save } as const;
+    const fresh = { ...options, curve: 'P-256', parties, threshold: 2, confirm, ...storage } as const;
+    const own = { recoveryPublicKey: name === 'alice' && parties.length === 2 ? RECOVERY_PUBLIC_KEY : null };
     const imported = {
       importer: 'alice',
+      chainCode: 'new' as const,
       publicKey: p256.getPublicKey(PRIVATE_KEY),
       privateKey: name === 'alice' ? PRIVATE_KEY : undefined,
     };
     const calls = {
-      keygen: () => party.keygen(fresh).then(() => {}),
-      importKey: () => party.importKey({ ...fresh, ...imported }).then(() => {}),
+      keygen: () => party.keygen({ ...fresh, ...own }).then(() => {}),
+      importKey: () => party.importKey({ ...fresh, ...own, ...imported }).then(() => {}),
       sign: () =>
         party
           .sign({ ...options, share, digest: DIGEST, signers: parties.slice(0, 2), path: PATH })
           .then(signed),
-      refresh: () => party.refresh({ ...options, share, save }).then(refreshed),
-      settle: () => party.refresh({ ...options, share, save, settle: true }).then(settled),
+      refresh: () => party.refresh({ ...options, share, ...storage }).then(settled),
       reshare: () =>
         party
-          .reshare({ ...options, parties, lost: [lost!], publicKey: this.publicKey!, share, save })
+          .reshare({
+            ...options,
+            parties,
+            lost: lost ? [lost] : [],
+            publicKey: this.publicKey!,
+            share,
+            confirm,
+            ...storage,
+          })
           .then(settled),
     };
     const ended = calls[kind]()
@@ -279,6 +329,14 @@ class History {
     assert.ok(fitTogether(shares), 'the key is lost');
     const epochs = shares.flatMap((share) => sharingsIn(share!).map(({ epoch }) => epoch));
     assert.ok(Math.min(...epochs) >= this.#settledEpoch, 'a revoked share still signs');
+    if (team.names.length === 2)
+      for (const share of shares) {
+        using held = readShare(share!);
+        assert.ok(
+          held.shares.every(({ recovery }) => recovery![0]!.backup),
+          'a backup is missing',
+        );
+      }
     this.seen.unconfirmed += Number(epochs.length > shares.length);
   }
 }
@@ -291,6 +349,7 @@ test('no history of calls, delays, failed saves and crashes loses the key', asyn
     using team = new Team(['alice', 'bob', 'carol'].slice(0, 2 + (k % 2)));
     const history = new History(chance, team, k % 4 >= 2);
     await history.run();
+    await history.recover();
     for (const what of Object.keys(totals) as (keyof typeof totals)[]) totals[what] += history.seen[what];
     if (history.lost) await team.reshare([history.lost], history.publicKey!);
     if (history.publicKey) assert.deepEqual(await team.refresh(), history.publicKey);

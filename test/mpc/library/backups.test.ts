@@ -5,26 +5,31 @@ import { ECDH } from 'node:crypto';
 import { test } from 'node:test';
 import { inspect } from 'node:util';
 import { concatBytes, fromHex, randomBytes, Secret, toHex } from '#src/core/bytes.js';
-import { decode, encode } from '#src/core/codec.js';
 import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
 import { shareWith } from '#src/mpc/crypto/access/polynomials.js';
 import { type CurveName, curveByName } from '#src/mpc/crypto/curve/curve.js';
-import { type Content, readBackup } from '#src/mpc/library/backup-format.js';
-import { cached } from '#src/mpc/library/backup-proofs.js';
+import type { Content } from '#src/mpc/library/backup-format.js';
 import {
-  createBackup,
+  backupOf,
   createRecoveryKey,
+  isSettled,
   recoverShare,
   recoveryPublicKey,
   type VerifyBackupOptions,
   verifyBackup,
 } from '#src/mpc/library/protocol.js';
-import { writeShare } from '#src/mpc/library/share.js';
-import { type KeyShare, makeKeyShare, makeSharing } from '#src/mpc/protocol/key-share.js';
+import { type HeldShare, readShare, writeShare } from '#src/mpc/library/share.js';
+import { makeKeyShare, makeSharing } from '#src/mpc/protocol/key-share.js';
 import { recordOf } from '#src/mpc/protocol/stored-sharing.js';
 import { SHORT_PROOFS } from '../../support/backups/short-proofs.js';
-import { assertValid, errorOf, idle, Team } from '../../support/protocol/library.js';
-import { bodyOf, HEAD_BYTES, withChecksum } from '../../support/protocol/library-backups.js';
+import { assertValid, errorOf, Team } from '../../support/protocol/library.js';
+import {
+  backedUp,
+  bodyOf,
+  changed,
+  HEAD_BYTES,
+  withChecksum,
+} from '../../support/protocol/library-backups.js';
 import '../../support/protocol/shortcuts.js';
 
 const recoveryKey = createRecoveryKey();
@@ -37,11 +42,19 @@ interface Dealing {
   readonly chainCode?: number;
   readonly parties?: readonly string[];
   readonly threshold?: number;
+  /** The recovery key of alice. */
+  readonly recipient?: Uint8Array;
 }
 
 /** A new sharing, by default always of the same key. A holder can make up its own part of such a sharing. */
-function deal(epoch: number, dealing: Dealing = {}): Record<'alice' | 'bob', KeyShare> {
-  const { key = 7n, chainCode = 1, parties = ['alice', 'bob'], threshold = 2 } = dealing;
+function deal(epoch: number, dealing: Dealing = {}): Record<'alice' | 'bob', HeldShare> {
+  const {
+    key = 7n,
+    chainCode = 1,
+    parties = ['alice', 'bob'],
+    threshold = 2,
+    recipient = publicKey,
+  } = dealing;
   const curve = curveByName(dealing.curve ?? 'P-256');
   const policy = parsePolicy({ threshold, of: parties }, parties);
   const { shares } = shareWith(curve, policy, key, () => curve.randomScalar(randomBytes));
@@ -51,13 +64,15 @@ function deal(epoch: number, dealing: Dealing = {}): Record<'alice' | 'bob', Key
     { sid: randomBytes(32), chainCode: new Uint8Array(32).fill(chainCode), onceWhole: false },
   );
   const of = (name: string) => makeKeyShare(sharing, name, Secret.fromBigint(shares.get(name)!, 32));
-  return { alice: of('alice'), bob: of('bob') };
+  const keys = parties.map((holder) => ({ holder, key: holder === 'alice' ? recipient : null }));
+  const alice = backedUp(of('alice'), keys);
+  return { alice, bob: { ...of('bob'), recovery: alice.recovery } };
 }
 
 const [older, current, newer] = [deal(4), deal(5), deal(6)];
+const rootKey = current.bob.sharing.publicKey.toBytes();
 
-const backupOf = (...shares: KeyShare[]) =>
-  createBackup({ share: writeShare(shares), recoveryPublicKey: publicKey });
+const backupFrom = (...shares: HeldShare[]): Uint8Array => backupOf(writeShare(shares), 'alice');
 
 /** Verifies a backup of alice, by default with bob's current share. */
 const verify = (backup: Uint8Array, options: Partial<VerifyBackupOptions> = {}) =>
@@ -78,13 +93,6 @@ async function assertRefused(call: Promise<unknown>, message: RegExp, code = 'BA
   assert.ok(error.hint);
 }
 
-/** Changes the content of a backup, and makes the checksum fit. */
-function changed(backup: Uint8Array, change: (content: Content) => unknown): Uint8Array {
-  const content = readBackup(backup);
-  change(content);
-  return withChecksum(concatBytes(backup.subarray(0, HEAD_BYTES), encode(content)));
-}
-
 async function assertBothRefuse(backup: Uint8Array, message: RegExp): Promise<void> {
   await assertRefused(verify(backup), message);
   await assertRefused(recover(backup), message);
@@ -93,87 +101,103 @@ async function assertBothRefuse(backup: Uint8Array, message: RegExp): Promise<vo
 for (const curve of ['secp256k1', 'P-256'] as const)
   test(`each save is backed up exactly, and a lost device comes back from the last: ${curve}`, async () => {
     using team = new Team();
-    let backup: Uint8Array = new Uint8Array();
-    let saves = 0;
-    const save = async (share: Uint8Array): Promise<void> => {
-      backup = await createBackup({ share, recoveryPublicKey: publicKey });
-      assert.deepEqual(await recover(backup), share);
-      team.disks.set('alice', share);
-      saves += 1;
-    };
-    const saveAt = (name: string) => (name === 'alice' ? save : team.saveAt(name));
+    team.recoveryPublicKeys.set('alice', publicKey);
+    const saves: Record<string, Uint8Array[]> = { alice: [], bob: [] };
+    const saveAt = (name: string) => (share: Uint8Array) =>
+      saves[name]!.push(share) && team.disks.set(name, share);
     const [key] = await Promise.all(
       team.each((name, call) => team.keygenAt(name, { ...call, curve, save: saveAt(name) })),
     );
-    const first = backup;
+    const first = backupOf(team.saved('bob'), 'alice');
     await verify(first, { share: team.saved('bob') });
     await Promise.all(team.each((name, call) => team.refreshAt(name, { ...call, save: saveAt(name) })));
-    assert.equal(saves, 4);
+    assert.equal(saves.bob!.length, 4);
+    for (const [k, share] of saves.bob!.entries()) {
+      assert.deepEqual(await recover(backupOf(share, 'alice')), saves.alice![k]);
+      assert.deepEqual(backupOf(share, 'alice'), backupOf(saves.alice![k]!, 'alice'));
+    }
+    const backup = backupOf(team.saved('bob'), 'alice');
     await assertRefused(verify(first, { share: team.saved('bob') }), /stale/);
     await verify(backup, { share: team.saved('bob') });
 
-    team.restart('alice');
+    team.lose('alice');
     team.disks.set('alice', await recover(backup));
     assertValid(curve, key!.publicKey, await team.sign());
   });
 
-test('the order of the manual keeps the key while the store of backups is down, with the device lost after', async () => {
-  using team = new Team();
-  const key = await team.keygen();
-  let backup = await createBackup({ share: team.saved('alice'), recoveryPublicKey: publicKey });
-  let isDown = true;
-  const save = async (share: Uint8Array, previous?: Uint8Array): Promise<void> => {
-    if (`${share}` !== `${previous}`) {
-      await idle();
-      assert.ok(!isDown);
-      backup = await createBackup({ share, recoveryPublicKey: publicKey });
-    }
-    team.disks.set('alice', share);
-  };
-  const refresh = () =>
-    team.each((name, call) =>
-      team.refreshAt(name, { ...call, settle: true, ...(name === 'alice' && { save }) }),
-    );
-  for (let attempt = 0; attempt < 2; attempt += 1) await Promise.all(refresh().map(errorOf));
-
-  team.lose('alice');
-  team.disks.set('alice', await recover(backup));
-  isDown = false;
-  await Promise.all(refresh());
-  assertValid('P-256', key, await team.sign());
-});
-
 test('a backup made in Node.js opens with the condition `browser`, and the other way round', async () => {
   const script = `
     const library = await import(${JSON.stringify(import.meta.resolve('#src/mpc/library/protocol.js'))});
-    const [backup, share, recoveryKey] = process.argv.slice(1).map((hex) => Buffer.from(hex, 'hex'));
+    const [bob, recoveryKey] = process.argv.slice(1).map((hex) => Buffer.from(hex, 'hex'));
     const recoveryPublicKey = library.recoveryPublicKey(recoveryKey);
-    await library.verifyBackup({ backup, holder: 'alice', share, recoveryPublicKey });
-    const recovered = await library.recoverShare({ backup, recoveryKey });
-    const made = await library.createBackup({ share: recovered, recoveryPublicKey });
-    process.stdout.write(made);`;
+    const backup = library.backupOf(bob, 'alice');
+    await library.verifyBackup({ backup, holder: 'alice', share: bob, recoveryPublicKey });
+    const shares = { alice: await library.recoverShare({ backup, recoveryKey }), bob };
+    const transports = library.memoryTransports(['alice', 'bob']);
+    const keys = await Promise.all(Object.entries(shares).map(([self, share]) =>
+      library.createParty({ self, transport: transports[self] }).refresh({ session: 'one', share, save() {} })));
+    process.stdout.write(JSON.stringify(keys.map(({ share }) => [...share])));`;
   for (const curve of ['secp256k1', 'P-256'] as const) {
-    const { alice, bob } = deal(0, { curve });
-    const share = writeShare([bob]);
-    const args = [await backupOf(alice), share, recoveryKey].map(toHex);
+    const args = [writeShare([deal(0, { curve }).bob]), recoveryKey].map(toHex);
     const options = ['--conditions=browser', SHORT_PROOFS, '--input-type=module', '--eval', script];
-    const backup = execFileSync(process.execPath, [...options, ...args]);
-    await verify(backup, { share });
-    assert.deepEqual(await recover(backup), writeShare([alice]));
+    const output: number[][] = JSON.parse(`${execFileSync(process.execPath, [...options, ...args])}`);
+    const [alice, bob] = output.map((share) => Uint8Array.from(share));
+    await verify(backupOf(bob!, 'alice'), { share: bob });
+    assert.deepEqual(await recover(backupOf(bob!, 'alice')), alice);
   }
+});
+
+test('anybody verifies a backup from the public key and the public recovery key', async () => {
+  const backup = backupFrom(current.alice, older.alice);
+  const { publicKey: root } = current.bob.sharing;
+  const publicly = (bytes: Uint8Array, options = {}) =>
+    verify(bytes, { share: undefined, publicKey: root.toBytes(), ...options });
+  await publicly(backup);
+  await publicly(backup, { publicKey: root.toUncompressed() });
+  await assertRefused(publicly(backup, { publicKey: undefined }), /neither publicKey nor share/, 'USAGE');
+  await assertRefused(publicly(backupFrom(deal(5, { key: 8n }).alice)), /of another key than publicKey/);
+  await assertRefused(publicly(backup, { holder: 'bob' }), /of another party/);
+  await assertRefused(
+    publicly(backup, { recoveryPublicKey: recoveryPublicKey(otherKey) }),
+    /another recovery key/,
+  );
+  const wrong = changed(backup, ({ sharings }) => sharings[1]!.ciphertext.salt.fill(0));
+  await assertRefused(publicly(wrong), /wrong proof/);
+});
+
+test('backupOf says why a share keeps no backup', () => {
+  const ofThree = deal(5, { parties: ['alice', 'bob', 'carol'] }).bob;
+  const cases = [
+    [current.bob, 'carol', { code: 'USAGE', message: /not a holder/ }],
+    [current.alice, 'bob', { code: 'BACKUP', hint: /name a recovery key for bob/ }],
+    [ofThree, 'carol', { code: 'BACKUP', hint: /replace it with reshare/ }],
+    [{ ...current.bob, recovery: undefined }, 'alice', { code: 'BACKUP', hint: /Upgrade the library/ }],
+  ] as const;
+  for (const [share, holder, error] of cases)
+    assert.throws(() => backupOf(writeShare([share]), holder), error);
+});
+
+test('a share that is recovered without the confirmed sharing does not pass for settled', async () => {
+  const toOtherKey = deal(6, { recipient: recoveryPublicKey(otherKey) }).bob;
+  const changing = backupFrom(toOtherKey, current.bob);
+  await verify(changing, { recoveryPublicKey: recoveryPublicKey(otherKey) });
+  assert.deepEqual(await recover(changing), writeShare([current.alice]));
+  assert.equal(isSettled(await recoverShare({ backup: changing, recoveryKey: otherKey })), false);
+  const upgrading = backupFrom(newer.bob, { ...current.bob, recovery: undefined });
+  assert.deepEqual(await recover(upgrading), writeShare([newer.alice], true));
 });
 
 test('a backup must cover the newest sharing of the verifier, whatever else either has', async () => {
   const unsettled = { share: writeShare([current.bob, older.bob]) };
   for (const shares of [[current], [newer, current], [current, older]]) {
-    const backup = await backupOf(...shares.map(({ alice }) => alice));
+    const backup = backupFrom(...shares.map(({ alice }) => alice));
     await verify(backup);
     await verify(backup, unsettled);
   }
-  await assertRefused(verify(await backupOf(older.alice), unsettled), /is stale/);
-  await assertRefused(verify(await backupOf(deal(5).alice)), /is stale/);
-  await assertRefused(verify(await backupOf(newer.alice)), /newer than the verifier's share/);
-  await assertRefused(verify(await backupOf(newer.alice, older.alice)), /newer than the verifier's share/);
+  await assertRefused(verify(backupFrom(older.alice), unsettled), /is stale/);
+  await assertRefused(verify(backupFrom(deal(5).alice)), /is stale/);
+  await assertRefused(verify(backupFrom(newer.alice)), /newer than the verifier's share/);
+  await assertRefused(verify(backupFrom(newer.alice, older.alice)), /newer than the verifier's share/);
 });
 
 test('a backup for another key, party or recovery key is refused', async () => {
@@ -186,10 +210,11 @@ test('a backup for another key, party or recovery key is refused', async () => {
   for (const other of others) {
     const { alice } = deal(5, other);
     for (const shares of [[alice], [alice, current.alice], [current.alice, alice]])
-      await assertRefused(verify(await backupOf(...shares)), /of another key/);
+      await assertRefused(verify(backupFrom(...shares)), /of another key|sharings of different keys/);
   }
-  await assertRefused(verify(await backupOf(current.bob)), /of another party: bob, not alice/);
-  const backup = await backupOf(current.alice);
+  const backup = backupFrom(current.alice);
+  await assertRefused(verify(backup, { holder: 'bob' }), /of another party: alice, not bob/);
+  await assertRefused(recover(backupFrom(deal(6, { chainCode: 2 }).alice, current.alice)), /different keys/);
   await assertRefused(
     verify(backup, { recoveryPublicKey: recoveryPublicKey(otherKey) }),
     /to another recovery key/,
@@ -206,18 +231,27 @@ test('an uploader cannot add sharings that keep the recovered share from working
     ...alice,
     sharing: { ...alice.sharing, shid: current.alice.sharing.shid, history: undefined },
   };
-  await assertRefused(verify(await backupOf(twin, current.alice)), /of another key/);
-  await assertRefused(verify(await backupOf(current.alice, newer.alice)), /not in order/);
-  await assertRefused(verify(await backupOf(current.alice, current.alice)), /a sharing twice/);
-  await assertRefused(verify(await backupOf(deal(1006).alice, current.alice)), /no refresh can have made/);
+  await assertRefused(verify(backupFrom(twin, current.alice)), /not an ECDSA key of alice/);
+  await assertRefused(verify(backupFrom(current.alice, newer.alice)), /not in order/);
+  await assertRefused(verify(backupFrom(current.alice, current.alice)), /a sharing twice/);
+  await assertRefused(verify(backupFrom(deal(1006).alice, current.alice)), /no refresh can have made/);
+  // The next refresh may have to start from the verifier's older sharing.
+  const unsettled = { share: writeShare([current.bob, older.bob]) };
+  await assertRefused(
+    verify(backupFrom(deal(1005).alice, current.alice), unsettled),
+    /no refresh can have made/,
+  );
+  // Resharings that were cut off can have built on each other.
+  const chain = [deal(2000), deal(1000), deal(0)].map(({ bob }) => bob);
+  await verify(backupFrom(...chain), { share: writeShare(chain) });
 });
 
 test('if a key needs three holders, a backup must also cover the sharings that the third may be left with', async () => {
   for (const threshold of [2, 3]) {
     const [old, made] = [4, 5].map((epoch) => deal(epoch, { parties: ['alice', 'bob', 'carol'], threshold }));
     const unsettled = { share: writeShare([made!.bob, old!.bob]) };
-    await verify(await backupOf(made!.alice, old!.alice), unsettled);
-    const trimmed = await backupOf(made!.alice);
+    await verify(backupFrom(made!.alice, old!.alice), unsettled);
+    const trimmed = backupFrom(made!.alice);
     await verify(trimmed, { share: writeShare([made!.bob]) });
     if (threshold === 2) await verify(trimmed, unsettled);
     else await assertRefused(verify(trimmed, unsettled), /another holder may still need/);
@@ -226,7 +260,7 @@ test('if a key needs three holders, a backup must also cover the sharings that t
 
 test('the worst backup that a verifier accepts still signs and refreshes', async () => {
   const share = writeShare([deal(1005).alice, deal(5).alice, current.alice, deal(0).alice], true);
-  const backup = await createBackup({ share, recoveryPublicKey: publicKey });
+  const backup = backupOf(share, 'alice');
   await verify(backup);
   using team = new Team();
   team.disks.set('alice', await recover(backup)).set('bob', writeShare([current.bob]));
@@ -235,27 +269,27 @@ test('the worst backup that a verifier accepts still signs and refreshes', async
   assert.deepEqual(await team.refresh(), key);
 });
 
-test('nobody without the shares can flag, drop, add or reorder anything', async () => {
-  const backup = await backupOf(deal(5).alice, current.alice);
-  const [madeUp] = readBackup(await backupOf(newer.alice, current.alice)).sharings;
-  const changes: ((content: Content) => unknown)[] = [
-    (content) => Object.assign(content, { pending: true }),
-    ({ sharings }) => sharings.shift(),
-    ({ sharings }) => sharings.reverse(),
-    // The signature of the added sharing is right.
-    ({ sharings }) => sharings.splice(0, 1, madeUp!),
-    ({ sharings }) => sharings[1]!.signature.A.fill(0),
-  ];
-  for (const change of changes) await assertBothRefuse(changed(backup, change), /wrong proof/);
+test('nobody can change the recovery keys that a backup records, not even its holder', async () => {
+  const planted = { holder: 'bob', key: recoveryPublicKey(otherKey) };
+  const [own] = current.alice.recovery!.map(({ holder, key }) => ({ holder, key }));
+  for (const recoveryKeys of [[own!], [own!, planted]]) {
+    const edited = changed(backupFrom(current.alice), ({ sharings }) =>
+      Object.assign(sharings[0]!, { recoveryKeys }),
+    );
+    await assertRefused(verify(edited, { share: undefined, publicKey: rootKey }), /wrong proof/);
+    await assertRefused(recover(edited), /wrong proof/);
+    await assertRefused(verify(backupFrom(backedUp(current.alice, recoveryKeys))), /other recovery keys/);
+  }
 });
 
 test('the ciphertext of every sharing is verified, also after the right one was', async () => {
-  const backup = await backupOf(newer.alice, current.alice, older.alice);
+  const backup = backupFrom(newer.alice, current.alice, older.alice);
   await verify(backup);
   for (const k of [0, 1, 2]) {
     const oneRow = changed(backup, ({ sharings }) => sharings[k]!.ciphertext.rows[0]!.c.fill(4));
     await assertRefused(verify(oneRow), /wrong proof/);
-    assert.deepEqual(await recover(oneRow), await recover(backup));
+    using opened = readShare(await recover(oneRow));
+    assert.deepEqual(opened.shares[k]!.x.bytes, [newer, current, older][k]!.alice.x.bytes);
     const moved = changed(backup, ({ sharings }) =>
       Object.assign(sharings[k]!, { ciphertext: sharings[(k + 1) % 3]!.ciphertext }),
     );
@@ -263,47 +297,35 @@ test('the ciphertext of every sharing is verified, also after the right one was'
   }
 });
 
-test('a ciphertext is not reused for another recovery key or party', async () => {
-  const { alice, bob } = deal(5);
-  await backupOf(alice);
-  assert.deepEqual(await recover(await backupOf(bob)), writeShare([bob]));
-  const share = writeShare([alice]);
-  const backup = await createBackup({ share, recoveryPublicKey: recoveryPublicKey(otherKey) });
-  assert.deepEqual(await recoverShare({ backup, recoveryKey: otherKey }), share);
+test('a ciphertext does not pass for another recovery key or party', async () => {
+  const keys = ['alice', 'bob'].map((holder) => ({ holder, key: publicKey }));
+  const backup = backupFrom(backedUp(current.alice, keys));
+  await assertRefused(
+    recover(changed(backup, (content) => Object.assign(content, { self: 'bob' }))),
+    /wrong proof/,
+  );
+  const key = recoveryPublicKey(otherKey);
+  const moved = changed(backup, ({ sharings }) => Object.assign(sharings[0]!.recoveryKeys[0]!, { key }));
+  await assertRefused(
+    verify(moved, { share: undefined, publicKey: rootKey, recoveryPublicKey: key }),
+    /wrong proof/,
+  );
 });
 
-test('with 64 sharings, the event loop gets turns, and the next backup makes only the new proof', async () => {
-  const shares = Array.from({ length: 63 }, (_, k) => deal(68 - k).alice);
+test('with 64 sharings, the event loop gets turns', async () => {
+  const shares = [...Array.from({ length: 63 }, (_, k) => deal(68 - k).alice), current.alice];
+  const backup = backupFrom(...shares);
   let hadTurn = false;
   setImmediate(() => {
     hadTurn = true;
   });
-  const first = await backupOf(...shares, current.alice);
+  await verify(backup);
   assert.ok(hadTurn);
-  const next = [deal(69).alice, ...shares.slice(0, -1), current.alice];
-  const second = await backupOf(...next);
-  const [before, after] = [first, second].map((backup) =>
-    readBackup(backup).sharings.map(({ ciphertext }) => toHex(ciphertext.salt)),
-  );
-  assert.equal(after!.filter((salt) => !before!.includes(salt)).length, 1);
-  await verify(second);
-  assert.deepEqual(await recover(second), writeShare(next));
-});
-
-test('a cache keeps the 256 entries that were used last', () => {
-  const cache = new Map<string, number>();
-  for (let k = 0; k < 300; k += 1) {
-    cached(cache, `${k}`, () => k);
-    assert.equal(
-      cached(cache, '0', () => -1),
-      0,
-    );
-  }
-  assert.equal(cache.size, 256);
+  assert.deepEqual(await recover(backup), writeShare(shares));
 });
 
 test('damaged bytes and newer formats are refused', async () => {
-  const backup = await backupOf(current.alice);
+  const backup = backupFrom(current.alice);
   const body = bodyOf(backup);
   const withVersion = (version: number) => withChecksum(body.with(HEAD_BYTES - 1, version));
   const first = ({ sharings }: Content) => sharings[0]!;
@@ -313,7 +335,8 @@ test('damaged bytes and newer formats are refused', async () => {
     [backup.subarray(0, -1), /damaged: its checksum/],
     [backup.with(3000, backup[3000]! ^ 1), /damaged: its checksum/],
     [concatBytes(backup, new Uint8Array(2 ** 20)), /damaged: it has more than 1048576 bytes/],
-    [withVersion(2), /newer format 2/],
+    [withVersion(3), /newer format 3/],
+    [withVersion(1), /damaged/],
     [withVersion(0), /damaged: it has no version/],
     [withChecksum(concatBytes(body, Uint8Array.of(0))), /damaged/],
     [changed(backup, (content) => Object.assign(content, { more: 1 })), /damaged: .*more/],
@@ -323,7 +346,10 @@ test('damaged bytes and newer formats are refused', async () => {
     [changed(backup, (content) => first(content).record.fill(0)), /damaged/],
     [changed(backup, (content) => first(content).ciphertext.closed.reverse()), /damaged: .*not ascending/],
     [changed(backup, (content) => first(content).ciphertext.rows.pop()), /damaged: .*rows/],
-    [changed(backup, (content) => first(content).ciphertext.rows[9]!.z.fill(255)), /damaged: .*out of range/],
+    [
+      changed(backup, (content) => first(content).recoveryKeys[0]!.key!.fill(4)),
+      /damaged: .*not a key of P-256/,
+    ],
     [
       changed(backup, (content) => Object.assign(first(content).ciphertext, { seeds: new Uint8Array() })),
       /damaged: .*seeds/,
@@ -331,8 +357,15 @@ test('damaged bytes and newer formats are refused', async () => {
   ];
   for (const [bytes, message] of cases) await assertBothRefuse(bytes, message);
 
+  const outOfRange = changed(backup, (content) => first(content).ciphertext.rows[9]!.z.fill(255));
+  await assertRefused(verify(outOfRange), /wrong proof/);
+
   const foreign = [
-    changed(backup, (content) => Object.assign(content, { self: 'carol' })),
+    changed(backup, (content) => {
+      Object.assign(content, { self: 'carol' });
+      Object.assign(first(content).recoveryKeys[0]!, { holder: 'carol' });
+    }),
+    changed(backup, (content) => Object.assign(content, { self: 'bob' })),
     changed(backup, (content) =>
       Object.assign(first(content), { record: recordOf(deal(0, { curve: 'Ed25519' }).alice.sharing) }),
     ),
@@ -340,13 +373,12 @@ test('damaged bytes and newer formats are refused', async () => {
   for (const bytes of foreign) await assertRefused(recover(bytes), /damaged: .*not an ECDSA key of/);
 });
 
-test('the claims are compared before any point of the backup is decoded', async () => {
-  const backup = changed(await backupOf(current.alice), ({ sharings: [entry] }) => {
-    const record = decode(entry!.record, 1000) as object;
-    Object.assign(entry!, { record: encode({ ...record, publicKey: new Uint8Array(33) }) });
-  });
+test('a backup that is not the expected one is refused before its proofs are verified', async () => {
+  const backup = changed(backupFrom(deal(5, { key: 8n }).alice), ({ sharings }) =>
+    sharings[0]!.ciphertext.salt.fill(0),
+  );
   await assertRefused(verify(backup), /of another key/);
-  await assertRefused(recover(backup), /damaged: not a point/);
+  await assertRefused(recover(backup), /wrong proof/);
 });
 
 test('recovery keys are those of P-256', async () => {
@@ -355,16 +387,16 @@ test('recovery keys are those of P-256', async () => {
   for (const k of [1n, 3n, curve.q - 1n]) {
     const [key, point] = [curve.scalarBytes(k), curve.multiplyBase(k)];
     assert.deepEqual(recoveryPublicKey(key), point.toUncompressed());
-    const share = writeShare([current.alice]);
-    const backup = await createBackup({ share, recoveryPublicKey: point.toUncompressed() });
-    await verify(backup, { recoveryPublicKey: point.toUncompressed() });
+    const share = writeShare([deal(5, { recipient: point.toUncompressed() }).alice]);
+    const backup = backupOf(share, 'alice');
+    await verify(backup, { share, recoveryPublicKey: point.toUncompressed() });
     assert.deepEqual(await recoverShare({ backup, recoveryKey: key }), share);
   }
 });
 
 test('bad arguments are refused, and no error shows a secret', async () => {
-  const share = writeShare([current.alice]);
-  const backup = await backupOf(current.alice);
+  using team = new Team();
+  const backup = backupFrom(current.alice);
   const refused = async (call: Promise<unknown>, message: RegExp): Promise<void> => {
     await assertRefused(call, message, 'USAGE');
     const shown = inspect(await errorOf(call), { depth: null });
@@ -374,16 +406,15 @@ test('bad arguments are refused, and no error shows a secret', async () => {
   const publicKeys: [unknown, RegExp][] = [
     [recoveryKey, /like a private key/],
     [toHex(recoveryKey), /not a Uint8Array/],
-    [undefined, /not a Uint8Array/],
     [hybrid, /not a public key of P-256/],
     [publicKey.with(40, publicKey[40]! ^ 1), /not a public key of P-256/],
     [publicKey.subarray(1), /not a public key of P-256/],
     [curveByName('P-256').multiplyBase(3n).toBytes(), /not a public key of P-256 in 65 bytes/],
     [new Uint8Array(), /not a public key of P-256/],
-    [current.alice.sharing.publicKey.toUncompressed(), /the public key of the share itself/],
   ];
   for (const [key, message] of publicKeys) {
-    await refused(createBackup({ share, recoveryPublicKey: key as never }), message);
+    for (const options of [{ recoveryPublicKey: key }, { recoveryPublicKeys: { bob: key } }])
+      await refused(team.keygenAt('alice', { session: team.newSession(), ...(options as object) }), message);
     await refused(verify(backup, { recoveryPublicKey: key as never }), message);
   }
   const privateKeys: [unknown, RegExp][] = [
@@ -396,13 +427,14 @@ test('bad arguments are refused, and no error shows a secret', async () => {
     await refused(recoverShare({ backup, recoveryKey: key as never }), message);
     assert.throws(() => recoveryPublicKey(key as never), { code: 'USAGE', message });
   }
-  for (const holder of ['carol', undefined])
-    await refused(verify(backup, { holder } as never), /not a holder/);
+  await refused(verify(backup, { recoveryPublicKey: undefined as never }), /not a Uint8Array/);
+  await refused(verify(backup, { holder: 'carol' }), /not a holder/);
+  await refused(verify(backup, { holder: undefined as never }), /holder is not a name/);
   await refused(recover(toHex(backup) as never), /backup is not a Uint8Array/);
-  await refused(createBackup({ recoveryPublicKey: publicKey } as never), /share is not a Uint8Array/);
-  for (const call of [createBackup, verifyBackup, recoverShare]) {
+  assert.throws(() => backupOf(undefined as never, 'alice'), { code: 'USAGE', message: /share is not/ });
+  for (const call of [verifyBackup, recoverShare]) {
     await refused(call(undefined as never), /not an object/);
-    await refused(call({ save: recoveryKey } as never), /no option "save"/);
+    await refused(call({ key: recoveryKey } as never), /no option "key"/);
   }
   await assertRefused(verify(backup, { share: backup }), /the share is damaged/, 'FILE');
 });
@@ -419,7 +451,7 @@ test('arguments may be parts of a Buffer, are copied at once, and no secret is l
   }
   const share = writeShare([deal(7).alice, deal(6).alice, current.alice]);
   const live = Secret.live;
-  const backup = await wiping(createBackup, { share, recoveryPublicKey: publicKey });
+  const backup = backupOf(Buffer.from([0, ...share]).subarray(1), 'alice');
   const given = { backup, share: writeShare([current.bob]), recoveryPublicKey: publicKey };
   await wiping(verifyBackup, given, { holder: 'alice' });
   assert.deepEqual(await wiping(recoverShare, { backup, recoveryKey }), share);

@@ -1,48 +1,12 @@
-// The calls that settle, reshare and import are cut off at each message, and before and after each write.
+// The calls that refresh, reshare and import are cut off at each message, and before and after each write.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
-import {
-  type CallOptions,
-  exportKey,
-  isSettled,
-  type Key,
-  type MpcError,
-  type Save,
-  xpub,
-} from '#src/mpc/library/protocol.js';
-import { errorOf, fitTogether, idle, sharingsIn, Team } from '../../support/protocol/library.js';
+import { exportKey, isSettled, type MpcError, xpub } from '#src/mpc/library/protocol.js';
+import { errorOf, fitTogether, sharingsIn, Team } from '../../support/protocol/library.js';
+import { cutAfter } from '../../support/protocol/library-cuts.js';
 import { count, either } from '../../support/torture.js';
-
-type Act = (name: string, options: CallOptions & { readonly save: Save }) => Promise<Key>;
-
-/**
- * Makes a call at all parties, and lets only its first `limit` events happen: messages, writes, and the ends
- * of saves. Then every party crashes. The stores write conditionally.
- */
-async function cutAfter(team: Team, limit: number, order: readonly string[], act: Act) {
-  let events = 0;
-  const happens = (): boolean => events++ < limit;
-  team.intercept = () => (happens() ? undefined : []);
-  const stopped: (() => void)[] = [];
-  const saveAt = (name: string) => async (share: Uint8Array, previous?: Uint8Array) => {
-    assert.deepEqual(previous, team.disks.get(name));
-    // A write takes longer than any exchange of messages.
-    await idle();
-    if (happens()) team.disks.set(name, share);
-    if (!happens()) await new Promise((_, reject) => stopped.push(() => reject(new Error('stopped'))));
-  };
-  const calls = Promise.allSettled(
-    team.each((name, call) => act(name, { ...call, save: saveAt(name) }), order),
-  );
-  for (let before = -1; events !== before; await idle().then(idle)) before = events;
-  for (const name of team.names) team.restart(name);
-  for (const stop of stopped) stop();
-  const resolved = (await calls).filter(({ status }) => status === 'fulfilled').length;
-  team.intercept = () => undefined;
-  return { isCut: events > limit, resolved };
-}
 
 const ordersOf = (names: readonly string[]) => either([names], [names, names.toReversed()]);
 
@@ -52,7 +16,7 @@ function assertHoldKey(team: Team, names: readonly string[], publicKey: Uint8Arr
 }
 
 for (const names of [['phone', 'server'], ...either([], [['backup', 'phone', 'server']])])
-  test(`a settling refresh of ${names.length} parties loses no key, and has revoked once it resolves anywhere`, async (t) => {
+  test(`a refresh of ${names.length} parties loses no key, and has revoked once it resolves anywhere`, async (t) => {
     using team = new Team(names);
     const publicKey = await team.keygen();
     const first = new Map(team.disks);
@@ -60,15 +24,13 @@ for (const names of [['phone', 'server'], ...either([], [['backup', 'phone', 'se
     for (const order of ordersOf(names))
       for (let limit = 0, isCut = true; isCut; limit += 1) {
         for (const [name, share] of first) team.disks.set(name, share);
-        const cut = await cutAfter(team, limit, order, (name, options) =>
-          team.refreshAt(name, { ...options, settle: true }),
-        );
+        const cut = await cutAfter(team, limit, order, (name, options) => team.refreshAt(name, options));
         isCut = cut.isCut;
         outcomes.add(cut.resolved);
         assertHoldKey(team, names, publicKey);
         if (cut.resolved > 0)
           for (const name of names) assert.ok(isSettled(team.saved(name)), `${name}, ${limit}`);
-        if (!isCut) count(t, 'settling refreshes cut off', limit);
+        if (!isCut) count(t, 'refreshes cut off', limit);
       }
     assert.ok(outcomes.has(0) && outcomes.has(1) && outcomes.has(names.length));
   });
@@ -79,12 +41,10 @@ test('a device is told if the server has not dropped its old share', async () =>
   let saves = 0;
   const save = (share: Uint8Array) => (saves++ === 0 ? team.disks.set('server', share) : assert.fail('full'));
   const errors = await Promise.all(
-    team.each((name, call) =>
-      errorOf(team.refreshAt(name, { ...call, settle: true, ...(name === 'server' && { save }) })),
-    ),
+    team.each((name, call) => errorOf(team.refreshAt(name, { ...call, ...(name === 'server' && { save }) }))),
   );
   for (const { code, hint } of errors)
-    assert.deepEqual([code, /repeat the refresh with settle/.test(hint!)], ['UNDECIDED', true]);
+    assert.deepEqual([code, /repeat the refresh/.test(hint!)], ['UNDECIDED', true]);
   assert.equal(isSettled(team.saved('server')), false);
   await assert.rejects(
     team.refreshAt('phone', { session: 'bad', settle: 'yes' as never }),

@@ -16,6 +16,7 @@ import {
 } from '#src/mpc/library/protocol.js';
 import { flipBit, setField, tamper } from '../../support/cheats/tamper.js';
 import { assertValid, errorOf, Team } from '../../support/protocol/library.js';
+import { beforeSealing } from '../../support/protocol/sealing.js';
 
 const uncompressed = ({ publicKey }: HDKey): Uint8Array =>
   secp256k1.Point.fromBytes(publicKey!).toBytes(false);
@@ -40,6 +41,7 @@ test('derived keys are those that @scure/bip32 finds below the xpub, also after 
     assertValid('secp256k1', uncompressed(child), await signWith(team, path));
   }
   assert.throws(() => team.at('bob').publicKey(share, 0 as never), { code: 'USAGE' });
+  assert.throws(() => xpub(share, 0 as never), { code: 'USAGE' });
 });
 
 test('signers must agree on the path, but not on how it is written', async () => {
@@ -65,10 +67,14 @@ test('a bad path is refused with its cause, and P-256 has no xpub', async () => 
     ),
     ...[5, [0, 5], null].map((path) => [path as never, /path is not a string/] as const),
   ];
+  const { publicKey } = team.at('alice');
   for (const [path, message] of paths) {
     assert.throws(() => team.at('alice').publicKey(share, path), { code: 'USAGE', message });
+    assert.throws(() => publicKey(share, path), { code: 'USAGE', message });
+    assert.throws(() => publicKey.call(share, share, path), { code: 'USAGE', message });
     await assert.rejects(team.signAt('alice', { session: 'unused', path }), { code: 'USAGE', message });
   }
+  assert.throws(() => [share].map(publicKey as never), { code: 'USAGE' });
   assert.throws(() => xpub(share), { code: 'USAGE', message: 'a key on P-256 has no xpub' });
 });
 
@@ -124,7 +130,7 @@ test('an import with a bad argument is refused with its cause, and saves nothing
     [{ publicKey: privateKey }, /publicKey is not a public key/],
     [{ publicKey: publicKey.with(0, 4) }, /publicKey is not a public key/],
     [{ publicKey: new Uint8Array(33).fill(255).with(0, 2) }, /publicKey is not a point of P-256/],
-    [{ chainCode: publicKey }, /chainCode is not/],
+    [{ chainCode: publicKey }, /chainCode is neither/],
   ];
   for (const [options, message] of cases) {
     const call = { session: team.newSession(), publicKey, privateKey, timeout: 1000, ...options };
@@ -147,7 +153,7 @@ test('an importer that does not prove its key is named, and nobody saves a share
   const privateKey = p256.utils.randomSecretKey();
   const key = { privateKey, publicKey: p256.getPublicKey(privateKey) };
   for (const action of [setField('direct.proof', null), flipBit('direct.proof.z')]) {
-    team.intercept = tamper({ from: 'alice', step: 'importer' }, action).intercept;
+    team.intercept = beforeSealing(tamper({ from: 'alice', step: 'importer' }, action).intercept);
     const [, error] = await Promise.all(
       team.each((name, call) => errorOf(team.importAt(name, { ...call, ...key }))),
     );
@@ -174,6 +180,8 @@ test('two users who have imported one key into one server refresh independently'
       curve: 'P-256',
       parties: [importer, 'server'],
       importer,
+      chainCode: 'new',
+      recoveryPublicKey: null,
       publicKey: p256.getPublicKey(privateKey),
     } as const;
     await withServer(importer, (name, call) =>

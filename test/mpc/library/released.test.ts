@@ -5,7 +5,15 @@ import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { p256 } from '@noble/curves/nist.js';
-import type { CallOptions, createParty, MpcError } from '#src/mpc/library/protocol.js';
+import {
+  backupOf,
+  type CallOptions,
+  type createParty,
+  createRecoveryKey,
+  type MpcError,
+  recoverShare,
+  recoveryPublicKey,
+} from '#src/mpc/library/protocol.js';
 import { decodeFrame, encodeFrame, PROTOCOL_VERSION } from '#src/mpc/protocol/session/frames.js';
 import { assertValid, errorOf, idle, Team } from '../../support/protocol/library.js';
 import { buildRelease, LACKS_RELEASES } from '../../support/released/checkout.js';
@@ -32,9 +40,49 @@ describe('the library of 0.7.0', { skip: LACKS_RELEASES }, () => {
       await team.refresh();
       for (const name of team.names) team.restart(name);
       assertValid(curve, publicKey, await team.sign());
-      assert.deepEqual(await team.refresh(), publicKey);
+      const recoveryKey = createRecoveryKey();
+      const recoveryPublicKeys = { alice: recoveryPublicKey(recoveryKey), bob: null };
+      assert.deepEqual(await team.refresh({ recoveryPublicKeys }), publicKey);
+      team.lose('alice');
+      team.disks.set(
+        'alice',
+        await recoverShare({ backup: backupOf(team.saved('bob'), 'alice'), recoveryKey }),
+      );
       assertValid(curve, publicKey, await team.sign());
     });
+
+  test('a server signs for old apps with the old package, which refuses a share that this version has saved', async () => {
+    using team = releasedTeam(['phone', 'server']);
+    const publicKey = await team.keygen();
+    const old = team.saved('phone');
+    const use = (create?: typeof createParty): void => {
+      for (const name of team.names) team.restart(name, create);
+    };
+    for (const create of [undefined, createReleased]) {
+      use(create);
+      assertValid('P-256', publicKey, await team.sign());
+    }
+
+    // The first save of a refresh still has the old sharing, with which a thief's old app could sign.
+    use();
+    const saved: Uint8Array[] = [];
+    const recoveryPublicKeys = { phone: null, server: null };
+    await Promise.all(
+      team.each((name, call) => {
+        const save = (share: Uint8Array) => name === 'server' && saved.push(share);
+        return team.refreshAt(name, { ...call, recoveryPublicKeys, save });
+      }),
+    );
+    assert.equal(saved.length, 2);
+    use(createReleased);
+    for (const share of saved) {
+      const [atPhone, atServer] = await Promise.allSettled(
+        team.each((name, call) => team.signAt(name, { ...call, share: name === 'server' ? share : old })),
+      );
+      assert.ok(atPhone?.status === 'rejected' && atServer?.status === 'rejected');
+      assert.deepEqual([atServer.reason.code, atServer.reason.hint], ['FILE', 'upgrade ecdsa-mpc']);
+    }
+  });
 
   test('its shares of an import, and of a resharing that was cut off, refresh and sign in this version', async () => {
     using team = releasedTeam(['alice', 'bob', 'carol']);
@@ -68,10 +116,11 @@ describe('the library of 0.7.0', { skip: LACKS_RELEASES }, () => {
       await team.keygen();
       team.restart('alice');
       const saved = new Map(team.disks);
+      const recoveryPublicKeys = { alice: null, bob: null };
       const calls: readonly ((name: string, call: CallOptions) => Promise<unknown>)[] = [
         (name, call) => team.keygenAt(name, call),
         (name, call) => team.signAt(name, call),
-        (name, call) => team.refreshAt(name, call),
+        (name, call) => team.refreshAt(name, { ...call, ...(name === 'alice' && { recoveryPublicKeys }) }),
       ];
       for (const act of calls) {
         const call = { session: team.newSession() };

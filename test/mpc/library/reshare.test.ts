@@ -1,23 +1,32 @@
-// `reshare` gives a new device the place of a lost one.
+// `reshare` replaces, adds and removes holders, and changes the threshold.
 import '../../support/protocol/shortcuts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { randomBytes, Secret, toHex } from '#src/core/bytes.js';
 import type { Point } from '#src/mpc/crypto/curve/curve.js';
 import { Calls } from '#src/mpc/library/calls.js';
+import { chooseSharingRounds } from '#src/mpc/library/old-sharing.js';
 import {
   createParty,
   isSettled,
+  type Key,
   type MpcError,
   memoryTransports,
   type ReshareOptions,
   xpub,
 } from '#src/mpc/library/protocol.js';
-import { chooseSharingRounds } from '#src/mpc/library/replacement.js';
 import { readShare } from '#src/mpc/library/share.js';
-import type { Sharing } from '#src/mpc/protocol/key-share.js';
+import { makeSharing, type Sharing } from '#src/mpc/protocol/key-share.js';
 import type { Round } from '#src/mpc/protocol/session/run.js';
-import { assertValid, errorOf, fitTogether, idle, sharingsIn, Team } from '../../support/protocol/library.js';
+import {
+  assertValid,
+  errorOf,
+  fitTogether,
+  idle,
+  noBackups,
+  sharingsIn,
+  Team,
+} from '../../support/protocol/library.js';
 
 const NAMES = ['backup', 'phone', 'server'];
 const lost = ['phone'];
@@ -70,13 +79,14 @@ test('a bad argument is named at once, and changes no share', async () => {
   const publicKey = await team.keygen('P-256', 2);
   const saved = new Map(team.disks);
   const cases: readonly (readonly [Partial<ReshareOptions>, RegExp])[] = [
-    ...[undefined, [], 'phone', ['tablet'], ['phone', 'phone']].map(
-      (names) => [{ lost: names as never }, /lost is not a list of some of parties/] as const,
+    ...[null, 'phone', ['Tablet'], ['phone', 'phone'], Array.from({ length: 65 }, (_, k) => `p${k}`)].map(
+      (names) => [{ lost: names as never }, /lost is not a list of names/] as const,
     ),
+    [{ parties: ['backup', 'phone'] }, /parties leaves out server/],
+    [{ threshold: 4 }, /threshold is not an integer from 2 to 3/],
+    [{ recoveryPublicKeys: { tablet: null } }, /names tablet, which is no holder/],
+    [{ share: 'text' as never }, /share is not a Uint8Array/],
     [{ parties: ['phone', 'server'] }, /fewer than two holders are left/],
-    [{ share: allNeeded, publicKey: otherKey }, /fewer than 3 holders are left/],
-    [{ parties: [...NAMES, 'tablet'] }, /parties does not name exactly the key's holders/],
-    [{ share: undefined }, /share is missing, and server is not in lost/],
     [{ share: saved.get('backup') }, /belongs to backup, not to server/],
     [{ publicKey: otherKey }, /share belongs to another key/],
     [{ lost: ['server'], share: allNeeded }, /share belongs to another key/],
@@ -87,6 +97,93 @@ test('a bad argument is named at once, and changes no share', async () => {
     await assert.rejects(team.reshareAt('server', call), { code: 'USAGE', message });
   }
   assert.deepEqual(team.disks, saved);
+});
+
+test('a change that does not fit the key fails at every party, and changes no share', async () => {
+  using team = new Team([...NAMES, 'tablet']);
+  const keygen = async (threshold: number): Promise<Uint8Array> =>
+    (
+      await Promise.all(
+        team.each((name, call) => team.keygenAt(name, { ...call, parties: NAMES, threshold }), NAMES),
+      )
+    )[0]!.publicKey;
+  const refused = async (options: Partial<ReshareOptions>, code: string, message: RegExp, atServer = {}) => {
+    const saved = new Map(team.disks);
+    const { parties = NAMES } = options;
+    const errors = await Promise.all(
+      team.each(
+        (name, call) =>
+          errorOf(
+            team.reshareAt(name, {
+              ...call,
+              parties,
+              publicKey,
+              ...options,
+              ...(name === 'server' && atServer),
+            }),
+          ),
+        parties,
+      ),
+    );
+    assert.ok(
+      errors.some((error) => error.code === code && message.test(error.message)),
+      `${errors}`,
+    );
+    assert.deepEqual(team.disks, saved);
+  };
+  let publicKey = await keygen(3);
+  await refused({ lost }, 'USAGE', /fewer than 3 holders are left/);
+  publicKey = await keygen(2);
+  await refused({ parties: ['phone', 'server'] }, 'USAGE', /parties leaves out backup/);
+  await refused({ parties: team.names }, 'USAGE', /threshold is missing/);
+  await refused({ threshold: 3 }, 'USAGE', /records no recovery key for backup, phone, server/);
+  await refused({}, 'DISAGREEMENT', /threshold/, { threshold: 3, recoveryPublicKeys: noBackups(NAMES) });
+  await refused({ lost }, 'DISAGREEMENT', /server must pass the share that was saved last/, { share: null });
+  const all = { parties: team.names, threshold: 4, recoveryPublicKeys: noBackups(NAMES) };
+  await refused(all, 'USAGE', /recoveryPublicKey is missing/);
+  await refused({ share: null }, 'DISAGREEMENT', /no sharing is held by all the holders that are not lost$/);
+});
+
+test('a key grows, changes its threshold and shrinks, and each time only the new shares sign', async () => {
+  const before = Secret.live;
+  {
+    using team = new Team(NAMES);
+    const pair = ['phone', 'server'];
+    const [{ publicKey }] = (await Promise.all(
+      team.each((name, call) => team.keygenAt(name, { ...call, parties: pair }), pair),
+    )) as [Key];
+    const changes: readonly (readonly [Partial<ReshareOptions>, signers: readonly string[]])[] = [
+      [{ parties: NAMES, threshold: 2 }, ['backup', 'phone']],
+      [{ parties: NAMES, threshold: 3, recoveryPublicKeys: noBackups(NAMES) }, NAMES],
+      [{ parties: NAMES, threshold: 2 }, ['backup', 'server']],
+      [{ parties: pair, lost: ['backup'], recoveryPublicKeys: noBackups(pair) }, pair],
+    ];
+    for (const [change, signers] of changes) {
+      const old = team.saved('phone');
+      await Promise.all(
+        team.each((name, call) => team.reshareAt(name, { ...call, publicKey, ...change }), change.parties),
+      );
+      assertValid('P-256', publicKey, await team.sign(signers));
+      for (const name of change.parties!) assert.ok(!fitTogether([old, team.saved(name)]));
+    }
+    assert.ok(!fitTogether([team.saved('backup'), team.saved('server')]));
+  }
+  assert.equal(Secret.live, before);
+});
+
+test('after a change of the threshold was cut off, a refresh is refused, and the repeated change works', async () => {
+  using team = new Team(NAMES);
+  const publicKey = await team.keygen('P-256', 3);
+  const change = { publicKey, threshold: 2 };
+  await Promise.all(
+    team.each((name, call) =>
+      errorOf(team.reshareAt(name, { ...call, ...change, save: failingSave(team, name) })),
+    ),
+  );
+  await assert.rejects(team.refresh(), { code: 'USAGE', hint: /repeat that reshare/ });
+  await idle();
+  await Promise.all(team.each((name, call) => team.reshareAt(name, { ...call, ...change })));
+  await team.refresh();
 });
 
 test('a share that is out of date is refused, and so is a second call on the key', async () => {
@@ -108,7 +205,7 @@ test('a share that is out of date is refused, and so is a second call on the key
     'NOT_ALONE',
   );
   for (const { message } of await Promise.all(stale))
-    assert.match(message, /no sharing is held by all of backup, server/);
+    assert.match(message, /no sharing is held by all the holders that are not lost/);
   assert.deepEqual(team.disks, saved);
 });
 
@@ -132,25 +229,32 @@ test('a new device refreshes nothing while its first save runs', async () => {
 
 /**
  * Returns the error of a new phone that expects `publicKey`. Both survivors claim that key, and list
- * `listed`. The server shows that sharing, and the backup shows `shown`.
+ * `listed`. The backup shows `shown`, and the server `atServer`.
  */
-async function errorAtNewPhone(publicKey: Point, listed: Sharing, shown: Sharing | null): Promise<MpcError> {
+async function errorAtNewPhone(
+  publicKey: Point,
+  listed: Sharing,
+  shown: Sharing | null,
+  atServer: Sharing | null = listed,
+): Promise<MpcError> {
   const transports = memoryTransports(NAMES);
   const descriptor = { call: 'reshare', publicKey: toHex(publicKey.toBytes()), lost: 'phone' };
   const [held, record] = chooseSharingRounds as Round<unknown, never>[];
   const options = { session: 'one', timeout: 5000, parties: NAMES };
   const work = { random: randomBytes, compute: () => assert.fail('nothing is computed') };
   const survivors = ['backup', 'server'].map((self) =>
-    new Calls(self, transports[self]!, work).run(options, (call) =>
+    new Calls(self, transports[self]!, work).run('dealing', options, (call) =>
       call.session({ parties: NAMES, descriptor, rounds: chooseSharingRounds }, async (run) => {
         await run.broadcast(held!, { shids: [listed.shid] });
-        await run.broadcast(record!, { sharing: self === 'backup' ? shown : listed });
+        await run.broadcast(record!, { sharing: self === 'backup' ? shown : atServer });
       }),
     ),
   );
   const phone = createParty({ self: 'phone', transport: transports.phone! });
   const save = (): never => assert.fail('a share was saved');
-  const failing = errorOf(phone.reshare({ ...options, lost, publicKey: publicKey.toBytes(), save }));
+  const failing = errorOf(
+    phone.reshare({ ...options, lost, publicKey: publicKey.toBytes(), save, confirm: null }),
+  );
   await Promise.allSettled(survivors);
   return await failing;
 }
@@ -163,13 +267,24 @@ test('a new device takes no share of another key, and names a survivor that show
     return held.sharing;
   };
   const [sharing, other] = [await newSharing(), await newSharing()];
-  assert.match(
-    (await errorAtNewPhone(sharing.publicKey, other, other)).message,
-    /another key than publicKey/,
-  );
-  for (const shown of [null, other, { ...sharing, history: undefined }]) {
-    const { code, culprits } = await errorAtNewPhone(sharing.publicKey, sharing, shown);
+  const { publicKey } = sharing;
+  const ofOtherKey = await errorAtNewPhone(publicKey, other, other);
+  assert.deepEqual([ofOtherKey.code, ofOtherKey.culprits], ['PROTOCOL', ['backup', 'server']]);
+  for (const shown of [other, { ...sharing, history: undefined }]) {
+    const { code, culprits } = await errorAtNewPhone(publicKey, sharing, shown);
     assert.deepEqual([code, culprits], ['PROTOCOL', ['backup']]);
+  }
+  // Either of two sharings of the key may be the right one, so nobody is named.
+  const later = makeSharing({ ...sharing, epoch: 1 }, sharing.history!);
+  const cases = [
+    [later, sharing, /would deal from different sharings/],
+    [later, later, /backup, server must pass the share/],
+    [null, null, /no sharing is held by all the holders that are not lost$/],
+  ] as const;
+  for (const [atBackup, atServer, message] of cases) {
+    const error = await errorAtNewPhone(publicKey, sharing, atBackup, atServer);
+    assert.deepEqual([error.code, error.culprits], ['DISAGREEMENT', []]);
+    assert.match(error.message, message);
   }
 });
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { concatBytes, fromHex } from '#src/core/bytes.js';
 import { hash } from '#src/core/transcript.js';
-import { assertValid, errorOf, idle, Team } from '../../support/protocol/library.js';
+import { assertValid, errorOf, idle, noBackups, Team } from '../../support/protocol/library.js';
 import { REPOSITORY } from '../../support/repository.js';
 
 interface Fixture {
@@ -25,7 +25,7 @@ for (const { what, curve, threshold, publicKey, shares } of fixtures)
     using team = new Team(Object.keys(shares));
     for (const [name, share] of Object.entries(shares)) team.disks.set(name, fromHex(share)!);
     assertValid(curve, fromHex(publicKey)!, await team.sign(team.names.slice(-threshold)));
-    assert.deepEqual(await team.refresh(), fromHex(publicKey));
+    assert.deepEqual(await team.refresh({ recoveryPublicKeys: noBackups(team.names) }), fromHex(publicKey));
   });
 
 const share = fromHex(fixtures[0]!.shares.alice!)!;
@@ -53,10 +53,14 @@ test('a share with any byte changed, cut off or added is refused as damaged', ()
 test('a share whose checksum fits is still checked', () => {
   using team = new Team();
   const { publicKey } = team.at('alice');
+  assert.throws(() => publicKey(resealed(15, () => 3)), {
+    code: 'FILE',
+    message: /has format 3/,
+    hint: /upgrade/,
+  });
   assert.throws(() => publicKey(resealed(15, () => 2)), {
     code: 'FILE',
-    message: /has format 2/,
-    hint: /upgrade/,
+    message: /recovery keys do not fit/,
   });
   assert.throws(() => publicKey(resealed(20, (byte) => byte ^ 1)), /secret does not belong to its key/);
   for (let at = 16; at < share.length - 16; at += 1) {

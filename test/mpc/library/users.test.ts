@@ -11,7 +11,8 @@ import { encodeFrame } from '#src/mpc/protocol/session/frames.js';
 import type { PairwiseSetup } from '#src/mpc/protocol/setup.js';
 import { flipBit, tamper } from '../../support/cheats/tamper.js';
 import { errorOf, idle } from '../../support/protocol/library.js';
-import { codeOf, helloOf, SERVER, Server } from '../../support/protocol/library-server.js';
+import { codeOf, FIRST_SHARE, helloOf, SERVER, Server } from '../../support/protocol/library-server.js';
+import { beforeSealing } from '../../support/protocol/sealing.js';
 
 const declined = { signal: AbortSignal.abort() };
 const damaged = { share: Uint8Array.of(1) };
@@ -76,6 +77,12 @@ test('a call that fails before its session tells the holders that it names, and 
     ['refresh', {}, 'NOT_ALONE', ['NOT_ALONE']],
     ['sign', { signers: [SERVER, 'ann', 'ben'] }, 'USAGE', ['USAGE']],
     ['sign', { signers: [SERVER, 'ben'] }, 'USAGE', []],
+    ['sign', { digest: 'bad' }, 'USAGE', ['USAGE']],
+    ['sign', { digest: 'bad', signers: [SERVER, 'ben'] }, 'USAGE', []],
+    ['sign', { digest: 'bad', ...damaged }, 'USAGE', []],
+    ['refresh', { save: 'bad' }, 'USAGE', ['USAGE']],
+    ['keygen', { curve: 'bad' }, 'USAGE', ['USAGE']],
+    ['keygen', { parties: 'bad' }, 'USAGE', []],
     ['sign', damaged, 'FILE', []],
     ['sign', { ...damaged, ...declined }, 'INTERRUPTED', []],
   ] as const;
@@ -89,10 +96,10 @@ test('a call that fails before its session tells the holders that it names, and 
 
 test('an import or a resharing that fails before its session tells its peers', async () => {
   using server = new Server();
-  const [, { share, publicKey }] = (await server.both('keygen', 'ann', 'key')) as [Key, Key];
-  const options = { parties: [SERVER, 'ann', 'ben'], publicKey, save() {} };
+  const [{ share }, { publicKey }] = (await server.both('keygen', 'ann', 'key')) as [Key, Key];
+  const options = { parties: [SERVER, 'ann', 'tablet'], publicKey, save() {}, ...FIRST_SHARE };
   server.inject('ben', helloOf('ben', 'other'));
-  await errorOf(server.at(SERVER).reshare({ ...options, session: 'one', share, lost: ['ann'] }));
+  await errorOf(server.at(SERVER).reshare({ ...options, session: 'one', share }));
   assert.deepEqual(
     [await answersTo(server, 'ann', 'one'), await answersTo(server, 'ben', 'one')],
     [['USAGE'], []],
@@ -103,10 +110,20 @@ test('an import or a resharing that fails before its session tells its peers', a
       session: 'two',
       curve: 'P-256',
       importer: SERVER,
+      chainCode: 'new',
       privateKey: new Uint8Array(32).fill(1),
     }),
   );
   assert.deepEqual(await answersTo(server, 'ann', 'two'), ['USAGE']);
+});
+
+test('a call with bad options disturbs no running call with its id', async () => {
+  using server = new Server();
+  for (const user of ['ann', 'ben']) server.at(user);
+  const running = ['ann', 'ben'].map((user) => server.call(SERVER, 'keygen', user, 'key'));
+  for (const bad of [{ curve: 'bad' }, { parties: 'bad' }])
+    assert.equal(await codeNow(server.call(SERVER, 'keygen', 'ann', 'key', bad)), 'USAGE');
+  await Promise.all([...running, ...['ann', 'ben'].map((user) => server.call(user, 'keygen', user, 'key'))]);
 });
 
 test('a damaged share is told to the only peer, and to nobody once a second one is known', async () => {
@@ -187,8 +204,15 @@ test('a send that hangs holds up no other user, and its queue is given up when i
 test('a cheater ends only its own calls, and a peer of a later one learns nothing of the first', async () => {
   using server = new Server();
   await server.both('keygen', 'ann', 'key');
+  const parties = [SERVER, 'ann', 'carl'];
+  const [{ share }] = (await Promise.all(
+    parties.map((self) => server.call(self, 'keygen', 'carl', 'trio', { parties, threshold: 3 })),
+  )) as [Key];
+  server.takeSent('carl');
   const other = server.call(SERVER, 'keygen', 'ben', 'one');
-  const { intercept } = tamper({ from: 'ann', round: 'seed open' }, flipBit('direct.seed'));
+  const intercept = beforeSealing(
+    tamper({ from: 'ann', round: 'seed open' }, flipBit('direct.seed')).intercept,
+  );
   server.pass = (from, to, deliver, bytes) =>
     from === 'ann' ? server.inject(from, intercept(from, to, bytes)?.[0] ?? bytes) : deliver();
   void codeOf(server.call('ann', 'sign', 'ann', 'one'));
@@ -198,10 +222,7 @@ test('a cheater ends only its own calls, and a peer of a later one learns nothin
   assert.equal((await errorOf(server.call(SERVER, 'sign', 'ann', 'two'))).message, message);
 
   server.inject('carl', helloOf('carl', 'three'));
-  const parties = [SERVER, 'ann', 'carl'];
-  assert.ok(
-    (await errorOf(server.call(SERVER, 'keygen', 'ann', 'three', { parties }))).hint!.includes(message),
-  );
+  assert.ok((await errorOf(server.call(SERVER, 'sign', 'carl', 'three', { share }))).hint!.includes(message));
   await idle();
   const reasons = server.takeSent('carl').map((frame) => frame.kind === 'abort' && frame.reason);
   assert.deepEqual(reasons, ['ann broke the protocol']);

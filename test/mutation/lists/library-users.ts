@@ -4,7 +4,6 @@ import type { Mutant } from '../mutant.js';
 const test = 'mpc/library/users';
 const router = { file: 'mpc/library/call-router', test };
 const calls = { file: 'mpc/library/calls', test };
-const operations = { file: 'mpc/library/operations', test };
 const table = { file: 'mpc/library/peer-table', test };
 
 export const mutants: readonly Mutant[] = [
@@ -70,8 +69,11 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a signer that does not hold the key loses its session id',
-    ...operations,
-    edits: [['names.filter((name) => parties.includes(name))', 'names']],
+    file: 'mpc/library/share',
+    test,
+    edits: [
+      ['names.filter((name) => shares.some(({ sharing }) => sharing.parties.includes(name)))', 'names'],
+    ],
     named: 'a call that fails before its session',
   },
   {

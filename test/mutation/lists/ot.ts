@@ -408,7 +408,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'the library bars a peer only when its failed setup has ended',
-    file: 'mpc/library/operations',
+    file: 'mpc/library/signing',
     edits: [['setup(run, multiplication, bar)', 'setup(run, multiplication, () => {})']],
     test: 'adversary/library',
     named: 'a wrong reversal bars its sender',

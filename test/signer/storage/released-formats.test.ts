@@ -7,6 +7,7 @@ import { test } from 'node:test';
 import { FORMAT_VERSION as BACKUP_VERSION, backupSchema } from '#src/mpc/backup/backup-file.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import { contentSchema, BACKUP_VERSION as LIBRARY_BACKUP_VERSION } from '#src/mpc/library/backup-format.js';
+import { publicPart, SHARE_VERSION } from '#src/mpc/library/share.js';
 import { approvalPolicySchema } from '#src/policy/policy.js';
 import { peopleSchema } from '#src/signer/approvals/people/enrolments.js';
 import { spendingSchema } from '#src/signer/approvals/spending/spending-file.js';
@@ -58,6 +59,7 @@ for (const [name, version, schema] of [
   ['freezes', freezesSchema.shape.version.value, freezesSchema],
   ['history', HISTORY_VERSION, anyLineSchema],
   ['library-backup', LIBRARY_BACKUP_VERSION, contentSchema()],
+  ['library-share', SHARE_VERSION, publicPart],
   ['lock', LOCK_VERSION, holderSchema],
   ['losses', lossesSchema.shape.version.value, lossesSchema],
   ['unfinished-lot', noteSchema.shape.version.value, noteSchema],

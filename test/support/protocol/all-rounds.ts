@@ -1,6 +1,11 @@
 /** The rounds of all protocols. signer/released-protocol.test.ts checks that none is missing. */
 import { allOf, parsePolicy } from '#src/mpc/crypto/access/policy.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { settledRound } from '#src/mpc/library/dealings.js';
+import { dealingHandshakeRounds } from '#src/mpc/library/handshake.js';
+import { importerRound } from '#src/mpc/library/import-proof.js';
+import { chooseSharingRounds } from '#src/mpc/library/old-sharing.js';
+import { chooseSetupRounds } from '#src/mpc/library/setups.js';
 import { agreeOnSharingRounds } from '#src/mpc/protocol/agree-on-sharing.js';
 import { announceRounds, type BackupScheme, backupRounds } from '#src/mpc/protocol/backup-step.js';
 import { dkgRounds } from '#src/mpc/protocol/dkg.js';
@@ -49,4 +54,9 @@ export const rounds: readonly AnyRound[] = [
   ...signRounds(curve, 1),
   ...schnorrRounds(curveByName('Ed25519'), 1),
   ...schnorrRounds(curveByName('BIP-340'), 1),
+  ...dealingHandshakeRounds(curve),
+  ...chooseSharingRounds,
+  ...chooseSetupRounds,
+  importerRound(curve),
+  settledRound,
 ];

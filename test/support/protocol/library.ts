@@ -115,6 +115,11 @@ export class Team implements Disposable {
     old?.close();
   }
 
+  /** Delivers a message that no party object has sent. */
+  inject(from: string, to: string, message: Uint8Array): void {
+    this.#transports[from]!.send(to, message as Uint8Array<ArrayBuffer>);
+  }
+
   at(name: string): Party {
     return this.#parties.get(name)!;
   }
@@ -218,7 +223,10 @@ export class Team implements Disposable {
       parties,
       threshold: parties?.length,
       save: this.saveAt(name),
-      ...this.#unlessReleased(name, { recoveryPublicKey, confirm: parties?.length > 2 ? confirm : undefined }),
+      ...this.#unlessReleased(name, {
+        recoveryPublicKey,
+        confirm: parties?.length > 2 ? confirm : undefined,
+      }),
     };
   }
 

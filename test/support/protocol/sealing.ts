@@ -39,7 +39,7 @@ SessionRun.prototype.encrypt = function (this: SessionRun, cipher: Cipher): void
 type Transform = (key: Uint8Array, nonce: Uint8Array, associated: Uint8Array, part: Uint8Array) => Uint8Array;
 
 /** Returns undefined for anything but a message of a round, which a cheater may send too. */
-function roundIn(bytes: Uint8Array): RoundFrame | undefined {
+export function roundIn(bytes: Uint8Array): RoundFrame | undefined {
   try {
     const frame = decodeFrame(bytes);
     return frame.kind === 'round' ? frame : undefined;
@@ -50,28 +50,43 @@ function roundIn(bytes: Uint8Array): RoundFrame | undefined {
 
 const transforming =
   (transform: Transform) =>
-  (from: string, to: string, bytes: Uint8Array): Uint8Array => {
-    const frame = roundIn(bytes);
-    const key = frame && sendingKey(frame.sid, from, to);
-    if (!frame || !key || (frame.step === 'handshake' && ['commit', 'key'].includes(frame.round))) return bytes;
+  (key: Uint8Array, frame: RoundFrame): RoundFrame => {
     const mapped = (name: 'broadcast' | 'direct'): Uint8Array | null => {
       const nonce = hash('handshake nonce', [`${frame.step} round ${frame.round} ${name}`], 12);
-      return frame[name] && new Uint8Array(transform(key, nonce, frame.echo ?? new Uint8Array(), frame[name]));
+      return (
+        frame[name] && new Uint8Array(transform(key, nonce, frame.echo ?? new Uint8Array(), frame[name]))
+      );
     };
-    return encodeFrame({ ...frame, broadcast: mapped('broadcast'), direct: mapped('direct') });
+    return { ...frame, broadcast: mapped('broadcast'), direct: mapped('direct') };
   };
 
-/** Returns a frame as its sender had it before sealing. */
-export const unsealed = transforming((key, nonce, associated, part) => {
+export const openWith = transforming((key, nonce, associated, part) => {
   const decipher = createDecipheriv('aes-256-gcm', key, nonce);
   decipher.setAAD(associated).setAuthTag(part.subarray(-TAG_BYTES));
   return Buffer.concat([decipher.update(part.subarray(0, -TAG_BYTES)), decipher.final()]);
 });
 
-export const sealed = transforming((key, nonce, associated, part) => {
+export const sealWith = transforming((key, nonce, associated, part) => {
   const cipher = createCipheriv('aes-256-gcm', key, nonce).setAAD(associated);
   return Buffer.concat([cipher.update(part), cipher.final(), cipher.getAuthTag()]);
 });
+
+/** Whether a frame of a session with a handshake comes after the exchange of keys. */
+export const isSealed = ({ step, round }: RoundFrame): boolean =>
+  step !== 'handshake' || !['commit', 'key'].includes(round);
+
+const withSendersKey =
+  (transform: typeof sealWith) =>
+  (from: string, to: string, bytes: Uint8Array): Uint8Array => {
+    const frame = roundIn(bytes);
+    const key = frame && isSealed(frame) && sendingKey(frame.sid, from, to);
+    return key ? encodeFrame(transform(key, frame)) : bytes;
+  };
+
+/** Returns a frame as its sender had it before sealing. */
+export const unsealed = withSendersKey(openWith);
+
+export const sealed = withSendersKey(sealWith);
 
 /** Turns a change on the network into one that the sender makes before it seals. */
 export const beforeSealing =

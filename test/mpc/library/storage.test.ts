@@ -1,0 +1,263 @@
+// No call overwrites a share that it does not expect.
+import '../../support/backups/short-proofs.js';
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { p256 } from '@noble/curves/nist.js';
+import { Secret } from '#src/core/bytes.js';
+import {
+  backupOf,
+  type CallOptions,
+  createRecoveryKey,
+  isSettled,
+  type Load,
+  recoverShare,
+  recoveryPublicKey,
+  type Storage,
+} from '#src/mpc/library/protocol.js';
+import { readShare, writeShare } from '#src/mpc/library/share.js';
+import { makeSharing } from '#src/mpc/protocol/key-share.js';
+import { errorOf, fitTogether, idle, sharingsIn, Team } from '../../support/protocol/library.js';
+
+const recoveryKey = createRecoveryKey();
+const privateKey = new Uint8Array(32).fill(5);
+const imported = { privateKey, publicKey: p256.getPublicKey(privateKey) };
+
+const storageAt = (team: Team, name: string) => ({
+  load: async () => team.disks.get(name) ?? null,
+  save: team.saveAt(name),
+});
+
+/** Makes a call at all parties, where only alice has `storage`. Returns the errors. */
+const failing = (
+  team: Team,
+  kind: 'keygenAt' | 'refreshAt',
+  storage: Partial<Storage> & { share?: undefined },
+) =>
+  Promise.all(
+    team.each((name, call) => errorOf(team[kind](name, { ...call, ...(name === 'alice' && storage) }))),
+  );
+
+async function wallet(): Promise<Team> {
+  const team = new Team();
+  team.recoveryPublicKeys.set('alice', recoveryPublicKey(recoveryKey));
+  await team.keygen();
+  return team;
+}
+
+const recoverInto = (team: Team, backup: Uint8Array) =>
+  recoverShare({ backup, recoveryKey, ...storageAt(team, 'alice') });
+
+/** A refresh that only `saving` store. */
+const cutRefresh = (team: Team, ...saving: readonly string[]) =>
+  Promise.all(
+    team.each((name, call) => {
+      const save = async (share: Uint8Array, previous?: Uint8Array): Promise<void> => {
+        if (`${share}` === `${previous}`) return;
+        if (saving.includes(name)) team.disks.set(name, share);
+        await idle();
+        throw new Error('the disk has failed');
+      };
+      return errorOf(team.refreshAt(name, { ...call, save }));
+    }),
+  );
+
+test('with load, every call works without share', async () => {
+  using team = new Team(['alice', 'bob', 'carol']);
+  const options = (name: string, call: CallOptions) => ({
+    ...call,
+    ...storageAt(team, name),
+    share: undefined,
+  });
+  const [key] = await Promise.all(
+    team.each((name, call) => team.keygenAt(name, { ...options(name, call), threshold: 2 })),
+  );
+  await Promise.all(team.each((name, call) => team.refreshAt(name, options(name, call))));
+  team.lose('carol');
+  const change = { publicKey: key!.publicKey, lost: ['carol'] };
+  const keys = await Promise.all(
+    team.each((name, call) => team.reshareAt(name, { ...options(name, call), ...change })),
+  );
+  assert.deepEqual(
+    keys.map(({ share }) => share),
+    team.names.map((name) => team.saved(name)),
+  );
+});
+
+test('a new key is not saved over a share that load returns, or that the same save has stored', async () => {
+  using team = new Team();
+  const save = team.saveAt('alice');
+  await Promise.all(
+    team.each((name, call) => team.keygenAt(name, { ...call, ...(name === 'alice' && { save }) })),
+  );
+  const saved = new Map(team.disks);
+  const cases = [
+    [storageAt(team, 'alice'), /holds a share already/],
+    [{ save }, /has stored a share already/],
+  ] as const;
+  for (const [storage, message] of cases) {
+    const [own, theirs] = await failing(team, 'keygenAt', storage);
+    assert.deepEqual([own!.code, message.test(own!.message), theirs!.code], ['USAGE', true, 'PEER_ABORTED']);
+    const call = { session: team.newSession(), timeout: 1000, ...imported, ...storage };
+    await assert.rejects(team.importAt('alice', call), { code: 'USAGE', message });
+  }
+  assert.deepEqual(team.disks, saved);
+});
+
+test('a save that is given the previous share decides by itself, and may serve many keys', async () => {
+  using team = new Team();
+  const seen: unknown[] = [];
+  const save = (_share: Uint8Array, previous?: Uint8Array) => seen.push(previous === undefined);
+  for (let k = 0; k < 2; k += 1)
+    await Promise.all(
+      team.each((name, call) => team.keygenAt(name, { ...call, ...(name === 'alice' && { save }) })),
+    );
+  assert.deepEqual(seen, [true, false, true, false]);
+});
+
+test('a device does not join a key with a save that has stored the share of another', async () => {
+  using team = new Team(['alice', 'bob', 'carol']);
+  const save = team.saveAt('carol');
+  const atCarol = (name: string) => name === 'carol' && { save, share: undefined };
+  const [key] = await Promise.all(
+    team.each((name, call) => team.keygenAt(name, { ...call, threshold: 2, ...atCarol(name) })),
+  );
+  const joining = {
+    session: 'other',
+    timeout: 1000,
+    publicKey: imported.publicKey,
+    threshold: 2,
+    ...atCarol('carol'),
+  };
+  await assert.rejects(team.reshareAt('carol', joining), {
+    code: 'USAGE',
+    message: /has stored a share already/,
+  });
+  const change = { publicKey: key!.publicKey, lost: ['carol'] };
+  await Promise.all(
+    team.each((name, call) => team.reshareAt(name, { ...call, ...change, ...atCarol(name) })),
+  );
+});
+
+test('a load that fails or disagrees ends the call with its cause, and nothing is saved', async () => {
+  const before = Secret.live;
+  using team = new Team();
+  await team.keygen();
+  const old = team.saved('alice');
+  await team.refresh();
+  const saved = new Map(team.disks);
+  const cause = new Error('the database is down');
+  const cases: readonly (readonly [Load, string, RegExp])[] = [
+    [() => Promise.reject(cause), 'FILE', /load has failed/],
+    [() => 'text' as never, 'FILE', /neither a Uint8Array/],
+    [() => old, 'USAGE', /not the one that load returns/],
+    [() => null, 'USAGE', /not the one that load returns/],
+    ['text' as never, 'USAGE', /load is not a function/],
+  ];
+  for (const [load, code, message] of cases) {
+    const [own, theirs] = await failing(team, 'refreshAt', { load });
+    assert.deepEqual([own!.code, theirs!.code], [code, 'PEER_ABORTED']);
+    assert.match(own!.message, message);
+    if (/failed/.test(own!.message)) assert.equal(own!.cause, cause);
+  }
+  for (const storage of [{}, { load: () => null }])
+    assert.match(
+      (await failing(team, 'refreshAt', { ...storage, share: undefined }))[0]!.message,
+      /there is no share/,
+    );
+  assert.deepEqual(team.disks, saved);
+  assert.equal(Secret.live, before);
+});
+
+test('a share that another process stores during the call is not overwritten', async () => {
+  using team = new Team();
+  await team.keygen();
+  const theirs = team.saved('alice');
+  team.disks.clear();
+  const confirm = () => Boolean(team.disks.set('alice', theirs));
+  const [error] = await failing(team, 'keygenAt', { ...storageAt(team, 'alice'), ...{ confirm } });
+  assert.deepEqual([error!.code, error!.message], ['FILE', 'the stored share has changed during the call']);
+  assert.equal(team.saved('alice'), theirs);
+});
+
+test('a save that stores nothing, or something else, is noticed before the peer drops its old share', async () => {
+  using team = new Team();
+  await team.keygen();
+  const old = team.saved('alice');
+  for (const save of [() => {}, (share: Uint8Array) => team.disks.set('alice', share.subarray(0, 255))]) {
+    team.disks.set('alice', old);
+    const [error] = await failing(team, 'refreshAt', { ...storageAt(team, 'alice'), save });
+    assert.deepEqual(
+      [error!.code, error!.message],
+      ['FILE', 'load does not return the share that save was given'],
+    );
+    assert.ok(fitTogether([old, team.saved('bob')]));
+  }
+});
+
+test('a backup is not saved over a newer share, or over that of another key or holder', async () => {
+  const before = Secret.live;
+  using team = await wallet();
+  using other = await wallet();
+  const old = backupOf(team.saved('bob'), 'alice');
+  await team.refresh();
+  const saved = new Map(team.disks);
+  await assert.rejects(recoverInto(team, old), {
+    code: 'BACKUP',
+    message: /older than the share that is stored/,
+  });
+  await assert.rejects(recoverInto(other, old), { code: 'BACKUP', message: /a share of another key/ });
+  const atBob = { backup: old, recoveryKey, ...storageAt(team, 'bob') };
+  await assert.rejects(recoverShare(atBob), { code: 'USAGE', message: /belongs to bob/ });
+  for (const half of [{ load: undefined }, { save: undefined }])
+    await assert.rejects(recoverShare({ ...atBob, ...half }), {
+      code: 'USAGE',
+      message: /only one of load and save/,
+    });
+  assert.deepEqual(team.disks, saved);
+  assert.deepEqual(await recoverInto(team, backupOf(team.saved('bob'), 'alice')), saved.get('alice'));
+  assert.equal(Secret.live, before);
+});
+
+test('a recovery is refused while a call runs, and brings no revoked sharing back', async () => {
+  using team = await wallet();
+  await cutRefresh(team, 'alice', 'bob');
+  const backup = backupOf(team.saved('bob'), 'alice');
+  const running = team.refreshAt('alice', { session: 'running' });
+  await idle();
+  await assert.rejects(recoverInto(team, backup), { code: 'NOT_ALONE' });
+  using held = readShare(team.saved('alice'));
+  const settled = writeShare([held.shares[0]!]);
+  await Promise.all([running, team.refreshAt('bob', { session: 'running' })]);
+  team.disks.set('alice', settled);
+  assert.deepEqual(await recoverInto(team, backup), settled);
+});
+
+test("an owner whose own refreshes were cut off recovers from a thief's, which has a lower epoch", async () => {
+  using team = await wallet();
+  const stolen = team.saved('alice');
+  for (let k = 0; k < 2; k += 1) await cutRefresh(team, 'alice');
+  const own = team.lose('alice');
+  team.disks.set('alice', stolen);
+  await team.refresh();
+  team.lose('alice');
+  team.disks.set('alice', own);
+  const share = await recoverInto(team, backupOf(team.saved('bob'), 'alice'));
+  assert.deepEqual([sharingsIn(share).map(({ epoch }) => epoch), isSettled(share)], [[2, 1, 1, 0], false]);
+  await team.refresh();
+});
+
+test('a recovery that would not fit into a share is refused', async () => {
+  using team = await wallet();
+  using held = readShare(team.saved('alice'));
+  await team.refresh();
+  const first = held.shares[0]!;
+  const at = (epoch: number) => ({
+    ...first,
+    sharing: makeSharing({ ...first.sharing, epoch }, first.sharing.history!),
+  });
+  team.disks.set('alice', writeShare(Array.from({ length: 64 }, (_, k) => at(63 - k))));
+  await assert.rejects(recoverInto(team, backupOf(team.saved('bob'), 'alice')), {
+    code: 'USAGE',
+    message: /more than 64/,
+  });
+});
