@@ -150,6 +150,10 @@ export class Session implements Run {
     return this.#controller.signal;
   }
 
+  encrypt(): never {
+    throw new Error('only the library encrypts its sessions, and it is not simulated here');
+  }
+
   // --- Opening and ending
 
   async open(): Promise<void> {
