@@ -33,6 +33,7 @@ import { readPem } from '../../../signer/storage/files/files.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
 import { areFolders, onlyBackups, printOutcome } from './backup-files.js';
+import { onlyLibraryBackup, verifyLibraryBackup } from './backup-verify-library.js';
 
 interface BackupVerifyOptions extends SharedOptions {
   readonly publicKey?: string;
@@ -44,6 +45,8 @@ interface BackupVerifyOptions extends SharedOptions {
 
 export async function verify(paths: readonly string[], options: BackupVerifyOptions): Promise<void> {
   const files = onlyBackups(paths);
+  const ofLibrary = onlyLibraryBackup(files);
+  if (ofLibrary) return await verifyLibraryBackup(ofLibrary, options, (curve) => expectation(curve, options));
   const several = files.length > 1;
   const hasFolders = areFolders(files);
   if ((several || hasFolders) && (options.shareOf ?? options.publicShare) !== undefined)

@@ -109,7 +109,10 @@ function verifyCommand(): Command {
         'backup folders of a quorum, it runs a restore drill: it fails if any key could not be rebuilt, ' +
         'or if one recovery key opens a quorum. It also says whether each folder has its configuration. No key is actually rebuilt.',
     )
-    .argument('<files...>', 'backup files, or backup folders')
+    .argument(
+      '<files...>',
+      'backup files, backup folders, or one backup of the library, whose recovery key may be hex',
+    )
     .option('--public-key <key>', 'expected public key: a PEM file, or hex as `keys` prints it')
     .option(
       '--recovery-key <files...>',

@@ -8,6 +8,7 @@ import { isPlainFile, readText } from '../../storage/files/files.js';
 import { isFaultOfFile } from '../backups/faults.js';
 import type { BackupManifest } from '../backups/manifest-file.js';
 import type { BackupFile } from '../backups/restore.js';
+import { libraryBackupIn } from './library-file.js';
 
 export type ManifestFile = BackupManifest & { readonly file: string };
 
@@ -23,7 +24,15 @@ export const listed = (items: readonly string[]): string =>
 
 /** Reads and parses a backup file. Does not verify that the backup really contains the share. */
 export function readBackup(file: string): Backup {
-  return parseBackup(readText(file));
+  const text = readText(file);
+  try {
+    return parseBackup(text);
+  } catch (error) {
+    if (!libraryBackupIn(new TextEncoder().encode(text))) throw error;
+    throw new MpcError('BACKUP', 'this is a backup of the wallet library, not of a daemon', {
+      hint: 'only recoverShare opens it; `ecdsa-mpc backup verify FILE` verifies one such file at a time',
+    });
+  }
 }
 
 /** Like {@link readBackup}, but returns undefined if the file is damaged, or is no backup. */
