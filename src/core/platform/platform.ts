@@ -26,6 +26,8 @@ export interface Platform {
   readonly aesStream: (key: Uint8Array, length: number) => Uint8Array;
   /** Returns a function that encrypts whole blocks with AES-128, each by itself. */
   readonly aesBlocks: (key: Uint8Array) => (blocks: Uint8Array) => Uint8Array;
+  /** The key schedule of AES, only where the runtime has no synchronous AES of its own. */
+  readonly aesRoundKeys?: (key: Uint8Array) => Uint32Array;
   /**
    * The 65 bytes of scalar·G, for 32 bytes with 0 < scalar < q, if the runtime computes that in constant
    * time.

@@ -2,7 +2,7 @@
  * The platform in browsers. Web Crypto has no SHAKE256, and only asynchronous AES, so both come from noble.
  * Its AES reads tables at secret places, and is therefore not constant-time.
  */
-import { ctr, ecb, gcm } from '@noble/ciphers/aes.js';
+import { ctr, ecb, gcm, unsafe } from '@noble/ciphers/aes.js';
 import { equalBytes } from '@noble/ciphers/utils.js';
 import { hmac } from '@noble/hashes/hmac.js';
 import { sha256, sha512 } from '@noble/hashes/sha2.js';
@@ -35,6 +35,7 @@ export const platform: Platform = {
   shake256: (data, dkLen) => shake256(data, { dkLen }),
   aesStream: (key, length) => ctr(key, new Uint8Array(16)).encrypt(new Uint8Array(length)),
   aesBlocks: (key) => (blocks) => ecb(key, { disablePadding: true }).encrypt(blocks),
+  aesRoundKeys: unsafe.expandKeyLE,
   allowManyListeners: () => {},
 };
 

@@ -3,7 +3,7 @@
  * take 32-bit values, mostly addresses. Their only branch is the end of a counted loop.
  *
  * This folder generates and runs the code for which JavaScript is too slow, because it has no integers of 64
- * bits: SHAKE256 (core/shake.ts), and the arithmetic of the curves (mpc/crypto/kernel).
+ * bits: SHAKE256 (core/shake.ts), AES (core/aes.ts), and the arithmetic of the curves (mpc/crypto/kernel).
  */
 import { concatBytes } from '../bytes.js';
 import { invariant } from '../errors.js';

@@ -5,8 +5,8 @@ import { once } from '../memoized.js';
 import { Assembler } from './assembler.js';
 import { i32, v128 } from './instructions.js';
 
-/** SHAKE256, the points of three curves, and the vectors of two. Each module has a memory of its own. */
-const MODULES = 6;
+/** SHAKE256, AES, the points of three curves, and the vectors of two. Each module has a memory of its own. */
+const MODULES = 7;
 /** Older versions of Chromium refuse to compile a longer module in a page's main thread. */
 const SHORT_MODULE_BYTES = 4096;
 

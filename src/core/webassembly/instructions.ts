@@ -92,8 +92,19 @@ export const v128 = {
   repeated: operation(VECTOR, 0x11),
   and: operation(VECTOR, 0x4e),
   or: operation(VECTOR, 0x50),
+  xor: operation(VECTOR, 0x51),
+  shiftHalvesLeft: (vector: Code, bits: number): Code => [vector, i32.constant(bits), VECTOR, unsigned(0xcb)],
+  /** Does not keep the sign. */
+  shiftHalvesRight: (vector: Code, bits: number): Code => [
+    vector,
+    i32.constant(bits),
+    VECTOR,
+    unsigned(0xcd),
+  ],
+  /** Byte k of the result is the byte `places[k]` of a variable. */
+  shuffled: (vector: Code, places: readonly number[]): Code => [vector, vector, VECTOR, 0x0d, places],
   /** The bytes of a variable in the opposite order. */
-  reversed: (vector: Code): Code => [vector, vector, VECTOR, 0x0d, LAST_BYTE_FIRST],
+  reversed: (vector: Code): Code => v128.shuffled(vector, LAST_BYTE_FIRST),
   half: (vector: Code, index: 0 | 1): Code => [vector, VECTOR, 0x1d, index],
   ofHalves: (low: Code, high: Code): Code => [low, VECTOR, 0x12, high, VECTOR, 0x1e, 1],
 };

@@ -56,6 +56,9 @@ const ALLOWED = {
   'i64x2.replace_lane': [0xfd1e, 'byte', 2, 1],
   'v128.and': [0xfd4e, 'none', 2, 1],
   'v128.or': [0xfd50, 'none', 2, 1],
+  'v128.xor': [0xfd51, 'none', 2, 1],
+  'i64x2.shl': [0xfdcb, 'none', 2, 1],
+  'i64x2.shr_u': [0xfdcd, 'none', 2, 1],
 } as const satisfies Record<string, readonly [opcode: number, Immediate, takes: number, gives: number]>;
 
 export type Operation = keyof typeof ALLOWED;

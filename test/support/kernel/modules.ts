@@ -1,4 +1,5 @@
 /** The modules of the kernel, as the product builds them. */
+import { generateAes } from '#src/core/aes.js';
 import { hash } from '#src/core/transcript.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import { ENCODINGS } from '#src/mpc/crypto/curve/encodings.js';
@@ -35,3 +36,8 @@ export const FIELD_MODULES: readonly FieldModule[] = [
 ];
 
 export const SHAKE_MODULE = { name: 'SHAKE256', observe: (): Observed => moduleOf(() => hash('any', [])) };
+
+export const AES_MODULE = {
+  name: 'AES',
+  observe: () => moduleOf(() => generateAes()(new Uint32Array(44), new Uint8Array(16))),
+};

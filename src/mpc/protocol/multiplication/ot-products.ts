@@ -16,7 +16,7 @@
  * Each symbol with the index j is a vector here, which has a scalar for every transfer. Secret scalars come
  * and go as 32 big-endian bytes each.
  */
-import { platform } from '#platform';
+import { aesBlocks } from '../../../core/aes.js';
 import {
   bigintToBytes,
   bytesToBigint,
@@ -133,7 +133,7 @@ type Permutation = (blocks: Uint8Array) => Uint8Array;
 
 /** π: AES-128 with the key H("ot key"). */
 const permutationOf = (ctx: OtContext): Permutation =>
-  platform.aesBlocks(hash('ot key', otFields(ctx)).subarray(0, BLOCK_BYTES));
+  aesBlocks(hash('ot key', otFields(ctx)).subarray(0, BLOCK_BYTES));
 
 const BLOCKS = TRANSFERS * BLOCKS_PER_ROW;
 

@@ -5,12 +5,12 @@ import { test } from 'node:test';
 import { Assembler, type Body, type Call, type Variable } from '#src/core/webassembly/assembler.js';
 import { addressIn, type Code, i32, i64 } from '#src/core/webassembly/instructions.js';
 import { decode } from '../../../support/kernel/decoder.js';
-import { FIELD_MODULES, SHAKE_MODULE } from '../../../support/kernel/modules.js';
+import { AES_MODULE, FIELD_MODULES, SHAKE_MODULE } from '../../../support/kernel/modules.js';
 import { callsOf, moduleOf } from '../../../support/kernel/observed.js';
 import { SECRET_USES, SECRETS } from '../../../support/kernel/secret-uses.js';
 import { leaksIn } from '../../../support/kernel/taint.js';
 
-for (const { name, observe } of [...FIELD_MODULES, SHAKE_MODULE])
+for (const { name, observe } of [...FIELD_MODULES, SHAKE_MODULE, AES_MODULE])
   test(`${name}: all instructions are allowed, and no branch or address depends on the memory`, () => {
     const decoded = decode(observe().binary);
     assert.ok(decoded.functions.some(({ code }) => code.some(({ operation }) => operation === 'br_if')));
