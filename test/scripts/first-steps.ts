@@ -32,17 +32,19 @@ async function payThroughDev(project: string): Promise<void> {
   }
 }
 
-async function signWithLibrary(project: string): Promise<void> {
-  const page = new Transcript('docs/develop/library.md');
+/** Runs the first program of a page about the library. */
+async function runLibrary(project: string, path: string, program: string): Promise<void> {
+  const page = new Transcript(path);
   const options = { cwd: project, input: page.blocks('js')[0]! };
   const { status, stdout, stderr } = await start(process.execPath, ['--input-type=module'], options).ended;
   assert.equal(status, 0, stderr);
   // The two parties finish in either order.
-  for (const line of page.find('two-parties.mjs').output.split('\n')) assertPrinted(stdout, line);
+  for (const line of page.find(program).output.split('\n')) assertPrinted(stdout, line);
 }
 
 export async function takeFirstSteps(project: string): Promise<void> {
   await runDemo(project);
   await payThroughDev(project);
-  await signWithLibrary(project);
+  await runLibrary(project, 'docs/develop/library.md', 'two-parties.mjs');
+  await runLibrary(project, 'docs/develop/library-recovery.md', 'lost-phone.mjs');
 }

@@ -100,7 +100,7 @@ for (const [compiler, args, output] of SETTINGS.slice(0, either(1, SETTINGS.leng
   });
 
 const IN_A_PAGE = `
-import { createBackup, createParty, createRecoveryKey, MpcError, recoveryPublicKey, type Transport } from 'ecdsa-mpc/protocol';
+import { backupOf, createParty, createRecoveryKey, MpcError, recoveryPublicKey, type Transport } from 'ecdsa-mpc/protocol';
 declare const socket: WebSocket;
 const transport: Transport = {
   send: (_to, message) => socket.send(message),
@@ -108,7 +108,16 @@ const transport: Transport = {
 };
 const party = createParty({ self: 'browser', transport });
 const { compact } = await party.sign({ session: '1', share: new Uint8Array(), digest: new Uint8Array(32) });
-const backup = await createBackup({ share: new Uint8Array(), recoveryPublicKey: recoveryPublicKey(createRecoveryKey()) });
+const { share } = await party.keygen({
+  session: '2',
+  curve: 'secp256k1',
+  parties: ['browser', 'server'],
+  recoveryPublicKey: recoveryPublicKey(createRecoveryKey()),
+  confirm: (code, signal) => !signal.aborted && window.confirm(code),
+  load: async () => null,
+  save: (bytes) => fetch('/share', { method: 'PUT', body: bytes }),
+});
+const backup = backupOf(share, 'browser');
 export const used = [new Blob([compact, backup]), MpcError];
 `;
 
