@@ -19,7 +19,7 @@ import { COMMANDS, costOf, nameOf } from './commands.js';
 import type { Answer, Question, Step } from './costs.js';
 import { Daemons, type Setting } from './daemons.js';
 import { LIMITED, prepareLimited, WORKLOADS } from './everyday.js';
-import { compareChromium } from './library.js';
+import { compareLibrary } from './library.js';
 import { QUICK, ROOT, rounded } from './measure.js';
 import { comparePayments } from './payments.js';
 import { compareRefresh } from './refresh-all.js';
@@ -274,7 +274,7 @@ const WHOLE: Comparisons = {
 };
 /**
  * All comparisons that can be named, including the individual parts of `service` and `waits`. `waiting`,
- * `everyday` and `limits` need version 0.3 or later, `waits` needs 0.4, `payments` 0.5, and `chromium`,
+ * `everyday` and `limits` need version 0.3 or later, `waits` needs 0.4, `payments` 0.5, and `library`,
  * `backups` and `refresh` 0.6.
  */
 const COMPARISONS: Comparisons = {
@@ -289,7 +289,7 @@ const COMPARISONS: Comparisons = {
   ready: compareReady,
   trial: compareTrial,
   demo: compareDemo,
-  chromium: compareChromium,
+  library: compareLibrary,
   backups: compareBackups,
   waiting: compareWaiting,
   everyday: compareEveryday,

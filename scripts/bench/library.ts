@@ -11,15 +11,20 @@ import { type Both, inTurns, Samples } from './samples.js';
 
 const RUNS = QUICK ? 1 : 7;
 const [WARM_UP, LATER] = QUICK ? [1, 1] : [10, 50];
+const [WARM_CONNECTIONS, CONNECTIONS] = QUICK ? [1, 1] : [10, 5];
 const CURVES = ['secp256k1', 'P-256'] as const;
 const EXAMPLE = join(ROOT, 'examples/wallet');
 
-const WORK = ['a key and its first signature', 'a later signature'] as const;
+const WORK = [
+  'a key and its first signature',
+  'a later signature',
+  'a signature on a new connection',
+] as const;
 
 const PLACES = ['Node.js', 'Chromium', 'Chromium without WebAssembly'];
 
-/** The CPU times of a key with its first signature, and of a later signature. */
-type Times = readonly [first: number, later: number];
+/** The CPU times of the {@link WORK}. */
+type Times = readonly [first: number, later: number, connection: number];
 
 /** A script that measures `steps` with the function `cpu`, and returns the {@link Times}. */
 const MEASURE = `(async () => {
@@ -30,7 +35,11 @@ const MEASURE = `(async () => {
   await steps.sign(${WARM_UP});
   const warm = await cpu();
   await steps.sign(${LATER});
-  return [first, ((await cpu()) - warm) / ${LATER}];
+  const later = ((await cpu()) - warm) / ${LATER};
+  await steps.signOnNewConnections(${WARM_CONNECTIONS});
+  const connected = await cpu();
+  await steps.signOnNewConnections(${CONNECTIONS});
+  return [first, later, ((await cpu()) - connected) / ${CONNECTIONS}];
 })()`;
 
 async function printSizes(): Promise<void> {
@@ -43,8 +52,8 @@ async function printSizes(): Promise<void> {
   printTable('The library: size of the bundle', ['a page imports', 'minified', 'zipped'], rows);
 }
 
-function inNode(curve: string): Times {
-  const script = `const steps = (${stepsOf})(await import(${JSON.stringify(entryOf(ROOT, './protocol'))}), '${curve}');
+function inNode(root: string, curve: string): Times {
+  const script = `const steps = (${stepsOf})(await import(${JSON.stringify(entryOf(root, './protocol'))}), '${curve}');
     const cpu = () => (process.cpuUsage().user + process.cpuUsage().system) / 1000;
     console.log(JSON.stringify(await ${MEASURE}));`;
   return JSON.parse(
@@ -55,7 +64,7 @@ function inNode(curve: string): Times {
 /** Returns the library of the version in the folder `root`, as a script for a page. */
 function scriptOf(root: string): Promise<string> {
   execFileSync('sh', [join(ROOT, 'scripts/wallet.sh')], { stdio: 'inherit' });
-  return bundle(EXAMPLE, entryOf(root, './protocol'), '{ createParty, memoryTransports }');
+  return bundle(EXAMPLE, entryOf(root, './protocol'));
 }
 
 const launch = (): Promise<Browser> =>
@@ -79,20 +88,27 @@ async function inChromium(browser: Browser, script: string, curve: string): Prom
 const titleOf = (browser: Browser): string =>
   `The library: CPU of both parties of a 2-of-2 key, in Chromium ${browser.version()}`;
 
-export async function compareChromium(roots: Both<string>): Promise<void> {
+export async function compareLibrary(roots: Both<string>): Promise<void> {
   const scripts = [await scriptOf(roots[0]), await scriptOf(roots[1])] as const;
   const samples = new Samples();
   const browser = await launch();
+  const places = {
+    'Node.js': async (which: 0 | 1, curve: string) => inNode(roots[which], curve),
+    Chromium: (which: 0 | 1, curve: string) => inChromium(browser, scripts[which], curve),
+  };
   try {
     for (const curve of CURVES)
-      for (let run = 0; run < RUNS; run += 1) {
-        const [before, now] = await inTurns(run, (which) => inChromium(browser, scripts[which], curve));
-        for (const [k, what] of WORK.entries()) samples.add(`${curve}, ${what}`, [before[k]!, now[k]!]);
-      }
+      for (const [place, measure] of Object.entries(places))
+        for (let run = 0; run < RUNS; run += 1) {
+          const [before, now] = await inTurns(run, (which) => measure(which, curve));
+          for (const [k, what] of WORK.entries())
+            samples.add(`${curve}, ${place}, ${what}`, [before[k]!, now[k]!]);
+        }
   } finally {
     await browser.close();
   }
   samples.print(titleOf(browser));
+  await printSizes();
 }
 
 export async function benchLibrary(): Promise<void> {
@@ -104,7 +120,7 @@ export async function benchLibrary(): Promise<void> {
       const runs: Times[][] = [];
       for (let run = 0; run < RUNS; run += 1)
         runs.push([
-          inNode(curve),
+          inNode(ROOT, curve),
           await inChromium(browser, script, curve),
           await inChromium(browser, `delete globalThis.WebAssembly; ${script}`, curve),
         ]);
