@@ -2,7 +2,6 @@
 import {
   createTestClient,
   formatEther,
-  getAddress,
   http,
   numberToHex,
   parseEther,
@@ -12,17 +11,32 @@ import {
 } from 'viem';
 import { toAccount } from 'viem/accounts';
 import { foundry } from 'viem/chains';
+import { checkPayment, otherBrowser } from './common.js';
 
-// The party computes for seconds at a time, which would freeze the page.
+// The party computes for up to a second at a time, which would freeze the page.
 const worker = new Worker(new URL('./worker.js', import.meta.url), { type: 'module' });
 
-/** Runs one of the worker's actions. */
+const element = (id) => document.getElementById(id);
+
+/** Runs one of the worker's actions. Before its result, the worker may send a code for the user to compare. */
 const ask = (action, argument) =>
   new Promise((resolve, reject) => {
     const { port1, port2 } = new MessageChannel();
-    port1.onmessage = ({ data }) => ('error' in data ? reject(new Error(data.error)) : resolve(data.result));
+    port1.onmessage = ({ data }) => {
+      if ('code' in data) return compare(data.code, (isSame) => port1.postMessage(isSame));
+      element('compare').close();
+      return 'error' in data ? reject(new Error(data.error)) : resolve(data.result);
+    };
     worker.postMessage({ action, argument, token: location.hash.slice(1) }, [port2]);
   });
+
+function compare(code, answer) {
+  const dialog = element('compare');
+  element('digits').textContent = code;
+  dialog.returnValue = '';
+  dialog.onclose = () => answer(dialog.returnValue === 'same');
+  dialog.showModal();
+}
 
 const chain = createTestClient({ chain: foundry, mode: 'anvil', transport: http('/rpc') })
   .extend(publicActions)
@@ -34,37 +48,36 @@ const accountOf = (address) =>
   toAccount({
     address,
     async signTransaction(transaction) {
-      const { r, s, recovery } = await ask('sign', serializeTransaction(transaction));
+      const { r, s, recovery } = await ask('sign', {
+        transaction: serializeTransaction(transaction),
+        to: transaction.to,
+      });
       const [rHex, sHex] = [r, s].map((part) => numberToHex(part, { size: 32 }));
       return serializeTransaction(transaction, { r: rHex, s: sHex, yParity: recovery });
     },
   });
 
-const element = (id) => document.getElementById(id);
-
-const BACKUPS = {
-  none: 'No backup: if you lose this browser, you lose the money.',
-  verified: 'The server has verified your backup, without opening it. Keep your recovery code.',
-  foreign:
-    'The backup is for a recovery code that this browser does not know. Recover with it, or move the money.',
-};
-
 async function show() {
-  const wallet = await ask('describe');
-  // A new code is the only thing on the page, until the user has written it down.
-  if (wallet?.backup !== 'none') element('code').textContent = '';
-  const hasCode = element('code').textContent !== '';
-  element('new-code').hidden = !hasCode;
-  element('recovery').hidden = hasCode;
-  element('create').hidden = wallet !== undefined;
-  element('wallet').hidden = wallet === undefined || hasCode;
-  if (!wallet) return;
-  const { address, backup, mustRefresh } = wallet;
+  const { address, name, code, hasThree, isUnfinished } = await ask('describe');
+  // A new recovery code is the only thing on the page, until the user has written it down.
+  element('code').textContent = code ?? '';
+  const isShown = {
+    create: !address,
+    'new-code': code,
+    wallet: address && !code,
+    two: !hasThree,
+    three: hasThree,
+    unfinished: isUnfinished,
+    refresh: name && !hasThree && !code,
+    recovery: !code,
+  };
+  for (const [id, shown] of Object.entries(isShown)) element(id).hidden = !shown;
+  element('remedy').textContent = hasThree ? 'Let a browser join again.' : 'Refresh again.';
+  if (!address || code) return;
   account = accountOf(address);
   element('address').textContent = address;
-  element('backup').textContent = BACKUPS[backup];
-  element('create-code').hidden = backup !== 'none';
-  element('unsettled').hidden = !mustRefresh;
+  element('name').textContent = name;
+  element('admit').textContent = `Let a ${otherBrowser(name)} browser join`;
   if ((await chain.getBalance({ address })) === 0n)
     await chain.setBalance({ address, value: parseEther('10') });
   element('balance').textContent = `${formatEther(await chain.getBalance({ address }))} ETH`;
@@ -83,24 +96,19 @@ async function run(act) {
   (element('new-code').hidden ? focused : element('new-code')).focus();
 }
 
-async function createCode() {
-  element('code').textContent = await ask('createCode');
-  return 'Write down the recovery code.';
-}
+/** Without this, the browser may delete the share when its disk is nearly full. */
+const keepStorage = () => void navigator.storage.persist();
 
 element('create').onclick = () =>
   run(async () => {
-    // Without this, the browser may delete the share when its disk is nearly full.
-    void navigator.storage.persist();
+    keepStorage();
     await ask('keygen');
-    return await createCode();
+    return 'Write down the recovery code.';
   });
 
-element('create-code').onclick = () => run(createCode);
-
-element('register').onclick = () =>
+element('written').onclick = () =>
   run(async () => {
-    await ask('register', element('code').textContent);
+    await ask('forgetCode');
     return 'The wallet is ready, and has test ether.';
   });
 
@@ -112,15 +120,25 @@ element('refresh').onclick = () =>
     return 'Both shares are new, and older copies no longer sign. The address is the same.';
   });
 
+const JOINED = 'Any two of the three holders can pay, and no older share signs any more.';
+
+element('admit').onclick = () =>
+  run(async () => {
+    await ask('admit');
+    return JOINED;
+  });
+
 element('recover').onsubmit = (event) => {
   event.preventDefault();
   const code = new FormData(event.target).get('code');
+  const name = event.submitter.value;
   run(async () => {
-    void navigator.storage.persist();
-    await ask('recover', code);
+    keepStorage();
+    if (name) element('status').textContent = `In your other browser, press “Let a ${name} browser join”.`;
+    await ask(name ? 'join' : 'recover', { code, name });
     event.target.reset();
     element('recovery').open = false;
-    return 'The wallet is recovered, and the lost browser no longer signs.';
+    return name ? JOINED : 'The wallet is recovered, and the lost browser no longer signs.';
   });
 };
 
@@ -128,18 +146,19 @@ element('wallet').onsubmit = (event) => {
   event.preventDefault();
   const { to, amount } = Object.fromEntries(new FormData(event.target));
   run(async () => {
+    // `parseEther` would round further digits.
+    if (!/^\d*\.?\d{1,18}$/.test(amount.trim())) throw new Error('write the amount like 0.25');
+    const payment = { to: to.trim(), value: parseEther(amount.trim()) };
+    checkPayment(payment);
     // A restarted anvil has forgotten the test ether.
     await show();
-    const payment = { to: getAddress(to.trim()), value: parseEther(amount.trim()) };
     const hash = await chain.sendTransaction({ account, ...payment });
-    const { blockNumber } = await chain.waitForTransactionReceipt({ hash, pollingInterval: 200 });
+    const { blockNumber, status } = await chain.waitForTransactionReceipt({ hash, pollingInterval: 200 });
+    if (status !== 'success') throw new Error(`the recipient has refused the payment: ${hash}`);
     return `Paid in block ${blockNumber}: ${hash}`;
   });
 };
 
 window.onhashchange = () => location.reload();
 
-run(async () => {
-  await ask('resume');
-  return '';
-});
+run(async () => '');

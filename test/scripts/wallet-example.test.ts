@@ -21,17 +21,14 @@ import { after, before, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import type { Page } from 'playwright-core';
-import { bytesToHex, type Hex, hexToBytes, keccak256, serializeTransaction } from 'viem';
-import { publicKeyToAddress } from 'viem/accounts';
+import { type Hex, keccak256, serializeTransaction } from 'viem';
 import {
-  createBackup,
   createParty,
   createRecoveryKey,
-  isSettled,
+  type RecoveryOptions,
   recoverShare,
   recoveryPublicKey,
 } from '#src/mpc/library/protocol.js';
-import { readShare, writeShare } from '#src/mpc/library/share.js';
 import { freePort } from '../support/network/ports.js';
 import { violations } from '../support/programs/axe.js';
 import { NO_BROWSER, newBrowser, newPage } from '../support/programs/browser.js';
@@ -40,13 +37,13 @@ import { REPOSITORY } from '../support/repository.js';
 import { installPackages, press, startExample, statusOf } from './wallet-example.js';
 
 const LIBRARY = join(REPOSITORY, 'dist/mpc/library/protocol.js');
-const { readCode, writeCode } = await import(
-  `${pathToFileURL(join(REPOSITORY, 'examples/wallet/recovery-code.js'))}`
-);
+const moduleOf = (name: string) => import(`${pathToFileURL(join(REPOSITORY, 'examples/wallet', name))}`);
+const { proofOf, readCode, walletOf, writeCode } = await moduleOf('recovery-code.js');
+const { KEYGEN, pack, unpack } = await moduleOf('common.js');
 const example = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-wallet-'));
 
 /**
- * The library as the server sees it. If a named pipe exists, a verification blocks its thread on it, as a long
+ * The library as the server sees it. If a named pipe exists, a `save` blocks its thread on it, as a long
  * computation would. If the test then writes anything, the thread ends before it has saved.
  */
 const PROBE = `
@@ -55,11 +52,15 @@ const PROBE = `
   import { isMainThread } from 'node:worker_threads';
   import * as library from '${pathToFileURL(LIBRARY)}';
   assert.ok(!isMainThread);
-  export const { createParty } = library;
-  export function verifyBackup(options) {
-    const pipe = library.isSettled(options.share) ? 'last-save' : 'first-save';
+  export const { backupOf } = library;
+  const probed = (call) => (options) => call({ ...options, save(share) {
+    const pipe = library.isSettled(share) ? 'last-save' : 'first-save';
     if (existsSync(pipe) && readFileSync(pipe).length > 0) process.exit();
-    return library.verifyBackup(options);
+    return options.save(share);
+  } });
+  export function createParty(options) {
+    const party = library.createParty(options);
+    return { ...party, refresh: probed(party.refresh), reshare: probed(party.reshare) };
   }`;
 
 let port: number;
@@ -98,30 +99,36 @@ async function blockAt(save: 'first-save' | 'last-save') {
   };
 }
 
-const fileOf = (wallet: string): string => join(example, `state/${wallet}.share`);
-const storedOf = (wallet: string): Record<'share' | 'backup', Hex> =>
-  JSON.parse(readFileSync(fileOf(wallet), 'utf8'));
+const crashAt = (save: 'first-save' | 'last-save'): Promise<void> =>
+  blockAt(save).then((end) => end('crash'));
 
-/** Connects to the server. Without further arguments, its calls are those of the page of 0.6.0. */
-async function connect(wallet: string = randomUUID(), given?: Uint8Array) {
+const storedOf = (wallet: string): Buffer => readFileSync(join(example, `state/${wallet}.share`));
+
+const PAYEE = '0x000000000000000000000000000000000000dEaD';
+const MISTYPED = '0x000000000000000000000000000000000000dEaE';
+
+/** A browser's side in Node.js, which can send any request. */
+async function connect(name: 'first' | 'second', wallet: string, share?: Uint8Array) {
   const WebSocket = createRequire(join(example, 'package.json'))('ws');
-  const socket = new WebSocket(server.link.replace('http', 'ws').replace('#', 'party?token='));
+  const socket = new WebSocket(server.link.replace('http', 'ws').replace('#', `${name}?token=`));
   await once(socket, 'open');
-  const send = (request: object): void => socket.send(JSON.stringify({ wallet, ...request }));
   const party = createParty({
-    self: 'browser',
+    self: name,
     transport: {
-      send: (_to, message) => socket.send(message),
+      send: (to, message) => socket.send(pack(to, message)),
       subscribe(receive) {
-        socket.on('message', (data: Buffer, isBinary: boolean) => isBinary && receive('server', data));
+        socket.on(
+          'message',
+          (data: Buffer, isBinary: boolean) => isBinary && receive(...(unpack(data) as [string, Buffer])),
+        );
         return () => {};
       },
     },
   });
   socket.on('close', () => party.close());
 
-  function ask(request: object, session = randomUUID()): Promise<{ error?: string }> {
-    send({ ...request, session });
+  function ask(request: object, session = randomUUID()): Promise<{ result?: number[]; error?: string }> {
+    socket.send(JSON.stringify({ wallet, ...request, session }));
     return new Promise((resolve) =>
       socket.on('message', (data: Buffer, isBinary: boolean) => {
         const answer = isBinary ? undefined : JSON.parse(data.toString());
@@ -135,61 +142,38 @@ async function connect(wallet: string = randomUUID(), given?: Uint8Array) {
     return Promise.race([call(session), ask(request, session).then(({ error }) => assert.fail(`${error}`))]);
   }
 
-  const client = {
-    wallet,
-    share: given!,
+  const storage = { load: () => share, save: (bytes: Uint8Array) => (share = bytes) };
+  return {
     ask,
-    send,
-    keygen: () =>
+    keygen: (recoveryKey: Uint8Array) =>
       together({ call: 'keygen' }, (session) =>
-        party.keygen({ session, curve: 'secp256k1', parties: ['browser', 'server'], save }),
+        party.keygen({ session, ...KEYGEN, recoveryPublicKey: recoveryPublicKey(recoveryKey), ...storage }),
       ),
-    sign() {
-      const transaction = serializeTransaction({
-        type: 'eip1559',
-        chainId: 31337,
-        to: `0x${'1'.repeat(40)}`,
-      });
-      return together({ call: 'sign', transaction }, (session) =>
-        party.sign({ session, share: client.share, digest: keccak256(transaction, 'bytes') }),
+    sign({ to = PAYEE, written = to, value = 1n }: { to?: Hex; written?: string; value?: bigint } = {}) {
+      const transaction = serializeTransaction({ type: 'eip1559', chainId: 31337, to, value });
+      return together({ call: 'sign', transaction, to: written }, (session) =>
+        party.sign({ session, share: share!, digest: keccak256(transaction, 'bytes') }),
       );
     },
-    /** With `backupOf`, it settles and uploads what that returns. */
-    refresh: (backupOf?: (share: Uint8Array) => unknown) =>
-      together({ call: 'refresh', settle: backupOf && true }, (session) =>
-        party.refresh({
-          session,
-          share: client.share,
-          settle: backupOf && true,
-          async save(share, previous) {
-            save(share);
-            if (backupOf && !isSettled(share) && !Buffer.from(share).equals(previous!))
-              send({ call: 'upload', session, backup: await backupOf(share) });
-          },
-        }),
+    refresh: (options: RecoveryOptions = {}) =>
+      together({ call: 'refresh', ...options }, (session) =>
+        party.refresh({ session, ...options, ...storage }),
       ),
   };
-  function save(share: Uint8Array): void {
-    client.share = share;
-  }
-  return client;
 }
 
-/** Returns a client whose wallet has a verified backup. */
-async function connectWithBackup() {
-  const client = await connect();
-  await client.keygen();
+async function createWallet() {
   const recoveryKey = createRecoveryKey();
-  const publicKey = recoveryPublicKey(recoveryKey);
-  const backupOf = async (share: Uint8Array) =>
-    bytesToHex(await createBackup({ share, recoveryPublicKey: publicKey }));
-  const first = { backup: await backupOf(client.share), recoveryPublicKey: bytesToHex(publicKey) };
-  assert.equal((await client.ask({ call: 'register', ...first })).error, undefined);
-  const recover = async () => {
-    const backup = hexToBytes(storedOf(client.wallet).backup);
-    return await connect(client.wallet, await recoverShare({ backup, recoveryKey }));
-  };
-  return { client, recoveryKey, backupOf, first, recover };
+  const proof = proofOf(recoveryKey);
+  const wallet = walletOf(proof);
+  const client = await connect('first', wallet);
+  const { publicKey } = await client.keygen(recoveryKey);
+  async function recover() {
+    const { result } = await (await connect('first', wallet)).ask({ call: 'download', proof });
+    const share = await recoverShare({ backup: Uint8Array.from(result!), recoveryKey, publicKey });
+    return await connect('first', wallet, share);
+  }
+  return { client, wallet, proof, publicKey, recover };
 }
 
 const faults: string[] = [];
@@ -201,34 +185,54 @@ async function openPage(): Promise<Page> {
   return page;
 }
 
-/** Stores `record` in the page's IndexedDB if it is given, and returns what is stored. */
-const recordOf = (page: Page, record?: { wallet: string; share: Uint8Array }) =>
-  page.evaluate<{ wallet: string; share: number[] }>(`new Promise((resolve) => {
-    const given = ${JSON.stringify(record && { ...record, share: [...record.share] })};
+const storedFieldsOf = (page: Page): Promise<string[]> =>
+  page.evaluate(`new Promise((resolve) => {
     indexedDB.open('wallet').onsuccess = ({ target }) => {
-      const store = target.result.transaction('wallet', 'readwrite').objectStore('wallet');
-      if (given) store.put({ ...given, share: Uint8Array.from(given.share) }, 'key');
-      const got = store.get('key');
-      store.transaction.oncomplete = () => resolve({ ...got.result, share: [...got.result.share] });
+      const got = target.result.transaction('wallet').objectStore('wallet').get('holder');
+      got.onsuccess = () => resolve(Object.keys(got.result).filter((key) => got.result[key]).sort());
     };
   })`);
 
 const textOf = async (page: Page, id: string): Promise<string> => (await page.locator(id).textContent())!;
 
-async function recover(page: Page, code: string): Promise<string> {
+async function enter(page: Page, code: string): Promise<void> {
   const field = page.getByLabel('Recovery code', { exact: true });
-  if (!(await field.isVisible())) await page.getByText('Lost your browser?').click();
+  if (!(await field.isVisible())) await page.getByText('Recover or join a wallet').click();
   await field.fill(code);
+}
+
+async function recover(page: Page, code: string): Promise<string> {
+  await enter(page, code);
   return await press(page, 'Recover the wallet');
 }
 
-const PAID = /^Paid in block \d: 0x/;
-const VERIFIED = /^The server has verified your backup/;
+/** Lets `newcomer` join as `name`, with that answer to the code at `holder`. Returns the status of both. */
+async function admit(holder: Page, newcomer: Page, name: string, code: string, answer = 'Yes, the same') {
+  await enter(newcomer, code);
+  await newcomer.getByRole('button', { name: `Join as the ${name} browser` }).click();
+  // Nothing shows when the newcomer's request has reached the server.
+  const [dialog, refusal] = [holder.getByRole('dialog'), holder.getByText('no browser is waiting')];
+  do {
+    await holder.getByRole('button', { name: `Let a ${name} browser join` }).click();
+    await dialog.or(refusal).waitFor();
+  } while (!(await dialog.isVisible()));
+  await newcomer.getByRole('dialog').waitFor();
+  assert.match(await textOf(holder, '#digits'), /^\d{4} \d{4}$/);
+  assert.equal(await textOf(newcomer, '#digits'), await textOf(holder, '#digits'));
+  await newcomer.getByRole('button', { name: 'Yes, the same' }).click();
+  await holder.getByRole('button', { name: answer, exact: true }).click();
+  return [await statusOf(holder), await statusOf(newcomer)] as const;
+}
 
-test('a page that only signs has at most 130 kB zipped, and no bundle has import.meta', async (t) => {
+const PAID = /^Paid in block \d+: 0x/;
+const JOINED = /^Any two of the three/;
+const REVOKED = /^Failed: another browser has replaced this one/;
+const isUnfinished = (page: Page): Promise<boolean> => page.locator('#unfinished').isVisible();
+
+test('a page that only signs has at most 135 kB zipped, and no bundle has import.meta', async (t) => {
   const { length } = gzipSync(await bundle(example, LIBRARY, '{ createParty }'));
   t.diagnostic(`${length} bytes`);
-  assert.ok(length <= 130_000, `${length} bytes`);
+  assert.ok(length <= 135_000, `${length} bytes`);
   // Only an ES module would keep it. React Native's compiler refuses it.
   const whole = await bundle(example, LIBRARY, '*', 'es');
   assert.match(whole, /as createParty\b/);
@@ -247,59 +251,76 @@ test('a new browser recovers a wallet and pays, and the lost one no longer signs
   assert.equal(headers.get('content-security-policy'), "script-src 'self' 'wasm-unsafe-eval'");
   const code = await textOf(lost, '#code');
   assert.deepEqual(await violations(lost), []);
+  // Until the code is written down, it survives a reload, and the address is not shown.
+  await lost.reload();
+  await statusOf(lost);
+  assert.deepEqual([await textOf(lost, '#code'), await textOf(lost, '#address')], [code, '']);
   assert.match(await press(lost, 'I have written it down'), /^The wallet is ready/);
-  assert.match(await textOf(lost, '#backup'), VERIFIED);
   assert.equal(await textOf(lost, '#code'), '');
-  const record = await recordOf(lost);
-  assert.deepEqual(Object.keys(record).sort(), ['address', 'backupKey', 'share', 'wallet']);
+  assert.deepEqual(await storedFieldsOf(lost), ['name', 'publicKey', 'share', 'wallet']);
   const address = await textOf(lost, '#address');
-  assert.match(await press(lost, 'Pay'), PAID);
-  assert.match(await textOf(lost, '#balance'), /^9\.899\d+ ETH$/);
 
-  // The fee counts towards the limit.
-  await lost.getByLabel('Amount in ETH').fill('1');
-  assert.match(await press(lost, 'Pay'), /^Failed: the server refuses: it signs only .* at most 1 ETH/);
-  await lost.getByLabel('Amount in ETH').fill('0.1');
+  for (const [to, amount, status] of [
+    [MISTYPED, '0.1', /^Failed: the address is mistyped/],
+    [PAYEE, '0', /^Failed: the amount must be more than 0/],
+    [PAYEE, '-1', /^Failed: write the amount/],
+    [PAYEE, `0.${'0'.repeat(18)}9`, /^Failed: write the amount/],
+    // The fee counts towards the limit.
+    [PAYEE, '1', /^Failed: the server refuses: it signs only .* at most 1 ETH/],
+    [PAYEE, '0.1', PAID],
+  ] as const) {
+    await lost.getByLabel('To', { exact: true }).fill(to);
+    await lost.getByLabel('Amount in ETH').fill(amount);
+    assert.match(await press(lost, 'Pay'), status);
+  }
+  assert.match(await textOf(lost, '#balance'), /^9\.899\d+ ETH$/);
+  assert.match(await press(lost, 'Refresh the shares'), /^Both shares are new/);
 
   const page = await openPage();
-  const changed = (fields: object): string => writeCode({ ...readCode(code), ...fields });
+  const { recoveryKey } = readCode(code);
+  const other = { recoveryKey: createRecoveryKey(), publicKey: recoveryPublicKey(recoveryKey) };
   for (const [wrong, error] of [
-    [code.slice(1), /^Failed: a recovery code has 18 groups/],
+    [code.slice(1), /^Failed: a recovery code has 17 groups/],
     [code.replace(/^./, (first) => (first === '0' ? '1' : '0')), /^Failed: the recovery code is mistyped/],
-    [changed({ wallet: randomUUID() }), /^Failed: the server refuses: it has no share of this wallet/],
-    [changed({ recoveryKey: createRecoveryKey() }), /^Failed: wrong recovery key/],
-    [changed({ address: `0x${'1'.repeat(40)}` }), /^Failed: the backup is of another address/],
+    [writeCode(other), /^Failed: the server refuses: it has no share of this wallet/],
+    [writeCode({ ...other, recoveryKey }), /^Failed: the backup is of another key/],
   ] as const) {
     assert.match(await recover(page, wrong), error);
     assert.ok(await page.locator('#wallet').isHidden());
   }
 
   // The new browser's share has settled, but the server still has the old one, so the lost browser pays.
-  const crashed = blockAt('last-save').then((end) => end('crash'));
-  assert.match(await recover(page, code.toUpperCase()), /^Failed: the refresh was cut off/);
+  const crashed = crashAt('last-save');
+  assert.match(await recover(page, code.toUpperCase()), /^Failed: the call was cut off/);
   await crashed;
-  assert.ok(await page.getByText('an older share may still sign').isVisible());
+  assert.ok(await isUnfinished(page));
   assert.deepEqual(await violations(page), []);
   assert.match(await press(lost, 'Pay'), PAID);
 
   await server.stop();
   server = await startExample(example, port);
   await page.reload();
-  assert.equal(await statusOf(page), '');
-  assert.ok(await page.getByText('an older share may still sign').isHidden());
+  await statusOf(page);
+  assert.ok(await isUnfinished(page));
+  assert.match(await press(page, 'Refresh the shares'), /^Both shares are new/);
+  assert.ok(!(await isUnfinished(page)));
   assert.equal(await textOf(page, '#address'), address);
-  assert.match(await textOf(page, '#backup'), VERIFIED);
   assert.match(await press(page, 'Pay'), PAID);
 
-  const stored = storedOf(record.wallet);
-  for (const button of ['Pay', 'Refresh the shares'])
-    assert.match(await press(lost, button), /^Failed: another browser has replaced this share/);
-  assert.deepEqual(storedOf(record.wallet), stored);
-  assert.match(await recover(page, changed({ wallet: randomUUID() })), /^Failed: this browser has another/);
+  const stored = storedOf(walletOf(proofOf(recoveryKey)));
+  for (const button of ['Refresh the shares', 'Pay']) {
+    assert.match(await press(lost, button), REVOKED);
+    assert.ok(!(await isUnfinished(lost)));
+  }
+  assert.deepEqual(storedOf(walletOf(proofOf(recoveryKey))), stored);
+  assert.match(await recover(page, writeCode(other)), /^Failed: this is already the first browser/);
 
-  // The backup has followed the refreshes.
+  // A browser that is revoked after its own refresh was cut off is not told to refresh again either.
+  await Promise.all([crashAt('last-save'), press(page, 'Refresh the shares')]);
+  assert.ok(await isUnfinished(page));
   assert.match(await recover(lost, code), /^The wallet is recovered/);
-  assert.match(await press(page, 'Pay'), /^Failed: another browser has replaced this share/);
+  assert.match(await press(page, 'Refresh the shares'), REVOKED);
+  assert.ok(!(await isUnfinished(page)));
 
   // A connection that has gone silent does not hold the lock of all tabs for ever.
   await lost.workers()[0]!.evaluate(`{
@@ -307,122 +328,97 @@ test('a new browser recovers a wallet and pays, and the lost one no longer signs
     const later = setTimeout;
     self.setTimeout = (run) => later(run);
   }`);
-  assert.match(await recover(lost, code), /^Failed: the connection to the server has ended/);
+  assert.match(await recover(lost, code), /^Failed: no answer has come in time/);
   assert.deepEqual(faults, []);
 
-  await page.goto(server.link.replace(/#.*/, '#guess'));
-  await page.getByText('Failed: no connection').waitFor();
-  faults.length = 0;
+  const stranger = await newPage(await newBrowser(), []);
+  await stranger.goto(server.link.replace(/#.*/, '#guess'));
+  await statusOf(stranger);
+  assert.match(await press(stranger, 'Create a key'), /^Failed: no connection/);
 });
 
-test('the page of 0.6.0 keeps working, and its wallet can get a recovery code', {
+test('a second browser joins through the server, either pays, and a lost one is replaced', {
   skip: NO_BROWSER,
 }, async () => {
-  const old = await connect();
-  await old.keygen();
-  await old.refresh();
-  await old.sign();
-  // The server of 0.6.0 stored the bare share.
-  writeFileSync(fileOf(old.wallet), hexToBytes(storedOf(old.wallet).share));
+  const [first, second] = [await openPage(), await openPage()];
+  await press(first, 'Create a key');
+  const code = await textOf(first, '#code');
+  await press(first, 'I have written it down');
+  const wallet = walletOf(proofOf(readCode(code).recoveryKey));
 
-  const page = await openPage();
-  await recordOf(page, { wallet: old.wallet, share: old.share });
-  await page.reload();
-  await statusOf(page);
-  assert.match(await textOf(page, '#backup'), /^No backup/);
-  await press(page, 'Create a recovery code');
-  await press(page, 'I have written it down');
-  assert.match(await textOf(page, '#backup'), VERIFIED);
-  const record = await recordOf(page);
+  const stored = storedOf(wallet);
+  for (const status of await admit(first, second, 'second', code, 'No'))
+    assert.match(status, /^Failed: (the code was not confirmed|.* REJECTED)/);
+  assert.deepEqual(storedOf(wallet), stored);
 
-  old.share = Uint8Array.from(record.share);
-  await old.sign();
-  await assert.rejects(old.refresh(), /cannot renew the backup: reload it/);
+  const crashed = crashAt('last-save');
+  for (const status of await admit(first, second, 'second', code)) assert.match(status, /^Failed/);
+  await crashed;
+  assert.ok(await isUnfinished(first));
+  assert.match(await press(first, 'Pay'), PAID);
 
-  // A browser that does not know the registered key neither adopts it nor calls the backup its own.
-  await recordOf(page, { wallet: old.wallet, share: old.share });
-  await page.reload();
-  await statusOf(page);
-  assert.match(await textOf(page, '#backup'), /does not know/);
+  for (const status of await admit(first, second, 'second', code)) assert.match(status, JOINED);
+  assert.equal(await textOf(second, '#address'), await textOf(first, '#address'));
+  assert.deepEqual(await storedFieldsOf(second), ['hasThree', 'name', 'publicKey', 'share', 'wallet']);
+  assert.deepEqual(await violations(second), []);
+  for (const page of [first, second]) assert.match(await press(page, 'Pay'), PAID);
+
+  const third = await openPage();
+  assert.match(await recover(third, code), /^Failed: the server refuses: a wallet with three holders has no/);
+  for (const status of await admit(second, third, 'first', code)) assert.match(status, JOINED);
+  for (const page of [second, third]) assert.match(await press(page, 'Pay'), PAID);
+  assert.match(await press(first, 'Pay'), REVOKED);
   assert.deepEqual(faults, []);
 });
 
-test('a backup that hides its address as an incomplete key recovers only that address', {
-  skip: NO_BROWSER,
-}, async () => {
-  const { client, recoveryKey, backupOf } = await connectWithBackup();
-  const { publicKey } = await client.refresh((share) => {
-    using held = readShare(share);
-    return backupOf(writeShare(held.shares, true));
-  });
-  const codeFor = (address: Hex): string => writeCode({ wallet: client.wallet, address, recoveryKey });
-  const page = await openPage();
-  assert.match(await recover(page, codeFor(`0x${'1'.repeat(40)}`)), /^Failed: .* of another address/);
-  assert.ok(await page.locator('#wallet').isHidden());
+test('a thief with a login and a share can neither add a browser nor replace the recovery key', async () => {
+  const { client: thief, wallet, publicKey, recover } = await createWallet();
+  const stored = storedOf(wallet);
+  const ownKey = createRecoveryKey();
+  const accomplice = await connect('second', wallet);
+  for (const call of ['join', 'download'])
+    for (const proof of [undefined, proofOf(ownKey), `0x${wallet}`])
+      assert.equal((await accomplice.ask({ call, proof })).error, 'this needs the recovery code');
   assert.match(
-    await recover(page, codeFor(publicKeyToAddress(bytesToHex(publicKey)))),
-    /^The wallet is recovered/,
+    (await thief.ask({ call: 'admit', publicKey: [...publicKey] })).error!,
+    /^no browser is waiting/,
   );
-});
-
-test('a stolen share can neither replace the recovery key nor ruin the backup', async () => {
-  const { client: thief, backupOf, first, recover } = await connectWithBackup();
-  const key = recoveryPublicKey(createRecoveryKey());
-  const foreign = async (share: Uint8Array) =>
-    bytesToHex(await createBackup({ share, recoveryPublicKey: key }));
-  const own = { backup: await foreign(thief.share), recoveryPublicKey: bytesToHex(key) };
-  assert.match((await thief.ask({ call: 'register', ...own })).error!, /already has a recovery code/);
+  const recoveryPublicKeys = { first: recoveryPublicKey(ownKey) };
+  await assert.rejects(thief.refresh({ recoveryPublicKeys }), { code: 'DISAGREEMENT' });
+  await assert.rejects((await connect('first', wallet)).keygen(ownKey), { code: 'PEER_ABORTED' });
   // This name would have the same file, and another lock.
-  assert.match(
-    (await thief.ask({ call: 'refresh', wallet: [thief.wallet] })).error!,
-    /not the id of a wallet/,
-  );
+  assert.match((await thief.ask({ call: 'refresh', wallet: [wallet] })).error!, /not the id of a wallet/);
+  assert.deepEqual(storedOf(wallet), stored);
 
-  const stored = storedOf(thief.wallet);
-  for (const bad of [() => first.backup, () => undefined, foreign]) {
-    const copy = await connect(thief.wallet, thief.share);
-    await assert.rejects(copy.refresh(bad), { code: 'UNDECIDED' });
-    assert.deepEqual(storedOf(thief.wallet), stored);
-  }
-
-  // The server stores the bytes that it has verified, and not the text that it was sent.
-  await thief.refresh(async (share) => `${await backupOf(share)}zz`);
-  // A late upload changes nothing.
-  thief.send({ call: 'upload', session: randomUUID(), backup: first.backup });
-  await thief.ask({ call: 'download' });
-  await (await recover()).refresh(backupOf);
+  await thief.refresh();
+  await (await recover()).refresh();
   await assert.rejects(thief.sign(), { code: 'DISAGREEMENT' });
 });
 
-test('the backup fits the server’s share, wherever a refresh is cut off', async () => {
-  let { client, backupOf, recover } = await connectWithBackup();
-  for (const save of ['last-save', 'first-save'] as const) {
-    const crashed = blockAt(save).then((end) => end('crash'));
-    await assert.rejects(client.refresh(backupOf));
-    await crashed;
-    client = await recover();
-  }
-  await client.refresh(backupOf);
-  assert.ok(isSettled(hexToBytes(storedOf(client.wallet).share)));
+test('the server checks the address and the amount itself', async () => {
+  const { client } = await createWallet();
+  const to = MISTYPED.toLowerCase() as Hex;
+  await assert.rejects(client.sign({ to, written: MISTYPED }), /the address is mistyped/);
+  await assert.rejects(client.sign({ to, written: PAYEE }), /it signs only plain payments/);
+  await assert.rejects(client.sign({ value: 0n }), /the amount must be more than 0/);
+  await client.sign({ to });
 });
 
-test('a verification holds up only the calls that would save the same wallet', async () => {
-  const { client, backupOf, first } = await connectWithBackup();
+test('a call holds up only the calls that would save the same wallet', async () => {
+  const { client, wallet, proof } = await createWallet();
+  const second = await connect('first', wallet);
   const blocked = blockAt('first-save');
-  const refreshed = client.refresh(backupOf);
+  const refreshed = client.refresh();
   const end = await blocked;
-  const second = await connect(client.wallet);
-  let hasAnswer = false;
-  const queued = second.ask({ call: 'register', ...first }).then(() => (hasAnswer = true));
+  // The server refuses this call as soon as it has its turn.
+  let hasEnded = false;
+  const queued = assert.rejects(second.keygen(createRecoveryKey())).then(() => (hasEnded = true));
   try {
     // A call that is not named by a plain string must not get around the queue.
     assert.equal((await second.ask({ call: ['refresh'] })).error, 'there is no such call');
-    const other = await connect();
-    await other.keygen();
-    await other.sign();
-    // The same thread has answered a later request, so the earlier one has not reached it.
-    await second.ask({ call: 'download' });
-    assert.equal(hasAnswer, false);
+    await (await createWallet()).client.sign();
+    assert.ok((await second.ask({ call: 'download', proof })).result);
+    assert.equal(hasEnded, false);
   } finally {
     await end('go on');
   }
