@@ -1,8 +1,8 @@
 // Random histories of `ecdsa-mpc/protocol`. Parties start, abort and overlap their calls, messages and saves
 // take any time, saves fail or arrive late, users decline a code, and parties crash. One of three devices is
-// lost and replaced, or one of two is lost and recovered from its backup. Once any party shows the public key,
-// the saved shares must have a sharing in common, even if a store forgets the saves that have failed. Once a
-// refresh or a resharing has resolved anywhere, no store may have an older sharing.
+// lost and replaced, or one of two is lost and recovered from its backup. Once any party shows the public
+// key, the saved shares must have a sharing in common, even if a store forgets the saves that have failed.
+// Once a refresh or a resharing has resolved anywhere, no store may have an older sharing.
 // No party may be blamed, and every call must end. The seed determines all events.
 import '../support/backups/short-proofs.js';
 import '../support/shortcuts.js';

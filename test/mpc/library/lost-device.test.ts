@@ -193,7 +193,10 @@ for (const scenario of SCENARIOS)
         if (states.has(state)) return cut;
         states.add(state);
         for (const device of devices) {
-          const survivors = to.parties.filter((name) => name !== device && disks.has(name));
+          // A device that is only joining the key has no backup of the sharing before.
+          const survivors = to.parties.filter(
+            (name) => name !== device && disks.has(name) && (from ?? to).parties.includes(name),
+          );
           if (!from && survivors.length < to.parties.length - 1) {
             assert.ok(
               [...disks.values()].every((share) => stateOf(share).isPending),

@@ -38,7 +38,7 @@ async function wallet(parties = PAIR, threshold = parties.length, names = partie
 
 type Wallet = Awaited<ReturnType<typeof wallet>>;
 
-/** The calls by which `parties` renew their shares. With `lost`, the protocol itself would excuse a backup. */
+/** The calls that renew all shares. With `lost`, the protocol itself would excuse a backup. */
 const renewals = (team: Wallet) => {
   const { publicKey } = team;
   return [

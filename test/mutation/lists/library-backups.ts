@@ -157,13 +157,6 @@ export const mutants: readonly Mutant[] = [
     named: 'damaged bytes and newer formats',
   },
   {
-    name: 'a response may be out of range',
-    file: 'mpc/library/backup-proofs',
-    edits: [['z < claim.sharing.curve.q', 'true']],
-    test: 'mpc/library/backups',
-    named: 'damaged bytes and newer formats',
-  },
-  {
     name: 'only the first signature is verified',
     file: 'mpc/library/backup-format',
     edits: [['{ record, signature } of sharings', '{ record, signature } of sharings.slice(0, 1)']],

@@ -51,8 +51,8 @@ export function dealtIn(log: readonly Logged[]): bigint {
 }
 
 /**
- * Shows each of `parties` its own ephemeral key in place of everybody else's, with commitments and echoes that
- * fit. It opens each later message, adds it to `read`, and seals it anew. It follows
+ * Shows each of `parties` its own ephemeral key in place of everybody else's, with commitments and echoes
+ * that fit. It opens each later message, adds it to `read`, and seals it anew. It follows
  * docs/security/protocol.md, and knows no secret of any party.
  */
 export function inTheMiddle(parties: readonly string[], read: Logged[]): Intercept {
