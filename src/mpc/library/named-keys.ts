@@ -20,12 +20,12 @@ export const namedKeyField = z.strictObject({
   key: bytesField(NENC).nullable(),
 });
 
+export type NamedKeys = readonly z.output<typeof namedKeyField>[];
+
 /** In a message the keys are checked, because they are about to be used. */
-export const namedKeysField = z
+export const namedKeysField: z.ZodType<NamedKeys> = z
   .array(namedKeyField.refine(({ key }) => key === null || isRecoveryPublicKey(key), 'not a key of P-256'))
-  .max(MAX_PARTIES)
-  .readonly();
-export type NamedKeys = z.output<typeof namedKeysField>;
+  .max(MAX_PARTIES);
 
 export const MAX_NAMED_BYTES = 128 * MAX_PARTIES;
 

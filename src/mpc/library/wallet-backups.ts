@@ -1,5 +1,5 @@
 /** The library's side of the protocols' backup step: the backups become a part of the share that is saved. */
-import { sha256 } from '@noble/hashes/sha2.js';
+import { platform } from '#platform';
 import { checkArgument } from '../../core/arguments.js';
 import { equalBytes, type Random } from '../../core/bytes.js';
 import { decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
@@ -19,7 +19,7 @@ import { recipientOf } from './recovery-key.js';
 import type { HeldShare } from './share.js';
 
 function announcementOf(key: Uint8Array): Announcement {
-  const fingerprint = sha256(recipientOf(key).encoded);
+  const fingerprint = platform.sha256(recipientOf(key).encoded);
   return { recipient: fingerprint, openers: [fingerprint] };
 }
 
