@@ -2,37 +2,25 @@
 
 import { checkArgument, checkOptions } from '../../core/arguments.js';
 import { equalBytes, Secret, toHex } from '../../core/bytes.js';
-import { decodeAs, encode, encodeAs } from '../../core/codec.js';
+import { decodeAs, encodeAs } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { isPrivateKey } from '../backup/hpke.js';
 import { pointOf } from '../backup/hpke-recipient.js';
 import { SCALAR_BYTES } from '../crypto/curve/curve.js';
-import { isEcdsa } from '../crypto/curve/names.js';
-import { acceptUnproven, type ClaimedSharing, isProven, makeKeyShare } from '../protocol/key-share.js';
+import { acceptUnproven, makeKeyShare } from '../protocol/key-share.js';
 import { MAX_SHARINGS } from '../protocol/session/frames.js';
-import { isSameSharing, recordOf, sharingOfRecord } from '../protocol/stored-sharing.js';
-import { limitAfter } from '../protocol/succession.js';
-import {
-  damaged,
-  type Entry,
-  orDamaged,
-  type ReadBackup,
-  readBackup,
-  writeBackup,
-  wrongProof,
-} from './backup-format.js';
-import { type Claim, isRecoverable, MAX_PROOF_BYTES, open, proofField } from './backup-proofs.js';
+import { isSameSharing, recordOf } from '../protocol/stored-sharing.js';
+import { claimsOf, inTurns, keyFactsOf, type Recorded, refusal, verifiedClaims } from './backup-claims.js';
+import { type Entry, readBackup, writeBackup, wrongProof } from './backup-format.js';
+import { type Claim, MAX_PROOF_BYTES, open, proofField } from './backup-proofs.js';
 import type { RecoverShareOptions, VerifyBackupOptions } from './backup-types.js';
 import { UPGRADE } from './errors.js';
-import { keyOfHolder, type NamedKeys, needsAll } from './named-keys.js';
+import { type NamedKeys, needsAll } from './named-keys.js';
 import { compressed, storageOf } from './options.js';
 import { readRecoveryKey, readRecoveryPublicKey } from './recovery-key.js';
 import { Saving } from './saving.js';
 import { type HeldShare, type HeldShares, readShare, writeShare } from './share.js';
 import type { Key } from './types.js';
-
-/** The milliseconds of work after which the event loop gets a turn. */
-const TURN_MS = 20;
 
 /** Creates the private key that opens backups: a scalar of P-256, in 32 bytes. */
 export function createRecoveryKey(): Key['share'] {
@@ -109,40 +97,6 @@ export async function verifyBackup(options: VerifyBackupOptions): Promise<void> 
     held: share === undefined ? undefined : sharedSharings(share, holder),
   };
   await verifiedClaims(options.backup, expected);
-}
-
-type Recorded = Pick<Claim, 'sharing' | 'recoveryKeys'>;
-
-/** What a verifier knows from elsewhere. */
-export interface Expected {
-  readonly holder?: PartyName | undefined;
-  /** That of the newest sharing. After a change that was cut off, older ones may have the earlier key. */
-  readonly recoveryKey?: Uint8Array | undefined;
-  /** Compressed. */
-  readonly publicKey?: Uint8Array | undefined;
-  /** The verifier's own sharings, newest first. */
-  readonly held?: readonly Recorded[] | undefined;
-}
-
-/** Returns what a backup proves, for each of its sharings. Compares first, because the proofs take longer. */
-export async function verifiedClaims(backup: Uint8Array, expected: Expected): Promise<Claim[]> {
-  const content = readBackup(backup);
-  if (expected.holder !== undefined && content.self !== expected.holder)
-    throw refusal(
-      `the backup is of another party: ${content.self}, not ${expected.holder}`,
-      `get the backup of ${expected.holder}`,
-    );
-  const claims = await claimsOf(content, expected.publicKey);
-  if (expected.held) checkCurrent(claims, expected.held);
-  if (expected.recoveryKey && !equalBytes(claims[0]!.recoveryKey, expected.recoveryKey))
-    throw refusal(
-      'the backup is encrypted to another recovery key',
-      `check that recoveryPublicKey is the one that ${content.self} has named last`,
-    );
-  await inTurns(claims, (claim, k) => {
-    if (!isRecoverable(claim, content.sharings[k]!.ciphertext)) throw wrongProof();
-  });
-  return claims;
 }
 
 /** Returns the bytes of the share that was backed up. Throws `BACKUP` if that fails. */
@@ -237,21 +191,6 @@ async function saveRecovered(
 const confirmedEpochOf = (stored: HeldShares | undefined): number =>
   stored && !stored.pending ? stored.shares.at(-1)!.sharing.epoch : 0;
 
-/** Like `map`, but lets the event loop run between the items, so that messages and timers are not held up. */
-async function inTurns<T, R>(items: readonly T[], step: (item: T, index: number) => R): Promise<R[]> {
-  const results: R[] = [];
-  let since = Date.now();
-  for (const [index, item] of items.entries()) {
-    // A hidden tab may delay each timer by a second, so quick steps share a turn.
-    if (Math.abs(Date.now() - since) >= TURN_MS) {
-      await new Promise((resolve) => setTimeout(resolve));
-      since = Date.now();
-    }
-    results.push(step(item, index));
-  }
-  return results;
-}
-
 /** Returns those sharings of a verifier's share that `holder` holds too. */
 function sharedSharings(share: Uint8Array, holder: PartyName): Recorded[] {
   using held = readShare(share);
@@ -263,70 +202,3 @@ function sharedSharings(share: Uint8Array, holder: PartyName): Recorded[] {
   );
   return shared.map((each) => ({ sharing: each.sharing, recoveryKeys: recoveryKeysOf(each) }));
 }
-
-/** What all sharings of a key have in common. Of the history, only the session id differs. */
-const keyFactsOf = ({ curve, publicKey, history }: ClaimedSharing): Uint8Array =>
-  encode([curve.name, publicKey.toBytes(), history ? { ...history, sid: null } : null]);
-
-/** Decodes what a backup claims, and checks that it fits together, and is of `publicKey`. */
-async function claimsOf(
-  { version, self, sharings: entries }: ReadBackup,
-  publicKey: Uint8Array | undefined,
-): Promise<Claim[]> {
-  const claims = await inTurns(entries, ({ record, recoveryKeys }) => {
-    const sharing = orDamaged(() => sharingOfRecord(record));
-    const recoveryKey = keyOfHolder(recoveryKeys, self);
-    if (!isProven(sharing) || !isEcdsa(sharing.curve.name) || !sharing.parties.includes(self) || !recoveryKey)
-      throw damaged(`it has a sharing that is not an ECDSA key of ${self}`);
-    return { sharing, holder: self, recoveryKey, recoveryKeys: version === 1 ? undefined : recoveryKeys };
-  });
-  const sharings = claims.map(({ sharing }) => sharing);
-  if (publicKey && !sharings.every((sharing) => equalBytes(sharing.publicKey.toBytes(), publicKey)))
-    throw refusal(
-      'the backup is of another key than publicKey',
-      "load this wallet's backup, and give its root key",
-    );
-  if (!sharings.every((sharing) => equalBytes(keyFactsOf(sharing), keyFactsOf(sharings[0]!))))
-    throw damaged('it has sharings of different keys');
-  if (sharings.some(({ epoch }, k) => k > 0 && epoch > sharings[k - 1]!.epoch))
-    throw damaged('its sharings are not in order');
-  if (new Set(sharings.map(({ shid }) => toHex(shid))).size < sharings.length)
-    throw damaged('it has a sharing twice');
-  return claims;
-}
-
-/**
- * Compares the sharings of a backup with the verifier's own. A holder can make up further sharings of its
- * key, and the verifier cannot tell them from those of calls that were cut off. They must not keep the
- * recovered share from signing or refreshing.
- */
-function checkCurrent(claims: readonly Claim[], recorded: readonly Recorded[]): void {
-  const sharings = claims.map(({ sharing }) => sharing);
-  const held = recorded.map(({ sharing }) => sharing);
-  const own = held[0]!;
-  const has = (wanted: ClaimedSharing): boolean => sharings.some((sharing) => isSameSharing(sharing, wanted));
-  const isKnownPolicy = ({ parties, policy }: ClaimedSharing): boolean =>
-    held.some((each) => each.parties.join() === parties.join() && each.policy.threshold === policy.threshold);
-  const again = 'get the current one with backupOf, from the share that a holder has saved last';
-  if (!equalBytes(keyFactsOf(sharings[0]!), keyFactsOf(own)) || !sharings.every(isKnownPolicy))
-    throw refusal('the backup is of another key, or has another chain code or other holders', again);
-  if (!has(own) && sharings[0]!.epoch > own.epoch)
-    throw refusal(
-      "the backup is newer than the verifier's share",
-      'verify with the share that was saved last; if a refresh was cut off, refresh again first',
-    );
-  if (!has(own)) throw refusal("the backup is stale: it lacks the verifier's newest sharing", again);
-  // After a call that was cut off, a third holder may have only one of the verifier's older sharings.
-  if (own.parties.length > 2 && needsAll(own.policy) && !held.every(has))
-    throw refusal('the backup may be stale: it lacks a sharing that another holder may still need', again);
-  // The next refresh may have to start from the oldest one.
-  if (sharings[0]!.epoch > Math.max(own.epoch, limitAfter(held.at(-1)!.epoch)))
-    throw damaged('it has a sharing that no refresh can have made');
-  const differ = (a: Recorded, b: Recorded): boolean =>
-    isSameSharing(a.sharing, b.sharing) &&
-    !equalBytes(encode(a.recoveryKeys ?? null), encode(b.recoveryKeys ?? null));
-  if (claims.some((claim) => recorded.some((each) => differ(claim, each))))
-    throw refusal("the backup records other recovery keys than the verifier's share", again);
-}
-
-const refusal = (message: string, hint: string): MpcError => new MpcError('BACKUP', message, { hint });
