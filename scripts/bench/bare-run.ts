@@ -114,6 +114,9 @@ class BareRun implements Run {
 
   compare(): void {}
 
+  /** No message leaves this thread. */
+  encrypt(): void {}
+
   async confirm(round: Round<never, Uint8Array>, digest: Uint8Array): Promise<void> {
     await this.#swap(round, toEach(this.peers, digest));
   }
