@@ -4,8 +4,8 @@
  * or run at the same time, so that the ratios are valid even on a noisy machine. Each version runs its own
  * costs.ts, so the messages that costs.ts accepts must not change.
  *
- * It prints the median of the turns' ratios, and the range of those ratios. If that range includes 1, the run has
- * shown no difference. ARGS names the {@link COMPARISONS} to run, which take up to 15 minutes each. In
+ * It prints the median of the turns' ratios, and the range of those ratios. If that range includes 1, the run
+ * has shown no difference. ARGS names the {@link COMPARISONS} to run, which take up to 15 minutes each. In
  * `service`, the earlier daemons get a pool of 64. For equal pools in `waiting`, set `PRESIGNATURES=64`.
  */
 import { type ChildProcess, execFileSync, fork } from 'node:child_process';

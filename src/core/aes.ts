@@ -3,7 +3,8 @@
  * encrypts 27,000 secret blocks, and JavaScript would read tables at secret places for each.
  *
  * It is bitsliced as by Käsper and Schwabe (CHES 2009): eight blocks are encrypted at once, and vector k, a
- * *plane*, has bit k of all their bytes. Each byte keeps its place, so moving bytes is a shuffle of each plane.
+ * *plane*, has bit k of all their bytes. Each byte keeps its place, so moving bytes is a shuffle of each
+ * plane.
  */
 import { platform } from '#platform';
 import { once } from './memoized.js';

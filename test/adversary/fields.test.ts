@@ -134,8 +134,8 @@ test('every file that declares rounds has its place in the table', () => {
     'mpc/library/old-sharing.ts',
     // Its round has no secret and no proof: test/signer/daemon/freezes/resharing.test.ts falsifies it.
     'signer/party/freezes/carry.ts',
-    // Its round has only a party's own word on its keys: test/signer/daemon/batch-operations/processes.test.ts runs
-    // it.
+    // Its round has only a party's own word on its keys:
+    // test/signer/daemon/batch-operations/processes.test.ts runs it.
     'signer/party/batch-operations/one-shot.ts',
     // Only daemons run its rounds: test/signer/daemon/approvals/gate-records.test.ts falsifies them.
     'signer/party/operations/majority.ts',

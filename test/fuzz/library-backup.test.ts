@@ -1,4 +1,6 @@
-/** Fuzzes the library's backups. Each changed one is refused with `BACKUP`, or opens to the original share. */
+/**
+ * Fuzzes the library's backups. Each changed one is refused with `BACKUP`, or opens to the original share.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';

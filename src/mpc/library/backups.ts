@@ -71,9 +71,11 @@ export function backupOf(share: Uint8Array, holder: string): Key['share'] {
     `the share keeps no backup of ${holder}`,
     recovery === undefined
       ? `the share is from an earlier version: use the backup that was made then; ${UPGRADE}`
-      : needsAll(sharing.policy)
-        ? `name a recovery key for ${holder} in recoveryPublicKeys, at every holder of a refresh`
-        : `the others can do without ${holder}, so replace it with reshare`,
+      : needsAll(sharing.policy) && keyOfHolder(recovery, holder)
+        ? 'this share was recovered: refresh it, or ask another holder'
+        : needsAll(sharing.policy)
+          ? `name a recovery key for ${holder} in recoveryPublicKeys, at every holder of a refresh`
+          : `the others can do without ${holder}, so replace it with reshare`,
   );
 }
 
@@ -169,6 +171,12 @@ async function saveRecovered(
       'the backup is older than the share that is stored',
       'go on with the stored share, or get the current backup from another holder',
     );
+  // Anybody can make up a sharing of the key, and one with such an epoch would block every later refresh.
+  if (stored && sharing.epoch > limitAfter(stored.shares.at(-1)!.sharing.epoch))
+    throw refusal(
+      'the backup is much newer than the share that is stored, or forged',
+      'recover into an empty storage, and keep the stored share until a refresh has resolved',
+    );
   const added = recovered.filter(
     (each) =>
       each.sharing.epoch >= confirmed && !kept.some((other) => isSameSharing(other.sharing, each.sharing)),
@@ -179,7 +187,7 @@ async function saveRecovered(
     `the backup and the stored share have more than ${MAX_SHARINGS} sharings`,
     'recover into an empty storage, and keep the stored share until a refresh has resolved',
   );
-  const bytes = writeShare(all, pending && (stored?.pending ?? true));
+  const bytes = writeShare(all, pending && (stored?.pending ?? true), stored?.resharing);
   await saving.store(bytes.slice());
   return bytes;
 }

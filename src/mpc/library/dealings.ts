@@ -3,8 +3,10 @@
 import { checkArgument } from '../../core/arguments.js';
 import { equalBytes, Secret, toHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
+import { hash } from '../../core/transcript.js';
 import { type Policy, parsePolicy } from '../crypto/access/policy.js';
 import { type Curve, curveByName } from '../crypto/curve/curve.js';
+import { keyIdOf } from '../crypto/curve/key-id.js';
 import type { SharingBackups } from '../protocol/backup-step.js';
 import { dkg, dkgRounds } from '../protocol/dkg.js';
 import { importKey, importRounds } from '../protocol/import.js';
@@ -15,12 +17,11 @@ import { MAX_SHARINGS } from '../protocol/session/frames.js';
 import { type AnyRound, confirmRound, type Run } from '../protocol/session/run.js';
 import type { SessionOptions } from '../protocol/session/session.js';
 import { isShareOf } from '../protocol/share-check.js';
-import { isSameSharing } from '../protocol/stored-sharing.js';
 import type { Call } from './calls.js';
 import { type Credentials, dealingHandshakeRounds, shakeHandsToDeal, TAG_BYTES } from './handshake.js';
 import { importerRound, proveImporter } from './import-proof.js';
 import { keysToName, type NamedKeys, needsAll, withOwnKey } from './named-keys.js';
-import { chooseOldSharing, descriptorOf, survivorsOf } from './old-sharing.js';
+import { chooseOldSharing, descriptorOf, recordRound, showRecord, survivorsOf } from './old-sharing.js';
 import {
   type CheckedDealing,
   type CheckedImport,
@@ -151,7 +152,8 @@ export class Dealings {
       threshold,
       importer,
       publicKey: toHex(options.publicKey),
-      chainCode: chainCode ? toHex(chainCode) : 'new',
+      // A relay reads the descriptor, and the chain code would show it every address of the wallet.
+      chainCode: chainCode ? toHex(hash('chain code digest', [chainCode])) : 'new',
     };
     const rounds = [importerRound(curve), ...importRounds(params)];
     await dealing.session({ parties, descriptor, rounds }, async (run) => {
@@ -174,11 +176,13 @@ export class Dealings {
     using held = readShare(saving.stored, this.#self);
     const { keyId, parties, policy } = held.sharing;
     call.join(sharingsOf(held).flatMap((each) => each.parties));
+    // A share that was recovered does not know of a resharing, but its policies may show one.
+    const hasOnePolicy = sharingsOf(held).every(
+      (each) => each.parties.join() === parties.join() && each.policy.threshold === policy.threshold,
+    );
     checkArgument(
-      sharingsOf(held).every(
-        (each) => each.parties.join() === parties.join() && each.policy.threshold === policy.threshold,
-      ),
-      'a change of the holders or the threshold was cut off, and another holder may have completed it',
+      !held.resharing && hasOnePolicy,
+      'a reshare was cut off, and a refresh could undo it',
       'repeat that reshare, which also revokes the old shares',
     );
     checkNamedHolders(options.recoveryKeys, parties);
@@ -188,17 +192,15 @@ export class Dealings {
     const rounds = [...refreshRounds(held.sharing, undefined, dealing.backups), settledRound];
     await dealing.session({ parties, descriptor, sharings: sharingsOf(held), rounds }, async (run) => {
       const old = chosenShare(run, held);
-      const recoveryKeys = keysToName(policy, options.recoveryKeys, old);
+      const newer = held.shares.slice(0, held.shares.indexOf(old));
+      const recoveryKeys = keysToName(policy, options.recoveryKeys, old, newer);
       // Its save may have failed and still be readable, as from a database whose standby lacks it.
       if (held.pending || old !== held.shares.at(-1)) await saving.again();
       // The proofs of the handshake complete a key generation or a refresh that was cut off.
       await dealing.shakeHands(run, recoveryKeys, { sharing: old.sharing, provers: parties, x: old.x });
       const store = async (share: KeyShare, backups: SharingBackups): Promise<void> => {
         // The unconfirmed shares stay too, in case a peer has completed their refresh.
-        const unconfirmed = [
-          await dealing.keep(run, share, backups),
-          ...held.shares.slice(0, held.shares.indexOf(old)),
-        ];
+        const unconfirmed = [await dealing.keep(run, share, backups), ...newer];
         await saving.unconfirmed(run, writeShare([...unconfirmed.slice(0, MAX_SHARINGS - 1), old]));
         this.#noteSaved(share.sharing, held);
       };
@@ -224,54 +226,58 @@ export class Dealings {
       );
       this.#lock(saving, held);
     } else saving.checkEmpty(options.publicKey);
-    const old = await chooseOldSharing(call, options, held);
-    saving.lock(self, [{ keyId: old.keyId, parties }]);
+    const { outline, brought } = await chooseOldSharing(call, options, held);
+    const curve = curveByName(outline.curve);
+    const publicKey = curve.point(options.publicKey);
+    checkArgument(publicKey !== undefined, `publicKey is not a point of ${curve.name}`, 'give the root key');
+    saving.lock(self, [{ keyId: keyIdOf(curve, publicKey), parties }]);
 
-    const holders = survivorsOf(old, options);
-    const brought = holders.includes(self)
-      ? held?.shares.find(({ sharing }) => isSameSharing(sharing, old))
-      : undefined;
-    const isSameHolders = parties.join() === old.parties.join();
-    const threshold = options.threshold ?? (isSameHolders ? old.policy.threshold : impliedThreshold(parties));
+    const holders = survivorsOf(outline, options);
+    const isSameHolders = parties.join() === outline.parties.join();
+    const threshold = options.threshold ?? (isSameHolders ? outline.threshold : impliedThreshold(parties));
     const policy = policyOf(threshold, parties);
     if (holders.length < parties.length) checkConfirms(options, parties);
-    const isNew = !old.parties.includes(self);
+    const isNew = !outline.parties.includes(self);
     if (isNew && needsAll(policy)) checkOwnKeyNamed(options.recoveryKeys, self);
     // A device in the place of a lost one keeps the recovery key that the survivors have recorded.
     const given = isNew ? withOwnKey(options.recoveryKeys, self) : options.recoveryKeys;
-    const recoveryKeys = brought ? keysToName(policy, given, brought) : given;
-
-    using dealing = new Dealing(call, self, { curve: old.curve, policy }, options);
-    const succession = { old, policy, holders, lost };
-    const descriptor = { ...descriptorOf(options), threshold, sharing: toHex(old.shid) };
     const shares = held?.shares ?? [];
-    // The survivors prove their shares of `old` before they deal, which is all the confirmation that it
-    // needs. The others are reported so that the new sharing gets a higher epoch, and leaves no quorum
-    // behind.
-    const known = [
-      { sharing: old, confirmed: true },
-      ...shares.map(({ sharing }) => ({ sharing, confirmed: false })),
-    ];
-    await dealing.session(
-      { parties, descriptor, rounds: reshareRounds(succession, dealing.backups) },
-      async (run) => {
-        await dealing.shakeHands(run, recoveryKeys, { sharing: old, provers: holders, x: brought?.x });
-        const steps = {
-          beforeDealing: async () => {},
-          note: () => {},
-          store: async (share: KeyShare, backups: SharingBackups) => {
-            const made = await dealing.keep(run, share, backups);
-            await saving.unconfirmed(
-              run,
-              writeShare([made, ...keptOf(shares, brought)], held?.pending ?? true),
-            );
-            this.#noteSaved(made.sharing, held);
-          },
-          confirm: () => this.#settle(saving, dealing.made),
-        };
-        await reshare(run, succession, brought, known, steps, dealing.backups);
-      },
-    );
+    const recoveryKeys = brought
+      ? keysToName(policy, given, brought, shares.slice(0, shares.indexOf(brought)))
+      : given;
+
+    using dealing = new Dealing(call, self, { curve, policy }, options);
+    const descriptor = { ...descriptorOf(options), threshold, sharing: toHex(outline.shid) };
+    const rounds = [recordRound, ...reshareRounds({ old: { curve }, policy }, dealing.backups)];
+    await dealing.session({ parties, descriptor, rounds }, async (run) => {
+      await dealing.shakeHands(
+        run,
+        recoveryKeys,
+        brought && { sharing: brought.sharing, provers: holders, x: brought.x },
+      );
+      const old = await showRecord(run, outline, options, brought);
+      // The survivors prove their shares of `old` before they deal, which is all the confirmation that it
+      // needs. The others are reported so that the new sharing gets a higher epoch, and leaves no quorum
+      // behind.
+      const known = [
+        { sharing: old, confirmed: true },
+        ...shares.map(({ sharing }) => ({ sharing, confirmed: false })),
+      ];
+      const steps = {
+        beforeDealing: async () => {},
+        note: () => {},
+        store: async (share: KeyShare, backups: SharingBackups) => {
+          const made = await dealing.keep(run, share, backups);
+          await saving.unconfirmed(
+            run,
+            writeShare([made, ...keptOf(shares, brought)], held?.pending ?? true, true),
+          );
+          this.#noteSaved(made.sharing, held);
+        },
+        confirm: () => this.#settle(saving, dealing.made),
+      };
+      await reshare(run, { old, policy, holders, lost }, brought, known, steps, dealing.backups);
+    });
     return keyOf(dealing.made);
   }
 

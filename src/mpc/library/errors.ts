@@ -1,7 +1,7 @@
 /** The errors of the library, where they differ from those of the daemon. */
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
-import { brokeProtocol } from '../protocol/session/blame.js';
+import { brokeProtocol, NotGenuineError } from '../protocol/session/blame.js';
 import { OtherProtocolError } from '../protocol/session/hello.js';
 
 /** Ends the hint of an error that a program for an earlier version gets. */
@@ -25,7 +25,7 @@ export function explained(error: MpcError, peers: readonly PartyName[]): MpcErro
     return new MpcError(code, text, { culprits: cause.culprits, hint: error.hint, cause });
   }
   // Some checks show only that somebody has cheated. With one peer, that is enough to name it.
-  if (code === 'EQUIVOCATION' && peers.length === 1)
+  if (code === 'EQUIVOCATION' && peers.length === 1 && !(error instanceof NotGenuineError))
     return explained(brokeProtocol(peers, message.replace(/: someone .*/, '')), peers);
   if (code === 'PROTOCOL' && OUT_OF_STEP.test(message))
     return new MpcError('PEER_LEFT', `this party or ${culprits} has restarted during the call`, {

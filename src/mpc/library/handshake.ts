@@ -81,11 +81,11 @@ export const dealingHandshakeRounds = (curve: Curve): readonly AnyRound[] => Obj
 
 /** The shares by which parties prove who they are. */
 export interface Credentials {
-  /** This party's own record, unless it is new to the key. */
+  /** This party's own record. */
   readonly sharing: Sharing;
   readonly provers: readonly PartyName[];
-  /** This party's share, if it is one of `provers`. */
-  readonly x: Secret | undefined;
+  /** This party's share. */
+  readonly x: Secret;
 }
 
 interface Ephemeral {
@@ -104,12 +104,12 @@ export async function shakeHandsToSign(run: Run, credentials: Credentials): Prom
   const { key } = roundsOf(curve);
   const own = ephemeralKey(run, curve);
   const shown = await run.broadcast(key, { E: own.E });
-  await authenticate(run, own, shown, hash('handshake', [run.echo(key)]), credentials);
+  await authenticate(run, own, shown, hash('handshake', [run.hellos, run.echo(key)]), credentials);
 }
 
 export interface DealingHandshake {
   readonly curve: Curve;
-  /** Undefined for a new key. */
+  /** Undefined at a party that brings no share. It has no record either, and relies on the code. */
   readonly credentials?: Credentials | undefined;
   readonly recoveryKeys: NamedKeys;
   /** Is given what each participant has named, before the code is shown. It throws if it does not agree. */
@@ -130,7 +130,7 @@ export async function shakeHandsToDeal(run: Run, handshake: DealingHandshake): P
   for (const [peer, { E }] of shown)
     if (!equalBytes(ofPeer(committed, peer).V, commitment(peer, E)))
       notGenuine(`the ephemeral key of ${peer} is not the one that was committed`);
-  const binding = hash('handshake', [run.echo(rounds.commit), run.echo(rounds.key)]);
+  const binding = hash('handshake', [run.hellos, run.echo(rounds.commit), run.echo(rounds.key)]);
   await authenticate(run, own, shown, binding, credentials);
 
   handshake.onRecoveryKeys(
@@ -157,7 +157,7 @@ async function authenticate(
     X: ofPeer(publicShares, prover),
   });
   const own =
-    credentials?.x &&
+    credentials &&
     dlog.prove(
       contextOf(credentials.sharing, run.self),
       statementOf(credentials.sharing, run.self),

@@ -48,10 +48,32 @@ export interface Predecessor {
 
 /**
  * Returns what this party names: the keys that its call gives, and otherwise those that `old` records. Throws
- * `USAGE` if the new key needs all its holders, and nobody has decided about a holder of `old`.
+ * `USAGE` if the new key needs all its holders, and nobody has decided about a holder of `old`. Also throws
+ * if the call would undo a change that one of the `newer` shares records, without naming that holder's key.
  */
-export function keysToName(policy: Policy, given: NamedKeys, old: Predecessor): NamedKeys {
+export function keysToName(
+  policy: Policy,
+  given: NamedKeys,
+  old: Predecessor,
+  newer: readonly Predecessor[],
+): NamedKeys {
   const holders = leaves(policy);
+  const recorded = ({ recovery = [] }: Predecessor, holder: PartyName): Uint8Array | null =>
+    keyOfHolder(recovery, holder) ?? null;
+  const changed = holders.filter(
+    (holder) =>
+      keyOfHolder(given, holder) === undefined &&
+      old.sharing.parties.includes(holder) &&
+      newer.some(
+        (each) =>
+          each.sharing.parties.includes(holder) && !isSameKey(recorded(each, holder), recorded(old, holder)),
+      ),
+  );
+  checkArgument(
+    changed.length === 0,
+    `a change of the recovery key of ${changed.join(', ')} was cut off`,
+    'give the wanted key in recoveryPublicKeys, at every holder',
+  );
   const known = [...given, ...(old.recovery ?? []).map(({ holder, key }) => ({ holder, key }))];
   const undecided = holders.filter(
     (each) => old.sharing.parties.includes(each) && keyOfHolder(known, each) === undefined,

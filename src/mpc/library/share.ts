@@ -44,6 +44,7 @@ const recoveryField = z.array(namedKeyField.extend({ backup: byteString.nullable
 export const publicPart = z.strictObject({
   self: z.string(),
   pending: z.boolean(),
+  resharing: z.literal(true).exactOptional(),
   sharings: z.array(recordField).min(1).max(MAX_SHARINGS),
   /** One entry for each sharing. Version 1 lacks the field. */
   recovery: z.array(recoveryField.nullable()).max(MAX_SHARINGS).exactOptional(),
@@ -64,12 +65,14 @@ export interface HeldShares extends Disposable {
   readonly sharing: Sharing;
   /** Whether this party has not seen any of its sharings confirmed, so that a peer may lack them all. */
   readonly pending: boolean;
+  /** Whether a resharing was cut off. A refresh would undo it, and so let a thief keep its place. */
+  readonly resharing: boolean;
 }
 
 const checksumOf = (body: Uint8Array): Uint8Array => hash('library share', [body], CHECKSUM_BYTES);
 
 /** Only sharings of an earlier version keep its format, so that a recovery gives the bytes that were lost. */
-export function writeShare(shares: readonly HeldShare[], pending = false): Key['share'] {
+export function writeShare(shares: readonly HeldShare[], pending = false, resharing = false): Key['share'] {
   const fields = { self: shares[0]!.self, pending, sharings: shares.map(({ sharing }) => sharing) };
   const recovery = shares.map((share) => share.recovery ?? null);
   const isOld = recovery.every((each) => each === null);
@@ -78,7 +81,7 @@ export function writeShare(shares: readonly HeldShare[], pending = false): Key['
       MAGIC,
       Uint8Array.of(isOld ? 1 : SHARE_VERSION, shares.length),
       ...shares.map(({ x }) => x.bytes),
-      encodeAs(publicPart, isOld ? fields : { ...fields, recovery }),
+      encodeAs(publicPart, isOld ? fields : { ...fields, ...(resharing && { resharing }), recovery }),
     ),
   );
   return concatBytes(body.bytes, checksumOf(body.bytes)) as Key['share'];
@@ -123,7 +126,13 @@ export function readShare(given: Uint8Array, owner?: PartyName): HeldShares {
     ...makeKeyShare(acceptUnproven(sharing), self, secrets[k]!),
     recovery: recovery?.[k] ?? undefined,
   }));
-  return { shares, sharing: shares[0]!.sharing, pending: fields.pending, [Symbol.dispose]: dispose };
+  return {
+    shares,
+    sharing: shares[0]!.sharing,
+    pending: fields.pending,
+    resharing: fields.resharing ?? false,
+    [Symbol.dispose]: dispose,
+  };
 }
 
 function publicFields(bytes: Uint8Array): z.output<typeof publicPart> {

@@ -75,8 +75,10 @@ export async function sign(
     rounds: signingRounds(curve, !found, parties.length),
     tagBytes: withHandshake ? TAG_BYTES : 0,
   };
+  let usesSetup = false;
   const signing = call.session(session, async (run) => {
     if (withHandshake) await shakeHandsToSign(run, { sharing, provers: parties, x });
+    usesSetup = true;
     // Such a check can outlive its session, and nobody may learn its result before the peer is barred.
     const bar: OnFailedCheck = (peer) =>
       call.bar(brokeProtocol([peer], 'the check of its oblivious transfers fails'));
@@ -87,8 +89,8 @@ export async function sign(
       return { receivers: parties, gate: async () => {} };
     });
   });
-  // Only this session uses secrets that a cheater could learn by trying again: those of the setup.
-  signing.catch((error: MpcError) => call.bar(error));
+  // Only a setup has secrets that a cheater could learn by trying again. Before it, the peer may be anybody.
+  signing.catch((error: MpcError) => usesSetup && call.bar(error));
   const { der, compact, r, s, recovery } = (await signing)![0]!;
   return { der: der.slice(), compact: compact.slice(), r, s, recovery };
 }

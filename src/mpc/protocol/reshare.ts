@@ -88,7 +88,7 @@ const roundsOf = memoized((curve: Curve) => ({
 }));
 
 export function reshareRounds(
-  { old: { curve }, policy }: Succession,
+  { old: { curve }, policy }: Pick<Succession, 'policy'> & { readonly old: Pick<Sharing, 'curve'> },
   backups?: BackupScheme,
 ): readonly AnyRound[] {
   const { known, old, noted, confirm, confirmed } = roundsOf(curve);

@@ -4,7 +4,7 @@ import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import { settledRound } from '#src/mpc/library/dealings.js';
 import { dealingHandshakeRounds } from '#src/mpc/library/handshake.js';
 import { importerRound } from '#src/mpc/library/import-proof.js';
-import { chooseSharingRounds } from '#src/mpc/library/old-sharing.js';
+import { chooseSharingRounds, recordRound } from '#src/mpc/library/old-sharing.js';
 import { chooseSetupRounds } from '#src/mpc/library/setups.js';
 import { agreeOnSharingRounds } from '#src/mpc/protocol/agree-on-sharing.js';
 import { announceRounds, type BackupScheme, backupRounds } from '#src/mpc/protocol/backup-step.js';
@@ -56,6 +56,7 @@ export const rounds: readonly AnyRound[] = [
   ...schnorrRounds(curveByName('BIP-340'), 1),
   ...dealingHandshakeRounds(curve),
   ...chooseSharingRounds,
+  recordRound,
   ...chooseSetupRounds,
   importerRound(curve),
   settledRound,

@@ -22,9 +22,14 @@ export const viewsDiffer = (self: PartyName, peers: readonly PartyName[], what: 
     `${self}'s view of ${what} differs from ${peers.map((peer) => `${peer}'s`).join(', ')}: someone equivocated`,
   );
 
-/** Fails a session in which a peer has cheated, or somebody has stepped between two parties. */
+/** A peer has cheated, or somebody has stepped between two parties. Even a single peer is not named. */
+export class NotGenuineError extends MpcError {}
+
 export function notGenuine(what: string): never {
-  throw new MpcError('EQUIVOCATION', `${what}: someone has changed messages, or is not who they claim to be`);
+  throw new NotGenuineError(
+    'EQUIVOCATION',
+    `${what}: someone has changed messages, or is not who they claim to be`,
+  );
 }
 
 /** The error for a peer that is gone while the session still needed it. `loss` is the network's error. */

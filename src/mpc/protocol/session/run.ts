@@ -149,6 +149,8 @@ export interface Run {
   /** Participants without this party. */
   readonly peers: readonly PartyName[];
   readonly sid: Uint8Array;
+  /** H("hello echo"; sid, all hellos). Unlike `sid`, it covers the sharings that each participant lists. */
+  readonly hellos: Uint8Array;
   /** The newest sharing that every participant holds; `undefined` when the hellos listed none. */
   readonly sharing?: HeldSharing | undefined;
   /** The highest epoch of a sharing that each participant lists in its hello, or 0 if it lists none. */

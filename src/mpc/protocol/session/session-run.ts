@@ -52,6 +52,7 @@ export class SessionRun implements Run {
   readonly parties: readonly PartyName[];
   readonly peers: readonly PartyName[];
   readonly sid: Uint8Array;
+  readonly hellos: Uint8Array;
   readonly sharing: HeldSharing | undefined;
   readonly epochs: PeerMap<number>;
   readonly signal: AbortSignal;
@@ -77,6 +78,7 @@ export class SessionRun implements Run {
     this.parties = channel.parties;
     this.peers = channel.peers;
     this.sid = agreement.sid;
+    this.hellos = agreement.echo;
     this.sharing = agreement.sharing;
     this.epochs = agreement.epochs;
     this.#helloEcho = agreement.echo;
