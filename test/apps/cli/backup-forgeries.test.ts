@@ -103,7 +103,7 @@ function assertIntact(store: Keystore, known: Known): void {
   );
 }
 
-const recoverFile = (file: string, state: string): Promise<void> =>
+const recoverFile = (file: string, state: string): Promise<unknown> =>
   recover(
     file,
     {

@@ -74,7 +74,7 @@ function folderOf(...backups: readonly Uint8Array[]): string {
 }
 const fileOf = (backup: Uint8Array): string => join(folderOf(backup), '0.backup');
 
-const recovering = (path: string, more: object = {}, until = signal): Promise<void> =>
+const recovering = (path: string, more: object = {}, until = signal): Promise<unknown> =>
   recover(
     path,
     {

@@ -65,7 +65,7 @@ const below = (folder: string, files: Files): Files =>
 async function backupsOf(
   party: string,
   sharings: readonly Known[],
-  recipient = (party === 'alice' ? ofAlice : ofBob).recipient,
+  recipient: Recipient = (party === 'alice' ? ofAlice : ofBob).recipient,
   hasProof = false,
 ): Promise<Files> {
   const files: Files = {};
@@ -234,7 +234,7 @@ test('the drill fails if one recovery key opens a quorum, with trustees counted 
     assert.equal(error?.code, key!.sharedRecoveryKey && 'BACKUP');
     return key!.sharedRecoveryKey?.fingerprint;
   };
-  const to = (party: string, recipient: typeof ofAlice.recipient) =>
+  const to = (party: string, recipient: Recipient) =>
     backupsOf(party, [current], recipient, true);
   const [alice, both] = [await to('alice', ofAlice.recipient), await to('bob', trustees(2))];
   const replaced = Object.values(await to('bob', ofAlice.recipient))[0]!;

@@ -31,7 +31,7 @@ const usdc = await chain.deploy(standIn('Usdc'));
 const tokens = [{ chain: 1, address: usdc.address, symbol: 'USDC', decimals: 6 }];
 const policy = { threshold: 2, of: NAMES };
 const { cwd } = await clusterFolders()('kills', NAMES, { multiplication: 'ot', policy, tokens });
-const recoveryKeys = new Map(NAMES.map((self) => [self, writeRecoveryKey(cwd, self)]));
+const recoveryKeys = new Map<string, string>(NAMES.map((self) => [self, writeRecoveryKey(cwd, self)]));
 const settingsOf = (self: string): object => ({
   approval: 'policy',
   backup: { to: recoveryKeys.get(self) },

@@ -144,16 +144,31 @@ export async function recoverFolder(
         files.restoreState(store, journal, log);
       }
       const outcome = await recoverInto(store, cluster, job, options.trust, log);
-      finish(party, outcome, found, options, {
+      const request = await requestCertificate(cluster, party);
+      const withoutAttributes = keysWithoutAttributes(store);
+      const notes = {
         state: displayPath(store.folder),
-        request: await requestCertificate(cluster, party),
+        request,
+        withoutAttributes,
         warning: warnOfReplacedKey(store, options, party),
         configuration: files?.facts,
         restored: files?.restored,
         toSetAgain: files?.toSetAgain,
-      });
+      };
+      const isUnfinished = recoveryStateOf(store).holdsAny || request !== undefined;
+      const nextSteps = nextStepLines(store, options, { request, hasConfiguration: files !== undefined });
+      finish(party, outcome, found, options, notes, isUnfinished ? nextSteps : []);
+      return { withoutAttributes };
     },
   );
+}
+
+/** Among the party's new backups, a copy that it does not recover would look like a key without its manifest. */
+function warnOfCopiesInOwnFolder({ unused }: BackupFolder, ownFolder: string): void {
+  if (unused.flatMap(allOf).some(({ file }) => resolve(dirname(file)) === ownFolder))
+    warn(
+      `new backups go to ${displayPath(ownFolder)} by default: move the peer's folder away before you run \`backup setup\``,
+    );
 }
 
 /**
