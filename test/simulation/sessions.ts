@@ -113,6 +113,8 @@ export class Session implements Run {
   readonly parties: readonly PartyName[];
   readonly peers: readonly PartyName[];
   sid = new Uint8Array(32);
+  /** Only the library's handshake reads it. */
+  readonly hellos = new Uint8Array(32);
   sharing: HeldSharing | undefined;
   epochs: PeerMap<number> = new Map();
   readonly random: Run['random'];

@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { onlyParty } from '#src/apps/cli/actions/backup-trustees.js';
 import { verifyFolders } from '#src/apps/cli/actions/backup-verify.js';
 import { randomBytes } from '#src/core/bytes.js';
-import { fingerprint } from '#src/mpc/backup/recipient.js';
+import { fingerprint, type Recipient } from '#src/mpc/backup/recipient.js';
 import { recipientFromText } from '#src/mpc/backup/trustees-file.js';
 import { printId } from '#src/mpc/protocol/key-share.js';
 import { parseCluster } from '#src/signer/config/cluster.js';
