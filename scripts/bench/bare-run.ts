@@ -51,6 +51,7 @@ class BareRun implements Run {
   readonly peers: readonly PartyName[];
   readonly sid: Uint8Array;
   readonly epochs: PeerMap<number>;
+  readonly hellos = new Uint8Array(DIGEST_BYTES);
   readonly signal = NEVER;
   readonly random = randomBytes;
   readonly #exchange: Exchange;

@@ -234,8 +234,7 @@ test('the drill fails if one recovery key opens a quorum, with trustees counted 
     assert.equal(error?.code, key!.sharedRecoveryKey && 'BACKUP');
     return key!.sharedRecoveryKey?.fingerprint;
   };
-  const to = (party: string, recipient: Recipient) =>
-    backupsOf(party, [current], recipient, true);
+  const to = (party: string, recipient: Recipient) => backupsOf(party, [current], recipient, true);
   const [alice, both] = [await to('alice', ofAlice.recipient), await to('bob', trustees(2))];
   const replaced = Object.values(await to('bob', ofAlice.recipient))[0]!;
   assert.equal(await sharedIn(await to('alice', trustees(2)), both), undefined);
