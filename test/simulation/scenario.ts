@@ -189,6 +189,7 @@ export const clusterOf = (
   curve: SimulatedCurve,
 ): ClusterConfig =>
   ({
+    path: 'cluster.json',
     parties: parties.map((name) => ({ name })),
     security: 112,
     curve,

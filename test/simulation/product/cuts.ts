@@ -99,7 +99,7 @@ async function play(cluster: Cluster, { call, cut, victim, retries }: Trial): Pr
   for (const site of sites) site.start();
   await world.sleep(MINUTE);
   await recover(cluster, cluster.at(victim), { usesCopies: true });
-  await world.sleep(10 * SECOND);
+  await confirmAttributes(cluster, victim);
   for (const key of new Set(['treasury', ...trace.all('confirmed').map((each) => each.key)]))
     await assertSigns(cluster, key, victim);
   assert.deepEqual(
@@ -114,10 +114,21 @@ async function assertDone(cluster: Cluster, call: Call): Promise<void> {
   assert.equal(end, 'done', `${call.operation}: ${reason}`);
 }
 
+/** Simulates `keys confirm`, once the peers have reported. */
+async function confirmAttributes(cluster: Cluster, party: string): Promise<void> {
+  await cluster.world.sleep(10 * SECOND);
+  const site = cluster.at(party);
+  for (const { keyId, reports } of (await site.command('reported-terms')).keys)
+    if (reports.length === 1) await site.command('confirm-terms', { key: keyId, terms: reports[0]!.terms });
+  await cluster.world.sleep(10 * SECOND);
+}
+
 async function assertSigns(cluster: Cluster, key: string, party: string): Promise<void> {
   const { policy } = sharingOf(cluster.trace, key) ?? cluster.trace.last('confirmed', { key })!;
-  // A peer that has missed the confirmation of a new key vouches for nothing until a refresh completes it.
-  if (cluster.trace.last('key', { party, key })?.attributes === undefined) {
+  // If a peer has missed the confirmation of a new key, only a refresh completes it.
+  if (
+    holdersOf(policy).some((each) => cluster.trace.last('key', { party: each, key })?.share === 'pending')
+  ) {
     await assertDone(cluster, { party, operation: 'refresh', key });
     await cluster.world.sleep(10 * SECOND);
   }

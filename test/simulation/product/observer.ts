@@ -83,7 +83,9 @@ export class Observer {
       cluster.note({ type: 'erased', party, key: cluster.nameOf(event.key), why: event.why! });
     if (event.event === 'approval-policy' && this.#machine.life)
       this.#causes.set(event.policy, event.request);
-    if (event.event === 'terms' && !event.parties) this.#causes.set(event.key, this.#lastSession(event.key));
+    // `keys confirm` needs no session, and must not be taken for the effect of one at the lost machine.
+    if (event.event === 'terms' && !event.parties)
+      this.#causes.set(event.key, this.#lastSession(event.key, cluster.trace.last('lost', { party })?.n));
     if ((event.event === 'approval' || event.event === 'rejection') && event.decision === 'rejected')
       this.#heard(`${event.id} ${event.person}`);
     if (event.event === 'freeze') this.#heard(event.freeze);
@@ -196,12 +198,12 @@ export class Observer {
     return text !== before;
   }
 
-  #lastSession(keyId: string): string | undefined {
+  #lastSession(keyId: string, after = -1): string | undefined {
     const { trace } = this.#cluster;
     const key = this.#cluster.nameOf(keyId);
     return trace
       .all('began', { party: this.#machine.self })
-      .findLast(({ id }) => trace.last('requested', { id, key }))?.id;
+      .findLast(({ id, n }) => n > after && trace.last('requested', { id, key }))?.id;
   }
 
   #requested(event: AuditEventOf<'requested'>): void {
