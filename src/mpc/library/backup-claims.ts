@@ -12,6 +12,7 @@ import { limitAfter } from '../protocol/succession.js';
 import { damaged, orDamaged, type ReadBackup, readBackup, wrongProof } from './backup-format.js';
 import { type Claim, isRecoverable } from './backup-proofs.js';
 import { keyOfHolder, needsAll } from './named-keys.js';
+import { isSamePolicy } from './share.js';
 
 /** The milliseconds of work after which the event loop gets a turn. */
 const TURN_MS = 20;
@@ -106,8 +107,8 @@ function checkCurrent(claims: readonly Claim[], recorded: readonly Recorded[]): 
   const held = recorded.map(({ sharing }) => sharing);
   const own = held[0]!;
   const has = (wanted: ClaimedSharing): boolean => sharings.some((sharing) => isSameSharing(sharing, wanted));
-  const isKnownPolicy = ({ parties, policy }: ClaimedSharing): boolean =>
-    held.some((each) => each.parties.join() === parties.join() && each.policy.threshold === policy.threshold);
+  const isKnownPolicy = (sharing: ClaimedSharing): boolean =>
+    held.some((each) => isSamePolicy(each, sharing));
   const again = 'get the current one with backupOf, from the share that a holder has saved last';
   if (!equalBytes(keyFactsOf(sharings[0]!), keyFactsOf(own)) || !sharings.every(isKnownPolicy))
     throw refusal('the backup is of another key, or has another chain code or other holders', again);

@@ -20,7 +20,7 @@ import { keyOfHolder, type NamedKeys, needsAll } from './named-keys.js';
 import { compressed, storageOf } from './options.js';
 import { readRecoveryKey, readRecoveryPublicKey } from './recovery-key.js';
 import { Saving } from './saving.js';
-import { type HeldShare, type HeldShares, readShare, writeShare } from './share.js';
+import { type HeldShare, type HeldShares, isSamePolicy, readShare, writeShare } from './share.js';
 import type { Key } from './types.js';
 
 /** Creates the private key that opens backups: a scalar of P-256, in 32 bytes. */
@@ -172,21 +172,23 @@ async function saveRecovered(
       'the backup is older than the share that is stored',
       'go on with the stored share, or get the current backup from another holder',
     );
-  // Anybody can make up a sharing of the key, and one with such an epoch would block every later refresh.
-  if (stored && sharing.epoch > limitAfter(stored.shares.at(-1)!.sharing.epoch))
-    throw refusal(
-      'the backup is much newer than the share that is stored, or forged',
-      'recover into an empty storage, and keep the stored share until a refresh has resolved',
-    );
   const added = recovered.filter(
     (each) =>
       each.sharing.epoch >= confirmed && !kept.some((other) => isSameSharing(other.sharing, each.sharing)),
   );
+  // Anybody can make up a sharing of the key, and with such an epoch or policy it would block every refresh.
+  const apart = 'recover into an empty storage, and keep the stored share until a refresh has resolved';
+  if (stored && sharing.epoch > limitAfter(kept.at(-1)!.sharing.epoch))
+    throw refusal('the backup is much newer than the share that is stored, or forged', apart);
+  const hasKnownPolicy = (each: HeldShare): boolean =>
+    kept.some((other) => isSamePolicy(other.sharing, each.sharing));
+  if (stored && !stored.pending && !added.every(hasKnownPolicy))
+    throw refusal('the backup has other holders or another threshold than the share that is stored', apart);
   const all = [...added, ...kept].toSorted((a, b) => b.sharing.epoch - a.sharing.epoch);
   checkArgument(
     all.length <= MAX_SHARINGS,
     `the backup and the stored share have more than ${MAX_SHARINGS} sharings`,
-    'recover into an empty storage, and keep the stored share until a refresh has resolved',
+    apart,
   );
   const bytes = writeShare(all, pending && (stored?.pending ?? true), stored?.resharing);
   await saving.store(bytes.slice());

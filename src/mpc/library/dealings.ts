@@ -35,7 +35,15 @@ import {
 } from './options.js';
 import { keyOf, Saving, walletOf } from './saving.js';
 import type { Setups } from './setups.js';
-import { chosenShare, type HeldShare, type HeldShares, readShare, sharingsOf, writeShare } from './share.js';
+import {
+  chosenShare,
+  type HeldShare,
+  type HeldShares,
+  isSamePolicy,
+  readShare,
+  sharingsOf,
+  writeShare,
+} from './share.js';
 import type { Key } from './types.js';
 import { WalletBackups } from './wallet-backups.js';
 
@@ -176,17 +184,15 @@ export class Dealings {
     using held = readShare(saving.stored, this.#self);
     const { keyId, parties, policy } = held.sharing;
     call.join(sharingsOf(held).flatMap((each) => each.parties));
+    this.#lock(saving, held);
     // A share that was recovered does not know of a resharing, but its policies may show one.
-    const hasOnePolicy = sharingsOf(held).every(
-      (each) => each.parties.join() === parties.join() && each.policy.threshold === policy.threshold,
-    );
+    const hasOnePolicy = sharingsOf(held).every((each) => isSamePolicy(each, held.sharing));
     checkArgument(
       !held.resharing && hasOnePolicy,
       'a reshare was cut off, and a refresh could undo it',
       'repeat that reshare, which also revokes the old shares',
     );
     checkNamedHolders(options.recoveryKeys, parties);
-    this.#lock(saving, held);
     using dealing = new Dealing(call, this.#self, held.sharing, options);
     const descriptor = { call: 'refresh', key: printId(keyId) };
     const rounds = [...refreshRounds(held.sharing, undefined, dealing.backups), settledRound];
@@ -236,7 +242,9 @@ export class Dealings {
     const isSameHolders = parties.join() === outline.parties.join();
     const threshold = options.threshold ?? (isSameHolders ? outline.threshold : impliedThreshold(parties));
     const policy = policyOf(threshold, parties);
-    if (holders.length < parties.length) checkConfirms(options, parties);
+    // After a replacement was cut off, the lost share still passes the handshake, and only the code shows it.
+    const admitsDevice = holders.length < parties.length || held?.resharing === true;
+    if (admitsDevice) checkConfirms(options, parties);
     const isNew = !outline.parties.includes(self);
     if (isNew && needsAll(policy)) checkOwnKeyNamed(options.recoveryKeys, self);
     // A device in the place of a lost one keeps the recovery key that the survivors have recorded.
@@ -270,7 +278,7 @@ export class Dealings {
           const made = await dealing.keep(run, share, backups);
           await saving.unconfirmed(
             run,
-            writeShare([made, ...keptOf(shares, brought)], held?.pending ?? true, true),
+            writeShare([made, ...keptOf(shares, brought)], held?.pending ?? true, admitsDevice),
           );
           this.#noteSaved(made.sharing, held);
         },

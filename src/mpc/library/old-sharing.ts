@@ -26,7 +26,7 @@ type Change = Pick<CheckedReshare, 'parties' | 'lost' | 'publicKey'>;
 const outlineField = z.strictObject({
   shid: bytesField(32),
   curve: z.enum(CURVE_NAMES).refine((name): boolean => isEcdsa(name)),
-  parties: z.array(z.string().refine(isPartyName)).max(MAX_PARTIES).readonly(),
+  parties: z.array(z.string().refine(isPartyName)).max(MAX_PARTIES),
   threshold: z.int().min(2).max(MAX_PARTIES),
 });
 /** What a party without a share must know of a sharing to begin the handshake. */
@@ -35,7 +35,7 @@ export type Outline = z.output<typeof outlineField>;
 const outlineOf = ({ shid, curve, parties, policy }: ClaimedSharing): Outline => ({
   shid,
   curve: curve.name,
-  parties,
+  parties: [...parties],
   threshold: policy.threshold,
 });
 
@@ -68,7 +68,7 @@ export const recordRound = broadcastRound({
   echo: 'rides',
 });
 
-export const survivorsOf = (sharing: Pick<Outline, 'parties'>, { parties, lost }: Change): PartyName[] =>
+export const survivorsOf = (sharing: Pick<Sharing, 'parties'>, { parties, lost }: Change): PartyName[] =>
   sharing.parties.filter((party) => parties.includes(party) && !lost.includes(party));
 
 export const descriptorOf = ({ lost, publicKey }: Change): Descriptor => ({
@@ -118,7 +118,7 @@ export async function chooseOldSharing(
     const own = held && !change.lost.includes(run.self) ? held.shares : [];
     const listed = { shids: own.map(({ sharing }) => sharing.shid) };
     const told = await run.broadcast(rounds.held, listed);
-    const lacking = (sharing: Pick<Outline, 'parties' | 'shid'>): PartyName[] =>
+    const lacking = (sharing: Pick<Sharing, 'parties' | 'shid'>): PartyName[] =>
       survivorsOf(sharing, change).filter(
         (party) => !(told.get(party) ?? listed).shids.some((shid) => equalBytes(shid, sharing.shid)),
       );

@@ -65,7 +65,7 @@ export interface HeldShares extends Disposable {
   readonly sharing: Sharing;
   /** Whether this party has not seen any of its sharings confirmed, so that a peer may lack them all. */
   readonly pending: boolean;
-  /** Whether a resharing was cut off. A refresh would undo it, and so let a thief keep its place. */
+  /** Whether a resharing with a new device was cut off. A refresh would undo it, and keep a thief in place. */
   readonly resharing: boolean;
 }
 
@@ -150,6 +150,10 @@ const damaged = (why: string): MpcError =>
 
 export const sharingsOf = ({ shares }: Pick<HeldShares, 'shares'>): Sharing[] =>
   shares.map(({ sharing }) => sharing);
+
+/** The library's policies are thresholds. */
+export const isSamePolicy = (a: ClaimedSharing, b: ClaimedSharing): boolean =>
+  a.parties.join() === b.parties.join() && a.policy.threshold === b.policy.threshold;
 
 /** The share of the newest sharing that all participants of a session hold. */
 export const chosenShare = (run: Run, { shares }: HeldShares): HeldShare =>
