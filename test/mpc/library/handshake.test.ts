@@ -127,7 +127,8 @@ test('a proof that is missing, from another channel, or for another share or pro
     changing(({ echo }) => {
       using held = readShare(team.saved(owner));
       const { sharing, x } = held.shares[0]!;
-      const sid = hash('handshake', [last('phone', 'laptop', 'key').echo!, echo!]);
+      const earlierEchoes = ['commit', 'key'].map((round) => last('phone', 'laptop', round).echo!);
+      const sid = hash('handshake', [...earlierEchoes, echo!]);
       const context = proofContext({ sid }, { step: 'handshake', curve }, prover, '*', shid ?? sharing.shid);
       const proof = dlog.prove(
         context,
@@ -283,6 +284,7 @@ test('the handshake gives the known commitment, binding, keys and code', async (
     peers: ['bob'],
     parties: ['alice', 'bob'],
     sid: filled(1),
+    hellos: filled(4),
     signal: ended.signal,
     echo: ({ name }: AnyRound) => filled(name === 'commit' ? 2 : 3),
     broadcast({ name }: AnyRound, message: { V: Uint8Array }) {
@@ -297,13 +299,13 @@ test('the handshake gives the known commitment, binding, keys and code', async (
   await shakeHandsToDeal(run as unknown as Run, { curve, recoveryKeys: [], onRecoveryKeys() {}, confirm });
   assert.deepEqual(seen, {
     commitment: 'f778b407cbe3b320c5851c5ddf15b72f648e4ba50788468a8822bd328b13c7e4',
-    binding: '57fcfaa05da327b489fd014da3b1ceadc5def1f73e18866d5d1d6a9737319815',
-    code: '9455 4783',
+    binding: '2cd1499cf56f03665c5ba36e54d123f7e9b1d442558b5814262cf13f672def7c',
+    code: '4825 3565',
   });
   const place = ['bob', 'keygen round open direct', Uint8Array.of(4)] as const;
-  assert.equal(toHex(cipher!.seal(...place, Uint8Array.of(5, 6))), '6286b0e51fad8fdd6fef17930b0a91fe0f58');
+  assert.equal(toHex(cipher!.seal(...place, Uint8Array.of(5, 6))), '201143445f2ebc862c135e6a7edc2271ed1b');
   assert.deepEqual(
-    cipher!.open(...place, fromHex('46f37e1ff2365b865f395c9630f9a779bd82')!),
+    cipher!.open(...place, fromHex('c2d57b0e92d04c7dc81fb93edc4753a79081')!),
     Uint8Array.of(5, 6),
   );
   ended.abort();

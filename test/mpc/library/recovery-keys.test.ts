@@ -249,7 +249,12 @@ function makeUp(team: Team, ahead: number): void {
 }
 
 /** The server saves the new share, and waits in vain for the phone's proof. */
-async function cutOff(team: Wallet, kind: 0 | 1, keepsShare: boolean): Promise<void> {
+async function cutOff(
+  team: Wallet,
+  kind: 0 | 1,
+  keepsShare: boolean,
+  options: RecoveryOptions = {},
+): Promise<void> {
   const save = async (share: Uint8Array, previous?: Uint8Array): Promise<void> => {
     if (`${share}` === `${previous}`) return;
     if (keepsShare) team.disks.set('phone', share);
@@ -258,10 +263,27 @@ async function cutOff(team: Wallet, kind: 0 | 1, keepsShare: boolean): Promise<v
   };
   const renew = renewals(team)[kind]!;
   const [, error] = await Promise.all(
-    team.each((name, call) => errorOf(renew(name, { ...call, ...(name === 'phone' && { save }) }))),
+    team.each((name, call) =>
+      errorOf(renew(name, { ...call, ...options, ...(name === 'phone' && { save }) })),
+    ),
   );
   assert.equal(error!.code, 'UNDECIDED');
 }
+
+test('a new recovery key that was cut off is not dropped by a call that is silent about it', async () => {
+  using team = await wallet();
+  const recoveryPublicKeys = { phone: other };
+  await cutOff(team, 0, false, { recoveryPublicKeys });
+  for (const renew of renewals(team).slice(0, 2)) {
+    const [, error] = await refused(team, () => team.each(renew));
+    assert.deepEqual(
+      [error!.code, error!.message],
+      ['USAGE', 'a change of the recovery key of phone was cut off'],
+    );
+  }
+  await team.refresh({ recoveryPublicKeys });
+  assert.deepEqual(await recoveredFrom(team.saved('server'), otherKey), team.saved('phone'));
+});
 
 const THEFTS: Record<string, (team: Wallet) => Promise<unknown>> = {
   'refreshes of its own': (team) => team.refresh().then(() => team.refresh()),

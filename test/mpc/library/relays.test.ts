@@ -3,23 +3,27 @@ import '../../support/protocol/shortcuts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
-import { bytesToBigint, Secret } from '#src/core/bytes.js';
-import { decode } from '#src/core/codec.js';
+import { bytesToBigint, Secret, toHex } from '#src/core/bytes.js';
+import { decode, encode } from '#src/core/codec.js';
+import { hash } from '#src/core/transcript.js';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import { type CallOptions, type Confirm, exportKey, type Key } from '#src/mpc/library/protocol.js';
 import { readShare } from '#src/mpc/library/share.js';
-import { decodeFrame, encodeFrame } from '#src/mpc/protocol/session/frames.js';
+import { decodeFrame, encodeFrame, type RoundFrame } from '#src/mpc/protocol/session/frames.js';
+import { helloDigest } from '#src/mpc/protocol/session/hello.js';
 import { MESSAGE_LIMIT } from '../../support/cheats/cheat.js';
 import { at, leafPaths } from '../../support/cheats/plain.js';
-import { errorOf, idle, Team } from '../../support/protocol/library.js';
+import { assertValid, errorOf, idle, Team } from '../../support/protocol/library.js';
+import { DEVICES, dealersIn, dealtIn, type Logged, logging } from '../../support/protocol/library-relay.js';
+import type { Intercept } from '../../support/protocol/memory-network.js';
 import {
-  DEVICES,
-  dealersIn,
-  dealtIn,
-  inTheMiddle,
-  type Logged,
-  logging,
-} from '../../support/protocol/library-relay.js';
-import { beforeSealing, openWith, sendingKey } from '../../support/protocol/sealing.js';
+  beforeSealing,
+  isSealed,
+  openWith,
+  roundIn,
+  sealWith,
+  sendingKey,
+} from '../../support/protocol/sealing.js';
 
 const privateKey = new Uint8Array(32).fill(5);
 const imported = { threshold: 2, privateKey, publicKey: p256.getPublicKey(privateKey) };
@@ -94,7 +98,7 @@ const privateValuesIn = (log: readonly Logged[]): Buffer[] =>
     );
 
 for (const [what, { names = DEVICES, prepare }] of Object.entries<Call>(CALLS))
-  test(`the log of a relay has no secret of the call: ${what}`, async () => {
+  test(`the log of a relay has no secret of the call, and no chain code: ${what}`, async () => {
     using team = new Team(DEVICES);
     const act = await prepare(team);
     const wire: Uint8Array[] = [];
@@ -118,7 +122,9 @@ for (const [what, { names = DEVICES, prepare }] of Object.entries<Call>(CALLS))
     if (!what.includes('signature')) assert.equal(dealtIn(plain), what === 'refresh' ? 0n : keyOf(team));
     for (const share of team.disks.values()) {
       using held = readShare(share);
-      assert.ok(!Buffer.concat(wire).includes(Buffer.from(held.shares[0]!.x.bytes)));
+      for (const secret of [held.shares[0]!.x.bytes, held.sharing.history!.chainCode])
+        for (const form of [Buffer.from(secret), toHex(secret)])
+          assert.ok(!Buffer.concat(wire).includes(form));
     }
   });
 
@@ -146,6 +152,63 @@ test('the keys of a relay that is itself a holder open nothing between the other
   }
 });
 
+/**
+ * Shows each of `parties` its own ephemeral key in place of everybody else's, with commitments and echoes
+ * that fit. It opens each later message, adds it to `read`, and seals it anew. It follows
+ * docs/security/protocol.md, and knows no secret of any party.
+ */
+function inTheMiddle(parties: readonly string[], read: Logged[]): Intercept {
+  const curve = curveByName('P-256');
+  const e = 7n;
+  const E = curve.multiplyBase(e).toBytes();
+  /** The broadcasts by round and sender, as they were sent and as they were passed on. */
+  const sent = new Map<string, Uint8Array>();
+  const shown = new Map<string, Uint8Array>();
+  /** The hello echo, which rides on the first round. */
+  let hellos: Uint8Array | undefined;
+
+  const echoAt = (party: string, sid: Uint8Array, round: string): Uint8Array[] => {
+    if (!sent.has(`${round} ${party}`)) return [];
+    const parts = parties.map((each) => (each === party ? sent : shown).get(`${round} ${each}`)!);
+    return [hash('echo', [sid, 'handshake', round, parts])];
+  };
+  const bindingAt = (party: string, sid: Uint8Array): Uint8Array =>
+    hash('handshake', [hellos!, ...echoAt(party, sid, 'commit'), ...echoAt(party, sid, 'key')]);
+  const keyAt = (party: string, sid: Uint8Array, from: string, to: string): Uint8Array => {
+    const own = decode(sent.get(`key ${party}`)!, MESSAGE_LIMIT) as { E: Uint8Array };
+    const agreed = p256.Point.fromBytes(own.E).multiply(e).toBytes().subarray(1);
+    return hash('handshake key', [agreed, bindingAt(party, sid), from, to]);
+  };
+
+  function replaced(from: string, to: string, frame: RoundFrame): RoundFrame {
+    const { sid, round } = frame;
+    hellos ??= frame.echo!;
+    const fields = decode(frame.broadcast!, MESSAGE_LIMIT) as object;
+    const broadcast = encode(
+      round === 'key' ? { E } : { ...fields, V: hash('handshake commit', [sid, from, E]) },
+    );
+    sent.set(`${round} ${from}`, frame.broadcast!);
+    shown.set(`${round} ${from}`, broadcast);
+    const [echo = frame.echo] = round === 'key' ? echoAt(to, sid, 'commit') : [];
+    return { ...frame, broadcast, echo };
+  }
+
+  function resealed(from: string, to: string, sealed: RoundFrame): RoundFrame {
+    const { sid, step, round } = sealed;
+    const frame = openWith(keyAt(from, sid, from, to), sealed);
+    read.push({ from, to, frame });
+    const fitted =
+      round === 'proof' ? { echo: echoAt(to, sid, 'key')[0]! } : { direct: encode(bindingAt(to, sid)) };
+    return sealWith(keyAt(to, sid, from, to), step === 'handshake' ? { ...frame, ...fitted } : frame);
+  }
+
+  return (from, to, bytes) => {
+    const frame = roundIn(bytes);
+    if (!frame || frame.step.startsWith('choose')) return undefined;
+    return [encodeFrame((isSealed(frame) ? resealed : replaced)(from, to, frame))];
+  };
+}
+
 for (const what of [
   'refresh',
   'replacement',
@@ -162,14 +225,19 @@ for (const what of [
       const saved = new Map(team.disks);
       const read: Logged[] = [];
       const relay = inTheMiddle(names, read);
-      // Each party must notice it alone.
-      team.intercept = (from, to, bytes) =>
-        decodeFrame(bytes).kind === 'abort' ? [] : relay(from, to, bytes);
-      for (const { code, message } of await Promise.all(team.each(act, names).map(errorOf))) {
-        assert.equal(code, names.length === 2 ? 'PROTOCOL' : 'EQUIVOCATION');
+      // Each holder must notice it alone. A new device has no record, and relies on the code.
+      team.intercept = (from, to, bytes) => {
+        if (decodeFrame(bytes).kind !== 'abort') return relay(from, to, bytes);
+        return saved.has(from) && !saved.has(to) ? undefined : [];
+      };
+      const errors = await Promise.all(team.each(act, names).map(errorOf));
+      for (const { code, message } of errors.filter((_, k) => saved.has(names[k]!))) {
+        assert.equal(code, 'EQUIVOCATION');
         assert.match(message, /the share of \w+ is not proved/);
       }
-      assert.deepEqual(new Set(read.map(({ frame }) => frame.round)), new Set(['proof']));
+      const ofHolders = read.filter(({ from }) => saved.has(from));
+      assert.deepEqual(new Set(ofHolders.map(({ frame }) => frame.round)), new Set(['proof']));
+      assert.deepEqual(dealersIn(read), []);
       assert.deepEqual(team.disks, saved);
     }
     assert.equal(Secret.live, before);
@@ -253,3 +321,66 @@ for (const [what, newcomer] of [
     assert.deepEqual(dealersIn(log), []);
     assert.deepEqual(team.disks, saved);
   });
+
+/** Lists only the oldest sharing in each hello, and gives every party the hello echo that it expects. */
+function hidingNewerSharings(parties: readonly string[]): Intercept {
+  const sent = new Map<string, Uint8Array>();
+  const shown = new Map<string, Uint8Array>();
+  return (from, to, bytes) => {
+    const frame = decodeFrame(bytes);
+    if (frame.kind === 'abort') return [];
+    if (frame.kind === 'hello') {
+      sent.set(from, bytes);
+      shown.set(from, encodeFrame({ ...frame, sharings: frame.sharings.slice(-1) }));
+      return [shown.get(from)!];
+    }
+    if (frame.kind !== 'round' || frame.step !== 'handshake' || frame.round !== 'commit') return undefined;
+    const hellos = parties.map((each) => (each === to ? sent : shown).get(each)!);
+    return [encodeFrame({ ...frame, echo: helloDigest(frame.sid, hellos) })];
+  };
+}
+
+test('a relay that hides the newest sharing in the hellos fails before any secret is sent', async () => {
+  using team = new Team(SCREENS);
+  await team.keygen();
+  // Both save the new share, and neither gets the other's proof.
+  team.intercept = (_from, _to, bytes) => {
+    const frame = roundIn(bytes);
+    return frame?.step === 'refresh' && frame.round === 'confirm' ? [] : undefined;
+  };
+  const cut = team.each((name, call) => errorOf(team.refreshAt(name, call)));
+  await idle();
+  for (const name of SCREENS) team.restart(name);
+  for (const { code } of await Promise.all(cut)) assert.equal(code, 'UNDECIDED');
+
+  const log: Logged[] = [];
+  team.intercept = logging(log, hidingNewerSharings(SCREENS));
+  for (const error of await Promise.all(team.each((name, call) => errorOf(team.refreshAt(name, call))))) {
+    assert.deepEqual([error.code, error.culprits], ['EQUIVOCATION', []]);
+    assert.match(error.message, /handshake round proof from \w+ does not decrypt/);
+  }
+  assert.deepEqual(dealersIn(log), []);
+});
+
+test("a bit that is flipped in a signing's handshake, or in a sealed message, bars nobody", async () => {
+  using team = new Team(SCREENS);
+  const publicKey = await team.keygen();
+  const flips = [
+    ['key', 'echo', 0],
+    ['key', 'broadcast', 0],
+    ['key', 'broadcast', -1],
+    ['proof', 'echo', 0],
+    ['proof', 'direct', 0],
+    ['base transfers', 'direct', 0],
+  ] as const;
+  for (const [round, part, place] of flips) {
+    team.intercept = (from, _to, bytes) => {
+      const frame = roundIn(bytes);
+      if (from !== 'phone' || frame?.round !== round) return undefined;
+      return [encodeFrame({ ...frame, [part]: frame[part]!.with(place, frame[part]!.at(place)! ^ 1) })];
+    };
+    await Promise.all(team.each((name, call) => errorOf(team.signAt(name, call))));
+  }
+  team.intercept = () => undefined;
+  assertValid('P-256', publicKey, await team.sign());
+});

@@ -5,7 +5,8 @@ import { test } from 'node:test';
 import { randomBytes, Secret, toHex } from '#src/core/bytes.js';
 import type { Point } from '#src/mpc/crypto/curve/curve.js';
 import { Calls } from '#src/mpc/library/calls.js';
-import { chooseSharingRounds } from '#src/mpc/library/old-sharing.js';
+import { dealingHandshakeRounds, shakeHandsToDeal, TAG_BYTES } from '#src/mpc/library/handshake.js';
+import { chooseSharingRounds, type Outline, recordRound } from '#src/mpc/library/old-sharing.js';
 import {
   createParty,
   isSettled,
@@ -186,6 +187,31 @@ test('after a change of the threshold was cut off, a refresh is refused, and the
   await team.refresh();
 });
 
+test('after a replacement was cut off, the lost share takes part in no call without a code', async () => {
+  using team = new Team(NAMES);
+  const publicKey = await team.keygen('P-256', 2);
+  const stolen = team.lose('phone');
+  using thief = new Team(NAMES);
+  // The second call replaces nobody, and must not make the survivors forget the first.
+  for (const change of [{ lost }, {}]) {
+    await Promise.all(
+      team.each((name, call) =>
+        errorOf(team.reshareAt(name, { ...call, ...change, publicKey, save: failingSave(team, name) })),
+      ),
+    );
+    for (const name of NAMES) thief.disks.set(name, name === 'phone' ? stolen : team.saved(name));
+    const refreshes = await Promise.all(thief.each((name, call) => errorOf(thief.refreshAt(name, call))));
+    assert.match(refreshes[2]!.message, /a refresh could undo it/);
+    const reshares = await Promise.all(
+      thief.each((name, call) => errorOf(thief.reshareAt(name, { ...call, publicKey, confirm: undefined }))),
+    );
+    assert.match(reshares[2]!.message, /confirm is missing/);
+  }
+  await team.reshare(lost, publicKey);
+  await team.refresh();
+  assert.ok(!fitTogether([stolen, team.saved('server')]));
+});
+
 test('a share that is out of date is refused, and so is a second call on the key', async () => {
   using team = new Team(NAMES);
   const publicKey = await team.keygen('P-256', 2);
@@ -229,31 +255,53 @@ test('a new device refreshes nothing while its first save runs', async () => {
 
 /**
  * Returns the error of a new phone that expects `publicKey`. Both survivors claim that key, and list
- * `listed`. The backup shows `shown`, and the server `atServer`.
+ * `listed`. The backup outlines `atBackup`, and the server `atServer`. Then the server shows the record
+ * `listed`, and the backup `shown`.
  */
 async function errorAtNewPhone(
   publicKey: Point,
   listed: Sharing,
   shown: Sharing | null,
-  atServer: Sharing | null = listed,
+  [atBackup, atServer]: readonly (Sharing | null)[] = [listed, listed],
+  change: Partial<Outline> = {},
 ): Promise<MpcError> {
   const transports = memoryTransports(NAMES);
   const descriptor = { call: 'reshare', publicKey: toHex(publicKey.toBytes()), lost: 'phone' };
-  const [held, record] = chooseSharingRounds as Round<unknown, never>[];
+  const [held, outline] = chooseSharingRounds as Round<unknown, never>[];
+  const outlineOf = ({ shid }: Sharing): Outline => ({
+    shid,
+    curve: 'P-256',
+    parties: NAMES,
+    threshold: 2,
+    ...change,
+  });
   const options = { session: 'one', timeout: 5000, parties: NAMES };
   const work = { random: randomBytes, compute: () => assert.fail('nothing is computed') };
+  const { curve } = listed;
+  const dealing = {
+    parties: NAMES,
+    descriptor: { ...descriptor, threshold: 2, sharing: toHex(listed.shid) },
+    rounds: [...dealingHandshakeRounds(curve), recordRound],
+    tagBytes: TAG_BYTES,
+  };
   const survivors = ['backup', 'server'].map((self) =>
-    new Calls(self, transports[self]!, work).run('dealing', options, (call) =>
-      call.session({ parties: NAMES, descriptor, rounds: chooseSharingRounds }, async (run) => {
+    new Calls(self, transports[self]!, work).run('dealing', options, async (call) => {
+      await call.session({ parties: NAMES, descriptor, rounds: chooseSharingRounds }, async (run) => {
+        const own = self === 'backup' ? atBackup : atServer;
         await run.broadcast(held!, { shids: [listed.shid] });
-        await run.broadcast(record!, { sharing: self === 'backup' ? shown : atServer });
-      }),
-    ),
+        await run.broadcast(outline!, { sharing: own && outlineOf(own) });
+      });
+      await call.session(dealing, async (run) => {
+        await shakeHandsToDeal(run, { curve, recoveryKeys: [], onRecoveryKeys() {} });
+        await run.broadcast(recordRound, { sharing: self === 'backup' ? shown : listed });
+        await idle();
+      });
+    }),
   );
   const phone = createParty({ self: 'phone', transport: transports.phone! });
   const save = (): never => assert.fail('a share was saved');
   const failing = errorOf(
-    phone.reshare({ ...options, lost, publicKey: publicKey.toBytes(), save, confirm: null }),
+    phone.reshare({ ...options, lost, threshold: 2, publicKey: publicKey.toBytes(), save, confirm: null }),
   );
   await Promise.allSettled(survivors);
   return await failing;
@@ -270,19 +318,24 @@ test('a new device takes no share of another key, and names a survivor that show
   const { publicKey } = sharing;
   const ofOtherKey = await errorAtNewPhone(publicKey, other, other);
   assert.deepEqual([ofOtherKey.code, ofOtherKey.culprits], ['PROTOCOL', ['backup', 'server']]);
-  for (const shown of [other, { ...sharing, history: undefined }]) {
+  const later = makeSharing({ ...sharing, epoch: 1 }, sharing.history!);
+  for (const shown of [other, later, null, { ...sharing, history: undefined }]) {
     const { code, culprits } = await errorAtNewPhone(publicKey, sharing, shown);
     assert.deepEqual([code, culprits], ['PROTOCOL', ['backup']]);
   }
+  // By this outline the phone would be a new holder, and not take the place of a lost one.
+  const misled = await errorAtNewPhone(publicKey, sharing, sharing, undefined, {
+    parties: ['backup', 'server'],
+  });
+  assert.match(misled.message, /the check of record of the sharing fails/);
   // Either of two sharings of the key may be the right one, so nobody is named.
-  const later = makeSharing({ ...sharing, epoch: 1 }, sharing.history!);
   const cases = [
     [later, sharing, /would deal from different sharings/],
     [later, later, /backup, server must pass the share/],
     [null, null, /no sharing is held by all the holders that are not lost$/],
   ] as const;
   for (const [atBackup, atServer, message] of cases) {
-    const error = await errorAtNewPhone(publicKey, sharing, atBackup, atServer);
+    const error = await errorAtNewPhone(publicKey, sharing, sharing, [atBackup, atServer]);
     assert.deepEqual([error.code, error.culprits], ['DISAGREEMENT', []]);
     assert.match(error.message, message);
   }

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
 import { Secret } from '#src/core/bytes.js';
+import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
 import {
   backupOf,
   type CallOptions,
@@ -15,8 +16,9 @@ import {
   type Storage,
 } from '#src/mpc/library/protocol.js';
 import { readShare, writeShare } from '#src/mpc/library/share.js';
-import { makeSharing } from '#src/mpc/protocol/key-share.js';
+import { makeKeyShare, makeSharing, type Sharing } from '#src/mpc/protocol/key-share.js';
 import { errorOf, fitTogether, idle, sharingsIn, Team } from '../../support/protocol/library.js';
+import { backedUp } from '../../support/protocol/library-backups.js';
 
 const recoveryKey = createRecoveryKey();
 const privateKey = new Uint8Array(32).fill(5);
@@ -260,4 +262,38 @@ test('a recovery that would not fit into a share is refused', async () => {
     code: 'USAGE',
     message: /more than 64/,
   });
+});
+
+test('a made-up backup does not block the refreshes of a working share', async () => {
+  using team = await wallet();
+  using held = readShare(team.saved('alice'));
+  const { sharing, self, x } = held.shares[0]!;
+  const keys = [{ holder: self, key: recoveryPublicKey(recoveryKey) }];
+  const madeUp = (change: Partial<Sharing>): Uint8Array => {
+    const forged = makeSharing({ ...sharing, ...change }, sharing.history!);
+    return backupOf(writeShare([backedUp(makeKeyShare(forged, self, x), keys)]), self);
+  };
+  const renamed = {
+    epoch: 1,
+    policy: parsePolicy({ threshold: 2, of: [self, 'eve'] }, [self, 'eve']),
+    publicShares: new Map([
+      [self, sharing.publicShares.get(self)!],
+      ['eve', sharing.publicShares.get('bob')!],
+    ]),
+  };
+  for (const [change, message] of [
+    [{ epoch: 1001 }, /much newer/],
+    [renamed, /other holders/],
+  ] as const)
+    await assert.rejects(recoverInto(team, madeUp(change)), { code: 'BACKUP', message });
+  await recoverInto(team, madeUp({ epoch: 1000 }));
+  await team.refresh();
+});
+
+test('a recovery does not make a share forget that a resharing was cut off', async () => {
+  using team = await wallet();
+  using held = readShare(team.saved('alice'));
+  team.disks.set('alice', writeShare(held.shares, false, true));
+  await recoverInto(team, backupOf(team.saved('bob'), 'alice'));
+  await assert.rejects(team.refresh(), { message: /a refresh could undo it/ });
 });

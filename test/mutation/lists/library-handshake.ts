@@ -89,7 +89,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the code leaves out the recovery keys',
     file: 'mpc/library/handshake',
-    edits: [['[run.echo(rounds.commit), run.echo(rounds.key)]', '[run.echo(rounds.key)]']],
+    edits: [['run.echo(rounds.commit),', '']],
     test: 'mpc/library/handshake',
     named: 'the code covers',
   },
@@ -125,5 +125,46 @@ export const mutants: readonly Mutant[] = [
     edits: [['key.dispose();', ';']],
     test: 'mpc/library/handshake',
     named: 'leaves no secret',
+  },
+  {
+    name: 'the handshake leaves out the hellos',
+    file: 'mpc/library/handshake',
+    edits: [['run.hellos, run.echo(rounds.commit)', 'run.echo(rounds.commit)']],
+    test: 'mpc/library/relays',
+    named: 'a relay that hides the newest sharing',
+  },
+  {
+    name: 'an import shows the chain code to a relay',
+    file: 'mpc/library/dealings',
+    edits: [["hash('chain code digest', [chainCode])", 'chainCode']],
+    test: 'mpc/library/relays',
+    named: 'the log of a relay',
+  },
+  {
+    name: 'a resharing shows its record before the handshake',
+    file: 'mpc/library/dealings',
+    edits: [
+      ['const old = await showRecord(run, outline, options, brought);', ''],
+      [
+        'await dealing.shakeHands(run, recoveryKeys, brought',
+        'const old = await showRecord(run, outline, options, brought); await dealing.shakeHands(run, recoveryKeys, brought',
+      ],
+    ],
+    test: 'mpc/library/relays',
+    named: 'the log of a relay',
+  },
+  {
+    name: 'a failed handshake bars the peer',
+    file: 'mpc/library/signing',
+    edits: [['usesSetup && call.bar(error)', 'call.bar(error)']],
+    test: 'mpc/library/relays',
+    named: 'a bit that is flipped in',
+  },
+  {
+    name: 'a wrong tag names the only peer',
+    file: 'mpc/library/errors',
+    edits: [['&& !(error instanceof NotGenuineError)', '']],
+    test: 'mpc/library/relays',
+    named: 'a bit that is flipped in',
   },
 ];
