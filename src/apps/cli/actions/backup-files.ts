@@ -32,6 +32,8 @@ export interface RecoverOptions extends SharedOptions {
   readonly yes?: boolean;
   /** The epochs to recover instead of the newest ones, by the first digits of a key id. */
   readonly epoch?: ReadonlyMap<string, number>;
+  /** Set by `setup`, which takes the next steps itself, so that they are not printed. */
+  readonly isGuided?: boolean;
 }
 
 /**

@@ -157,7 +157,7 @@ export async function recoverFolder(
       };
       const isUnfinished = recoveryStateOf(store).holdsAny || request !== undefined;
       const nextSteps = nextStepLines(store, options, { request, hasConfiguration: files !== undefined });
-      finish(party, outcome, found, options, notes, isUnfinished ? nextSteps : []);
+      finish(party, outcome, found, options, notes, isUnfinished && !options.isGuided ? nextSteps : []);
       return { withoutAttributes };
     },
   );

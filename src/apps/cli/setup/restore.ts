@@ -64,12 +64,11 @@ export async function restoreShares(machine: Machine, dialog: Dialog, backups: B
   note(machine, { needsBackup: true });
   await recoverFolder(
     backups.folder,
-    { ...machine.options, self: backups.party, ...(recoveryKey && { recoveryKey }) },
+    { ...machine.options, self: backups.party, isGuided: true, ...(recoveryKey && { recoveryKey }) },
     machine.context,
   );
   machine.become(backups.party);
   note(machine, { needsBackup: undefined });
-  dialog.explain('You need not type those commands, because `setup` goes on with them.');
 }
 
 /** Returns undefined if trustees open the backups. */
