@@ -157,6 +157,7 @@ test('a recovery leaves out the copies of keys that were deleted or never finish
       [found.keys, found.skipped].map((all) => all.map(({ keyId }) => keyId)),
       [[id], [otherId]],
     );
+    assert.match(found.skipped[0]!.reason, /finished.*with this file, and then refresh|deleted.*anyway/);
     assert.equal(withEpochs(folder, 'alice', found, new Map([[otherId, 0]])).keys.length, 2);
     assert.equal((await drill([folder])).error, undefined);
   }

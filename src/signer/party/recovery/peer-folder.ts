@@ -28,6 +28,8 @@ export interface ChosenCopies {
 }
 
 const RECOVER_ANYWAY = 'to recover it anyway, name its backup file';
+const IF_IN_USE =
+  'if the key is in use, run `ecdsa-mpc backup recover` with this file, and then refresh the key';
 
 const folderOf = (file: string): string => dirname(resolve(file));
 
@@ -78,7 +80,7 @@ export class PeerManifests {
       const why = first && this.#whyUnfinished(keyId, first);
       const chosen = { files: copies, witness };
       return why
-        ? { ...chosen, unused: { file: first.file, keyId, reason: `${why}; ${RECOVER_ANYWAY}` } }
+        ? { ...chosen, unused: { file: first.file, keyId, reason: `${why}; ${IF_IN_USE}` } }
         : chosen;
     }
     const { file, sharing } = witness;
@@ -116,6 +118,9 @@ export class PeerManifests {
         : undefined;
     // A peer writes a key's manifest when it stores its share, which is after it has stored the copy.
     const [keeper] = this.#ownersOf(dirname(folderOf(file)));
-    return keeper && `${keeper} has no manifest of this key, so it was never finished`;
+    return (
+      keeper &&
+      `${keeper} has no manifest of this key, so it was never finished, or ${keeper} wants no backups`
+    );
   }
 }
