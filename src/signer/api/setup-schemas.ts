@@ -80,6 +80,8 @@ export const SETUP_COMMANDS = {
       peers: z.array(
         z.strictObject({ peer: party, chains: z.array(z.int()), sharesRecoveryKey: z.boolean() }),
       ),
+      /** Whether this party has recovered newer backups than its settings, to another recovery key. */
+      hasOldRecoveryKey: z.boolean(),
     }),
   },
   /** Returns the ids of this party's keys whose holders are no quorum without the parties `lost`. */

@@ -24,7 +24,8 @@ export function peerChoices({
       ? { peer, chains: [...(greeting.chains ?? [])], sharesRecoveryKey: sharesRecoveryKey(peer) }
       : [];
   });
-  return { event: 'peer-choices', party: self, peers };
+  const hasOldRecoveryKey = daemon.backups.whyReplaced() !== undefined;
+  return { event: 'peer-choices', party: self, peers, hasOldRecoveryKey };
 }
 
 export function keysWithoutQuorum(

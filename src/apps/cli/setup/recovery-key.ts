@@ -25,7 +25,9 @@ export async function recoveryKeyFinding(machine: Machine, status: Status | unde
   if (backup === undefined) return open('not chosen, so this party takes no share', 'backup setup FILE');
   if (backup.to === null) return done('none wanted, so shares get no backup');
   const recipient = fingerprint(await recipientFromText(readRecipientText(backup.to)));
-  const { peers } = status ? await machine.ask('peer-choices', {}) : { peers: [] };
+  const { peers = [], hasOldRecoveryKey } = (status && (await machine.ask('peer-choices', {}))) ?? {};
+  if (hasOldRecoveryKey)
+    return open('it may have been replaced: the newest restored backups have another', 'backup setup FILE');
   const sharers = peers.flatMap(({ peer, sharesRecoveryKey }) => (sharesRecoveryKey ? peer : []));
   if (sharers.length > 0)
     return open(

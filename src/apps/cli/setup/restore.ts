@@ -62,9 +62,17 @@ export const hasConfiguration = ({ folder, party, found }: Backups): boolean =>
 export async function restoreShares(machine: Machine, dialog: Dialog, backups: Backups): Promise<void> {
   const recoveryKey = await askPrivateKey(machine, dialog, backups);
   note(machine, { needsBackup: true });
+  const { passphraseFile, ...options } = machine.options;
+  // The script that installs the service shreds the file, so the passphrase is then asked for.
+  const isShredded = machine.isParty() && !exists(passphraseFile!);
   await recoverFolder(
     backups.folder,
-    { ...machine.options, self: backups.party, isGuided: true, ...(recoveryKey && { recoveryKey }) },
+    {
+      ...(isShredded ? options : machine.options),
+      self: backups.party,
+      isGuided: true,
+      ...(recoveryKey && { recoveryKey }),
+    },
     machine.context,
   );
   machine.become(backups.party);

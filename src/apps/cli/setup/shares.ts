@@ -19,6 +19,7 @@ import { awaitBackups, awaitKey, showCertificate, showPolicyHash } from './clust
 import { awaitDaemon } from './daemon.js';
 import { type Awaited, type Dialog, GO_ON } from './dialog.js';
 import type { Machine } from './machine.js';
+import { chooseRecoveryKey } from './recovery-key.js';
 import { askBackups, restoreShares } from './restore.js';
 
 /** The number of keys whose attributes are shown for comparison. */
@@ -121,6 +122,8 @@ async function awaitOwnShares(machine: Machine, dialog: Dialog): Promise<boolean
   await dialog.waitFor(async () => ((await machine.status()) ? 'the daemon to stop' : undefined));
   await dialog.retrying(() => restoreShares(machine, dialog, backups));
   await awaitDaemon(machine, dialog);
+  // Only the newer backups show that the restored settings name a former recovery key.
+  if ((await machine.ask('peer-choices', {})).hasOldRecoveryKey) await chooseRecoveryKey(machine, dialog);
   await dialog.waitOrAsk(machine.awaiting(awaitedPeers), GO_ON);
   await finishRecovery(machine, dialog);
   return true;
@@ -135,7 +138,10 @@ async function refreshRecovered(machine: Machine, dialog: Dialog): Promise<void>
   await awaitNewcomers(machine, dialog, []);
   await refreshAll(machine, dialog);
   await awaitNewBackups(machine, dialog);
-  dialog.explain('Then delete the backup folder that you have brought here.');
+  const { folder } = (await machine.ask('status', {})).backups;
+  dialog.explain(
+    `Then delete the backups that you have brought here${folder ? `, but keep ${displayPath(folder)}` : ''}.`,
+  );
 }
 
 const refreshAll = ({ options, context }: Machine, dialog: Dialog): Promise<void> =>

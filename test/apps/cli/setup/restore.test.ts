@@ -97,7 +97,7 @@ test("a lost machine of 2 of 2 comes back from its peer's folder, and signs", {
   await alice.hangUp();
   const shown = await approvingAt(team, leading, alice.setup(script));
 
-  assert.doesNotMatch(shown, /reshared/);
+  assert.doesNotMatch(shown, /reshared|^next:/m);
   assert.match(shown, /shop had or needs a client here/);
   for (const file of ['alice.key.pem', 'setup-notes.json'])
     assert.ok(!existsSync(join(alice.folder, file)), file);
