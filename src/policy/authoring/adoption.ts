@@ -106,11 +106,13 @@ export interface PolicyOffer {
 
 /**
  * Splits the offers into the policies that the operator may adopt (`fit`, without duplicates) and the reasons
- * why the other offers were rejected (`doubts`).
+ * why the other offers were rejected (`doubts`). A policy needs no enrolments if it is in force at as many
+ * peers as `witnesses` says.
  */
 export function classifyOffers(
   offers: readonly PolicyOffer[],
   enrolments: readonly EnrolledPasskey[],
+  witnesses = 2,
 ): { readonly fit: readonly ApprovalPolicy[]; readonly doubts: readonly string[] } {
   const seen = new Set(enrolments.filter(isConfirmed).map(({ fingerprint }) => fingerprint));
   const fit = new Map<string, ApprovalPolicy>();
@@ -122,7 +124,7 @@ export function classifyOffers(
       // Accept a policy that is in force at two peers, even if `enrolments` lacks its passkeys. The operators
       // of these two peers have vouched for the passkeys. The enrolments may well be gone: a daemon deletes
       // an enrolment once its policy contains the passkey.
-      const isVouched = offers.filter(({ hash }) => hash === policy.hash).length >= 2;
+      const isVouched = offers.filter(({ hash }) => hash === policy.hash).length >= witnesses;
       const [, unknown] = [...fingerprintsIn(policy)].find(([each]) => !seen.has(each)) ?? [];
       if (policy.people.size === 0) doubts.push(`the approval policy of ${peer} has no approvers`);
       else if (unknown === undefined || isVouched) fit.set(policy.hash, policy);

@@ -31,6 +31,13 @@ test('accepts an offered policy only if two parties vouch for its passkeys', () 
   assert.equal(classifyOffers([...alone, { peer: 'charlie', text, hash }], []).fit.length, 1);
 });
 
+test('accepts the policy of a single witness only if it is in force there', () => {
+  const offer = { peer: 'bob', text, hash };
+  assert.deepEqual(classifyOffers([offer], []).fit, []);
+  assert.equal(classifyOffers([offer], [], 1).fit[0]?.hash, hash);
+  assert.deepEqual(classifyOffers([{ ...offer, hash: undefined }], [], 1).fit, []);
+});
+
 test('rejects an offered policy that is invalid or has no approvers', () => {
   const empty = JSON.stringify({ ...policyFile(), people: {}, groups: { treasury: [] } });
   const { fit, doubts } = classifyOffers(

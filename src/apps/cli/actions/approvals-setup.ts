@@ -221,17 +221,24 @@ class ApprovalsSetup {
   }
 
   /** Waits until a peer offers an acceptable policy, and returns that policy. */
-  #awaitOffer(): Promise<ApprovalPolicy> {
+  async #awaitOffer(): Promise<ApprovalPolicy> {
+    // A party that is restored from the folder of its only peer would wait for a second witness for ever.
+    const { links, keys } = await this.#ask('status', {});
+    const hasOneWitness = links.length === 1 && keys.some(({ share }) => share === 'recovered');
+    if (hasOneWitness)
+      this.#print(
+        `warning: only ${links[0]!.peer} can vouch for the approval policy: compare its rules, payees and passkeys with your own records`,
+      );
     let last = '';
     let classified = classifyOffers([], []);
-    return this.#pollUntil(async ({ peers, enrolments }) => {
+    return await this.#pollUntil(async ({ peers, enrolments }) => {
       const offers: PolicyOffer[] = [];
       for (const { peer, hash } of peers)
         offers.push({ peer, hash, text: (await this.#ask('offered-approvals', { peer })).text });
       // Evaluate the offers again only if the offers or the enrolments have changed. An evaluation runs the
       // tests that each policy contains, which can take a second.
       const now = JSON.stringify([offers, enrolments]);
-      if (now !== last) [last, classified] = [now, classifyOffers(offers, enrolments)];
+      if (now !== last) [last, classified] = [now, classifyOffers(offers, enrolments, hasOneWitness ? 1 : 2)];
       const { fit, doubts } = classified;
       for (const doubt of doubts) this.#printOnce(`not yet: ${doubt}`);
       const wanted = fit.find(({ hash }) => hash === this.options.hash);
