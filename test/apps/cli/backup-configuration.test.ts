@@ -173,7 +173,7 @@ test('a recovery needs only the folder, asks first, and says what must be set ag
   assert.doesNotMatch(stderr, /warning: /);
   for (const missing of ['nodes add', '"console": .*web.pem', 'notification script', 'clients add'])
     assert.match(stdout, new RegExp(missing));
-  assert.match(stdout, /certs sign.*new bundle.*start the daemon/s);
+  assert.match(stdout, /certs sign.*certs install.*ecdsa-mpc serve/s);
   assert.deepEqual(
     ['cluster.json', 'ssh/known_hosts', 'state/alice/approvals.json'].map((name) => read(cwd, name)),
     [files.cluster, files.knownHosts, policy],
