@@ -131,7 +131,7 @@ const FAULTS: readonly (readonly [line: string, message: string, hint: RegExp])[
   [
     'keys foo',
     "unknown command 'foo'",
-    /^use one of: export-public, terms, freeze, unfreeze, forget, disable, .*; see `ecdsa-mpc keys --help`/,
+    /^use one of: export-public, terms, confirm, freeze, unfreeze, forget, disable, .*; see `ecdsa-mpc keys --help`/,
   ],
   ['keys --self alice', 'cluster.json does not exist', /--config/],
   [

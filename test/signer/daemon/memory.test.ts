@@ -19,9 +19,10 @@ test("a peer that is lost repeatedly causes only one timer, and a request's time
   const { daemons, sharing } = await shared.make();
   const timers = new Set<object>();
   const clock = new (class extends TestClock {
-    override after(): Disposable {
+    override after(millis: number): Disposable {
       const timer = { [Symbol.dispose]: () => void timers.delete(timer) };
-      timers.add(timer);
+      // Background work, such as that on backups, yields for a millisecond at moments of its own.
+      if (millis > 1) timers.add(timer);
       return timer;
     }
   })();
