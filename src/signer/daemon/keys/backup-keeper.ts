@@ -77,7 +77,9 @@ export class BackupKeeper implements Disposable {
 
   /** Checks the backups of all keys under the current settings. */
   start(): void {
-    const { auto } = this.#options.context.backups;
+    const { backups } = this.#options.context;
+    const { auto } = backups;
+    backups.detectHang = () => this.#detectHang(backups.folder.path);
     if (auto !== undefined) auto.failed = () => void this.checkFolder();
     if (auto?.folder !== this.#probedFolder) this.#runningProbe = undefined;
     this.#folderError = undefined;
@@ -177,6 +179,19 @@ export class BackupKeeper implements Disposable {
     if (backups.auto !== undefined) return this.isFolderUsable;
     for (const folder of inventory.folders(keys)) if (!(await this.#answers(folder))) return false;
     return backups === context.backups && !this.#signal.aborted;
+  }
+
+  /** Asks twice, because one timeout may only mean that this process is busy. */
+  async #detectHang(folder: string): Promise<void> {
+    const manifests = manifestsOf(this.#options.context.store);
+    if (manifests.hanging === folder || (await this.#answers(folder)) || (await this.#answers(folder)))
+      return;
+    const reached = this.#reaching.get(folder);
+    if (reached === undefined) return;
+    manifests.hanging = folder;
+    void reached.then(() => {
+      if (manifests.hanging === folder) manifests.hanging = undefined;
+    });
   }
 
   async #answers(folder: string): Promise<boolean> {

@@ -18,6 +18,8 @@ import type { PublicStore } from '../../storage/keystore/keystore.js';
 import type { Recording } from '../recorder.js';
 
 export class Backups extends PartyBackups {
+  /** Resolves once it is known whether the folder hangs. The keeper of backups sets it. */
+  detectHang: () => Promise<void> = () => Promise.resolve();
   readonly #log: Pick<Recording, 'record' | 'sync'>;
 
   /** Throws `FILE` or `BACKUP` if the configured recovery key is missing or invalid. */

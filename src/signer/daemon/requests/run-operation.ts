@@ -114,6 +114,8 @@ export async function runOperation(
         return await body(run);
       });
 
+    // A mount that has just begun to hang would block the daemon, and so keep a thief from being removed.
+    if (step === 'reshare') await context.backups.detectHang();
     const ran = operation.run(
       {
         keys,

@@ -12,6 +12,7 @@ import { fingerprint, recipientFromPem } from '#src/mpc/backup/recipient.js';
 import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
 import { makeSharing, type Sharing } from '#src/mpc/protocol/key-share.js';
 import { BackupCoverage } from '#src/signer/daemon/keys/backup-coverage.js';
+import { BackupKeeper } from '#src/signer/daemon/keys/backup-keeper.js';
 import { AutoBackup } from '#src/signer/party/backups/auto-backup.js';
 import { recoveryStateOf } from '#src/signer/party/backups/losses.js';
 import { PartyBackups } from '#src/signer/party/backups/party-backups.js';
@@ -291,6 +292,22 @@ describe('a resharing that removes or replaces a holder', () => {
       assert.match(warningsIn(cluster.at('bob').events).join(), /bob has no recovery key/);
       await assertAgreement(cluster.daemons);
     });
+
+  test('does not touch a folder whose mount has just begun to hang', async () => {
+    using cluster = await BackedUp.start(THREE);
+    const key = await cluster.done('keygen', undefined, TWO_OF_THREE);
+    const { context, daemon } = cluster.at('alice');
+    let isHanging = false;
+    const reach = (): Promise<unknown> => (isHanging ? new Promise(() => {}) : Promise.resolve());
+    const quiet = { filesChanged() {}, folderChecked() {}, warn() {} };
+    using keeper = new BackupKeeper({ context, reach, inventory: daemon.inventory, ...quiet });
+    keeper.start();
+    await keeper.checkFolder();
+    isHanging = true;
+    const { state, events } = await cluster.run('reshare', key, CHANGES.removes);
+    assert.equal(state, 'done');
+    assert.match(warningsIn(events).join(), /does not answer/);
+  });
 
   test('warns the caller of a batch operation, too', async () => {
     using cluster = await BackedUp.start(THREE);
