@@ -21,7 +21,7 @@ import { pointField } from '../crypto/curve/fields.js';
 import { proofContext } from '../crypto/zk/context.js';
 import * as dlog from '../crypto/zk/dlog.js';
 import type { Sharing } from '../protocol/key-share.js';
-import { notGenuine } from '../protocol/session/blame.js';
+import { DisclosedError, notGenuine } from '../protocol/session/blame.js';
 import {
   type AnyRound,
   broadcastRound,
@@ -226,7 +226,7 @@ async function ask(confirm: Confirm, code: string, signal: AbortSignal): Promise
     'return true once the user has seen the same code on all devices',
   );
   if (!answer)
-    throw new MpcError('REJECTED', 'the code was not confirmed', {
+    throw new DisclosedError('REJECTED', 'the code was not confirmed', {
       hint: 'if the devices have shown different codes, somebody is between them: do not simply try again',
     });
 }

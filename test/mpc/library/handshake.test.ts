@@ -239,6 +239,7 @@ test('only true confirms a code', async () => {
     const [atLaptop, atPhone] = (await Promise.all(calls.map(errorOf))) as [MpcError, MpcError];
     assert.deepEqual([atPhone.code, atPhone.cause, atLaptop.code], [code, expectedCause, 'PEER_ABORTED']);
     assert.ok(!atLaptop.message.includes('/secret'));
+    assert.equal(/the code was not confirmed/.test(atLaptop.message), code === 'REJECTED' && !expectedCause);
     assert.deepEqual([dealersIn(log), team.disks.size], [[], 0]);
   }
 });
