@@ -231,7 +231,7 @@ export class Dealings {
         'give the root key, not a derived one, and never a share of another key, which the call would overwrite',
       );
       this.#lock(saving, held);
-    } else saving.checkEmpty(options.publicKey);
+    } else saving.checkEmpty();
     const { outline, brought } = await chooseOldSharing(call, options, held);
     const curve = curveByName(outline.curve);
     const publicKey = curve.point(options.publicKey);

@@ -4,9 +4,9 @@ import { equalBytes, Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
 import type { Run } from '../protocol/session/run.js';
-import { messageOf } from './errors.js';
+import { messageOf, UPGRADE } from './errors.js';
 import { type HeldShare, publicKeyOf, writeShare } from './share.js';
-import type { Key, Save, Storage } from './types.js';
+import type { Key, Storage } from './types.js';
 
 /**
  * The keys that a call may save, each with its holder's name. Two calls would overwrite each other's shares,
@@ -14,9 +14,6 @@ import type { Key, Save, Storage } from './types.js';
  * often has one party object for each connection.
  */
 const locked = new Set<string>();
-
-/** The functions that have stored a confirmed share, with its compressed public key. */
-const occupied = new WeakMap<Save, Uint8Array>();
 
 /** Names a key with its holders, because several users may import the same key. */
 export const walletOf = ({ keyId, parties }: Pick<Sharing, 'keyId' | 'parties'>): string =>
@@ -73,17 +70,20 @@ export class Saving implements Disposable {
   }
 
   /**
-   * Throws `USAGE` if a party's first share would overwrite another. Without `load`, that shows only if
-   * `save` has stored one before, and does not take `previous`, by which it would refuse. A device that joins
-   * the key `publicKey` may have had a share of that one.
+   * Throws `USAGE` if a party's first share could overwrite another. Without `load`, only a `save` that takes
+   * `previous` can refuse that.
    */
-  checkEmpty(publicKey?: Uint8Array): void {
+  checkEmpty(): void {
     const { load, save } = this.#storage;
-    const isFree = !occupied.has(save) || isSame(occupied.get(save), publicKey);
     checkArgument(
-      load ? this.#stored === undefined : save.length !== 1 || isFree,
-      load ? 'the storage holds a share already' : 'this save has stored a share already',
-      `a new key would overwrite it: store each key in a place of its own${load ? '' : ', and give load'}`,
+      load !== undefined || save.length >= 2,
+      'load is missing, so the new share could overwrite that of another key',
+      `give a function that returns the stored share, or a conditional save(share, previous); ${UPGRADE}`,
+    );
+    checkArgument(
+      this.#stored === undefined,
+      'the storage holds a share already',
+      'a new key would overwrite it: store each key in a place of its own',
     );
   }
 
@@ -114,7 +114,6 @@ export class Saving implements Disposable {
   /** Saves a share that all parties have confirmed, without the older ones. */
   async settle(share: HeldShare): Promise<void> {
     await this.store(writeShare([share]));
-    occupied.set(this.#storage.save, share.sharing.publicKey.toBytes());
   }
 
   /** Like {@link settle}, but after the call's session has ended. */

@@ -53,7 +53,10 @@ export type Load = () => Uint8Array | null | undefined | PromiseLike<Uint8Array 
 /** Where this party keeps its share of one key. */
 export interface Storage {
   readonly save: Save;
-  /** With it, no call overwrites a share that it does not expect, and each save is read back. */
+  /**
+   * With it, no call overwrites a share that it does not expect, and each save is read back. Required for a
+   * party's first share, unless `save` takes `previous`.
+   */
   readonly load?: Load | undefined;
 }
 

@@ -171,7 +171,7 @@ test('two users who have imported one key into one server refresh independently'
   ) =>
     Promise.all(
       team.each(
-        (name, call) => act(name, { ...call, save: (share) => shares.set(user + name, share) }),
+        (name, call) => act(name, { ...call, save: (share, _previous) => shares.set(user + name, share) }),
         [user, 'server'],
       ),
     );

@@ -22,7 +22,7 @@ import { decodeFrame, encodeFrame, type RoundFrame } from '#src/mpc/protocol/ses
 import type { AnyRound, Cipher, Run } from '#src/mpc/protocol/session/run.js';
 import { seededRandom } from '../../support/cheats/rehearsed.js';
 import { type Action, drop, flipBit, setField, tamper } from '../../support/cheats/tamper.js';
-import { errorOf, idle, Team } from '../../support/protocol/library.js';
+import { discard, errorOf, idle, Team } from '../../support/protocol/library.js';
 import { DEVICES, dealersIn, type Logged, logging } from '../../support/protocol/library-relay.js';
 import { beforeSealing, unsealed } from '../../support/protocol/sealing.js';
 
@@ -178,7 +178,7 @@ test('the code covers the options, the recovery keys and every ephemeral key', a
         parties: DEVICES,
         threshold: 2,
         confirm,
-        save() {},
+        save: discard,
       } as const;
       return errorOf(party.keygen({ ...given, ...options }));
     });

@@ -9,7 +9,15 @@ import { runInNewContext } from 'node:vm';
 import { Secret } from '#src/core/bytes.js';
 import * as library from '#src/mpc/library/protocol.js';
 import { createParty, memoryTransports, type Transport } from '#src/mpc/library/protocol.js';
-import { assertValid, DIGEST, errorOf, idle, sharingsIn, Team } from '../../support/protocol/library.js';
+import {
+  assertValid,
+  DIGEST,
+  discard,
+  errorOf,
+  idle,
+  sharingsIn,
+  Team,
+} from '../../support/protocol/library.js';
 import { REPOSITORY } from '../../support/repository.js';
 
 test('the entry point exports only what the manual describes', () => {
@@ -250,7 +258,7 @@ function keygenOver(wrap: (transport: Transport) => Transport): Promise<unknown>
       curve: 'P-256',
       parties,
       recoveryPublicKey: null,
-      save() {},
+      save: discard,
     }),
   );
 }
@@ -282,7 +290,7 @@ test('an asynchronous transport gets one message at a time, and all of them befo
     curve: 'P-256',
     parties: ['alice', 'bob'],
     recoveryPublicKey: null,
-    save() {},
+    save: discard,
   } as const;
   const atBob = createParty({ self: 'bob', transport: bob }).keygen(options);
   await createParty({ self: 'alice', transport: slow }).keygen(options);

@@ -301,7 +301,15 @@ async function errorAtNewPhone(
   const phone = createParty({ self: 'phone', transport: transports.phone! });
   const save = (): never => assert.fail('a share was saved');
   const failing = errorOf(
-    phone.reshare({ ...options, lost, threshold: 2, publicKey: publicKey.toBytes(), save, confirm: null }),
+    phone.reshare({
+      ...options,
+      lost,
+      threshold: 2,
+      publicKey: publicKey.toBytes(),
+      load: () => null,
+      save,
+      confirm: null,
+    }),
   );
   await Promise.allSettled(survivors);
   return await failing;

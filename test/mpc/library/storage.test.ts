@@ -85,22 +85,25 @@ test('with load, every call works without share', async () => {
   );
 });
 
-test('a new key is not saved over a share that load returns, or that the same save has stored', async () => {
+test('a new key is not saved over a share that load returns, or by a save that cannot refuse', async () => {
   using team = new Team();
-  const save = team.saveAt('alice');
-  await Promise.all(
-    team.each((name, call) => team.keygenAt(name, { ...call, ...(name === 'alice' && { save }) })),
-  );
+  await team.keygen();
   const saved = new Map(team.disks);
-  const cases = [
-    [storageAt(team, 'alice'), /holds a share already/],
-    [{ save }, /has stored a share already/],
-  ] as const;
-  for (const [storage, message] of cases) {
-    const [own, theirs] = await failing(team, 'keygenAt', storage);
-    assert.deepEqual([own!.code, message.test(own!.message), theirs!.code], ['USAGE', true, 'PEER_ABORTED']);
-    const call = { session: team.newSession(), timeout: 1000, ...imported, ...storage };
-    await assert.rejects(team.importAt('alice', call), { code: 'USAGE', message });
+  const key = { curve: 'P-256', parties: team.names, recoveryPublicKey: null, timeout: 1000 } as const;
+  const save = team.saveAt('alice');
+  const cases: readonly (readonly [Storage, object])[] = [
+    [storageAt(team, 'alice'), { message: /holds a share already/ }],
+    [{ save }, { message: /load is missing/, hint: /"Upgrade the library"/ }],
+    [{ save: (...given) => save(...given) }, { message: /load is missing/ }],
+  ];
+  for (const [storage, error] of cases) {
+    const call = { ...key, ...storage, session: team.newSession() };
+    await Promise.all([
+      assert.rejects(team.at('alice').keygen(call), { code: 'USAGE', ...error }),
+      assert.rejects(team.keygenAt('bob', { session: call.session }), { code: 'PEER_ABORTED' }),
+    ]);
+    const own = { ...imported, importer: 'alice', chainCode: 'new', session: team.newSession() } as const;
+    await assert.rejects(team.at('alice').importKey({ ...call, ...own }), { code: 'USAGE', ...error });
   }
   assert.deepEqual(team.disks, saved);
 });
@@ -116,28 +119,13 @@ test('a save that is given the previous share decides by itself, and may serve m
   assert.deepEqual(seen, [true, false, true, false]);
 });
 
-test('a device does not join a key with a save that has stored the share of another', async () => {
+test('a device does not join a key with a save that cannot refuse', async () => {
   using team = new Team(['alice', 'bob', 'carol']);
-  const save = team.saveAt('carol');
-  const atCarol = (name: string) => name === 'carol' && { save, share: undefined };
-  const [key] = await Promise.all(
-    team.each((name, call) => team.keygenAt(name, { ...call, threshold: 2, ...atCarol(name) })),
-  );
-  const joining = {
-    session: 'other',
-    timeout: 1000,
-    publicKey: imported.publicKey,
-    threshold: 2,
-    ...atCarol('carol'),
-  };
-  await assert.rejects(team.reshareAt('carol', joining), {
+  const joining = { session: 'join', timeout: 1000, parties: team.names, publicKey: imported.publicKey };
+  await assert.rejects(team.at('carol').reshare({ ...joining, save: team.saveAt('carol') }), {
     code: 'USAGE',
-    message: /has stored a share already/,
+    message: /load is missing/,
   });
-  const change = { publicKey: key!.publicKey, lost: ['carol'] };
-  await Promise.all(
-    team.each((name, call) => team.reshareAt(name, { ...call, ...change, ...atCarol(name) })),
-  );
 });
 
 test('a load that fails or disagrees ends the call with its cause, and nothing is saved', async () => {

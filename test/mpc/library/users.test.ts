@@ -10,7 +10,7 @@ import type { Sharing } from '#src/mpc/protocol/key-share.js';
 import { encodeFrame } from '#src/mpc/protocol/session/frames.js';
 import type { PairwiseSetup } from '#src/mpc/protocol/setup.js';
 import { flipBit, tamper } from '../../support/cheats/tamper.js';
-import { errorOf, idle } from '../../support/protocol/library.js';
+import { discard, errorOf, idle } from '../../support/protocol/library.js';
 import { codeOf, FIRST_SHARE, helloOf, SERVER, Server } from '../../support/protocol/library-server.js';
 import { beforeSealing } from '../../support/protocol/sealing.js';
 
@@ -97,7 +97,7 @@ test('a call that fails before its session tells the holders that it names, and 
 test('an import or a resharing that fails before its session tells its peers', async () => {
   using server = new Server();
   const [{ share }, { publicKey }] = (await server.both('keygen', 'ann', 'key')) as [Key, Key];
-  const options = { parties: [SERVER, 'ann', 'tablet'], publicKey, save() {}, ...FIRST_SHARE };
+  const options = { parties: [SERVER, 'ann', 'tablet'], publicKey, save: discard, ...FIRST_SHARE };
   server.inject('ben', helloOf('ben', 'other'));
   await errorOf(server.at(SERVER).reshare({ ...options, session: 'one', share }));
   assert.deepEqual(

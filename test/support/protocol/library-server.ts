@@ -51,7 +51,7 @@ export class Server implements Disposable {
   call(self: string, kind: Kind, user: string, session: string, more: object = {}): Promise<unknown> {
     const party = this.at(self);
     const share = this.#shares.get(`${user} ${self}`)!;
-    const save = (bytes: Uint8Array) => this.#shares.set(`${user} ${self}`, bytes);
+    const save = (bytes: Uint8Array, _previous?: Uint8Array) => this.#shares.set(`${user} ${self}`, bytes);
     if (kind === 'sign') return party.sign({ session, share, digest: DIGEST, ...more });
     if (kind === 'refresh') return party.refresh({ session, share, save, ...more });
     return party.keygen({ session, curve: 'P-256', parties: [user, SERVER], save, ...FIRST_SHARE, ...more });

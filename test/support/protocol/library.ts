@@ -16,6 +16,7 @@ import {
   type Save,
   type Signature,
   type SignOptions,
+  type Storage,
   type Transport,
 } from '#src/mpc/library/protocol.js';
 import { readShare } from '#src/mpc/library/share.js';
@@ -76,6 +77,17 @@ const confirm = (): boolean => true;
 /** The `recoveryPublicKeys` of holders that want no backups. */
 export const noBackups = (names: readonly string[]): Record<string, null> =>
   Object.fromEntries(names.map((name) => [name, null]));
+
+/** Lets `save` pass for a conditional one, so that a test needs no `load`, and may reuse its disks. */
+function trusted<T extends Storage>(options: T): T {
+  const { save } = options;
+  return typeof save === 'function'
+    ? { ...options, save: (share, previous) => save(share, previous) }
+    : options;
+}
+
+/** A `save` that stores nothing, and needs no `load`. */
+export const discard: Save = (_share, _previous) => {};
 
 export class Team implements Disposable {
   readonly names: readonly string[];
@@ -138,7 +150,7 @@ export class Team implements Disposable {
   }
 
   keygenAt(name: string, options: Partial<KeygenOptions> & CallOptions): Promise<Key> {
-    return this.at(name).keygen({ ...this.#newKey(name, options), ...options });
+    return this.at(name).keygen(trusted({ ...this.#newKey(name, options), ...options }));
   }
 
   signAt(name: string, options: Partial<SignOptions> & CallOptions): Promise<Signature> {
@@ -154,7 +166,7 @@ export class Team implements Disposable {
     options: Partial<ReshareOptions> & CallOptions & Pick<ReshareOptions, 'publicKey'>,
   ): Promise<Key> {
     const own = { parties: this.names, share: this.disks.get(name) ?? null, save: this.saveAt(name) };
-    return this.at(name).reshare({ ...own, ...this.#unlessReleased(name, { confirm }), ...options });
+    return this.at(name).reshare(trusted({ ...own, ...this.#unlessReleased(name, { confirm }), ...options }));
   }
 
   /** The first party is the importer, and only it gets `privateKey`. */
@@ -165,7 +177,7 @@ export class Team implements Disposable {
     const importer = this.names[0]!;
     const own = { ...this.#newKey(name, options), importer, chainCode: CHAIN_CODE };
     const privateKey = name === importer ? options.privateKey : undefined;
-    return this.at(name).importKey({ ...own, ...options, privateKey });
+    return this.at(name).importKey(trusted({ ...own, ...options, privateKey }));
   }
 
   /** Loses a device, and puts an empty one in its place. Returns the lost share. */
