@@ -20,6 +20,7 @@ import { IN_TOTO, PROVENANCE, pae, statement } from '../support/input/attestatio
 import { lacks } from '../support/input/content.js';
 import { TestAuthority } from '../support/network/certs.js';
 import { MockProxy } from '../support/network/http-proxy.js';
+import { AUDIENCE, CLAIMS, MockIssuer } from '../support/network/oidc-issuer.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { type Ended, LAUNCHER, start } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
@@ -98,7 +99,7 @@ async function approvedBy(ending: Promise<Ended>): Promise<string> {
     summary,
     ...fields.map(({ value }) => value),
   ]);
-  return [...shown, request.note].join('\n');
+  return [...shown, ...(request.clientClaims ? [request.clientClaims] : []), request.note].join('\n');
 }
 
 /** Starts the plug-in in the same way as cosign does. */
@@ -296,6 +297,42 @@ test('example: a second release replaces the first one completely, or leaves it 
   assert.match(String(sums), /^\w{64} {2}notes.txt\n$/);
   assert.ok(verify('sha256', sums!, key!, signature!));
   assert.ok(!readdirSync(daemons.cwd).some((name) => name.startsWith('.checksums')));
+});
+
+test('a pipeline signs the checksums of a large file with an OIDC token, whose claims are shown and recorded', {
+  skip,
+}, async () => {
+  using issuer = await MockIssuer.start('RS256');
+  write('issuer-ca.pem', issuer.ca);
+  const identity = [`--issuer=${issuer.url}`, '--issuer-ca=issuer-ca.pem', `--audience=${AUDIENCE}`];
+  const claims = CLAIMS.map((claim) => `--claim=${claim}`);
+  const added = await succeeds(
+    daemons.run('alice', 'clients', 'add', 'pipeline', '--keys=release', ...identity, ...claims),
+  );
+  assert.match(
+    added,
+    /^added pipeline, for tokens of https:.* with repository_id=123, ref=refs\/tags\/\*\n$/,
+  );
+
+  const { ECDSA_MPC_ACCESS_KEY_ID: _, ECDSA_MPC_SECRET_ACCESS_KEY: __, ...address } = https;
+  write('checksums', `${sha256(LARGE)}  shop.tar\n`);
+  write('token', await issuer.token());
+  const args = ['sign-blob', '--key=mpc://release', ...SIGN, '--bundle=checksums.bundle', 'checksums'];
+  const signing = launch('cosign', args, { ...address, ECDSA_MPC_TOKEN_COMMAND: 'cat token' }).ended;
+  const shownClaims = 'repository_id=123 ref=refs/tags/v1.4';
+  await daemons.waiting('bob');
+  assert.ok((await succeeds(daemons.run('bob', 'requests'))).includes(`as alice reports it: ${shownClaims}`));
+  assert.ok((await approvedBy(signing)).includes(shownClaims));
+  await cosign('verify-blob', '--key=release.pub', ...VERIFY, '--bundle=checksums.bundle', 'checksums');
+  for (const party of PARTIES)
+    assert.ok(readFileSync(join(daemons.cwd, 'state', party, 'audit.log'), 'utf8').includes(shownClaims));
+
+  const errorWith = (more: Environment) =>
+    errorOf(plugIn('release', 'publicKey', {}, '', { ...address, ...more }));
+  const ofBranch = await issuer.token({ ref: 'refs/heads/main' });
+  assert.match(await errorWith({ ECDSA_MPC_TOKEN: ofBranch }), /no client of this party has/);
+  assert.match(await errorWith({ ECDSA_MPC_TOKEN_COMMAND: 'exit 7' }), /COMMAND has ended with status 7/);
+  assert.match(await errorWith({ ...https, ECDSA_MPC_TOKEN: ofBranch }), /names two clients/);
 });
 
 test('an approver at the command line sees the name of the key', async () => {

@@ -246,11 +246,22 @@ export const requesterOf = ({
 }) => (client === undefined ? from : `${from} (client ${client})`);
 
 /**
- * Formats the note that the requester has attached to a request. The note is labelled as unverified, because
- * nobody has checked that it is true. The result may be a very long line, which the caller must break.
+ * Formats the claims of the client's token, and the note that the requester has attached to a request. The
+ * note is labelled as unverified, because nobody has checked that it is true. A line may be very long, and the
+ * caller must break it.
  */
-export const noteLines = ({ note }: { readonly note?: string | undefined }): string[] =>
-  note === undefined ? [] : [`  note (unverified): ${quotedText(note, Number.POSITIVE_INFINITY)}`];
+export const noteLines = ({
+  from,
+  clientClaims,
+  note,
+}: {
+  readonly from?: PartyName;
+  readonly clientClaims?: string | undefined;
+  readonly note?: string | undefined;
+}): string[] => [
+  ...(clientClaims === undefined ? [] : [`  client's token, as ${from} reports it: ${clientClaims}`]),
+  ...(note === undefined ? [] : [`  note (unverified): ${quotedText(note, Number.POSITIVE_INFINITY)}`]),
+];
 
 /**
  * Formats the events of a daemon. Most request ids are shortened. That is safe here, because nobody approves

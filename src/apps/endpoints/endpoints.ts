@@ -8,6 +8,7 @@ import type { Status } from '../../signer/api/schemas.js';
 import type { ConsoleAddress, MonitorAddress, Settings } from '../../signer/config/settings.js';
 import { restartNeededError } from '../../signer/daemon/host.js';
 import { consoleIdentity } from '../../signer/network/console-identity.js';
+import type { CurrentProxy } from '../../signer/network/http-proxy.js';
 import type { TransportLogger } from '../../signer/network/log.js';
 import type { ClientsContext } from '../../signer/service/clients/session.js';
 import type { Service } from '../../signer/service/service.js';
@@ -30,6 +31,7 @@ export interface EndpointContext {
   readonly clientsContext: ClientsContext;
   readonly nodes: Nodes;
   readonly payments: Payments;
+  readonly proxy: CurrentProxy;
   readonly version: string;
   readonly logger: TransportLogger;
   /** Reads the party's certificate and key. */
@@ -118,13 +120,14 @@ const LISTEN: {
     return await Pkcs11Server.listen(endpointSettings, service, problemReporterFor(logger, 'pkcs11'));
   },
 
-  async api(address, { clientsContext, nodes, payments, identity, version, logger, metrics }) {
+  async api(address, { clientsContext, nodes, payments, identity, proxy, version, logger, metrics }) {
     const { serveApplications } = await import('./http/server.js');
     const server = await serveApplications({
       address,
       identity: address.tls ? identity() : undefined,
       context: clientsContext,
       ethereum: { nodes, transactions: payments.transactions },
+      proxy,
       version,
       log: (access) => {
         metrics?.answered(access.status);

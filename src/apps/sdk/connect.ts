@@ -28,12 +28,11 @@ import { signatureOf } from '../../mpc/crypto/signatures/described.js';
 import type { AccountStatement } from '../../signer/public-types/account-statement.js';
 import type { Payment } from '../../signer/public-types/payment.js';
 import type {
-  ApiAddress,
   Descriptors,
   DetachedRequest,
   Endpoint,
-  HttpsAddress,
   LastingRequest,
+  NetworkAddress,
   PublicKeyDetails,
   RequestFilter,
   SdkSignResult,
@@ -76,6 +75,7 @@ export type {
   LastingRequest,
   RequestFilter,
   RequestState,
+  TokenAddress,
 } from './endpoint.js';
 export type {
   Balance,
@@ -155,7 +155,7 @@ interface SignOverload<Options = Omit<SignOptions, 'detach'> & { readonly detach
 }
 type DetachedOverload = SignOverload<DetachOptions, DetachedRequest>;
 
-type Address = SocketAddress | HttpsAddress | ApiAddress;
+type Address = SocketAddress | NetworkAddress;
 
 /**
  * Creates a client for the daemon at `address`. Throws `USAGE` if the address is invalid. The daemon is not
@@ -171,11 +171,11 @@ export async function connect(address: Address | readonly Address[]): Promise<Se
 }
 
 function partyAt(address: Address): Party {
-  const hint = 'give { url, secret }, { url, accessKeyId, secretAccessKey } or { socket }';
+  const hint = 'give { url, secret }, { url, token }, { url, accessKeyId, secretAccessKey } or { socket }';
   checkArgument(isObject(address), 'the address of the daemon is not an object', hint);
   const { socket } = address as Partial<SocketAddress>;
   if (socket === undefined) {
-    const endpoint = new HttpsEndpoint(address as HttpsAddress | ApiAddress);
+    const endpoint = new HttpsEndpoint(address as NetworkAddress);
     return { name: endpoint.base, endpoint };
   }
   checkArgument(typeof socket === 'string' && /^[^\0]+$/.test(socket), 'the socket is not a path', hint);

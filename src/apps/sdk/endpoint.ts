@@ -113,6 +113,17 @@ export interface ApiAddress extends Pick<HttpsAddress, 'url' | 'ca'> {
   readonly secret: string;
 }
 
+/** The HTTPS address of a daemon, for an API client that has an OIDC identity in place of a secret. */
+export interface TokenAddress extends Pick<HttpsAddress, 'url' | 'ca'> {
+  /**
+   * The OIDC token, or a function that gets a new one. The SDK calls it at first, and whenever the daemon
+   * refuses the last token. Give a function if approvers may take longer than a token lasts.
+   */
+  readonly token: string | (() => string | Promise<string>);
+}
+
+export type NetworkAddress = HttpsAddress | ApiAddress | TokenAddress;
+
 export interface PublicKeyDetails {
   readonly keyId: string;
   readonly curve: string;

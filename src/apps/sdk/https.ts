@@ -21,12 +21,12 @@ import { connectOptions } from '../../signer/network/connect-options.js';
 import { REQUEST_STATES } from '../../signer/public-types/request-states.js';
 import { TRANSACTION_STATES } from '../../signer/public-types/sent-transaction.js';
 import { isUnanswered, MAX_UNREACHABLE_MILLIS, pollUntilEnded, unanswered } from '../endpoints/poll.js';
+import { type Credential, credentialOf, hasSecret } from './credential.js';
 import {
-  type ApiAddress,
   type DetachedRequest,
   type Endpoint,
-  type HttpsAddress,
   type LastingRequest,
+  type NetworkAddress,
   type PublicKeyDetails,
   type RequestFilter,
   type SdkSignResult,
@@ -139,7 +139,7 @@ export class HttpsEndpoint implements Endpoint {
    * appears in error messages.
    */
   readonly base: string;
-  readonly #authorization: string;
+  readonly #credential: Credential;
   readonly #ca: string | undefined;
   readonly #agentFor: ((url: URL, signal: AbortSignal | undefined) => Agent) | undefined;
 
@@ -147,10 +147,7 @@ export class HttpsEndpoint implements Endpoint {
    * Throws `USAGE` if the address is invalid. `agentFor` returns the agent for one call, in place of the
    * global agent of Node.js.
    */
-  constructor(
-    address: HttpsAddress | ApiAddress,
-    agentFor?: (url: URL, signal: AbortSignal | undefined) => Agent,
-  ) {
+  constructor(address: NetworkAddress, agentFor?: (url: URL, signal: AbortSignal | undefined) => Agent) {
     const { url, ca } = address;
     const parsed = URL.canParse(url) ? new URL(url) : undefined;
     const isLocal = hasSecret(address) && parsed?.protocol === 'http:' && parsed.hostname === '127.0.0.1';
@@ -162,7 +159,7 @@ export class HttpsEndpoint implements Endpoint {
     const path = parsed.pathname.replace(/\/+$/, '');
     // Drop a path of just `/v1`. That is the prefix of the daemon's own routes, and not the path of a proxy.
     this.base = parsed.origin + (path === '/v1' ? '' : path);
-    this.#authorization = `Bearer ${tokenOf(address)}`;
+    this.#credential = credentialOf(address);
     this.#ca = ca;
     this.#agentFor = agentFor;
   }
@@ -259,12 +256,12 @@ export class HttpsEndpoint implements Endpoint {
     });
   }
 
-  async #call<T>(
-    schema: z.ZodType<T>,
+  async #send(
     { method, path, body, signal, maxBytes = MAX_ANSWER_BYTES }: HttpCall,
-  ): Promise<T> {
+    bearer: string,
+  ): Promise<HttpReply> {
     const headers = {
-      authorization: this.#authorization,
+      authorization: `Bearer ${bearer}`,
       ...(body && { 'content-type': 'application/json' }),
     };
     const agent = this.#agentFor?.(new URL(this.base), signal);
@@ -277,7 +274,7 @@ export class HttpsEndpoint implements Endpoint {
       signal,
       timeout: IDLE_TIMEOUT_MILLIS,
     };
-    const reply = await exchange(this.base + path, options, body && JSON.stringify(body), maxBytes).catch(
+    return await exchange(this.base + path, options, body && JSON.stringify(body), maxBytes).catch(
       (cause) => {
         signal?.throwIfAborted();
         throw lostResponseError(
@@ -287,6 +284,22 @@ export class HttpsEndpoint implements Endpoint {
         );
       },
     );
+  }
+
+  /** A failure counts as a lost response, so that a wait outlasts a short outage of the token's issuer. */
+  #bearer(): Promise<string> {
+    return this.#credential.bearer().catch((cause) => {
+      if (cause instanceof MpcError) throw cause;
+      throw lostResponseError('the function `token` has failed', 'its error is the cause of this one', cause);
+    });
+  }
+
+  async #call<T>(schema: z.ZodType<T>, call: HttpCall): Promise<T> {
+    const bearer = await this.#bearer();
+    let reply = await this.#send(call, bearer);
+    // A call that is not authenticated has had no effect, so it is safe to repeat.
+    if (reply.status === 401 && this.#credential.refused(bearer))
+      reply = await this.#send(call, await this.#bearer());
     const value = jsonOf(reply.text, `the answer from ${this.base}`, 'UNREACHABLE');
     const { data: answer } = schema.safeParse(value);
     if (reply.status < 300 && answer !== undefined) return answer;
@@ -300,31 +313,6 @@ export class HttpsEndpoint implements Endpoint {
     if (reply.status === 503 && error.state === undefined) busyErrors.add(thrown);
     throw thrown;
   }
-}
-
-/** An address without any credentials counts too, so that its error names `secret`. */
-const hasSecret = (address: HttpsAddress | ApiAddress): address is ApiAddress =>
-  ('secret' in address || !('accessKeyId' in address)) &&
-  (address as Partial<HttpsAddress>).secretAccessKey === undefined;
-
-/** Returns the bearer token. Throws `USAGE` if the credentials are malformed. */
-function tokenOf(address: HttpsAddress | ApiAddress): string {
-  if (hasSecret(address)) {
-    checkArgument(
-      typeof address.secret === 'string' && /^\w+\.[!-~]+$/.test(address.secret.trim()),
-      'secret is missing, or does not have the form ID.SECRET',
-      'join the access key id and the secret access key of `ecdsa-mpc clients add` with a dot',
-    );
-    return address.secret.trim();
-  }
-  const { accessKeyId, secretAccessKey } = address;
-  for (const [name, value] of Object.entries({ accessKeyId, secretAccessKey }))
-    checkArgument(
-      typeof value === 'string' && /^[!-~]+$/.test(value.trim()),
-      `${name} is missing, or has invalid characters`,
-      'give the value as `ecdsa-mpc clients add` has shown it',
-    );
-  return `${accessKeyId.trim()}.${secretAccessKey.trim()}`;
 }
 
 const bodyOf = ({ items, ...params }: SignParams): object => ({

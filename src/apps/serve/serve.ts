@@ -394,6 +394,7 @@ class DaemonServer implements ServiceControl {
     return {
       ...{ service, clientsContext, nodes, payments, version, logger, sessions },
       identity: () => loadIdentity(this.#party.cluster, self),
+      proxy: () => this.#proxy,
       metrics: this.#metrics,
       status: () => this.#status(),
       isStopping: () => signal.aborted,

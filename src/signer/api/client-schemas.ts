@@ -1,6 +1,6 @@
 /** The schemas of the commands for API clients. */
 import { z } from 'zod';
-import { DAY_MILLIS, MAX_KEEP_DAYS } from '../../core/duration.js';
+import { DAY_MILLIS, MAX_KEEP_DAYS, MAX_PERIOD_DAYS } from '../../core/duration.js';
 import { oneOf } from '../../policy/fields.js';
 import { pathPattern } from '../../policy/rules/paths.js';
 import { clientNameField, kindsField } from '../party/request-fields.js';
@@ -25,6 +25,34 @@ export const MAX_KEEP_MILLIS = MAX_KEEP_DAYS * DAY_MILLIS;
 /** The client name under which the daemon's built-in ssh-agent makes its requests. */
 export const SSH_AGENT = 'ssh-agent';
 
+/** How long a secret is valid, in milliseconds. Null means for ever. */
+export const lifetimeField = z
+  .int()
+  .min(1)
+  .max(MAX_PERIOD_DAYS * DAY_MILLIS)
+  .nullable();
+
+/** A JSON Web Key Set. */
+export const jwksField = z.string().max(32_000, 'has more than 32,000 characters');
+
+const asciiText = z
+  .string()
+  .regex(/^[ -~]{1,255}$/, 'cannot be used: take 1 to 255 printable ASCII characters');
+
+export const identityDescription = z.strictObject({
+  issuer: asciiText,
+  audience: asciiText,
+  /** Each is `NAME=PATTERN`. Several patterns for one name are alternatives. */
+  claims: z.array(asciiText.regex(/^[^= ]+=./, 'is not of the form NAME=VALUE')).max(32),
+});
+
+const newIdentity = identityDescription.extend({
+  jwks: jwksField.optional(),
+  /** CA certificates, in PEM. */
+  ca: z.string().max(16_000).optional(),
+});
+export type NewIdentity = z.output<typeof newIdentity>;
+
 export const newClient = z.strictObject({
   name: clientNameField.refine((name) => name !== SSH_AGENT, 'is the name of the ssh-agent'),
   /** The keys to grant, each given by its name or by the first digits of its id. */
@@ -40,7 +68,13 @@ export const newClient = z.strictObject({
    * keys derived from them.
    */
   path: oneOf(pathPattern).optional(),
+  lifetime: lifetimeField.optional(),
   webhook: z.string().max(2_000).optional(),
   /** CA certificates, in PEM. */
   webhookCa: z.string().max(16_000).optional(),
 });
+
+/** A client that has no secret, and authenticates with OIDC tokens. */
+export const newOidcClient = newClient.omit({ lifetime: true }).extend({ identity: newIdentity });
+
+export type NewClient = z.output<typeof newClient> & { readonly identity?: NewIdentity };

@@ -14,7 +14,14 @@ import { backupField } from '../party/backups/backup-field.js';
 import { madeBackupField, resultHead, sharingFields } from '../party/operations/results.js';
 import { keyField } from '../party/request-fields.js';
 import { APPROVAL_COMMANDS } from './approval-schemas.js';
-import { MAX_KEEP_MILLIS, newClient } from './client-schemas.js';
+import {
+  identityDescription,
+  jwksField,
+  lifetimeField,
+  MAX_KEEP_MILLIS,
+  newClient,
+  newOidcClient,
+} from './client-schemas.js';
 import { DRY_RUN_COMMANDS } from './dry-run-schemas.js';
 import { DURABLE_COMMANDS, requestIdField as id } from './durable-schemas.js';
 import { FREEZE_COMMANDS } from './freeze-schemas.js';
@@ -48,6 +55,8 @@ const requestDescription = z.strictObject({
   from: party,
   /** The client on whose behalf the party `from` makes the request, according to that party. */
   client: z.string().optional(),
+  /** The claims of that client's OIDC token, according to that party. */
+  clientClaims: z.string().optional(),
   /** The requester's note. It is neither verified nor escaped. */
   note: z.string().optional(),
   since: time,
@@ -313,6 +322,10 @@ export const COMMANDS = {
           may: z.array(z.string()),
           /** The patterns of the derivation paths to which the client is restricted. */
           path: z.array(z.string()).optional(),
+          /** Set if the client authenticates with OIDC tokens. */
+          identity: identityDescription.optional(),
+          /** When its secret expires, or has expired. */
+          expires: z.iso.datetime().optional(),
           webhook: z.string().optional(),
           /** During a rotation: when the last old secret of the client, or of its webhook, expires. */
           oldSecretUntil: z.iso.datetime().optional(),
@@ -332,7 +345,20 @@ export const COMMANDS = {
       accessKeyId: z.string(),
       /** The secret is shown only in this result. */
       secretAccessKey: z.string(),
+      expires: z.iso.datetime().optional(),
       /** The secret of the client's webhook. It is also shown only in this result. */
+      webhookSecret: z.string().optional(),
+    }),
+  },
+  'add-oidc-client': {
+    route: 'socket',
+    waitsFor: 'nothing',
+    params: newOidcClient,
+    result: z.strictObject({
+      event: z.literal('client-added'),
+      party,
+      name: z.string(),
+      /** The secret of the client's webhook. It is shown only in this result. */
       webhookSecret: z.string().optional(),
     }),
   },
@@ -344,6 +370,7 @@ export const COMMANDS = {
       name: z.string(),
       /** How long the old secret stays valid, in milliseconds. */
       keepOld: z.int().min(0).max(MAX_KEEP_MILLIS),
+      lifetime: lifetimeField.optional(),
       webhook: z.boolean().optional(),
     }),
     result: z.strictObject({
@@ -354,8 +381,16 @@ export const COMMANDS = {
       /** The new secret is one of these two. It is shown only in this result. */
       secretAccessKey: z.string().optional(),
       webhookSecret: z.string().optional(),
+      expires: z.iso.datetime().optional(),
       oldSecretUntil: z.iso.datetime(),
     }),
+  },
+  /** Replaces the public keys with which a client's OIDC tokens are verified. */
+  'replace-issuer-keys': {
+    route: 'socket',
+    waitsFor: 'nothing',
+    params: z.strictObject({ name: z.string(), jwks: jwksField }),
+    result: z.strictObject({ event: z.literal('issuer-keys-replaced'), party, name: z.string() }),
   },
   /** Revokes all old secrets of a client and its webhook. */
   'finish-rotation': {

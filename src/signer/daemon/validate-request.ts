@@ -74,7 +74,8 @@ export interface ValidRequest extends ReceivedRequest {
 
 export function describeRequest(from: PartyName, content: OperationRequest): ReceivedRequest {
   const operation = operationOf(content.operation);
-  const facts = { client: content.client ?? undefined, note: content.note, ...operation.facts(content) };
+  const { client, clientClaims, note } = content;
+  const facts = { client: client ?? undefined, clientClaims, note, ...operation.facts(content) };
   const id = requestId(identityOf({ from, content, operation, facts }));
   const { length: bytes } = encodeRequest(content);
   return { id, from, made: timeOf(content.nonce), content, operation, facts, bytes };
@@ -342,11 +343,12 @@ export const sessionKindOf = ({ id, operation, facts: { key, quorum, receivers }
  */
 export function approvalRequest(request: ValidRequest): ApprovalRequest {
   const { id, from, content, operation, facts, shownAt, messages, total } = request;
-  const { summary, client, note, lot: batchOperation, key, quorum, receivers } = facts;
+  const { summary, client, clientClaims, note, lot: batchOperation, key, quorum, receivers } = facts;
   return {
     id,
     from,
     client,
+    clientClaims,
     note,
     operation: operation.name,
     summary,

@@ -314,6 +314,8 @@ export type DaemonEvent =
       readonly from: PartyName;
       /** The API client that submitted the request, as reported by `from`. */
       readonly client?: string | undefined;
+      /** The claims of that client's OIDC token, as reported by `from`. */
+      readonly clientClaims?: string | undefined;
       /** The requester's note, unverified. */
       readonly note?: string | undefined;
       readonly operation: string;

@@ -253,6 +253,8 @@ export interface RequestSummaryFields {
   readonly summary: string;
   /** The client that made the request, as reported by the initiator. */
   readonly client?: string | undefined;
+  /** The claims of that client's OIDC token, as reported by the initiator. */
+  readonly clientClaims?: string | undefined;
   /** The requester's note, which is not verified. */
   readonly note?: string | undefined;
   /** The ids of the earlier requests that this request replaces. */

@@ -52,6 +52,8 @@ export const idempotencyKeyField = z
   .string()
   .regex(/^[\x20-\x7e]{1,255}$/, 'cannot be used: take 1 to 255 printable ASCII characters, such as a UUID');
 
+export const MAX_CLIENT_CLAIMS_LENGTH = 1_000;
+
 export const commonRequestFields = {
   nonce: bytesField(16),
   /**
@@ -59,6 +61,12 @@ export const commonRequestFields = {
    * request.
    */
   client: clientNameField.nullable(),
+  /** The claims of the OIDC token with which the client has authenticated, as reported by the initiator. */
+  clientClaims: z
+    .string()
+    .max(MAX_CLIENT_CLAIMS_LENGTH)
+    .regex(/^[ -~]+$/)
+    .exactOptional(),
   note: noteField.min(1).exactOptional(),
   /** The caller's idempotency key. Peers only record it, so that it can be found if the initiator is lost. */
   idempotencyKey: idempotencyKeyField.exactOptional(),

@@ -30,7 +30,9 @@ import { waitsFor } from './approvals/waits-for.js';
 import { backUpAllAtDaemon } from './backups/backup-all.js';
 import { backupStatus } from './backups/backup-status.js';
 import { createBackup } from './backups/create-backup.js';
-import { secretText } from './clients/clients.js';
+import { addClient } from './clients/add.js';
+import { expiryOf, secretText } from './clients/clients.js';
+import { oldSecretsEnd } from './clients/rotation.js';
 import { webhookSecretText } from './clients/webhook.js';
 import {
   describeForApprovers,
@@ -139,35 +141,36 @@ const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
     party: self,
     clients: clients.describe(clock.now()),
   }),
-  'add-client'({ context: { self, record }, clients }, params) {
-    const client = clients.add(params);
-    const { name, accessKeyId, webhook, keys, kinds, may, path } = client;
-    record({
-      event: 'client-added',
-      client: name,
-      keys: keys.map(printId),
-      kinds,
-      may,
-      path: path ?? undefined,
-    });
-    return {
-      event: 'client-added',
-      party: self,
-      name,
-      accessKeyId,
-      secretAccessKey: secretText(client),
-      webhookSecret: webhook ? webhookSecretText(webhook) : undefined,
-    };
+  'add-client'(parts, params) {
+    const { client, result } = addClient(parts, params);
+    const { accessKeyId, secret } = client;
+    return { ...result, accessKeyId, secretAccessKey: secretText(secret!), expires: expiryOf(client) };
   },
-  'rotate-client'({ context: { self, record, clock }, clients }, { name, keepOld, webhook }) {
+  'add-oidc-client': (parts, params) => addClient(parts, params).result,
+  'rotate-client'({ context: { self, record, clock }, clients }, { name, keepOld, lifetime, webhook }) {
     const now = clock.now();
     const secret = webhook
       ? { webhookSecret: webhookSecretText(clients.rotateWebhook(name, now, keepOld)) }
-      : { secretAccessKey: secretText(clients.rotate(name, now, keepOld)) };
-    const oldSecretUntil = new Date(now.getTime() + keepOld).toISOString();
-    record({ event: 'client-rotated', client: name, secret: webhook ? 'webhook' : 'access', oldSecretUntil });
-    const { accessKeyId } = clients.named(name);
-    return { event: 'client-rotated', party: self, name, accessKeyId, ...secret, oldSecretUntil };
+      : { secretAccessKey: secretText(clients.rotate(name, now, keepOld, lifetime).secret!) };
+    const client = clients.named(name);
+    const times = {
+      expires: webhook ? undefined : expiryOf(client),
+      oldSecretUntil: oldSecretsEnd(webhook ? client.webhook! : client, now) ?? now.toISOString(),
+    };
+    record({ event: 'client-rotated', client: name, secret: webhook ? 'webhook' : 'access', ...times });
+    return {
+      event: 'client-rotated',
+      party: self,
+      name,
+      accessKeyId: client.accessKeyId,
+      ...secret,
+      ...times,
+    };
+  },
+  'replace-issuer-keys'({ context: { self, record }, clients }, { name, jwks }) {
+    clients.replaceIssuerKeys(name, jwks);
+    record({ event: 'issuer-keys-replaced', client: name });
+    return { event: 'issuer-keys-replaced', party: self, name };
   },
   'finish-rotation'({ context: { self, record }, clients }, { name }) {
     clients.finishRotation(name);

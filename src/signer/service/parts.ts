@@ -75,6 +75,8 @@ export type PublicParts = Omit<ServiceParts, 'context'> & { readonly context: Pu
 export interface User extends Pick<RequestCaller, 'emit' | 'signal'> {
   /** The name of the client. Missing for the operator. */
   readonly client?: string | undefined;
+  /** The claims of the OIDC token with which the client has authenticated this call. */
+  readonly clientClaims?: string | undefined;
   /** The person who acts on a console, and has confirmed the call with a passkey. */
   readonly by?: string | undefined;
 }

@@ -49,7 +49,10 @@ async function serve(
   return (client) => (line, body, more) =>
     new Promise((resolve, reject) => {
       const [method, path] = line.split(' ');
-      const headers = { authorization: `Bearer ${client.accessKeyId}.${secretText(client)}`, ...more };
+      const headers = {
+        authorization: `Bearer ${client.accessKeyId}.${secretText(client.secret!)}`,
+        ...more,
+      };
       const options = {
         method,
         path,
@@ -123,7 +126,7 @@ test('a request signature must cover the Idempotency-Key header', async () => {
   const pair = await DurablePair.of(shared);
   const shop = pair.addClient('shop');
   const call = (await serve(pair))(shop);
-  const credentials = { accessKeyId: shop.accessKeyId, secretAccessKey: secretText(shop) };
+  const credentials = { accessKeyId: shop.accessKeyId, secretAccessKey: secretText(shop.secret!) };
   const signer = new SignatureV4({ credentials, region: 'x', service: 'kms', sha256: Sha256 });
   const params = paramsOf('pay', { detach: true });
   const signed = async (more: Record<string, string>) => {

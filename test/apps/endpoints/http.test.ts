@@ -11,6 +11,7 @@ import { connect } from 'node:tls';
 import { Sha256 } from '@smithy/core/checksum';
 import { SignatureV4 } from '@smithy/signature-v4';
 import { type ApiLimits, serveApplications } from '#src/apps/endpoints/http/server.js';
+import { connect as connectSdk } from '#src/apps/sdk/connect.js';
 import { assembleService } from '#src/apps/serve/assemble-service.js';
 import { toHex } from '#src/core/bytes.js';
 import { OPERATION_NAMES } from '#src/policy/operations.js';
@@ -27,6 +28,7 @@ import {
   undecided,
 } from '../../support/daemons/daemons.js';
 import { type Credentials, TestAuthority } from '../../support/network/certs.js';
+import { AUDIENCE, CLAIMS, MockIssuer } from '../../support/network/oidc-issuer.js';
 import { mismatchOf } from '../../support/network/openapi.js';
 
 const TIMEOUT = { timeout: 60_000 };
@@ -101,7 +103,7 @@ const call = (port: number, path: string, { method = 'POST', headers = {}, body 
   });
 
 const bearer = (client: Client) => ({
-  authorization: `Bearer ${client.accessKeyId}.${secretText(client)}`,
+  authorization: `Bearer ${client.accessKeyId}.${secretText(client.secret!)}`,
 });
 
 const callKms = (port: number, client: Client, command: string, params: object) =>
@@ -211,11 +213,13 @@ test('an old secret works in every way of authentication, until its time is over
   const { clients, context } = alice;
   const client = clients.add({ name: 'rotated', keys: [], may: ['keygen'] });
   const { accessKeyId } = client;
-  const secrets = [secretText(client)];
+  const secrets = [secretText(client.secret!)];
   const HOUR = 3_600_000;
   /** Rotates the secret as if that had happened `ago` milliseconds earlier. */
   const rotate = (keep: number, ago = 0) =>
-    secrets.push(secretText(clients.rotate('rotated', new Date(context.clock.now().getTime() - ago), keep)));
+    secrets.push(
+      secretText(clients.rotate('rotated', new Date(context.clock.now().getTime() - ago), keep).secret!),
+    );
   async function isAccepted(secretAccessKey: string): Promise<boolean> {
     const signer = new SignatureV4({
       credentials: { accessKeyId, secretAccessKey },
@@ -265,7 +269,7 @@ test('an old secret works in every way of authentication, until its time is over
 
 test('a signed request is executed only once', TIMEOUT, async () => {
   const port = await serve();
-  const credentials = { accessKeyId: shop.accessKeyId, secretAccessKey: secretText(shop) };
+  const credentials = { accessKeyId: shop.accessKeyId, secretAccessKey: secretText(shop.secret!) };
   const signer = new SignatureV4({ credentials, region: 'x', service: 'kms', sha256: Sha256 });
   const signed = async (path: string, body: string, signingDate = new Date()) => {
     const headers = { host: `localhost:${port}` };
@@ -321,7 +325,7 @@ const respond = (port: number, method: string, path: string, headers = {}, agent
 
 test('the Bearer scheme is case-insensitive, and a 401 response names the scheme', TIMEOUT, async () => {
   const port = await serve();
-  const token = `${shop.accessKeyId}.${secretText(shop)}`;
+  const token = `${shop.accessKeyId}.${secretText(shop.secret!)}`;
   for (const [authorization, status, challenge] of [
     [`bearer ${token}`, 200, undefined],
     [`BEARER  ${token}`, 200, undefined],
@@ -435,3 +439,55 @@ test(
     assert.ok((await respond(port, 'GET', '/v1/keys', bearer(shop), own)).isReused);
   },
 );
+
+test('an expired secret opens no endpoint, and a rotation does not bring it back', TIMEOUT, async () => {
+  const port = await serve();
+  const { clients, context } = alice;
+  const now = context.clock.now();
+  const params = {
+    name: 'expiring',
+    keys: shop.keys.map(toHex),
+    may: ['sign' as const],
+    lifetime: 3_600_000,
+  };
+  const client = clients.add(params, new Date(now.getTime() - params.lifetime));
+  const headers = bearer(client);
+  const refused = await call(port, '/v1/keys', { headers });
+  assert.deepEqual([refused.status, refused.body.code], [401, 'FORBIDDEN']);
+  assert.match(String(refused.body.message), /the secret of the client expiring expired at /);
+  assert.equal((await call(port, '/v1/ethereum/1', { headers })).status, 401);
+  assert.match(String((await callKms(port, client, 'ListKeys', {})).body.message), /expired/);
+
+  clients.rotate('expiring', now, 60_000);
+  assert.deepEqual(client.expiry, { until: now.getTime() + params.lifetime, lifetime: params.lifetime });
+  assert.equal((await call(port, '/v1/keys', { headers: bearer(client) })).status, 200);
+  assert.equal((await call(port, '/v1/keys', { headers })).status, 401);
+  assert.equal(clients.rotate('expiring', now, 0, null).expiry, null);
+});
+
+test('an OIDC token signs, a bad one gets 401, and the SDK fetches the next one', TIMEOUT, async () => {
+  const port = await serve();
+  using issuer = await MockIssuer.start();
+  const identity = { issuer: issuer.url, audience: AUDIENCE, claims: CLAIMS, jwks: issuer.jwks };
+  const client = alice.clients.add({ name: 'ci', keys: shop.keys.map(toHex), may: ['sign'], identity });
+  const statusOf = async (token: string): Promise<number> =>
+    (await call(port, '/v1/keys', { headers: { authorization: `Bearer ${token}` } })).status;
+  const expired = await issuer.token({ exp: 1 });
+  const huge = await issuer.token({ more: 'x'.repeat(50_000) });
+  for (const token of [expired, huge, await issuer.token({ aud: 'x' }), `${client.accessKeyId}.`, '..'])
+    assert.equal(await statusOf(token), 401);
+  assert.throws(() => alice.clients.rotate('ci', new Date(), 0), { message: /no secret/ });
+
+  const tokens = [expired, await issuer.token()];
+  const url = `https://localhost:${port}`;
+  const key = await (await connectSdk({ url, ca, token: async () => tokens.shift()! })).key();
+  await key.sign({ message: Buffer.from('a release') });
+  await assert.rejects((await connectSdk({ url, ca, token: expired })).key(), { message: /expired/ });
+
+  await issuer.addKey();
+  assert.equal(await statusOf(await issuer.token()), 401);
+  alice.clients.replaceIssuerKeys('ci', issuer.jwks);
+  assert.equal(await statusOf(await issuer.token()), 200);
+  alice.clients.remove('ci');
+  assert.equal(await statusOf(await issuer.token()), 401);
+});

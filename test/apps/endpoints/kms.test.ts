@@ -88,7 +88,7 @@ const clientOf = (keys: string[], may: Permission[] = ['sign'], kinds?: MessageT
 const maker = (kinds?: MessageTypeName[]): Client => clientOf(['notes'], ['sign', 'keygen'], kinds);
 
 function kmsOf(client: Client, config: KMSClientConfig = {}): KMS {
-  const credentials = { accessKeyId: client.accessKeyId, secretAccessKey: secretText(client) };
+  const credentials = { accessKeyId: client.accessKeyId, secretAccessKey: secretText(client.secret!) };
   const endpoint = `http://${HOST}:${port}`;
   const kms = new KMS({ region: 'local', endpoint, credentials, maxAttempts: 1, ...config });
   closers.unshift(() => kms.destroy());
@@ -130,7 +130,7 @@ function signed(client: Client, command: string, body: string, time = new Date()
   const canonical = ['POST', '/', '', ...lines, '', names.join(';'), sha256(body).toString('hex')].join('\n');
   const scope = [basicTime(time).slice(0, 8), 'local', 'kms', 'aws4_request'];
   const text = ['AWS4-HMAC-SHA256', basicTime(time), scope.join('/'), sha256(canonical).toString('hex')];
-  let mac: Buffer = Buffer.from(`AWS4${secretText(client)}`);
+  let mac: Buffer = Buffer.from(`AWS4${secretText(client.secret!)}`);
   for (const part of [...scope, text.join('\n')]) mac = createHmac('sha256', mac).update(part).digest();
   const credential = `Credential=${client.accessKeyId}/${scope.join('/')}`;
   const authorization = `AWS4-HMAC-SHA256 ${credential}, SignedHeaders=${names.join(';')}, Signature=${mac.toString('hex')}`;

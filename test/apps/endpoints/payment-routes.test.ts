@@ -28,7 +28,7 @@ after(async () => {
   shared[Symbol.dispose]();
 });
 const url = `http://127.0.0.1:${server.port}`;
-const secret = `${client.accessKeyId}.${secretText(client)}`;
+const secret = `${client.accessKeyId}.${secretText(client.secret!)}`;
 
 const order = { id: 'a', chain: 1, asset: 'ETH', to: 'Acme', amount: '1' };
 const since = new Date(0).toISOString();
@@ -150,7 +150,7 @@ test('the SDK submits 1,000 payments with long notes, and reads all pages', asyn
 });
 
 test('a captured speed-up or cancellation cannot be replayed, while `pay` can be repeated', async () => {
-  const credentials = { accessKeyId: client.accessKeyId, secretAccessKey: secretText(client) };
+  const credentials = { accessKeyId: client.accessKeyId, secretAccessKey: secretText(client.secret!) };
   const signer = new SignatureV4({ credentials, region: 'local', service: 'kms', sha256: Sha256 });
   for (const [path, params, again] of [
     ['/v1/payments/a/speed-up', {}, 401],

@@ -75,7 +75,7 @@ before(async () => {
   await daemons.start('bob', { approval });
   const { clients } = await daemons.start('alice');
   const client = clients.add({ name: 'shop', keys: [keyId], may: ['sign'] });
-  credentials = { accessKeyId: client.accessKeyId, secretAccessKey: secretText(client) };
+  credentials = { accessKeyId: client.accessKeyId, secretAccessKey: secretText(client.secret!) };
   port = await freePort();
   await serve();
 });

@@ -9,7 +9,7 @@ import { type Client, secretText } from '#src/signer/service/clients/clients.js'
 import { either } from '../../support/torture.js';
 
 const client = { secret: new Uint8Array(32).fill(7), oldSecrets: [] } as Partial<Client> as Client;
-const credentials = { accessKeyId: 'A'.repeat(20), secretAccessKey: secretText(client) };
+const credentials = { accessKeyId: 'A'.repeat(20), secretAccessKey: secretText(client.secret!) };
 const signer = new SignatureV4({ credentials, region: 'eu-west-1', service: 'kms', sha256: Sha256 });
 const text = fc.string({ unit: fc.constantFrom(..."aB1-_~!'(*+%=&/ \tü\u00a0"), maxLength: 4 });
 

@@ -139,7 +139,7 @@ test('refuses a client beyond the maximum number with a clear error', () => {
   const params = { name: 'shop', keys: [printId(share.sharing.keyId)], may: [] };
   const client = new Clients(store).add(params);
   const clients = Array.from({ length: 1_000 }, (_, i) => ({ ...client, name: `shop-${i}` }));
-  using content = Secret.own(encodeAs(clientsSchema, { version: 5, clients }));
+  using content = Secret.own(encodeAs(clientsSchema, { version: 6, clients }));
   store.writeOwn('clients', content);
   assert.throws(() => new Clients(store).add(params), { code: 'USAGE', message: /at most 1000 clients/ });
 });

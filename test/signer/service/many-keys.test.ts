@@ -75,6 +75,8 @@ test('a client finds only its own keys, by name or full id, even if a key is dam
     begun: [],
     limitsMade: true,
     oldSecrets: [],
+    identity: null,
+    expiry: null,
     webhook: null,
     path: null,
   };

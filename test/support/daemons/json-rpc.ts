@@ -169,7 +169,7 @@ export class JsonRpcEndpoint {
       ? ['DELETE', `/v1/requests/${withdraws}`]
       : ['POST', `/v1/ethereum/${at}`];
     const headers = {
-      authorization: `Bearer ${client.accessKeyId}.${secretText(client)}`,
+      authorization: `Bearer ${client.accessKeyId}.${secretText(client.secret!)}`,
       ...options.headers,
     };
     const target = { host: '127.0.0.1', port: this.port, servername: 'localhost', ca: this.authority.cert };

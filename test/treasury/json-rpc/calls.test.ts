@@ -48,7 +48,7 @@ beforeEach(() => {
 });
 
 test('a client authenticates with Bearer or Basic, and only over TLS', async () => {
-  const [id, secret] = [endpoint.client.accessKeyId, secretText(endpoint.client)];
+  const [id, secret] = [endpoint.client.accessKeyId, secretText(endpoint.client.secret!)];
   const other = add('other', {});
   const basic = (text: string) => `Basic ${Buffer.from(text).toString('base64')}`;
   const statusOf = async (authorization: string) =>
@@ -70,7 +70,7 @@ test('a client authenticates with Bearer or Basic, and only over TLS', async () 
     assert.equal(await statusOf(bad), 401, bad);
   assert.equal(await statusOf(`Bearer ${other.accessKeyId}.${secret}`), 401);
   pair.alice.clients.remove('other');
-  assert.equal(await statusOf(`Bearer ${secretText(other)}`), 401);
+  assert.equal(await statusOf(`Bearer ${secretText(other.secret!)}`), 401);
   await endpoint.serve(false);
   const headers = { authorization: `Bearer ${secret}` };
   const plain = await fetch(`http://127.0.0.1:${endpoint.port}/v1/ethereum/1`, {

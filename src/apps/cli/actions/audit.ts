@@ -240,6 +240,7 @@ const FREE_TEXT_FIELDS: ReadonlySet<string> = new Set([
   'payment',
   'payments',
   'idempotencyKey',
+  'clientClaims',
 ]);
 
 /**

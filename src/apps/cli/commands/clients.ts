@@ -27,6 +27,17 @@ function keepArgument(text: string): number {
   throw new InvalidArgumentError(`write a time of at most ${MAX_KEEP_DAYS}d, such as 30m or 7d, or 0`);
 }
 
+function expiresOption(byDefault: string): Option {
+  return new Option(
+    '--expires <duration>',
+    `how long the secret is valid, such as 12h or 90d, or never; by default ${byDefault}`,
+  ).argParser((text): number | 'never' => {
+    const millis = text === 'never' ? text : parsePeriod(text);
+    if (millis === undefined) throw new InvalidArgumentError('write a time such as 12h or 90d, or never');
+    return millis;
+  });
+}
+
 export function clientsCommand(context: CommandContext): Command {
   const add = new Command('add')
     .summary('create an API client and print its secret')
@@ -53,6 +64,19 @@ export function clientsCommand(context: CommandContext): Command {
       "restrict the client to these derived keys, separated by commas: 0/5, '7/*' for all keys below 7, m for the key itself",
       pathsArgument,
     )
+    .addOption(expiresOption('never').conflicts('issuer'))
+    .option(
+      '--issuer <url>',
+      'authenticate the client by OIDC tokens of this issuer, and give it no secret; see docs/develop/pipelines.md',
+    )
+    .option('--audience <name>', 'the audience that these tokens must have')
+    .option(
+      '--claim <name=value>',
+      "a claim that these tokens must have, such as repository_id=123 or 'ref=refs/tags/*'; may be repeated",
+      (text, earlier: readonly string[] = []) => [...earlier, text],
+    )
+    .option('--jwks <file>', "take the issuer's public keys from this file, and never connect to the issuer")
+    .option('--issuer-ca <file>', 'trust only this CA certificate (PEM) for the connection to the issuer')
     .option(
       '--webhook <url>',
       'post the outcome of each durable request of the client to this URL, signed with a secret that is shown ' +
@@ -84,7 +108,15 @@ export function clientsCommand(context: CommandContext): Command {
         .argParser(keepArgument)
         .default(DAY_MILLIS, '24h'),
     )
+    .addOption(expiresOption('as long as the old one was').conflicts('webhook'))
     .option('--webhook', "replace the secret of the client's webhook instead")
+    .addOption(
+      new Option('--jwks <file>', "replace the public keys of the client's issuer instead").conflicts([
+        'keepOld',
+        'expires',
+        'webhook',
+      ]),
+    )
     .action(async (name: string, _options, self: Command) =>
       (await actions()).rotate(name, self.optsWithGlobals(), context),
     );

@@ -15,6 +15,7 @@ const HELP = `sigstore-kms-mpc lets cosign sign with a key of ecdsa-mpc. cosign 
   ECDSA_MPC_SOCKET=state/alice/control.sock cosign sign-blob --key mpc://NAME ...
 
 Over HTTPS, set ECDSA_MPC_URL, ECDSA_MPC_ACCESS_KEY_ID and ECDSA_MPC_SECRET_ACCESS_KEY.
+A pipeline sets ECDSA_MPC_TOKEN or ECDSA_MPC_TOKEN_COMMAND in place of the last two.
 HTTPS_PROXY and NO_PROXY work as in curl. See docs/integrations/releases.md.`;
 
 /**

@@ -1,7 +1,8 @@
 /**
- * Authenticates the client of an HTTP request. A client can prove its identity in two ways:
+ * Authenticates the client of an HTTP request. A client can prove its identity in three ways:
  *
  * - It sends its secret as a bearer token.
+ * - It sends an OIDC token as a bearer token (`oidc-tokens.ts`).
  * - It signs the HTTP request with its secret, using AWS Signature Version 4. All AWS clients do this.
  *
  * Without TLS, only a signature is accepted, unless the setting `api.insecureSecrets` is on. A signature does
@@ -11,8 +12,13 @@ import { createHash, createHmac } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { equalBytes } from '../../../core/bytes.js';
 import { MpcError } from '../../../core/errors.js';
-import { type Client, type Clients, secretText } from '../../../signer/service/clients/clients.js';
-import { validSecrets } from '../../../signer/service/clients/rotation.js';
+import {
+  accessSecrets,
+  type Client,
+  type Clients,
+  expiryOf,
+  secretText,
+} from '../../../signer/service/clients/clients.js';
 import { bearerToken } from './token.js';
 
 /** The maximum difference between a signature's timestamp and the daemon's clock. */
@@ -117,8 +123,17 @@ export function clientBySecret(
   return client;
 }
 
-const secretTexts = (client: Client, now: Date): string[] =>
-  validSecrets(client, now).map((secret) => secretText({ secret }));
+const secretTexts = (client: Client, now: Date): string[] => accessSecrets(client, now).map(secretText);
+
+/** Call this once the client has proved its secret, so that nobody else learns when that expires. */
+export function checkExpiry(client: Client, now: Date): void {
+  if (client.expiry !== null && client.expiry.until <= now.getTime())
+    throw new AuthenticationError(
+      'UnrecognizedClientException',
+      `the secret of the client ${client.name} expired at ${expiryOf(client)}`,
+      `the operator can create a new one: ecdsa-mpc clients rotate ${client.name}`,
+    );
+}
 
 /** Whether a bearer token ends with a valid secret of the client. */
 function isSecretOf(client: Client, token: string, now: Date): boolean {

@@ -31,6 +31,8 @@ export interface HttpOptions<E extends Env> {
   readonly unauthenticated?: UnauthenticatedConnections | undefined;
   /** How long an idle connection stays open for another request. Default: five seconds. */
   readonly keepAliveMillis?: number | undefined;
+  /** Longer headers get status 431. Default: 16 KiB. */
+  readonly maxHeaderBytes?: number | undefined;
 }
 
 export class HttpServer {
@@ -55,6 +57,7 @@ export class HttpServer {
     setting,
     unauthenticated,
     keepAliveMillis = 5_000,
+    maxHeaderBytes = 16 * 1024,
   }: HttpOptions<E>): Promise<HttpServer> {
     const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false });
     const limits = {
@@ -62,7 +65,7 @@ export class HttpServer {
       requestTimeout: 30_000,
       keepAliveTimeout: keepAliveMillis,
       connectionsCheckingInterval: 1_000,
-      maxHeaderSize: 16 * 1024,
+      maxHeaderSize: maxHeaderBytes,
     };
     const server =
       identity === undefined

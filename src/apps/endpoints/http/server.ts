@@ -14,13 +14,21 @@ import { asciiJson } from '../../../core/untrusted.js';
 import { TOO_LARGE_HINT } from '../../../policy/content/large-files.js';
 import { restRouteOf } from '../../../signer/api/schemas.js';
 import type { ApiAddress } from '../../../signer/config/settings.js';
+import type { CurrentProxy } from '../../../signer/network/http-proxy.js';
 import { connectionName, UnauthenticatedConnections } from '../../../signer/network/unauthenticated.js';
 import { isOperation } from '../../../signer/party/operations/table.js';
 import { isForClients, MAX_WAIT_MILLIS } from '../../../signer/service/clients/permissions.js';
 import { Quota } from '../../../signer/service/clients/quota.js';
 import { ClientSession, type ClientsContext } from '../../../signer/service/clients/session.js';
 import { accepted, answer, cancel, describeHttpError, requestOf } from './answers.js';
-import { checkSignature, clientBySecret, clientOf, IDEMPOTENCY_HEADER, isBearer } from './authenticate.js';
+import {
+  checkExpiry,
+  checkSignature,
+  clientBySecret,
+  clientOf,
+  IDEMPOTENCY_HEADER,
+  isBearer,
+} from './authenticate.js';
 import {
   type ApiCall,
   type ApiEnv,
@@ -37,9 +45,11 @@ import { jwksOf, publishedJwks } from './jwks.js';
 import { describeKmsError } from './kms/errors.js';
 import { attemptOf } from './kms/retries.js';
 import { answerKms, TARGET_HEADER } from './kms.js';
+import { isOidcToken, OidcTokens } from './oidc-tokens.js';
 import { openApi } from './openapi.js';
 import { addPaymentRoutes, PAYMENT_PATHS } from './payments.js';
 import { ReplayGuard } from './replay.js';
+import { bearerToken } from './token.js';
 
 /** The maximum body size. It is enough for a 1 MiB message in base64, plus the other fields. */
 const MAX_BODY_BYTES = 1_500_000;
@@ -116,6 +126,8 @@ export interface ApiOptions {
   readonly failed: (error: Error) => void;
   /** What JSON-RPC needs. Without it, that route does not exist. */
   readonly ethereum?: Pick<EthereumOptions, 'nodes' | 'transactions'>;
+  /** The proxy through which the keys of OIDC issuers are fetched. */
+  readonly proxy?: CurrentProxy;
   readonly limits?: Partial<ApiLimits>;
 }
 
@@ -134,18 +146,21 @@ export function serveApplications(options: ApiOptions): Promise<HttpServer> {
     setting: 'api',
     unauthenticated,
     keepAliveMillis: KEEP_ALIVE_MILLIS,
+    // A token that is too long should get an error that says so.
+    maxHeaderBytes: MAX_SIGNED_BYTES,
   });
 }
 
 function appOf(
-  { address, context, identity, version, log, failed }: ApiOptions,
+  { address, context, identity, version, log, failed, proxy = () => undefined }: ApiOptions,
   limits: ApiLimits,
   unauthenticated: UnauthenticatedConnections,
   ethereum: EthereumEndpoint | undefined,
 ): Hono<ApiEnv> {
   const isSecure = identity !== undefined || address.insecureSecrets === true;
   const { clients } = context.service;
-  const { clock, store } = context.service.context;
+  const { clock, store, signal } = context.service.context;
+  const tokens = new OidcTokens(clients, { clock, signal, proxy });
   const replays = new ReplayGuard(context.service.context);
   const requestQuota = new Quota(limits);
   const idle = new UnauthenticatedConnections({ most: limits.unauthenticated, millis: IDLE_MILLIS });
@@ -189,7 +204,10 @@ function appOf(
     const { url = '', headers } = incoming;
     // Identify the client before reading the body, so that unknown senders cannot fill the memory.
     const isEthereum = call.req.path.startsWith(ETHEREUM);
-    const client = (isEthereum ? clientBySecret : clientOf)(headers, clients, isSecure, clock.now());
+    const bearer = bearerToken(headers) ?? '';
+    const byToken = isSecure && isOidcToken(bearer) ? await tokens.clientOf(bearer) : undefined;
+    const client =
+      byToken?.client ?? (isEthereum ? clientBySecret : clientOf)(headers, clients, isSecure, clock.now());
     // Count a request against the client's quota only after it is authenticated. Otherwise anyone could use
     // up the quota just by naming the client. A secret was already verified above, but an AWS signature can
     // be verified only after the body is read.
@@ -202,9 +220,10 @@ function appOf(
     );
     const sent = { method: call.req.method, url, headers, body };
     const signed = isAuthenticatedBySecret ? undefined : await checkSignature(client, sent, clock.now());
+    checkExpiry(client, clock.now());
     using _checked = isAuthenticatedBySecret ? undefined : requestQuota.take(client.accessKeyId, body.length);
     for (const each of [unauthenticated, idle]) each.identified(connectionName(incoming.socket));
-    call.set('session', new ClientSession(context, client));
+    call.set('session', new ClientSession(context, client, byToken?.claims));
     call.set('body', body);
     call.set('signed', signed);
     await next();

@@ -130,6 +130,7 @@ export function aboutRequest(
           }
         : undefined,
     grave: riskFlagsIn(messages),
+    clientClaims: facts?.clientClaims,
     note: facts?.note,
     replaces: facts?.predecessors?.at(-1),
     key,

@@ -68,6 +68,7 @@ export interface Notification {
   /** The file whose payments have all ended, with the person who has sent it. */
   readonly paymentFile?: (FileProgress & Pick<Payment, 'by'>) | undefined;
   readonly grave?: readonly string[] | undefined;
+  readonly clientClaims?: string | undefined;
   readonly note?: string | undefined;
   readonly key?: string | undefined;
   readonly keyName?: string | undefined;
@@ -314,6 +315,7 @@ export function chatText(notification: Notification): string {
     line('Balance', notification.balance),
     line('Payments that it covers', notification.paymentsLeft?.toString()),
     line('Requested by', client ? `${client} at ${from}` : from),
+    line(`Client's token, as ${from} reports it`, notification.clientClaims),
     line('Asked for by (unverified)', [...people].join(', ')),
     line("Requester's note (unverified)", notification.note),
     (event === 'suspended' || event === 'suspension-lifted') && line('Approver', approver),

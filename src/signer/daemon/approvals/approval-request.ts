@@ -19,6 +19,8 @@ export interface ApprovalRequest {
   readonly from: PartyName;
   /** The API client for which the request is made. This is only a claim of the initiator (`from`). */
   readonly client?: string | undefined;
+  /** The claims of that client's OIDC token, also only the initiator's word. */
+  readonly clientClaims?: string | undefined;
   /** A note from the requester. Its content is not verified. */
   readonly note?: string | undefined;
   readonly operation: OperationName;

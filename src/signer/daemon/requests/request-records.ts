@@ -42,6 +42,7 @@ export function recordRequested(
     payments: paymentTagsOf(content),
     paymentRequest: paymentRequestOf(content),
     idempotencyKey: content.idempotencyKey,
+    clientClaims: content.clientClaims,
     keyName,
     newName,
     lot: facts.lot,

@@ -8,6 +8,7 @@ import { clientNameField, kindsField } from '../../party/request-fields.js';
 import { checkFileVersion } from '../../storage/files/folder-version.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import { CONTENT_MAX_BYTES } from '../../storage/keystore/sealed.js';
+import { identitySchema } from './oidc.js';
 import { oldSecretsField } from './rotation.js';
 import { webhookSchema } from './webhook.js';
 
@@ -21,7 +22,7 @@ export const MAX_CREATED_KEYS = 100_000;
 /** The length of a client's secret. In base64url it has 40 characters. */
 export const SECRET_BYTES = 30;
 
-const VERSION = 5;
+const VERSION = 6;
 
 const keyIds = z.array(bytesField(16));
 
@@ -29,7 +30,11 @@ const clientSchema = z.strictObject({
   name: clientNameField,
   /** Identifies the client during authentication. */
   accessKeyId: z.string().regex(/^[A-Z2-7]{20}$/),
-  secret: bytesField(SECRET_BYTES),
+  /** A client has either a secret or an identity. */
+  secret: bytesField(SECRET_BYTES).nullable(),
+  identity: identitySchema.nullable(),
+  /** No secret is valid from `until` on, in milliseconds since 1970. A rotation starts `lifetime` anew. */
+  expiry: z.strictObject({ until: z.int(), lifetime: z.int() }).nullable(),
   /** The keys that the operator has granted to the client. A client that may create keys needs none. */
   keys: keyIds.max(MAX_KEYS),
   /** The message types that the client may sign, provided that the key also allows them. */

@@ -16,7 +16,7 @@ import { didYouMean } from '../../../core/similar.js';
 import { printId } from '../../../mpc/protocol/key-share.js';
 import { isMessageTypeName } from '../../../policy/content/content.js';
 import { isKeyName } from '../../../policy/key-attributes.js';
-import type { newClient } from '../../api/client-schemas.js';
+import type { NewClient } from '../../api/client-schemas.js';
 import { chooseKey } from '../../party/choose-key.js';
 import type { NewKeyListener } from '../../party/operation.js';
 import type { Keystore, ListedKey, PublicStore, StoredKey } from '../../storage/keystore/keystore.js';
@@ -29,14 +29,24 @@ import {
   SECRET_BYTES,
   writeClients,
 } from './clients-file.js';
+import { checkedKeySet, describeIdentity, newIdentity } from './oidc.js';
 import { afterRotation, oldSecretsEnd, validSecrets } from './rotation.js';
 import { newWebhook, newWebhookSecret, secretsOf, type Webhook } from './webhook.js';
 
 export { type Client, clientsSchema } from './clients-file.js';
 
 /** Returns the secret in the form that the client uses: 40 characters of base64url. */
-export const secretText = ({ secret }: Pick<Client, 'secret'>): string =>
-  Buffer.from(secret).toString('base64url');
+export const secretText = (secret: Uint8Array): string => Buffer.from(secret).toString('base64url');
+
+/** Returns the secrets by which the client is recognised at `now`. They may have expired. */
+export const accessSecrets = ({ secret, oldSecrets }: Client, now: Date): Uint8Array[] =>
+  secret === null ? [] : validSecrets({ secret, oldSecrets }, now);
+
+export const expiryOf = ({ expiry }: Pick<Client, 'expiry'>): string | undefined =>
+  expiry === null ? undefined : new Date(expiry.until).toISOString();
+
+const expiryAfter = (now: Date, lifetime: number | null | undefined): Client['expiry'] =>
+  lifetime ? { until: now.getTime() + lifetime, lifetime } : null;
 
 /**
  * The default message types of a client that is granted no keys. Such a client creates its own keys, so it
@@ -61,7 +71,7 @@ export class Clients implements Disposable {
   /** Describes all clients, without their secrets. */
   describe(now = new Date()) {
     return this.#clients.map(
-      ({ name, accessKeyId, keys, made, kinds, limitsMade, may, path, webhook, ...secrets }) => ({
+      ({ name, accessKeyId, keys, made, kinds, limitsMade, may, path, webhook, identity, ...secrets }) => ({
         name,
         accessKeyId,
         keys: [...keys, ...made].map((keyId) => this.#store.list([keyId])[0]?.terms.name ?? printId(keyId)),
@@ -69,6 +79,8 @@ export class Clients implements Disposable {
         allKindsOfMade: !limitsMade && may.includes('keygen') ? (true as const) : undefined,
         may,
         path: path ?? undefined,
+        identity: identity ? describeIdentity(identity) : undefined,
+        expires: expiryOf(secrets),
         webhook: webhook?.url,
         oldSecretUntil: oldSecretsEnd(secrets, now),
         oldWebhookSecretUntil: webhook ? oldSecretsEnd(webhook, now) : undefined,
@@ -96,7 +108,7 @@ export class Clients implements Disposable {
     const secret = Buffer.from(text, 'base64url');
     if (secret.toString('base64url') !== text) return undefined;
     return this.#clients.filter((client) =>
-      validSecrets(client, now).some((own) => equalBytes(own, secret)),
+      accessSecrets(client, now).some((own) => equalBytes(own, secret)),
     )[0];
   }
 
@@ -114,12 +126,15 @@ export class Clients implements Disposable {
   /**
    * Adds a client. Throws `USAGE` if:
    *
-   * - the name is taken, or the webhook is invalid,
+   * - the name is taken, or the webhook or the identity is invalid,
    * - the client is granted no keys and may not create any,
    * - a granted key is not stored at this party, or
    * - the limit on clients or keys would be exceeded.
    */
-  add({ name, keys, kinds, may, path, webhook, webhookCa }: z.output<typeof newClient>): Client {
+  add(
+    { name, keys, kinds, may, path, lifetime, identity, webhook, webhookCa }: NewClient,
+    now = new Date(),
+  ): Client {
     if (this.has(name))
       throw new MpcError('USAGE', `there is a client ${name} already`, {
         hint: `take another name, or remove that client first: ecdsa-mpc clients remove ${name}`,
@@ -143,7 +158,9 @@ export class Clients implements Disposable {
     const client: Client = {
       name,
       accessKeyId: newAccessKeyId(),
-      secret: randomBytes(SECRET_BYTES),
+      secret: identity ? null : randomBytes(SECRET_BYTES),
+      identity: identity ? newIdentity(identity) : null,
+      expiry: expiryAfter(now, lifetime),
       oldSecrets: [],
       keys: chosen.map(({ keyId }) => keyId),
       kinds: [...(kinds ?? (keys.length === 0 ? DEFAULT_KINDS : signed))],
@@ -178,13 +195,33 @@ export class Clients implements Disposable {
 
   /**
    * Gives the client a new secret access key. Its access key id stays, and with it its requests and
-   * idempotency keys. Throws `USAGE` if the client is unknown, or has too many old secrets.
+   * idempotency keys. Unless `lifetime` is given, the new secret lasts as long as the old one did. Throws
+   * `USAGE` if the client is unknown, has no secret, or has too many old secrets.
    */
-  rotate(name: string, now: Date, keepMillis: number): Client {
+  rotate(name: string, now: Date, keepMillis: number, lifetime?: number | null): Client {
     const client = this.named(name);
-    const oldSecrets = afterRotation(client, now, keepMillis);
-    this.#change(client, { secret: randomBytes(SECRET_BYTES), oldSecrets });
+    const { secret, expiry } = client;
+    if (secret === null)
+      throw new MpcError('USAGE', `the client ${name} has an issuer, and no secret`, {
+        hint: "to replace the issuer's keys, add --jwks FILE",
+      });
+    const remaining = (expiry?.until ?? Infinity) - now.getTime();
+    this.#change(client, {
+      secret: randomBytes(SECRET_BYTES),
+      oldSecrets: afterRotation({ ...client, secret }, now, Math.min(keepMillis, remaining)),
+      expiry: expiryAfter(now, lifetime === undefined ? expiry?.lifetime : lifetime),
+    });
     return client;
+  }
+
+  /** From now on, only these keys verify the client's tokens. Throws `USAGE` if it has no issuer. */
+  replaceIssuerKeys(name: string, jwks: string): void {
+    const client = this.named(name);
+    if (client.identity === null)
+      throw new MpcError('USAGE', `the client ${name} has a secret, and no issuer`, {
+        hint: 'leave out --jwks to replace its secret',
+      });
+    this.#change(client, { identity: { ...client.identity, jwks: checkedKeySet(jwks), ca: null } });
   }
 
   /** Like {@link rotate}, for the secret of the client's webhook. Throws `USAGE` if it has no webhook. */

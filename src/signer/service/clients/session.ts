@@ -64,9 +64,12 @@ const keyDatesOf = memoized(({ folder }: PublicStore) => new KeyDates(folder));
 export class ClientSession {
   readonly #context: ClientsContext;
   readonly #view: ClientView;
+  readonly #claims: string | undefined;
   readonly client: Client;
 
-  constructor(context: ClientsContext, client: Client) {
+  /** `claims` are those of the OIDC token with which the client has authenticated. */
+  constructor(context: ClientsContext, client: Client, claims?: string) {
+    this.#claims = claims;
     this.#context = context;
     this.#view = new ClientView(context.service, client);
     this.client = client;
@@ -403,6 +406,7 @@ export class ClientSession {
       emit: () => {},
       signal: ending.signal,
       client: this.client.name,
+      clientClaims: this.#claims,
       [Symbol.dispose]: ending[Symbol.dispose],
     };
   }

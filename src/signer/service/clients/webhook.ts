@@ -75,13 +75,13 @@ export function checkedUrl(text: string): URL {
 }
 
 /** Extracts the certificates from a PEM text, so that a private key in the same text is never stored. */
-export function certificatesIn(pem: string): string {
+export function certificatesIn(pem: string, server = 'webhook'): string {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [pem];
   try {
     return blocks.map((block) => new X509Certificate(block).toString()).join('');
   } catch (cause) {
-    throw new MpcError('USAGE', 'the authority of the webhook is not a certificate in PEM', {
-      hint: "name the certificate of the CA that has signed the receiver's certificate",
+    throw new MpcError('USAGE', `the authority of the ${server} is not a certificate in PEM`, {
+      hint: `name the certificate of the CA that has signed the ${server}'s certificate`,
       cause,
     });
   }

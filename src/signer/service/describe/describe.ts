@@ -258,12 +258,13 @@ export function describeList(
 export function describeRequest(listed: ListedRequest): RequestDescription {
   const { request, valid, since, state, waitingFor, until, keyTakenBy } = listed;
   const { id, from, operation, facts } = request;
-  const { summary, client, note, key, quorum, receivers } = facts;
+  const { summary, client, clientClaims, note, key, quorum, receivers } = facts;
   const messages = valid?.messages ?? [];
   return {
     id,
     from,
     client,
+    clientClaims,
     note,
     since: since.toISOString(),
     state,

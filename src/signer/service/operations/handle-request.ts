@@ -46,7 +46,7 @@ export async function handleRequest<N extends OperationName>(
   onSubmitted: (id: string, open: OpenCall) => void,
 ): Promise<OperationResult<N> | undefined> {
   const { context, daemon } = parts;
-  const { emit, client, maker } = requester;
+  const { emit, client, clientClaims, maker } = requester;
   const operation = operationOf(name);
 
   // 1. Parse the fields that all calls share: the time limits, the note, and the fields that the permission
@@ -71,6 +71,7 @@ export async function handleRequest<N extends OperationName>(
   const content = build();
   const { idempotencyKey } = asking;
   if (idempotencyKey !== undefined && !OWN_KEY.test(idempotencyKey)) content.idempotencyKey = idempotencyKey;
+  if (clientClaims !== undefined) content.clientClaims = clientClaims;
   emit(commandEvent(context, name, operation.participants(content, context), operation.facts(content)));
   const target = operation.backupTarget?.(params);
   if (target !== undefined) context.backups.check(target);

@@ -225,6 +225,11 @@ export const request = {
   paymentRequest: paymentRequestField.optional(),
   /** The caller's idempotency key, as the initiator reports it. It is no input of a signing request's id. */
   idempotencyKey: callersId.optional(),
+  /** The claims of the client's OIDC token. The same holds for them. */
+  clientClaims: z
+    .string()
+    .regex(/^[ -~]{1,1000}$/, 'not printable')
+    .optional(),
   /**
    * The name of the key at this party, or the name of a new key. Neither this field nor `newName` is an input
    * of the request id.

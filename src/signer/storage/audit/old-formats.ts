@@ -1,5 +1,5 @@
 /**
- * How the audit logs of formats 1 to 7 differ from the present one (see `FORMAT_VERSION` in record.ts). A log
+ * How the audit logs of formats 1 to 8 differ from the present one (see `FORMAT_VERSION` in record.ts). A log
  * cannot be converted, because that would break its hash chain. So its readers ask this file, and verify each
  * record under the rules of the version that wrote it.
  */

@@ -77,8 +77,9 @@ export { FAILED_STATES, passkeyApproval, passkeyDecision, request } from './fiel
  * - Format 7 added payment requests, and the terms of each payment's transaction.
  * - Format 8 added approvals of payment requests that name the policy's reduced hash, and locks and
  *   pins of TLS keys.
+ * - Format 9 added clients with an OIDC identity or an expiring secret.
  */
-export const FORMAT_VERSION = 8;
+export const FORMAT_VERSION = 9;
 
 /**
  * The maximum length of a line. The longest possible record has an approval policy, with the approvals and
@@ -364,14 +365,28 @@ export const recordSchema = z.discriminatedUnion('event', [
     parties: parties.optional(),
   }),
   /** The operator has added a client with these keys and permissions. */
-  record('client-added', { client, keys: z.array(key), kinds: words, may: words, path: paths.optional() }),
+  record('client-added', {
+    client,
+    keys: z.array(key),
+    kinds: words,
+    may: words,
+    path: paths.optional(),
+    expires: z.iso.datetime().optional(),
+    /** These three are set if the client authenticates with OIDC tokens. */
+    issuer: callersId.optional(),
+    audience: callersId.optional(),
+    claims: z.array(callersId).optional(),
+  }),
   record('client-removed', { client }),
   /** The operator has replaced the secret access key of a client, or the secret of its webhook. */
   record('client-rotated', {
     client,
     secret: z.enum(['access', 'webhook']),
+    expires: z.iso.datetime().optional(),
     oldSecretUntil: z.iso.datetime(),
   }),
+  /** The operator has replaced the public keys with which a client's OIDC tokens are verified. */
+  record('issuer-keys-replaced', { client }),
   /** The operator has revoked all old secrets of a client. */
   record('rotation-finished', { client }),
   /** This party is about to back up its share to the recovery key with this fingerprint. */

@@ -86,7 +86,9 @@ export function content(
   if (messages === undefined)
     return [notices, totalLine(request), element('p', { class: 'quiet' }, 'Decoding…')];
   if (rows === undefined) {
-    const facts = [noteFact(request.note), signers(request)].filter((each) => each !== undefined);
+    const facts = [tokenFact(request), noteFact(request.note), signers(request)].filter(
+      (each) => each !== undefined,
+    );
     const decoded = messagesOf(messages, request.isSpelt);
     return [notices, totalLine(request), decoded, facts.length === 0 ? undefined : element('dl', {}, facts)];
   }
@@ -118,6 +120,14 @@ export function content(
   const list = isDialog ? dialogRows(rows) : paymentRows(`rows-${request.id}`, rows);
   return [totalLine(request), rest, notices, list, technical];
 }
+
+const tokenFact = ({ from, clientClaims }: ConsoleRequest): DomContent =>
+  clientClaims === undefined
+    ? undefined
+    : fact('token', [
+        element('p', {}, element('code', {}, clientClaims)),
+        element('span', { class: 'quiet small' }, `The client’s token, as ${from} reports it`),
+      ]);
 
 const onePayment = (row: PaymentRow): DomContent => [
   row.payee === undefined ? element('p', {}, address(row.to)) : undefined,
