@@ -443,6 +443,14 @@ test('jose verifies a JWT with the published JWKS, and other key sets need authe
     coins: JSON.parse(await succeeds(exported('coins', 'jwks'))),
     isShown: false,
   });
+
+  // With the signature, whoever reads the log could present the token.
+  const r = Buffer.from(env.TOKEN.split('.')[2]!, 'base64url').subarray(1, 32).toString('hex');
+  const log = readFileSync(join(daemons.stateOf('alice'), 'audit.log'), 'utf8');
+  assert.match(log, /"signatures":\["sha256:[0-9a-f]{64}"\]/);
+  for (const text of [log, await succeeds(daemons.run('alice', 'history', '--json'))])
+    assert.ok(!text.includes(r));
+  await succeeds(daemons.run('alice', 'audit', 'verify'));
 });
 
 test('after a reload, one key set serves two keys, like the exported file', async () => {

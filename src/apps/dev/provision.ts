@@ -130,7 +130,7 @@ export async function createKeys(folder: string, url: string, plan: ClusterPlan)
   const { accessKeyId, secretAccessKey } = await runCommand({ socket }, 'add-client', {
     name: 'dev',
     keys: keys.map(({ name }) => name),
-    may: ['sign', 'keygen', 'refresh', 'status', 'requests'],
+    may: ['sign', 'read', 'keygen', 'refresh', 'status', 'requests'],
   });
   return { url, secret: `${accessKeyId}.${secretAccessKey}`, socket, folder, keys };
 }

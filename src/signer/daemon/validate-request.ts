@@ -7,6 +7,7 @@ import { toHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { formatPolicy } from '../../mpc/crypto/access/policy.js';
+import { hasBearerToken } from '../../policy/content/bearer-tokens.js';
 import { totalOf } from '../../policy/content/total.js';
 import { sendersOf } from '../../policy/rules/senders.js';
 import { checkNotOnHold, recoveryStateOf } from '../party/backups/losses.js';
@@ -98,6 +99,9 @@ export const inBatchOperation = <R extends ReceivedRequest>(
   facts: { ...request.facts, lot: batchOperation },
   lotProof: membershipProof,
 });
+
+export const signsBearerToken = (content: OperationRequest): boolean =>
+  content.operation === 'sign' && hasBearerToken(content.items);
 
 export const paymentRequestOf = (content: OperationRequest): PaymentRequestField | undefined =>
   content.operation === 'sign' ? content.paymentRequest : undefined;

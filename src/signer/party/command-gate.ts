@@ -7,6 +7,7 @@
 import { toHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
 import type { OperationName } from '../../policy/operations.js';
+import { recordedSignature } from '../storage/audit/fields.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
 import type { Gate } from './gate.js';
 import type { KeyLog } from './key-log.js';
@@ -15,6 +16,8 @@ import type { OperationOutcome, RequestSummaryFields } from './operation.js';
 interface GatedCommand extends Pick<RequestSummaryFields, 'key' | 'items'> {
   readonly operation: OperationName;
   readonly parties: readonly PartyName[];
+  /** Whether a signature would complete a bearer token. */
+  readonly isBearer?: boolean;
 }
 
 /**
@@ -23,7 +26,7 @@ interface GatedCommand extends Pick<RequestSummaryFields, 'key' | 'items'> {
  */
 export async function withCommandGate<TOutcome extends OperationOutcome>(
   log: KeyLog,
-  { operation, parties, key, items }: GatedCommand,
+  { operation, parties, key, items, isBearer = false }: GatedCommand,
   run: (gate: Gate) => Promise<TOutcome>,
 ): Promise<TOutcome> {
   let committed: AuditEventOf<'command'> | undefined;
@@ -48,7 +51,7 @@ export async function withCommandGate<TOutcome extends OperationOutcome>(
     log.record({
       event: 'command-signed',
       presignature,
-      signatures: outcome.signatures?.map(({ bytes }) => toHex(bytes)),
+      signatures: outcome.signatures?.map(({ bytes }) => recordedSignature(toHex(bytes), isBearer)),
     });
   return outcome;
 }

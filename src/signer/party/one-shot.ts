@@ -7,6 +7,7 @@ import { randomBytes } from '../../core/bytes.js';
 import { systemClock } from '../../core/clock.js';
 import { MpcError } from '../../core/errors.js';
 import { formatPolicy } from '../../mpc/crypto/access/policy.js';
+import { hasBearerToken } from '../../policy/content/bearer-tokens.js';
 import { riskFlagWords } from '../../policy/content/risk-flag-words.js';
 import { riskFlagsOf } from '../../policy/content/risk-flags.js';
 import { clusterParty } from '../config/cluster.js';
@@ -80,24 +81,27 @@ export async function runOneShot<N extends OperationName>(
     party.prepareSetups(hasSetup ? 0 : 1);
     await party.connect(parties.filter((peer) => peer !== self));
     return await party.runWithSessions(participants, (session) =>
-      withCommandGate(log, { ...facts, operation: name, parties }, (gate) =>
-        operation.run(
-          {
-            gate,
-            session: {
-              ...session,
-              progress: (stage, done, total) =>
-                emit({ event: 'progress', party: self, step: name, stage, done, total }),
+      withCommandGate(
+        log,
+        { ...facts, operation: name, parties, isBearer: hasBearerToken(messages ?? []) },
+        (gate) =>
+          operation.run(
+            {
+              gate,
+              session: {
+                ...session,
+                progress: (stage, done, total) =>
+                  emit({ event: 'progress', party: self, step: name, stage, done, total }),
+              },
+              name: ONE_SHOT,
+              emit,
+              clock: systemClock,
+              keys: new KeyRing(store, log),
+              backups: options.backups,
+              backupTarget: backupTarget && destinationOf(backupTarget),
             },
-            name: ONE_SHOT,
-            emit,
-            clock: systemClock,
-            keys: new KeyRing(store, log),
-            backups: options.backups,
-            backupTarget: backupTarget && destinationOf(backupTarget),
-          },
-          request,
-        ),
+            request,
+          ),
       ),
     );
   });

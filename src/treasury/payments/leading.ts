@@ -15,7 +15,7 @@ import {
   withDecisionsOf,
 } from '../../signer/daemon/extension/claim.js';
 import { type Job, type Jobs, pause } from './jobs.js';
-import { otherOrderError } from './orders.js';
+import { foreignIdError, otherOrderError } from './orders.js';
 import { type PaymentParts, TAKEOVER_MILLIS, TICK_MILLIS, waitForHolders } from './parts.js';
 import { requestOf } from './state.js';
 
@@ -196,7 +196,9 @@ export class Leading {
 
   /** Ends a job whose id belongs to another `order`. */
   disagree(job: Job, order: Order): void {
-    job.error = otherOrderError(order);
+    const { client } = job.order;
+    job.error =
+      client === undefined || client === order.client ? otherOrderError(order) : foreignIdError(order);
     // The job ends with a warning, and not as `failed`. A caller that saw `failed` would pay again under a
     // new id, although the other order may pay the same invoice.
     if (job.isPlaced) this.#parts.warn(job.error);

@@ -60,18 +60,18 @@ export class Lookup {
 
   /**
    * Returns the name of the payment that a caller means. Throws `USAGE` if a majority of the holders knows no
-   * such payment, and `UNREACHABLE` if no majority answers.
+   * such payment or the caller may not name it, and `UNREACHABLE` if no majority answers.
    */
   async find(params: PaymentParams<'cancel-payment'>, payer: Payer): Promise<string> {
     const { claims } = this.#parts;
     const { id, key, path = '' } = params;
     if (key === undefined) {
       const suffix = idSuffixOf(id);
-      const isSelected = payer.filter({ path });
+      const isSelected = payer.accountFilter({ path });
       const names = this.#names().filter((name) => name.endsWith(suffix));
       const orders = names
         .flatMap((name) => this.#orderOf(name) ?? [])
-        .filter((each) => each.id === id && isSelected(each));
+        .filter((each) => each.id === id && isSelected(each) && this.#isKnownTo(payer, nameOf(each)));
       if (orders.length > 1)
         throw new MpcError('USAGE', `${orders.length} keys have a payment ${idText(id)}`, {
           hint: 'name one with --key or `key`',
@@ -80,9 +80,9 @@ export class Lookup {
     }
     const payment = { ...(await payer.account(params)), id };
     const name = nameOf(payment);
-    if (this.#orderOf(name) !== undefined) return name;
+    if (this.#isKnownTo(payer, name)) return name;
     const { missing } = await claims.read([payment]);
-    if (this.#orderOf(name) !== undefined) return name;
+    if (this.#isKnownTo(payer, name)) return name;
     if (missing.length > 0)
       throw new MpcError('UNREACHABLE', `the search for the payment ${idText(id)} ${waitsForText(missing)}`, {
         culprits: missing,
@@ -98,7 +98,7 @@ export class Lookup {
    * such as each month's payroll. The name then means the file with open rows, or else the latest.
    */
   async findFile(params: PaymentParams<'cancel-file'>, payer: Payer): Promise<Map<string, Payment>> {
-    const isSelected = payer.filter(params);
+    const isSelected = payer.accountFilter(params);
     const title = quotedText(params.file, 200);
     // If this party cannot catch up with the holders, it can still stop the rows that it knows. So that error
     // is thrown only if no open file is found.
@@ -113,7 +113,7 @@ export class Lookup {
       const names = new Set([...own, ...repeated]);
       const rows = [...names].flatMap((name): [string, Payment][] => {
         const row = briefOf(this.#parts, name, this.#jobs.get(name));
-        return row && isSelected({ ...row, path: row.path ?? '' }) ? [[name, row]] : [];
+        return row && isSelected({ ...row, path: row.path ?? '' }) && payer.mayName(row) ? [[name, row]] : [];
       });
       return rows.length > 0 ? [rows] : [];
     });
@@ -328,6 +328,23 @@ export class Lookup {
       ...store.names(),
       ...this.#jobs.all.map(({ name }) => name).filter((name) => store.get(name) === undefined),
     ];
+  }
+
+  /** If two callers have submitted one payment at once, it names one of them, and both must follow it. */
+  #isKnownTo(payer: Payer, name: string): boolean {
+    const order = this.#orderOf(name);
+    const owner = this.#jobs.get(name)?.stored.owner ?? this.#parts.claims.store.progressOf(name)?.owner;
+    return order !== undefined && (payer.mayName(order) || owner === payer.owner);
+  }
+
+  /** Leaves out the id of the payment that this one waits behind, unless the caller may see that. */
+  shownTo(payer: Payer, payment: Payment): Payment {
+    const { key, path = '', behind, cause, reason } = payment;
+    if (behind?.payment === undefined) return payment;
+    if (payer.maySee(this.#orderOf(nameOf({ key, path, id: behind.payment })) ?? {})) return payment;
+    const { nonce } = behind;
+    const text = `waits behind another caller's payment, which has the nonce ${nonce}`;
+    return { ...payment, behind: { nonce }, reason: cause === 'nonce' ? text : reason };
   }
 
   #orderOf(name: string): Order | undefined {

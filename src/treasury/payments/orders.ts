@@ -205,6 +205,12 @@ export function repeats(params: OrderParams, order: Order): boolean {
   );
 }
 
+/** The error for an id whose payment the caller may not see. It is the same whatever that payment is. */
+export const foreignIdError = ({ id }: Order): MpcError =>
+  new MpcError('DISAGREEMENT', `the id ${idText(id)} belongs to another caller's payment`, {
+    hint: 'ask the operator whether that is the same payment; only a client with the permission read can see it',
+  });
+
 export const otherOrderError = (order: Order): MpcError =>
   new MpcError(
     'DISAGREEMENT',

@@ -5,7 +5,7 @@ import { parsePath } from '../../mpc/crypto/curve/derivation.js';
 import { printId } from '../../mpc/protocol/key-share.js';
 import { nameOf } from '../../policy/key-attributes.js';
 import { checkSender, mayChangePayment } from '../../policy/users.js';
-import type { PaymentRef } from '../../signer/daemon/extension/claim.js';
+import type { Order } from '../../signer/daemon/extension/claim.js';
 import { checkComplete, chooseKey } from '../../signer/party/choose-key.js';
 import type { Payment } from '../../signer/public-types/payment.js';
 import {
@@ -82,6 +82,17 @@ export class Payer {
     return client === undefined || client.name === payment.client || client.may.includes('reject');
   }
 
+  /** Whether this caller may learn of the payment. A client has the same name at each party that it calls. */
+  maySee(payment: Pick<Payment, 'client'>): boolean {
+    const { client } = this;
+    return client === undefined || client.name === payment.client || client.may.includes('read');
+  }
+
+  /** Whether this caller may name the payment by its id: to read it, repeat it, or change it. */
+  mayName(payment: Pick<Payment, 'client' | 'by'>): boolean {
+    return this.maySee(payment) || this.mayChange(payment);
+  }
+
   checkMayChange(payment: Pick<Payment, 'client' | 'by'>): void {
     if (this.mayChange(payment)) return;
     if (this.client !== undefined)
@@ -130,7 +141,13 @@ export class Payer {
   }
 
   /** Returns a test for the payments that this caller may see, and that `params` selects. */
-  filter({ key, path }: AccountParams): (payment: PaymentRef) => boolean {
+  filter(params: AccountParams): (payment: Pick<Order, 'key' | 'path' | 'client'>) => boolean {
+    const isOfAccounts = this.accountFilter(params);
+    return (payment) => this.maySee(payment) && isOfAccounts(payment);
+  }
+
+  /** Returns a test for the payments from those of this caller's accounts that `params` selects. */
+  accountFilter({ key, path }: AccountParams): (payment: Pick<Order, 'key' | 'path'>) => boolean {
     const { client } = this;
     const wanted = key === undefined ? undefined : printId(this.key(key).keyId);
     const own = client && keyIdsOf(client).filter((keyId) => allowsKind(client, keyId, 'ethereum'));

@@ -120,7 +120,10 @@ export class Payments {
     claims.rejected = (payments, from, reason) => rejections.rejected(payments.map(nameOf), from, reason);
     claims.confirming = (keys) => prepareConfirmation(this.#parts, this.#jobs, keys);
     service.usePayments({
-      run: (name, params, user) => this.#handlers[name](params, new Payer(service, user), user),
+      run: async (name, params, user) => {
+        const payer = new Payer(service, user);
+        return this.#shownTo(payer, await this.#handlers[name](params, payer, user));
+      },
       cancelFor: (request, user) => this.#changes.cancelFor(request, user),
     });
   }
@@ -261,6 +264,15 @@ export class Payments {
       };
     },
   };
+
+  #shownTo<R extends PaymentResult<PaymentCommand>>(payer: Payer, result: R): R {
+    const shown = (payment: Payment): Payment => this.#lookup.shownTo(payer, payment);
+    const any: PaymentResult<PaymentCommand> = result;
+    if (any.event === 'payment') any.payment = shown(any.payment);
+    if (any.event === 'payments') any.payments = any.payments.map(shown);
+    if (any.event === 'pay-dry-run') any.known = any.known.map(shown);
+    return result;
+  }
 
   /** A client must not learn the addresses of the policy. */
   #addressWarningsOf(payments: readonly Pick<Payment, 'to'>[], { client }: User): string[] {

@@ -38,7 +38,7 @@ import { describeOrder } from './describe.js';
 import { estimateGas, type FeeWishes, priceOf, wishesOf } from './fees.js';
 import { type CostedOrder, coinOfChain, type Funds, fundsFor, lackOf } from './funds.js';
 import type { Job, Jobs } from './jobs.js';
-import { orderOf, otherOrderError, repeats } from './orders.js';
+import { foreignIdError, orderOf, otherOrderError, repeats } from './orders.js';
 import { type Account, idText, nodeOf, type PaymentParts, waitsForText } from './parts.js';
 import type { Payer } from './payer.js';
 import { isDenied, needsApprovers, type Piece, type Row, trialFor } from './plan.js';
@@ -321,6 +321,7 @@ export class Submission {
     for (const [at, params] of this.#params.entries())
       await this.#about(params, async () => {
         const earlier = known[at];
+        if (earlier !== undefined && !this.#payer.mayName(earlier)) throw foreignIdError(earlier);
         const isRepeated = earlier !== undefined && repeats(params, earlier);
         // If a waiting payment is repeated with a payee's name, the name is resolved again. Its address may
         // have been corrected, and the caller must learn that the payment still has the old one.

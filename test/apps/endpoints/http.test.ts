@@ -452,7 +452,7 @@ test('an expired secret opens no endpoint, and a rotation does not bring it back
   };
   const client = clients.add(params, new Date(now.getTime() - params.lifetime));
   const headers = bearer(client);
-  const refused = await call(port, '/v1/keys', { headers });
+  const refused = await call(port, '/v1/keys', { method: 'GET', headers });
   assert.deepEqual([refused.status, refused.body.code], [401, 'FORBIDDEN']);
   assert.match(String(refused.body.message), /the secret of the client expiring expired at /);
   assert.equal((await call(port, '/v1/ethereum/1', { headers })).status, 401);
@@ -460,8 +460,8 @@ test('an expired secret opens no endpoint, and a rotation does not bring it back
 
   clients.rotate('expiring', now, 60_000);
   assert.deepEqual(client.expiry, { until: now.getTime() + params.lifetime, lifetime: params.lifetime });
-  assert.equal((await call(port, '/v1/keys', { headers: bearer(client) })).status, 200);
-  assert.equal((await call(port, '/v1/keys', { headers })).status, 401);
+  assert.equal((await call(port, '/v1/keys', { method: 'GET', headers: bearer(client) })).status, 200);
+  assert.equal((await call(port, '/v1/keys', { method: 'GET', headers })).status, 401);
   assert.equal(clients.rotate('expiring', now, 0, null).expiry, null);
 });
 
@@ -471,7 +471,7 @@ test('an OIDC token signs, a bad one gets 401, and the SDK fetches the next one'
   const identity = { issuer: issuer.url, audience: AUDIENCE, claims: CLAIMS, jwks: issuer.jwks };
   const client = alice.clients.add({ name: 'ci', keys: shop.keys.map(toHex), may: ['sign'], identity });
   const statusOf = async (token: string): Promise<number> =>
-    (await call(port, '/v1/keys', { headers: { authorization: `Bearer ${token}` } })).status;
+    (await call(port, '/v1/keys', { method: 'GET', headers: { authorization: `Bearer ${token}` } })).status;
   const expired = await issuer.token({ exp: 1 });
   const huge = await issuer.token({ more: 'x'.repeat(50_000) });
   for (const token of [expired, huge, await issuer.token({ aud: 'x' }), `${client.accessKeyId}.`, '..'])

@@ -146,7 +146,7 @@ test('a client with all permissions is still refused every command and operation
   await assert.rejects(answerKms(bot, 'TrentService.Sign', dryRun), { type: 'DryRunOperationException' });
 });
 
-test('`read` allows only the payment commands that change nothing, and `sign` includes it', async (t) => {
+test('`read` allows only the payment commands that change nothing, and `sign` all but the statement', async (t) => {
   t.mock.method(Service.prototype, 'run', async () => ({}));
   const allowedWith = async (permission: Permission): Promise<string[]> => {
     const bot = clientWith([permission]);
@@ -155,7 +155,12 @@ test('`read` allows only the payment commands that change nothing, and `sign` in
     return names.filter((_, at) => results[at]!.status === 'fulfilled').sort();
   };
   assert.deepEqual(await allowedWith('read'), ['balances', 'payment', 'payments', 'statement']);
-  assert.deepEqual(await allowedWith('sign'), Object.keys(PAYMENT_COMMANDS).sort());
+  assert.deepEqual(
+    await allowedWith('sign'),
+    Object.keys(PAYMENT_COMMANDS)
+      .filter((name) => name !== 'statement')
+      .sort(),
+  );
   const reader = clientWith(['read']);
   const signing = { KeyId: 'alias/quick', Message: 'aGk=', SigningAlgorithm: 'ECDSA_SHA_256' };
   for (const refused of [

@@ -144,7 +144,7 @@ async function createKeys(cluster: Cluster): Promise<Snapshot | undefined> {
     .sharing;
   if (!secp256k1.utils.isValidPublicKey(publicKey.toBytes())) return undefined;
   for (const site of sites) {
-    await site.command('add-client', { name: 'shop', keys: ['treasury'], may: ['sign'] });
+    await site.command('add-client', { name: 'shop', keys: ['treasury'], may: ['sign', 'read'] });
   }
   // A daemon writes its own backups again, but cannot get those of its peers.
   const copies = backupsIn(cluster.folder).filter((path) => path.split(sep).length > 2);

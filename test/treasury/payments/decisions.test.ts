@@ -180,7 +180,7 @@ test("a client ends no other caller's payment by repeating it beside its own", a
   const cluster = await start();
   await submit(cluster, 'alice', [slow('other')]);
   for (const self of ['alice', 'bob']) {
-    cluster.daemons.at(self).clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
+    cluster.daemons.at(self).clients.add({ name: 'shop', keys: ['treasury'], may: ['sign', 'read'] });
     await cluster.run(self, 'pay', { payments: [slow('other'), row(self, '5')] }, { client: 'shop' });
     await cluster.run(self, 'cancel-payment', { id: self }, { client: 'shop' });
   }
@@ -522,7 +522,7 @@ test('one command withdraws a file at any party, by its name or its id, and canc
     (await cluster.run('bob', 'cancel-file', { file }, { client })).payments;
   await assert.rejects(withdraw('ran.csv'), { code: 'USAGE', message: /^no payments/ });
   await assert.rejects(withdraw('run.csv'), { code: 'USAGE', hint: new RegExp(later!.file!.id) });
-  cluster.daemons.at('bob').clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
+  cluster.daemons.at('bob').clients.add({ name: 'shop', keys: ['treasury'], may: ['sign', 'read'] });
   await assert.rejects(withdraw(later!.file!.id, 'shop'), { code: 'FORBIDDEN' });
   assert.equal(causesOf(await withdraw(later!.file!.id)), 'withdrawn,withdrawn');
   assert.equal(causesOf((await withdraw('run.csv')).slice(1)), 'withdrawn,withdrawn');

@@ -438,7 +438,7 @@ test('the operator speeds up and cancels a payment that the rules allow only for
   });
   const { ledger, daemons } = cluster;
   ledger.isAutomatic = false;
-  daemons.at('alice').clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
+  daemons.at('alice').clients.add({ name: 'shop', keys: ['treasury'], may: ['sign', 'read'] });
   await cluster.pay('alice', 'order', '1', { asset: 'USDC', tip: '0.5' }, { client: 'shop' });
   await cluster.passUntil(() => ledger.pool[0]?.tip === GWEI / 2n, 'the transaction');
   await assert.rejects(

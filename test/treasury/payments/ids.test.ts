@@ -78,8 +78,8 @@ test('a client is not told of a duplicate in an account that it may not see', as
   const cluster = await PayingDaemons.start(shared);
   await cluster.pay('alice', 'secret', '0.5');
   const { clients } = cluster.daemons.at('alice');
-  clients.add({ name: 'all', keys: ['treasury'], may: ['sign'] });
-  clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'], path: ['0/*'] });
+  clients.add({ name: 'all', keys: ['treasury'], may: ['sign', 'read'] });
+  clients.add({ name: 'shop', keys: ['treasury'], may: ['sign', 'read'], path: ['0/*'] });
   const params = { path: '0/1', payments: [row('secret', '0.5')] };
   const seenBy = async (client: string) => [
     (await cluster.run('alice', 'pay-dry-run', params, { client })).requests[0]?.payments[0]?.duplicateOf?.id,

@@ -167,10 +167,48 @@ test('a client pays only from its own accounts, and sees only their payments', a
   assert.equal((await cluster.get('alice', 'same')).amount, '1');
 });
 
+test("without the permission read, a client learns nothing of another caller's payment", async () => {
+  const cluster = await start();
+  for (const self of ['alice', 'bob'])
+    cluster.daemons.at(self).clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
+  cluster.daemons.at('alice').clients.add({ name: 'books', keys: ['treasury'], may: ['read'] });
+  const shop = { client: 'shop' };
+  const salary = { id: 'salary', amount: '5', asset: 'ETH', to: 'Acme Ltd' };
+  await cluster.run('alice', 'pay', { payments: [salary], file: 'payroll.csv' });
+  await cluster.pay('bob', 'refund', '0.5', {}, shop);
+  await cluster.reaches('alice', 'refund', 'paid');
+  const idsSeenBy = async (client: string): Promise<string[]> =>
+    (await cluster.run('alice', 'payments', {}, { client })).payments.map(({ id }) => id).sort();
+  assert.deepEqual([await idsSeenBy('shop'), await idsSeenBy('books')], [['refund'], ['refund', 'salary']]);
+  assert.equal((await cluster.run('alice', 'payment', { id: 'refund' }, shop)).payment.state, 'paid');
+
+  for (const command of ['payment', 'cancel-payment', 'speed-up-payment'] as const)
+    for (const key of [undefined, 'treasury'])
+      await assert.rejects(cluster.run('alice', command, { id: 'salary', key }, shop), {
+        message: /^there is no payment/,
+      });
+  await assert.rejects(cluster.run('alice', 'cancel-file', { file: 'payroll.csv' }, shop), {
+    message: /^no payments were submitted/,
+  });
+  for (const command of ['pay', 'pay-dry-run'] as const)
+    for (const amount of ['5', '4'])
+      await assert.rejects(cluster.run('alice', command, { payments: [{ ...salary, amount }] }, shop), {
+        code: 'DISAGREEMENT',
+        message: /^the id \S+ belongs to another caller's payment$/,
+      });
+  const { requests } = await cluster.run(
+    'alice',
+    'pay-dry-run',
+    { payments: [{ ...salary, id: 'x' }] },
+    shop,
+  );
+  assert.equal(requests[0]!.payments[0]!.duplicateOf, undefined);
+});
+
 test("a client cancels another caller's payment only with the permission to reject", async () => {
   const cluster = await start();
   const { clients } = cluster.daemons.at('alice');
-  clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
+  clients.add({ name: 'shop', keys: ['treasury'], may: ['sign', 'read'] });
   clients.add({ name: 'guard', keys: ['treasury'], may: ['sign', 'reject'] });
   await cluster.pay('alice', 'of the operator', '5');
   await cluster.pay('alice', 'of the shop', '5', {}, { client: 'shop' });
@@ -414,6 +452,16 @@ test('every party says what a payment waits for', async () => {
   await cluster.reaches('bob', 'small', 'sent');
   await cluster.pass(5_000);
   assert.deepEqual(await reasonsOf('small'), behind);
+
+  cluster.daemons.at('bob').clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
+  await cluster.pay('bob', 'refund', '0.5', {}, { client: 'shop' });
+  await cluster.reaches('bob', 'refund', 'sent');
+  await cluster.pass(5_000);
+  const { payment } = await cluster.run('bob', 'payment', { id: 'refund' }, { client: 'shop' });
+  assert.deepEqual(
+    [payment.behind, payment.reason],
+    [{ nonce: 0 }, "waits behind another caller's payment, which has the nonce 0"],
+  );
 });
 
 test('a waiting payment is cancelled at any party, and the others of its request go on', async () => {

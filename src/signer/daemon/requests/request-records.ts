@@ -19,6 +19,7 @@ import {
   paymentRequestOf,
   paymentTagsOf,
   type ReceivedRequest,
+  signsBearerToken,
   type ValidRequest,
 } from '../validate-request.js';
 
@@ -42,6 +43,7 @@ export function recordRequested(
     payments: paymentTagsOf(content),
     paymentRequest: paymentRequestOf(content),
     idempotencyKey: content.idempotencyKey,
+    isBearer: signsBearerToken(content) || undefined,
     clientClaims: content.clientClaims,
     keyName,
     newName,

@@ -12,10 +12,11 @@ import { recoveryStateOf } from '../../party/backups/losses.js';
 import type { EventSink, PartyEvent } from '../../party/events.js';
 import type { OperationOutcome, RunContext } from '../../party/operation.js';
 import { reportsNewShares } from '../../party/operations/table.js';
+import { recordedSignature } from '../../storage/audit/fields.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import { majorityInputs } from '../approvals/majority-inputs.js';
 import type { DaemonContext } from '../context.js';
-import { partsOf, type ValidRequest } from '../validate-request.js';
+import { partsOf, signsBearerToken, type ValidRequest } from '../validate-request.js';
 import type { AttemptGate } from './gate.js';
 
 /**
@@ -151,7 +152,7 @@ export async function runOperation(
       const own = { ...outcome, signatures: signatures?.[i] };
       if (request.from !== self && gate.partials.canResend(request.id)) return own;
       done(i, own);
-      record(doneRecord(request.id, own));
+      record(doneRecord(request, own));
       return own;
     });
   });
@@ -176,10 +177,13 @@ const disposableAll = (all: readonly Disposable[]): Disposable => ({
   },
 });
 
-const doneRecord = (id: string, { sharing, signatures }: OperationOutcome): AuditEvent => ({
+const doneRecord = (
+  { id, content }: ValidRequest,
+  { sharing, signatures }: OperationOutcome,
+): AuditEvent => ({
   event: 'done',
   id,
   key: sharing && printId(sharing.keyId),
   epoch: sharing?.epoch,
-  signatures: signatures?.map(({ bytes }) => toHex(bytes)),
+  signatures: signatures?.map(({ bytes }) => recordedSignature(toHex(bytes), signsBearerToken(content))),
 });

@@ -28,6 +28,8 @@ import type { ClientView, RunCommand } from './view.js';
 interface PermissionRule {
   /** The permission that the client needs. */
   readonly needs: Permission | 'nothing';
+  /** Another permission that suffices. */
+  readonly or?: Permission;
 }
 
 interface OperationPermission extends PermissionRule {
@@ -64,6 +66,9 @@ const FOR_SIGNERS = {
 
 const FOR_READERS = { ...FOR_SIGNERS, needs: 'read' } as const;
 
+/** A client that pays must be able to follow its own payments. */
+const FOR_BOTH = { ...FOR_READERS, or: 'sign' } as const;
+
 const COMMAND_PERMISSIONS: { readonly [N in CommandName]?: CommandPermission<N> } = {
   keys: { needs: 'nothing', answer: listKeys },
   'public-key': {
@@ -82,12 +87,12 @@ const COMMAND_PERMISSIONS: { readonly [N in CommandName]?: CommandPermission<N> 
   // These commands check the client's keys and paths themselves: see treasury/payments/payer.ts.
   pay: FOR_SIGNERS,
   'pay-dry-run': FOR_SIGNERS,
-  payment: FOR_READERS,
-  payments: FOR_READERS,
+  payment: FOR_BOTH,
+  payments: FOR_BOTH,
   'speed-up-payment': FOR_SIGNERS,
   'cancel-payment': FOR_SIGNERS,
   'cancel-file': FOR_SIGNERS,
-  balances: FOR_READERS,
+  balances: FOR_BOTH,
   statement: FOR_READERS,
 };
 
@@ -105,8 +110,7 @@ function granted<R extends PermissionRule>(permission: R | undefined, client: Cl
       hint: "only the operator can use it, on the daemon's machine; no client can be given this permission",
     });
   if (permission.needs === 'nothing' || client.may.includes(permission.needs)) return permission;
-  // A client that pays must be able to follow its payments.
-  if (permission.needs === 'read' && client.may.includes('sign')) return permission;
+  if (permission.or !== undefined && client.may.includes(permission.or)) return permission;
   throw new MpcError('FORBIDDEN', `the client ${client.name} lacks the permission ${permission.needs}`, {
     hint: `the operator can create a client that has it: \`ecdsa-mpc clients add NAME --keys KEYS --may ${permission.needs}\``,
   });

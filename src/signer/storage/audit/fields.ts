@@ -3,6 +3,7 @@
  * numbered formats of the audit log ("format 1" is the oldest).
  */
 
+import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { isDisplayText } from '../../../core/display-name.js';
 import { MAX_TIME } from '../../../core/time-fields.js';
@@ -49,7 +50,11 @@ export const key = hex(16);
 export const epoch = z.int().min(0).max(0xffffffff);
 export const digest = hex(32);
 /** A DER or Schnorr signature, in hex. Only the parties that receive the finished signature record it. */
-export const signature = z.string().regex(/^(?:[0-9a-f]{2}){8,72}$/, 'not a signature');
+export const signature = z.string().regex(/^(?:sha256:)?(?:[0-9a-f]{2}){8,72}$/, 'not a signature');
+
+/** The log is not secret. So of a signature that would complete a bearer token, it keeps only the hash. */
+export const recordedSignature = (hex: string, isBearer: boolean): string =>
+  isBearer ? `sha256:${createHash('sha256').update(hex, 'hex').digest('hex')}` : hex;
 export const count = z.int().min(1);
 export const time = z.iso.datetime({ precision: 3 });
 export const moment = z.int().min(0);
@@ -225,7 +230,9 @@ export const request = {
   paymentRequest: paymentRequestField.optional(),
   /** The caller's idempotency key, as the initiator reports it. It is no input of a signing request's id. */
   idempotencyKey: callersId.optional(),
-  /** The claims of the client's OIDC token. The same holds for them. */
+  /** Set if a signature would complete a bearer token. The log then has only the signatures' hashes. */
+  isBearer: z.literal(true).optional(),
+  /** The claims of the client's OIDC token. They are no input of a signing request's id either. */
   clientClaims: z
     .string()
     .regex(/^[ -~]{1,1000}$/, 'not printable')

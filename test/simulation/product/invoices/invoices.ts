@@ -156,7 +156,7 @@ export class Invoices {
         await succeeds(
           cluster,
           party,
-          site.command('add-client', { name, keys: ['treasury'], may: ['sign'] }),
+          site.command('add-client', { name, keys: ['treasury'], may: ['sign', 'read'] }),
         );
         await this.#pay(site, [order], name);
         await during(step);

@@ -3,11 +3,13 @@
  * their results. They can disagree because a crash happened between their writes, or because either file is
  * an old copy. The journal is written first, so it usually has the more recent state.
  */
+
 import { MpcError } from '../../../../core/errors.js';
 import { jsonOf } from '../../../../core/json.js';
 import { usualHex } from '../../../../mpc/crypto/signatures/described.js';
 import type { ResultFieldsOf } from '../../../party/operations/table.js';
 import type { FinalEnd } from '../../../storage/audit/begun-requests.js';
+import { recordedSignature } from '../../../storage/audit/fields.js';
 import type { AuditEvent } from '../../../storage/audit/record.js';
 import type { UnfinishedRequest } from '../../../storage/audit/request-tracker.js';
 import { failureRecord } from '../request-errors.js';
@@ -63,7 +65,10 @@ export function missingRecord(
     const { keyId, epoch, signatures } = jsonOf(result, 'a stored result', 'FILE') as Partial<
       ResultFieldsOf<'sign'>
     >;
-    return { event: 'done', id, key: keyId, epoch, signatures: signatures?.map(usualHex) };
+    const recorded = signatures?.map((each) =>
+      recordedSignature(usualHex(each), logged.request.isBearer ?? false),
+    );
+    return { event: 'done', id, key: keyId, epoch, signatures: recorded };
   }
   const { state, error } = failureOf(stored);
   return failureRecord(id, error, logged.commitState !== 'uncommitted' ? 'undecided' : state);
