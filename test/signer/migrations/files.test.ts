@@ -79,18 +79,19 @@ test('the message types of a client in file format 1 restrict all its keys', () 
   assert.deepEqual(kindsOf({ ...client, made: [keyId] }, store.key(keyId)!), []);
 });
 
-test('a client of file format 4 keeps its restrictions, and a later format is refused', () => {
+test('a client of file format 4 or 5 keeps its restrictions, and a later format is refused', () => {
   using store = Keystore.inMemory('alice');
   const added = new Clients(store).add({ name: 'shop', keys: [], may: ['keygen'] });
   const clients = [{ ...added, path: ['7/*'], limitsMade: false, made: [new Uint8Array(16)] }];
   const converted = (version: number): unknown => {
-    using content = Secret.own(encode({ version, clients } as never));
+    const stored = clients.map(({ identity: _, expiry: __, ...fields }) => fields);
+    using content = Secret.own(encode({ version, clients: stored } as never));
     store.writeOwn('clients', content);
     convertClients(store);
     return readClients(store);
   };
-  assert.deepEqual(converted(4), clients);
-  assert.throws(() => converted(6), { code: 'FILE', message: /newer version/ });
+  for (const version of [4, 5]) assert.deepEqual(converted(version), clients);
+  assert.throws(() => converted(7), { code: 'FILE', message: /newer version/ });
 });
 
 test('keeps the freezes of version 1', async () => {

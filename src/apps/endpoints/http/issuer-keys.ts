@@ -23,7 +23,7 @@ export const USABLE_MILLIS = 60 * 60_000;
 const ATTEMPT_MILLIS = 5_000;
 const MAX_ANSWER_BYTES = 256 * 1024;
 
-const discoverySchema = z.object({ issuer: z.string(), jwks_uri: z.url() });
+const discoverySchema = z.looseObject({ issuer: z.string(), jwks_uri: z.url() });
 
 export interface FetchContext {
   readonly clock: Clock;

@@ -71,7 +71,7 @@ function checkFetchable(issuer: string): void {
     );
 }
 
-const keySetSchema = z.object({ keys: z.array(z.looseObject({ kty: z.string() })).min(1) });
+const keySetSchema = z.looseObject({ keys: z.array(z.looseObject({ kty: z.string() })).min(1) });
 
 /** Returns the key set without white space. Throws `USAGE` unless it has public keys, and only those. */
 export function checkedKeySet(text: string): string {
