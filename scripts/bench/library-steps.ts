@@ -39,7 +39,7 @@ export function stepsOf(library: typeof Library, curve: Library.KeygenOptions['c
       const options = { session: 'keygen', curve, parties };
       await Promise.all(
         both.map((party, k) =>
-          party.keygen({ ...options, ...recoveryOf(k), save: (share) => (shares[k] = share) }),
+          party.keygen({ ...options, ...recoveryOf(k), save: (share, _previous) => (shares[k] = share) }),
         ),
       );
     },

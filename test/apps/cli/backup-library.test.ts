@@ -49,7 +49,7 @@ const keys = await Promise.all(
       curve: 'secp256k1',
       parties,
       recoveryPublicKey: k === 0 ? own : null,
-      save() {},
+      save(_share, _previous) {},
     }),
   ),
 );

@@ -48,7 +48,7 @@ async function call<T>(party: TestParty, act: (own: Party, options: CallOptions)
   return await act(own, { session: 'test', signal: stalled.signal, timeout: NEVER_MILLIS });
 }
 
-const saveTo = (kept: Kept, self: PartyName) => (share: Uint8Array) =>
+const saveTo = (kept: Kept, self: PartyName) => (share: Uint8Array, _previous?: Uint8Array) =>
   kept.set(self, sharingsIn(share, self));
 
 /** Whoever has finished must have one sharing, which every party has saved. */

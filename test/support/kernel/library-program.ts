@@ -22,7 +22,7 @@ async function program(library: typeof Library, digest: Uint8Array): Promise<Rep
       curve: 'secp256k1',
       parties,
       recoveryPublicKey: null,
-      save() {},
+      save(_share, _previous) {},
     });
     const signatures: number[][] = [];
     for (const session of ['first', 'second'])
