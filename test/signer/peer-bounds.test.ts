@@ -38,7 +38,7 @@ const FILL_THEIR_MESSAGE = [
 
 /** Numbers that are no times. Any other number must be in the range of `timeField`. */
 const COUNTERS =
-  /\.(attempt|turn|epoch|received|terms\.nonce)$|^(limits|report|reports-held)\..*(number|base|asked|answered)$|^claim(s|-call|-votes)\..*\b(block|call|chain|completeAt|decimals|nonce|number|reserved|revision|stops)$|^frame\.(broadcast|direct|descriptor)$/;
+  /\.(attempt|turn|epoch|received|terms\.nonce)$|^(limits|report|reports-held)\..*(number|base|asked|answered)$|^claim(s|-call|-votes)\..*\b(block|call|chain|completeAt|decimals|nonce|number|reserved|revision|stops)$|^frame\.(broadcast|direct|descriptor)$|^greeting\.chains$/;
 
 const BOUNDED_NAMES: readonly unknown[] = [isPartyName, isKeyName, isMessageTypeName];
 const HUGE = new Uint8Array(2 ** 22).fill(1);

@@ -81,7 +81,7 @@ test('each answer and each pasted text is checked at once', { skip: NO_TERMINAL 
   const alice = setup('alice');
   // What is typed before a question appears does not answer it.
   alice.press('2\n');
-  await refuses(alice, 'Your choice', ['7', /a number from 1 to 4/]);
+  await refuses(alice, 'Your choice', ['7', /a number from 1 to 5/]);
   await alice.answer('Your choice', '1');
   await refuses(
     alice,
