@@ -37,11 +37,8 @@ import { grantOf, requestOf } from './state.js';
 
 type Progress = Omit<Payment, keyof ReturnType<typeof fieldsOf>>;
 
-export const waitBehind = (
-  parts: PaymentParts,
-  order: Order,
-  behind: Payment['behind'],
-): Explanation | undefined => behind && { cause: 'nonce', reason: behindText(parts, order, behind) };
+const waitBehind = (parts: PaymentParts, order: Order, behind: Payment['behind']): Explanation | undefined =>
+  behind && { cause: 'nonce', reason: behindText(parts, order, behind) };
 
 function behindText(
   { claims, service: { context } }: PaymentParts,

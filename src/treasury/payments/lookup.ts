@@ -341,7 +341,8 @@ export class Lookup {
   shownTo(payer: Payer, payment: Payment): Payment {
     const { key, path = '', behind, cause, reason } = payment;
     if (behind?.payment === undefined) return payment;
-    if (payer.maySee(this.#orderOf(nameOf({ key, path, id: behind.payment })) ?? {})) return payment;
+    const ahead = { key, path, id: behind.payment };
+    if (payer.maySee(this.#orderOf(nameOf(ahead)) ?? ahead)) return payment;
     const { nonce } = behind;
     const text = `waits behind another caller's payment, which has the nonce ${nonce}`;
     return { ...payment, behind: { nonce }, reason: cause === 'nonce' ? text : reason };

@@ -5,7 +5,12 @@ import { parsePath } from '../../mpc/crypto/curve/derivation.js';
 import { printId } from '../../mpc/protocol/key-share.js';
 import { nameOf } from '../../policy/key-attributes.js';
 import { checkSender, mayChangePayment } from '../../policy/users.js';
-import type { Order } from '../../signer/daemon/extension/claim.js';
+import {
+  chosenOf,
+  closingOf,
+  type Order,
+  nameOf as paymentNameOf,
+} from '../../signer/daemon/extension/claim.js';
 import { checkComplete, chooseKey } from '../../signer/party/choose-key.js';
 import type { Payment } from '../../signer/public-types/payment.js';
 import {
@@ -20,7 +25,9 @@ import { ClientView } from '../../signer/service/clients/view.js';
 import type { User } from '../../signer/service/parts.js';
 import type { Service } from '../../signer/service/service.js';
 import type { ListedKey, StoredKey } from '../../signer/storage/keystore/keystore.js';
+import { claimsOf } from '../claims/claims.js';
 import { addressOf } from '../claims/proof.js';
+import { attemptBefore } from '../ids/payment-attempts.js';
 import type { Account } from './parts.js';
 
 const MAX_KEYS_IN_HINT = 20;
@@ -29,6 +36,8 @@ export interface AccountParams {
   readonly key?: string | undefined;
   readonly path?: string | undefined;
 }
+
+type Shown = Pick<Payment, 'key' | 'path' | 'id' | 'client'>;
 
 const signsEthereum = ({ terms: attributes }: ListedKey): boolean => attributes.kinds.includes('ethereum');
 
@@ -83,13 +92,26 @@ export class Payer {
   }
 
   /** Whether this caller may learn of the payment. A client has the same name at each party that it calls. */
-  maySee(payment: Pick<Payment, 'client'>): boolean {
+  maySee(payment: Shown): boolean {
     const { client } = this;
-    return client === undefined || client.name === payment.client || client.may.includes('read');
+    if (client === undefined || client.name === payment.client || client.may.includes('read')) return true;
+    // A client that could not see an operator's retry of its payment would pay again under a new id.
+    const failed = this.#failedBefore(payment);
+    return failed !== undefined && this.maySee(failed);
+  }
+
+  #failedBefore({ key, path = '', id: retry }: Shown): Order | undefined {
+    const id = attemptBefore(retry);
+    if (id === undefined) return undefined;
+    const { store } = claimsOf(this.#service.daemon);
+    const name = paymentNameOf({ key, path, id });
+    const claim = store.get(name);
+    const hasFailed = closingOf(chosenOf(claim)) || store.progressOf(name)?.mined?.state === 'failed';
+    return hasFailed ? claim?.order : undefined;
   }
 
   /** Whether this caller may name the payment by its id: to read it, repeat it, or change it. */
-  mayName(payment: Pick<Payment, 'client' | 'by'>): boolean {
+  mayName(payment: Shown & Pick<Payment, 'by'>): boolean {
     return this.maySee(payment) || this.mayChange(payment);
   }
 
@@ -141,7 +163,7 @@ export class Payer {
   }
 
   /** Returns a test for the payments that this caller may see, and that `params` selects. */
-  filter(params: AccountParams): (payment: Pick<Order, 'key' | 'path' | 'client'>) => boolean {
+  filter(params: AccountParams): (payment: Pick<Order, 'key' | 'path' | 'id' | 'client'>) => boolean {
     const isOfAccounts = this.accountFilter(params);
     return (payment) => this.maySee(payment) && isOfAccounts(payment);
   }

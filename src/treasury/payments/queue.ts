@@ -23,7 +23,7 @@ import { accountOf } from '../ethereum/transaction-store.js';
 import { withAsked } from './asked.js';
 import type { Asking } from './asking.js';
 import { distinct, endWith } from './call-ends.js';
-import { obstacleOf, peerRequests, waitBehind } from './describe.js';
+import { obstacleOf, peerRequests } from './describe.js';
 import { deadlineOf, type Job, type Jobs, unlessFailing } from './jobs.js';
 import type { Leading } from './leading.js';
 import { whyPaymentsWait } from './lost-ids.js';
@@ -238,19 +238,17 @@ export class Queue {
     for (const job of this.#open()) {
       jobs.learn(job);
       const { owner, state } = job.stored;
-      const obstacle = job.obstacle ?? waitBehind(parts, job.order, job.behind);
+      // The reason is stored, and reaches the payment's client. So it must not name the payment ahead.
+      const awaited =
+        job.obstacle?.reason ?? (job.behind && `waits until the nonce ${job.behind.nonce} is used`);
       if (owner !== '' && clients.withId(owner) === undefined) {
         // If the job's client was removed while a peer leads the payment, only the job is dropped. That
         // peer's caller may still want the payment.
         if (state.is === 'watching') jobs.remove(job, '');
         else jobs.move(job, { is: 'failed', cause: 'client-removed', reason: 'its client was removed' });
       } else if (state.is === 'unsigned' && state.grant.asked) asked.push(job);
-      else if (
-        (state.is === 'new' || state.is === 'unsigned') &&
-        obstacle &&
-        settled > deadlineOf(parts, job)
-      )
-        jobs.move(job, { is: 'failed', cause: 'expired', reason: `it has expired: it ${obstacle.reason}` });
+      else if ((state.is === 'new' || state.is === 'unsigned') && awaited && settled > deadlineOf(parts, job))
+        jobs.move(job, { is: 'failed', cause: 'expired', reason: `it has expired: it ${awaited}` });
     }
     for (const alike of groupsOf(asked, ({ state }) => requestOf(state)!)) requests.follow(alike);
   }

@@ -205,6 +205,42 @@ test("without the permission read, a client learns nothing of another caller's p
   assert.equal(requests[0]!.payments[0]!.duplicateOf, undefined);
 });
 
+test('a client follows and repeats the retry of its own failed payment, whoever has made that', async () => {
+  const cluster = await start();
+  cluster.daemons.at('alice').clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
+  const shop = { client: 'shop' };
+  const fail = async (id: string, user = {}): Promise<void> => {
+    await cluster.pay('alice', id, '5', {}, user);
+    await cluster.run('alice', 'cancel-payment', { id });
+  };
+  await fail('refund', shop);
+  await fail('refund#2');
+  await fail('salary');
+  await cluster.pay('alice', 'order', '5', {}, shop);
+  for (const id of ['refund#3', 'salary#2', 'order#2']) await cluster.pay('alice', id, '5');
+  assert.equal((await cluster.pay('alice', 'refund#3', '5', {}, shop)).state, 'waiting');
+  const { payments } = await cluster.run('alice', 'payments', {}, shop);
+  assert.deepEqual(payments.map(({ id }) => id).sort(), ['order', 'refund', 'refund#2', 'refund#3']);
+  await assert.rejects(cluster.run('alice', 'cancel-payment', { id: 'refund#3' }, shop), {
+    code: 'FORBIDDEN',
+  });
+});
+
+test("a payment that expires behind another caller's does not name that", async () => {
+  const cluster = await start([RULES[1]!]);
+  const { ledger, daemons } = cluster;
+  daemons.at('alice').clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
+  ledger.isAutomatic = false;
+  await cluster.run('alice', 'pay', { payments: rows(...Array(64).fill('1')) });
+  await cluster.passUntil(() => ledger.pool.length === 64, 'the most transactions that may be unmined');
+  await cluster.pay('alice', 'refund', '1', { asset: 'USDC' }, { client: 'shop' });
+  await cluster.pass(10_000);
+  assert.equal((await cluster.get('alice', 'refund')).behind?.payment, 'row-0');
+  cluster.clock.pass(2 * 86_400_000);
+  const { reason } = await cluster.reaches('alice', 'refund', 'failed');
+  assert.equal(reason, 'it has expired: it waits until the nonce 0 is used');
+});
+
 test("a client cancels another caller's payment only with the permission to reject", async () => {
   const cluster = await start();
   const { clients } = cluster.daemons.at('alice');
