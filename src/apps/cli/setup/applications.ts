@@ -74,7 +74,8 @@ export async function applicationsFinding(machine: Machine, status: Status | und
 
 export async function chooseApplications(machine: Machine, dialog: Dialog): Promise<void> {
   dialog.explain(
-    "An application calls this party's API as a client, with a secret of its own. Its requests need approval like any others.",
+    "An application calls this party's API as a client, with a secret of its own. Its requests need approval like any others. " +
+      'A build pipeline needs no secret: see docs/develop/pipelines.md.',
   );
   for (;;) {
     const clients = await clientsOf(machine);
