@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import type { Signature } from '#src/mpc/crypto/curve/ecdsa.js';
 import { withCommandGate } from '#src/signer/party/command-gate.js';
 import { CommandLog } from '#src/signer/party/key-log.js';
 import { verifyLogs } from '#src/signer/storage/audit/verify.js';
@@ -40,4 +41,22 @@ test('records a command on the disk at its gate, and the audit counts its signat
   }
   const { faults, signatures } = await verifyLogs(logs);
   assert.deepEqual([faults, signatures], [[], { made: 1, confirmed: 1, undecided: ['02'.repeat(32)] }]);
+});
+
+test("records only the hash of a token's signature", async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), 'command-gate-'));
+  context.after(() => rmSync(folder, { recursive: true }));
+  using log = new CommandLog({ folder, party: 'alice' }, '0.0.0', () => {});
+  const parties = ['alice', 'bob'];
+  const bytes = new Uint8Array(64).fill(0xab);
+  for (const isBearer of [true, false]) {
+    await withCommandGate(log, { operation: 'sign', parties, isBearer }, async (gate) => {
+      const digests = [new Uint8Array(32)];
+      const keyId = new Uint8Array(16);
+      await gate({ keyId, epoch: 0, quorum: parties, receivers: parties, digests, presignatures: digests });
+      return { signatures: [{ bytes } as Signature] };
+    });
+    log.sync();
+    assert.equal(readFileSync(join(folder, 'audit.log'), 'utf8').includes('ab'.repeat(64)), !isBearer);
+  }
 });
