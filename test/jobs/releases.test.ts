@@ -332,6 +332,7 @@ test('a pipeline signs the checksums of a large file with an OIDC token, whose c
   const ofBranch = await issuer.token({ ref: 'refs/heads/main' });
   assert.match(await errorWith({ ECDSA_MPC_TOKEN: ofBranch }), /no client of this party has/);
   assert.match(await errorWith({ ECDSA_MPC_TOKEN_COMMAND: 'exit 7' }), /COMMAND has ended with status 7/);
+  assert.match(await errorWith({ ECDSA_MPC_TOKEN_COMMAND: 'false | cat' }), /has printed no token/);
   assert.match(await errorWith({ ...https, ECDSA_MPC_TOKEN: ofBranch }), /names two clients/);
 });
 

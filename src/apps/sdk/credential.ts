@@ -10,6 +10,7 @@ export interface Credential {
 
 /** An address without any credentials counts too, so that its error names `secret`. */
 export const hasSecret = (address: NetworkAddress): address is ApiAddress =>
+  (address as Partial<TokenAddress>).token === undefined &&
   ('secret' in address || !('accessKeyId' in address || 'token' in address)) &&
   (address as Partial<HttpsAddress>).secretAccessKey === undefined;
 

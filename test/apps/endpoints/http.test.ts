@@ -482,7 +482,9 @@ test('an OIDC token signs, a bad one gets 401, and the SDK fetches the next one'
   const url = `https://localhost:${port}`;
   const key = await (await connectSdk({ url, ca, token: async () => tokens.shift()! })).key();
   await key.sign({ message: Buffer.from('a release') });
-  await assert.rejects((await connectSdk({ url, ca, token: expired })).key(), { message: /expired/ });
+  await assert.rejects((await connectSdk({ url, ca, secret: undefined, token: expired })).key(), {
+    message: /expired/,
+  });
 
   await issuer.addKey();
   assert.equal(await statusOf(await issuer.token()), 401);

@@ -55,15 +55,18 @@ function credentialsIn(environment: Environment): Omit<HttpsAddress, 'url'> | Om
 
 /** The error quotes neither the command nor its output, which may have secrets. */
 async function tokenFrom(command: string, env: Environment): Promise<string> {
-  try {
-    return (await promisify(exec)(command, { env, timeout: TOKEN_COMMAND_MILLIS })).stdout;
-  } catch (cause) {
-    const { code } = cause as { readonly code: unknown };
-    const what = typeof code === 'number' ? `has ended with status ${code}` : 'has not ended in time';
-    throw unanswered(
+  const failure = (what: string): MpcError =>
+    unanswered(
       new MpcError('UNREACHABLE', `ECDSA_MPC_TOKEN_COMMAND ${what}`, { hint: 'run it by itself to see why' }),
     );
-  }
+  const { stdout } = await promisify(exec)(command, { env, timeout: TOKEN_COMMAND_MILLIS }).catch(
+    ({ code }) => {
+      throw failure(typeof code === 'number' ? `has ended with status ${code}` : 'has not ended in time');
+    },
+  );
+  // A pipe such as `curl | jq` succeeds although the issuer is down.
+  if (stdout.trim() === '') throw failure('has printed no token');
+  return stdout;
 }
 
 export async function kindsOf(endpoint: Endpoint, id: string): Promise<readonly string[]> {
