@@ -46,6 +46,11 @@ export interface BackupScheme {
   /** Called before anything is dealt if this party must store a peer's backup. Throws if it cannot. */
   checkStorage?(): void;
   create(share: KeyShare, isRequired: boolean): Promise<Uint8Array | undefined>;
+  /**
+   * Called before this party's backup goes to its peers. A recovery from their copies can bring the sharing
+   * into force, even if this party fails before it has stored its share.
+   */
+  beforeSending?(): Promise<void>;
   /** Whether `backup` holds the share of `holder` in `sharing`, for the recipient that it has announced. */
   verify(backup: Uint8Array, sharing: Sharing, holder: PartyName, announced: Announcement): Promise<boolean>;
 }
@@ -147,6 +152,7 @@ export async function announceBackups(run: Run, params: BackupParams, purpose: P
     if (backupRounds(params).length === 0) return result;
 
     const sent = senders.includes(run.self) ? (backup ?? null) : null;
+    if (sent !== null) await scheme.beforeSending?.();
     const received = await run.exchange(
       backupRound,
       peerMap(run.peers, (peer) => (holders.includes(peer) ? sent : null)),

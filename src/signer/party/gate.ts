@@ -48,7 +48,8 @@ export type GatedRun<Context, Request, TOutcome> = ((
 
 /**
  * Wraps `run`. `commitPoint` describes in words where `run` must await `context.gate`. If `run` finishes
- * without having passed the gate, the wrapper throws `BUG` instead of returning the result.
+ * without having passed the gate, the wrapper throws `BUG` instead of returning the result. An operation that
+ * does not sign may reach the gate at several points, of which the first counts.
  */
 export function gated<Context extends { readonly gate: Gate }, Request, TOutcome>(
   commitPoint: string,
@@ -57,6 +58,7 @@ export function gated<Context extends { readonly gate: Gate }, Request, TOutcome
   const checked = async (context: Context, request: Request): Promise<TOutcome> => {
     let hasPassed = false;
     const gate: Gate = async (signing, signal) => {
+      if (hasPassed && signing === undefined) return;
       await context.gate(signing, signal);
       hasPassed = true;
     };

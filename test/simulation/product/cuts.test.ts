@@ -73,3 +73,10 @@ for (const [index, { plan, call, cut, victims }] of CASES.entries())
     assert.deepEqual(failures, []);
     assert.ok(count > 0);
   });
+
+test('a refresh whose backup has reached the peer is not reported as failed, since a recovery completes it', async () => {
+  const cut = { party: 'alice', kind: 'failing backup', after: 2 } as const;
+  assert.ok(
+    await runTrial({ plan: planOf('2 of 2', 2), call: CALLS[2]!, cut, victim: 'alice', retries: false }),
+  );
+});

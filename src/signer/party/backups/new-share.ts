@@ -36,11 +36,12 @@ export function newShareBackups(
     clock,
     backups,
     backupTarget,
+    gate,
   }: KeyContext & BackupInputs,
   keyId?: Uint8Array,
 ): NewShareBackups | undefined {
   const context = { store, compute, signal, emit, clock, beforeBackup: backups?.before };
-  return backups && new NewShareBackups(backups, backupTarget, context, keyId);
+  return backups && new NewShareBackups(backups, backupTarget, context, keyId, () => gate());
 }
 
 /**
@@ -80,6 +81,7 @@ export class NewShareBackups implements BackupScheme {
     requested: BackupDestination | undefined,
     context: BackupContext,
     keyId: Uint8Array | undefined,
+    readonly beforeSending: () => Promise<void>,
   ) {
     this.#settings = settings;
     this.#requested = requested;

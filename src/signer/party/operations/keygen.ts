@@ -127,21 +127,24 @@ export const keygen: CallableOperation<
     summary: `make a key${name === null ? '' : ` named ${name}`} on ${curve}, policy ${formatPolicy(policy)}, which signs ${kinds.join(', ')}${networkText(asked)}`,
   }),
 
-  run: gated('before a new share is stored, or a pending one is confirmed', async (context, asked) => {
-    const sharing = await makeKey(
-      context,
-      { ...DEFAULT_ATTRIBUTES, name: asked.name, kinds: asked.kinds },
-      asked,
-    );
-    try {
-      await finishKey(context, sharing);
-    } catch (error) {
-      // Succeed even if a peer left during this step. The key already exists, and its next use does what
-      // is left. If the operation failed here, a retry would generate a second key.
-      if (asMpcError(error).code !== 'PEER_LEFT') throw error;
-    }
-    return { sharing };
-  }),
+  run: gated(
+    'before a new share is stored or its backup is sent, or a pending one is confirmed',
+    async (context, asked) => {
+      const sharing = await makeKey(
+        context,
+        { ...DEFAULT_ATTRIBUTES, name: asked.name, kinds: asked.kinds },
+        asked,
+      );
+      try {
+        await finishKey(context, sharing);
+      } catch (error) {
+        // Succeed even if a peer left during this step. The key already exists, and its next use does what
+        // is left. If the operation failed here, a retry would generate a second key.
+        if (asMpcError(error).code !== 'PEER_LEFT') throw error;
+      }
+      return { sharing };
+    },
+  ),
 };
 
 /** Returns the parties of a signing policy, sorted by name. */

@@ -123,7 +123,7 @@ export const refresh: CallableOperation<
     return { summary: `refresh the key ${key}`, key };
   },
 
-  run: gated('before the new share is stored', (context, asked) =>
+  run: gated('before the new share is stored, or its backup is sent', (context, asked) =>
     context.keys.confirming(asked.key, () => refreshKey(context, asked)),
   ),
 };
