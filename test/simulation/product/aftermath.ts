@@ -25,6 +25,7 @@ import {
   sharingOf,
 } from './model/state.js';
 import { APPROVERS, DAY, KEYS, MINUTE, REFRESH_MILLIS, SECOND } from './plan.js';
+import { confirmAttributes } from './procedures.js';
 import type { Site } from './site.js';
 
 /**
@@ -393,6 +394,8 @@ async function probe(cluster: Cluster, key: (typeof KEYS)[number]): Promise<void
     for (const { id } of frozen?.people ?? [])
       await tryAt([party], { operation: 'unfreeze', fields: { id } });
   }
+  for (const party of intact)
+    if (trace.last('from-copy', { party })) await confirmAttributes(cluster, cluster.at(party));
   const wanted = { name: key, kinds: FIRST_KEYS[key].kinds, state: 'enabled' };
   const restoreAttributes = async (): Promise<unknown> =>
     intact.some(

@@ -50,6 +50,9 @@ test('a folder that goes away at any message lets no refresh be confirmed withou
   assert.ok(ends[0] === 'failed' && trace.last('confirmed'), ends.join());
 });
 
+test("a share from a peer's folder signs once its operator has confirmed the attributes", () =>
+  assertNothingNew(7_000_064));
+
 const SEEDS = either(3, 100);
 
 test(`${SEEDS} seeds about backups show no violation`, async () => {

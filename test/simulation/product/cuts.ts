@@ -10,7 +10,7 @@ import { snapshotOf } from './history.js';
 import { violationsOf } from './model/guarantees.js';
 import { holdersOf, quorumOf, sharingOf } from './model/state.js';
 import { MINUTE, type Plan, SECOND } from './plan.js';
-import { recover } from './procedures.js';
+import { confirmAttributes, recover } from './procedures.js';
 import type { Site } from './site.js';
 
 /**
@@ -99,7 +99,8 @@ async function play(cluster: Cluster, { call, cut, victim, retries }: Trial): Pr
   for (const site of sites) site.start();
   await world.sleep(MINUTE);
   await recover(cluster, cluster.at(victim), { usesCopies: true });
-  await confirmAttributes(cluster, victim);
+  await world.sleep(10 * SECOND);
+  await confirmAttributes(cluster, cluster.at(victim));
   for (const key of new Set(['treasury', ...trace.all('confirmed').map((each) => each.key)]))
     await assertSigns(cluster, key, victim);
   assert.deepEqual(
@@ -112,15 +113,6 @@ async function play(cluster: Cluster, { call, cut, victim, retries }: Trial): Pr
 async function assertDone(cluster: Cluster, call: Call): Promise<void> {
   const { end, reason } = await ask(cluster, { ...call, fields: { ...call.fields, timeout: 3 * MINUTE } });
   assert.equal(end, 'done', `${call.operation}: ${reason}`);
-}
-
-/** Simulates `keys confirm`, once the peers have reported. */
-async function confirmAttributes(cluster: Cluster, party: string): Promise<void> {
-  await cluster.world.sleep(10 * SECOND);
-  const site = cluster.at(party);
-  for (const { keyId, reports } of (await site.command('reported-terms')).keys)
-    if (reports.length === 1) await site.command('confirm-terms', { key: keyId, terms: reports[0]!.terms });
-  await cluster.world.sleep(10 * SECOND);
 }
 
 async function assertSigns(cluster: Cluster, key: string, party: string): Promise<void> {

@@ -378,3 +378,14 @@ export async function recover(cluster: Cluster, site: Site, recovery: Recovery):
     await site.withoutDaemon(() => site.recoverShares(false, trust));
   }
 }
+
+/** Simulates `keys confirm`. The operator's own records expose what only dishonest parties report. */
+export async function confirmAttributes(cluster: Cluster, site: Site): Promise<void> {
+  const { keys } = await site.command('reported-terms');
+  for (const { keyId, reports } of keys) {
+    const [report, another] = reports;
+    if (another === undefined && report?.parties.some((party) => cluster.trace.isHonest(party)))
+      await site.command('confirm-terms', { key: keyId, terms: report.terms });
+  }
+  if (keys.length > 0) await cluster.world.sleep(10 * SECOND);
+}
