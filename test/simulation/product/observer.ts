@@ -21,6 +21,8 @@ const CHANGES: ReadonlySet<AuditEvent['event']> = new Set([
 ] as const);
 
 export class Observer {
+  /** Set during `keys confirm`, whose change of attributes is the effect of no request. */
+  isConfirming = false;
   readonly #machine: Machine;
   readonly #cluster: Cluster;
   /**
@@ -83,9 +85,8 @@ export class Observer {
       cluster.note({ type: 'erased', party, key: cluster.nameOf(event.key), why: event.why! });
     if (event.event === 'approval-policy' && this.#machine.life)
       this.#causes.set(event.policy, event.request);
-    // `keys confirm` needs no session, and must not be taken for the effect of one at the lost machine.
-    if (event.event === 'terms' && !event.parties)
-      this.#causes.set(event.key, this.#lastSession(event.key, cluster.trace.last('lost', { party })?.n));
+    if (event.event === 'terms' && !event.parties && !this.isConfirming)
+      this.#causes.set(event.key, this.#lastSession(event.key));
     if ((event.event === 'approval' || event.event === 'rejection') && event.decision === 'rejected')
       this.#heard(`${event.id} ${event.person}`);
     if (event.event === 'freeze') this.#heard(event.freeze);
@@ -198,12 +199,12 @@ export class Observer {
     return text !== before;
   }
 
-  #lastSession(keyId: string, after = -1): string | undefined {
+  #lastSession(keyId: string): string | undefined {
     const { trace } = this.#cluster;
     const key = this.#cluster.nameOf(keyId);
     return trace
       .all('began', { party: this.#machine.self })
-      .findLast(({ id, n }) => n > after && trace.last('requested', { id, key }))?.id;
+      .findLast(({ id }) => trace.last('requested', { id, key }))?.id;
   }
 
   #requested(event: AuditEventOf<'requested'>): void {

@@ -385,7 +385,7 @@ export async function confirmAttributes(cluster: Cluster, site: Site): Promise<v
   for (const { keyId, reports } of keys) {
     const [report, another] = reports;
     if (another === undefined && report?.parties.some((party) => cluster.trace.isHonest(party)))
-      await site.command('confirm-terms', { key: keyId, terms: report.terms });
+      await site.confirmAttributes(keyId, report.terms);
   }
   if (keys.length > 0) await cluster.world.sleep(10 * SECOND);
 }

@@ -425,6 +425,15 @@ export class Site {
     }
   }
 
+  async confirmAttributes(key: string, terms: object): Promise<void> {
+    this.#observer.isConfirming = true;
+    try {
+      await this.command('confirm-terms', { key, terms });
+    } finally {
+      this.#observer.isConfirming = false;
+    }
+  }
+
   get hasPolicyFile(): boolean {
     return this.machine.disk.files.has(APPROVALS_FILE);
   }
