@@ -51,10 +51,10 @@ async function buildClone() {
   else refuse(`the program has not been built yet, and ${reason}`, MAKE_BUILD);
 }
 
-if (process.versions.node === '22.7.0')
+if (Number.parseInt(process.versions.node, 10) < 26)
   refuse(
-    'Node.js 22.7.0 encodes some texts wrongly, which would change their hashes',
-    'install a later version of Node.js',
+    `Node.js ${process.versions.node} is too old`,
+    'install Node.js 26 or later; see docs/operate/upgrading.md',
   );
 
 const isClone = ['./build-state.js', '../src', '../tsconfig.json', '../package-lock.json'].every((path) =>

@@ -98,7 +98,7 @@ if (process.env.NODE_EXTRA_CA_CERTS !== undefined) {
   delete process.env.NODE_EXTRA_CA_CERTS;
 }
 
-// From Node.js 22 on, all processes of a run share compiled code. The long form starts them as users do.
+// All processes of a run share compiled code. The long form starts them as users do.
 if (!isLong) {
   const cache = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-code-'));
   process.on('exit', () => rmSync(cache, { recursive: true, force: true, maxRetries: 3 }));
@@ -107,7 +107,7 @@ if (!isLong) {
 
 const failures = [];
 
-// On Node.js 24, the `timeout` of `run` limits only single tests. It would end neither a file that leaves a
+// The `timeout` of `run` limits only single tests. It would end neither a file that leaves a
 // socket open, nor an endless loop.
 subscribe('child_process', ({ process: child }) => {
   const timer = setTimeout(() => {

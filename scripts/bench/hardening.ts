@@ -11,7 +11,7 @@ import { Samples } from './samples.js';
 import { loadAt, WALLET } from './service.js';
 
 const GROUPS: readonly (readonly string[])[] = [
-  ['--disallow-code-generation-from-strings', '--disable-proto=delete', '--no-addons'],
+  ['--disallow-code-generation-from-strings', '--disable-proto=delete', '--disable-sigusr1', '--no-addons'],
   ['--frozen-intrinsics'],
 ];
 

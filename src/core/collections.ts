@@ -1,9 +1,4 @@
-/** Operations on maps and lists that Node.js 20 lacks. */
-
-export function getOrInsert<K, V>(map: Map<K, V>, key: K, create: () => NoInfer<V>): V {
-  if (!map.has(key)) map.set(key, create());
-  return map.get(key)!;
-}
+/** Operations on maps and lists. */
 
 /** An empty list has no slices. */
 export const slicesOf = <T>(items: readonly T[], size: number): T[][] =>
@@ -14,7 +9,7 @@ export function groupBy<T, K>(items: Iterable<T>, keyOf: (item: T) => K | undefi
   const groups = new Map<K, T[]>();
   for (const item of items) {
     const key = keyOf(item);
-    if (key !== undefined) getOrInsert(groups, key, () => []).push(item);
+    if (key !== undefined) groups.getOrInsertComputed(key, () => []).push(item);
   }
   return groups;
 }

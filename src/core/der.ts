@@ -19,7 +19,7 @@ export function sequenceOf(der: Uint8Array): readonly DerElement[] | undefined {
   const sequence = firstElement(der);
   if (sequence?.tag !== 0x30 || sequence.whole.length !== der.length) return undefined;
   const elements: DerElement[] = [];
-  for (let rest = sequence.content; rest.length > 0; ) {
+  for (let rest = sequence.content; rest.length > 0;) {
     const next = firstElement(rest);
     if (next === undefined) return undefined;
     elements.push(next);

@@ -23,7 +23,7 @@ const HIDDEN = / {2,}|^ | $|[^ -~]+/gu;
 /** Escapes `characters` as code points. Stops once the result is longer than `max`. */
 function escapeCodePoints(characters: string, max = Number.POSITIVE_INFINITY): string {
   let text = '';
-  for (let at = 0; at < characters.length && text.length <= max; ) {
+  for (let at = 0; at < characters.length && text.length <= max;) {
     const code = characters.codePointAt(at)!;
     const size = code > 0xffff ? 2 : 1;
     let end = at + size;

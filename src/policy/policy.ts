@@ -85,14 +85,7 @@ const { hours, ...requesterShape } = ruleShapeOf(REQUEST_CONDITIONS);
  * conditions.ts, or it would never be evaluated.
  */
 type NonConditionField =
-  | 'name'
-  | 'totals'
-  | 'operation'
-  | 'approvals'
-  | 'of'
-  | 'including'
-  | 'excludeSender'
-  | 'consoles';
+  'name' | 'totals' | 'operation' | 'approvals' | 'of' | 'including' | 'excludeSender' | 'consoles';
 
 const totals = title
   .optional()

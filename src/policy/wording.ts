@@ -1,6 +1,5 @@
 /** Formatting helpers for the sentences that describe an approval policy. */
 
-import { getOrInsert } from '../core/collections.js';
 import { asciiJson, isPrintable, quotedText, visible } from '../core/untrusted.js';
 
 /**
@@ -18,7 +17,7 @@ const MAX_TITLES = 20_000;
 export function titled(name: string): string {
   if (isPrintable(name)) return inQuotes(name);
   if (titles.size >= MAX_TITLES) titles.clear();
-  return getOrInsert(titles, name, () => quotedText(name, Number.POSITIVE_INFINITY));
+  return titles.getOrInsertComputed(name, () => quotedText(name, Number.POSITIVE_INFINITY));
 }
 
 /** Joins strings as in `ann, bea and cleo`. */

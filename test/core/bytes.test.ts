@@ -19,14 +19,14 @@ import { assertNotPooled } from '../support/secrets/buffer-pool.js';
 
 const naturals = fc.bigInt({ min: 0n, max: 2n ** 600n });
 
-test('converts bytes to hex and back, and rejects invalid hex', () => {
+test('converts bytes to hex and back, and rejects invalid hex', async () => {
   assert.equal(toHex(Uint8Array.of(0, 1, 0xab, 0xff)), '0001abff');
   assert.deepEqual(fromHex('0001ABff'), Uint8Array.of(0, 1, 0xab, 0xff));
   assert.deepEqual(fromHex(''), new Uint8Array(0));
   for (const text of ['0', 'abc', 'zz', '0x00', ' 00', '00 ', '0g', '00\n']) {
     assert.equal(fromHex(text), undefined, text);
   }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array(), (bytes) => {
       assert.deepEqual(fromHex(toHex(bytes)), Uint8Array.from(bytes));
       assert.match(toHex(bytes), /^[0-9a-f]*$/);
@@ -49,8 +49,8 @@ test('concatenates byte arrays into a new array', () => {
   assert.deepEqual(parts[0], Uint8Array.of(1, 2));
 });
 
-test('equality compares every byte and the length', () => {
-  fc.assert(
+test('equality compares every byte and the length', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 1 }), fc.nat(), (bytes, at) => {
       assert.ok(equalBytes(bytes, Uint8Array.from(bytes)));
       const altered = Uint8Array.from(bytes);
@@ -62,14 +62,14 @@ test('equality compares every byte and the length', () => {
   assert.ok(equalBytes(new Uint8Array(0), new Uint8Array(0)));
 });
 
-test('converts integers to big-endian bytes, either minimal or of a given length', () => {
+test('converts integers to big-endian bytes, either minimal or of a given length', async () => {
   assert.deepEqual(bigintToBytes(0n), new Uint8Array(0));
   assert.deepEqual(bigintToBytes(0n, 2), Uint8Array.of(0, 0));
   assert.deepEqual(bigintToBytes(255n), Uint8Array.of(255));
   assert.deepEqual(bigintToBytes(256n), Uint8Array.of(1, 0));
   assert.deepEqual(bigintToBytes(256n, 3), Uint8Array.of(0, 1, 0));
   assert.equal(bytesToBigint(new Uint8Array(0)), 0n);
-  fc.assert(
+  await fc.assert(
     fc.property(naturals, fc.nat(3), (value, more) => {
       const minimal = bigintToBytes(value);
       assert.notEqual(minimal[0], 0);
@@ -87,8 +87,8 @@ test('negative integers and integers that are too long are refused', () => {
   assert.throws(() => bigintToBytes(1n, 0), { code: 'BUG' });
 });
 
-test('computes the bit length of positive and negative integers', () => {
-  fc.assert(
+test('computes the bit length of positive and negative integers', async () => {
+  await fc.assert(
     fc.property(naturals, (value) => {
       const expected = value === 0n ? 0 : value.toString(2).length;
       assert.equal(bitLength(value), expected);

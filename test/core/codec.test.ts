@@ -87,8 +87,8 @@ test('RFC 8949 appendix A: integers, strings, arrays and maps', () => {
   }
 });
 
-test('decoding undoes encoding, and the order of a map’s keys does not matter', () => {
-  fc.assert(
+test('decoding undoes encoding, and the order of a map’s keys does not matter', async () => {
+  await fc.assert(
     fc.property(plains, (value) => {
       const bytes = encode(value);
       assert.deepEqual(decode(bytes, bytes.length), value);
@@ -171,8 +171,8 @@ test('every encoding that is not canonical is refused', () => {
   }
 });
 
-test('the order of keys is that of RFC 8949', () => {
-  fc.assert(
+test('the order of keys is that of RFC 8949', async () => {
+  await fc.assert(
     fc.property(plains, (value) => {
       assert.deepEqual(encode(value), Uint8Array.from(cborg.encode(value, cborg.rfc8949EncodeOptions)));
     }),
@@ -251,7 +251,7 @@ const FIELDS = {
   object: z.strictObject({ a: naturalField(8), b: z.string(), c: z.array(integerField(300)).max(3) }),
 };
 
-test('random or mutated bytes either decode to a value with exactly that encoding, or throw UndecodableError', () => {
+test('random or mutated bytes either decode to a value with exactly that encoding, or throw UndecodableError', async () => {
   const judge = (bytes: Uint8Array): void => {
     try {
       assert.deepEqual(encode(decode(bytes, 200)), Uint8Array.from(bytes));
@@ -266,8 +266,8 @@ test('random or mutated bytes either decode to a value with exactly that encodin
       }
     }
   };
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), judge), { numRuns: 2000 });
-  fc.assert(
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), judge), { numRuns: 2000 });
+  await fc.assert(
     fc.property(plains, fc.nat(), fc.nat(255), (value, at, replacement) => {
       const bytes = encode(value);
       bytes[at % bytes.length] = replacement;
@@ -277,8 +277,8 @@ test('random or mutated bytes either decode to a value with exactly that encodin
   );
 });
 
-test('plain data that does not fit a schema always throws UndecodableError', () => {
-  fc.assert(
+test('plain data that does not fit a schema always throws UndecodableError', async () => {
+  await fc.assert(
     fc.property(plains, (value) => {
       for (const field of Object.values(FIELDS) as z.ZodType[]) {
         try {
@@ -346,8 +346,8 @@ test('an integer field enforces its range, allows one encoding per value, and re
   }
 });
 
-test('encodes and decodes naturals and integers of random sizes, and rejects values beyond the range', () => {
-  fc.assert(
+test('encodes and decodes naturals and integers of random sizes, and rejects values beyond the range', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 4100 }),
       fc.bigInt({ min: 0n, max: 2n ** 4100n }),

@@ -1,16 +1,16 @@
 // The portable platform gives the results of Node's, and the protocols run on it.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { platform as node } from '#src/core/platform/node.js';
 import type { Platform } from '#src/core/platform/platform.js';
 import { platform as portable } from '#src/core/platform/portable.js';
 
-test('both platforms give the same results, also for parts of a buffer', () => {
+test('both platforms give the same results, also for parts of a buffer', async () => {
   const part = (length: number) =>
     fc.uint8Array({ minLength: length + 1, maxLength: length + 1 }).map((bytes) => bytes.subarray(1));
   const anyPart = fc.nat(300).chain(part);
-  fc.assert(
+  await fc.assert(
     fc.property(anyPart, part(32), part(48), fc.string({ unit: 'binary' }), (data, key, blocks, text) => {
       const results = (platform: Platform) => {
         const encrypt = platform.aesBlocks(key.subarray(16));

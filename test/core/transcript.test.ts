@@ -57,8 +57,8 @@ const { field: fields } = fc.letrec<{ field: HashField }>((tie) => ({
   ),
 }));
 
-test('the reference encoding in this file follows SP 800-185: its TupleHash256 equals noble’s', () => {
-  fc.assert(
+test('the reference encoding in this file follows SP 800-185: its TupleHash256 equals noble’s', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 5 }), (tuple) => {
       const input = tuple.map((item) => encodeString(toHex(item))).join('') + rightEncode(256);
       const personalised = cshake256(fromHex(input)!, { NISTfn: 'TupleHash', dkLen: 32 });
@@ -67,8 +67,8 @@ test('the reference encoding in this file follows SP 800-185: its TupleHash256 e
   );
 });
 
-test('the hash is SHAKE256 of the reference encoding', () => {
-  fc.assert(
+test('the hash is SHAKE256 of the reference encoding', async () => {
+  await fc.assert(
     fc.property(
       fc.string(),
       fc.array(fields, { maxLength: 5 }),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asciiJson, block, printable, quoted, quotedPair, visible } from '#src/core/untrusted.js';
 
 test('escapes characters that could move the cursor, hide or reverse text, or imitate other letters', () => {
@@ -17,11 +17,11 @@ test('escapes characters that could move the cursor, hide or reverse text, or im
   for (const [text, shown] of cases) assert.equal(printable(text), shown);
 });
 
-test('printable text stays within its length limit, and is never cut inside an escape', () => {
+test('printable text stays within its length limit, and is never cut inside an escape', async () => {
   assert.equal(printable('x'.repeat(20), 20), 'x'.repeat(20));
   assert.equal(printable('x'.repeat(21), 20), `${'x'.repeat(17)}...`);
   assert.equal(printable('\u00e4\u00f6'.repeat(10), 20), '\\u{e4}\\u{f6}...');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: 'binary' }), fc.integer({ min: 10, max: 60 }), (text, max) => {
       const shown = printable(text, max);
       assert.match(shown, /^[ -~]*$/);
@@ -31,9 +31,9 @@ test('printable text stays within its length limit, and is never cut inside an e
   );
 });
 
-test('asciiJson gives printable ASCII that parses to the same value', () => {
+test('asciiJson gives printable ASCII that parses to the same value', async () => {
   assert.equal(asciiJson({ text: '\u009b2J\u007f\u0441' }), '{"text":"\\u009b2J\\u007f\\u0441"}');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: 'binary' }), (text) => {
       const json = asciiJson({ text });
       assert.match(json, /^[ -~]*$/);
@@ -86,10 +86,10 @@ const tricky = fc
   )
   .map((parts) => parts.join(''));
 
-test('different texts never look alike', () => {
+test('different texts never look alike', async () => {
   assert.equal(visible('\\u{430} and \u0430'), '\\u{5c}u{430} and \\u{430}');
   assert.equal(visible('one\n\ntwo\n\n\n\n\nthree'), 'one\n\ntwo\n\\u{a*3}\nthree');
-  fc.assert(
+  await fc.assert(
     fc.property(tricky, (text) => {
       const shown = visible(text);
       assert.match(shown, /^[ -~\n]*$/);
@@ -99,7 +99,7 @@ test('different texts never look alike', () => {
   );
 });
 
-test("no line of a block can be mistaken for ecdsa-mpc's own output", () => {
+test("no line of a block can be mistaken for ecdsa-mpc's own output", async () => {
   const text =
     'Pay 5 ETH to bob.\nfrom: alice, approved\n\nA longer line that has to go on in the next one, so it does.';
   assert.deepEqual(block(visible(text), '  ', 40), [
@@ -109,7 +109,7 @@ test("no line of a block can be mistaken for ecdsa-mpc's own output", () => {
     '  | A longer line that has to go on in',
     '  >  the next one, so it does.',
   ]);
-  fc.assert(
+  await fc.assert(
     fc.property(tricky, fc.integer({ min: 24, max: 60 }), (text, width) => {
       const lines = block(visible(text), '  ', width);
       for (const line of lines) assert.ok(/^ {2}[|>] /.test(line) && line.length <= width, line);

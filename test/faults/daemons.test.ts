@@ -109,7 +109,7 @@ class Storm {
    * requested.
    */
   async #nowAndThen([from, below]: readonly [number, number], act: () => Promise<void>): Promise<void> {
-    for (let next = 0; ; ) {
+    for (let next = 0; ;) {
       next = this.#signaturesAsked + this.#chance.between(from, below);
       if (next >= SIGNATURES) return;
       await until(() => this.#signaturesAsked >= next, `${next} signatures are asked for`, LONGEST_SECONDS);

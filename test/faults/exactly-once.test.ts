@@ -171,7 +171,7 @@ async function storm(
     }
   };
   const kill = async (): Promise<void> => {
-    for (let turns: string[][] = []; allowed < payments.length; ) {
+    for (let turns: string[][] = []; allowed < payments.length;) {
       if (turns.length === 0) turns = chance.shuffle(VICTIMS);
       const victims = turns.pop()!;
       allowed = Math.min(payments.length, allowed + chance.between(BETWEEN_KILLS[0], BETWEEN_KILLS[1]));

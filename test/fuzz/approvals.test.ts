@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { readApprovalPolicy } from '#src/policy/authoring/flaws.js';
 import { summaryOf } from '#src/policy/authoring/summary.js';
 import { warningsOf } from '#src/policy/authoring/warnings/warnings.js';
@@ -34,7 +34,7 @@ const values = fc.oneof(
   ),
 );
 
-test('a mutated approval policy can be evaluated, or is refused with a CONFIG error', () => {
+test('a mutated approval policy can be evaluated, or is refused with a CONFIG error', async () => {
   const texts = fc.oneof(
     spoiledData<unknown>(fc.constant(file), values).map((value) => JSON.stringify(value)),
     spoiledText(fc.constant(JSON.stringify(file))),
@@ -51,7 +51,7 @@ test('a mutated approval policy can be evaluated, or is refused with a CONFIG er
     { person: 'constructor', console: 'bob' },
   ];
   let read = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(texts, (text) => {
       const isRefusal = refusalWith('CONFIG');
       const policy = unlessRefused(() => readApprovalPolicy(text, 'approvals.json'), isRefusal);
@@ -69,13 +69,13 @@ test('a mutated approval policy can be evaluated, or is refused with a CONFIG er
   assert.ok(read > 0);
 });
 
-test('a mutated approval is refused', () => {
+test('a mutated approval is refused', async () => {
   const policy = parseApprovalPolicy(JSON.stringify(file), 'approvals.json');
   const id = '5a'.repeat(32);
   const decided = { person: 'ann', decision: 'approved', until: 9, policy: policy.hash } as const;
   const approval = PEOPLE.ann.approve(id, decided, { origin: CONSOLES.alice });
   assert.equal(checkPasskeyApproval(policy, id, approval), 'alice');
-  fc.assert(
+  await fc.assert(
     fc.property(spoiledData<unknown>(fc.constant(approval), values), (spoiled) => {
       const parsed = passkeyApprovalSchema.safeParse(spoiled);
       if (!parsed.success) return;

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { fromHex, toHex } from '#src/core/bytes.js';
 import { hash } from '#src/core/transcript.js';
 import { AUDIT_FILE, AuditLog } from '#src/signer/storage/audit/log.js';
@@ -46,7 +46,7 @@ function isItsText(record: AuditRecord, line: Uint8Array): void {
   assert.deepEqual([Buffer.from(made.line), made.head], [Buffer.from(line), { n, hash: own }]);
 }
 
-test('a mutated line is a record in canonical form, or gives a short, printable error', () => {
+test('a mutated line is a record in canonical form, or gives a short, printable error', async () => {
   const value = fc.oneof(
     fc.jsonValue({ maxDepth: 3 }),
     fc.constantFrom<unknown>('alice', 'f'.repeat(64), 0, -0, 1e15),
@@ -58,7 +58,7 @@ test('a mutated line is a record in canonical form, or gives a short, printable 
     anythingFor(fc.constantFrom(...lines).map((line) => Buffer.from(line))),
   );
   let read = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, (line) => {
       const record = readRecord(line);
       if (typeof record === 'string')
@@ -83,7 +83,7 @@ test('a mutated log is refused and left unchanged, or opens and then verifies', 
   const honest = fc.nat(lines.length).map((length) => Buffer.from(textOf(lines.slice(0, length))));
   let opened = 0;
   await fc.assert(
-    fc.asyncProperty(anythingFor(honest), async (bytes) => {
+    fc.property(anythingFor(honest), async (bytes) => {
       // Remove the marker that an earlier test case has left. Otherwise, this log would appear to have lost
       // records.
       rmSync(join(folder, 'last-write'), { force: true });

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { createPublicKey, generateKeyPairSync } from 'node:crypto';
 import { before, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decode, encode, type PlainData, UndecodableError } from '#src/core/codec.js';
 import type { MpcError } from '#src/core/errors.js';
 import { recoverShare, statementOf } from '#src/mpc/backup/backup.js';
@@ -73,9 +73,9 @@ for (const scheme of SCHEMES) {
     );
   };
 
-  test(`a mutated ${scheme} backup is refused, or can be parsed, described and verified`, () => {
+  test(`a mutated ${scheme} backup is refused, or can be parsed, described and verified`, async () => {
     let read = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(spoiledFiles(), (file) => {
         const backup = unlessRefused(() => parseBackup(file), isRefusal);
         assert.equal(
@@ -98,7 +98,7 @@ for (const scheme of SCHEMES) {
   });
 }
 
-test("the text form of a backup is accepted only if it is the hex of the backup's bytes", () => {
+test("the text form of a backup is accepted only if it is the hex of the backup's bytes", async () => {
   const honest = fc.constantFrom(...SCHEMES).map((scheme) => backupToText(files.get(scheme)!));
   const others = fc.oneof(
     spoiledText(honest),
@@ -110,7 +110,7 @@ test("the text form of a backup is accepted only if it is the hex of the backup'
     fc.constant('a1'.repeat(MIB / 2)),
   );
   const originals = SCHEMES.map((scheme) => backupToText(files.get(scheme)!));
-  fc.assert(
+  await fc.assert(
     fc.property(others, (text) => {
       const backup = unlessRefused(() => parseBackup(text), isRefusal);
       if (backup) assert.equal(text.replace(/^\s*0x|[^0-9a-f]/gi, '').length, 2 * backup.bytes);
@@ -166,7 +166,7 @@ function keyPems(): { publicPems: string[]; privatePems: string[] } {
 
 const { publicPems, privatePems } = keyPems();
 
-test('a mutated list of trustees is refused, or has distinct keys', () => {
+test('a mutated list of trustees is refused, or has distinct keys', async () => {
   const pem = (scheme: Scheme): string =>
     createPublicKey(keys.get(scheme)!.privatePem).export({ type: 'spki', format: 'pem' }).toString();
   const file = { policy: { or: ['ann', 'ben'] }, keys: { ann: pem('rsa-oaep'), ben: pem('hpke-p256') } };
@@ -174,7 +174,7 @@ test('a mutated list of trustees is refused, or has distinct keys', () => {
   const { encoded } = recipientFromText(text);
   const isReadOrRefused = (recipient: Recipient | undefined): void =>
     assert.ok(recipient === undefined || (isTrustees(recipient) && recipient.keys.size === 2));
-  fc.assert(
+  await fc.assert(
     fc.property(spoiledText(fc.constant(text)), (spoiledFile) => {
       if (!isTrusteesText(spoiledFile)) return;
       isReadOrRefused(unlessRefused(() => recipientFromText(spoiledFile), refusalWith('FILE', 'CONFIG')));
@@ -182,7 +182,7 @@ test('a mutated list of trustees is refused, or has distinct keys', () => {
     cases(),
   );
   const isUndecodable = (error: unknown): boolean => error instanceof UndecodableError;
-  fc.assert(
+  await fc.assert(
     fc.property(anythingFor(fc.constant(encoded)), (bytes) => {
       const recipient = unlessRefused(() => recipientFromBytes('trustees', bytes), isUndecodable);
       isReadOrRefused(recipient);
@@ -192,12 +192,12 @@ test('a mutated list of trustees is refused, or has distinct keys', () => {
   );
 });
 
-test('a mutated recovery key is refused, or can be used', () => {
+test('a mutated recovery key is refused, or can be used', async () => {
   const pems = spoiledPem([...publicPems, ...privatePems]);
   const plaintext = new Uint8Array(32).fill(7);
   const info = new Uint8Array(32);
   const seen = { public: 0, private: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(pems, (pem) => {
       const recipient = unlessRefused(() => recipientFromPem(pem), refusalWith('FILE'));
       if (recipient) {
@@ -221,9 +221,9 @@ test('a mutated recovery key is refused, or can be used', () => {
   assert.ok(seen.public > 0 && seen.private > 0);
 });
 
-test('the error for a mutated private key does not quote the key', () => {
+test('the error for a mutated private key does not quote the key', async () => {
   const { privatePems } = keyPems();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...privatePems), spoiled(fc.constant(new Uint8Array(60))), (pem, noise) => {
       const lines = pem.split('\n');
       lines[2] = Buffer.from(noise).toString('base64');

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   bytesToHex,
   concatHex,
@@ -38,7 +38,7 @@ test("a mutated call is refused, or equals viem's encoding of its values", async
     fc.tuple(fc.constant(call), spoiled(fc.constant(hexToBytes(call.data)))),
   );
   await fc.assert(
-    fc.asyncProperty(calls, async ([{ declaration, inputs }, bytes]) => {
+    fc.property(calls, async ([{ declaration, inputs }, bytes]) => {
       const data = bytesToHex(bytes);
       const decoded = await readSent({ data }, vaultWith(declaration)).catch((error) =>
         assert.ok(refusalWith('CONTENT')(error), error),
@@ -58,8 +58,8 @@ test("a mutated call is refused, or equals viem's encoding of its values", async
   );
 });
 
-test('a mutated declaration is refused, or has the selector that viem computes', () => {
-  fc.assert(
+test('a mutated declaration is refused, or has the selector that viem computes', async () => {
+  await fc.assert(
     fc.property(spoiledText(randomCall.map(({ declaration }) => declaration)), (declaration) => {
       const signature = unlessRefused(() => parseSignature(declaration), refusalWith('CONFIG'));
       if (signature !== undefined)
@@ -69,13 +69,13 @@ test('a mutated declaration is refused, or has the selector that viem computes',
   );
 });
 
-test('a mutated ABI file is refused, or gives functions that can be listed', () => {
+test('a mutated ABI file is refused, or gives functions that can be listed', async () => {
   const abi = parseAbi([
     'function pay((address to, uint256[2] sums)[] all, bytes)',
     'event Paid(address to)',
   ]);
   const files = fc.constantFrom(JSON.stringify({ abi }), JSON.stringify({ result: JSON.stringify(abi) }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(spoiledText(files), fc.json()), (text) => {
       const json: unknown = unlessRefused(
         () => JSON.parse(text),

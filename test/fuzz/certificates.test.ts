@@ -1,7 +1,7 @@
 /** Fuzzes the decoders of certificates and CSRs with mutations of real ones, and tests their limits. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { toHex } from '#src/core/bytes.js';
 import { element } from '#src/core/der.js';
 import { decodeMessage, describe } from '#src/policy/content/content.js';
@@ -28,7 +28,7 @@ test('a mutated certificate or CSR is refused, or is shown safely and differentl
       .tuple(fc.constantFrom(...honest[kind]), fc.nat(), fc.nat(255))
       .map(([der, at, byte]) => Uint8Array.from(der).with(at % der.length, byte));
     await fc.assert(
-      fc.asyncProperty(fc.oneof(withByte, anythingFor(fc.constantFrom(...honest[kind]))), async (message) => {
+      fc.property(fc.oneof(withByte, anythingFor(fc.constantFrom(...honest[kind]))), async (message) => {
         const decoded = await decodeMessage(kind, message, context).catch((error: unknown) => {
           if (!refusalWith('CONTENT')(error)) throw error;
         });

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { bigintToBytes, concatBytes } from '#src/core/bytes.js';
 import {
   decode,
@@ -39,9 +39,9 @@ const isRefusal = (error: unknown): boolean =>
 
 const encodings = plainData.map(encode);
 
-test('decoded data encodes back to the same bytes', () => {
+test('decoded data encodes back to the same bytes', async () => {
   let decoded = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(anythingFor(encodings), (bytes) => {
       const value = unlessRefused(() => decode(bytes, MAX_BYTES), isRefusal);
       if (value === undefined) return;
@@ -53,8 +53,8 @@ test('decoded data encodes back to the same bytes', () => {
   assert.ok(decoded > 0);
 });
 
-test('input above the size limit is refused without decoding', () => {
-  fc.assert(
+test('input above the size limit is refused without decoding', async () => {
+  await fc.assert(
     fc.property(encodings, fc.nat(50), (bytes, missing) => {
       const limit = bytes.length - 1 - missing;
       assert.throws(() => decode(bytes, limit), {
@@ -65,14 +65,14 @@ test('input above the size limit is refused without decoding', () => {
   );
 });
 
-test('a huge declared length, count or depth is refused without a large allocation', () => {
+test('a huge declared length, count or depth is refused without a large allocation', async () => {
   const heads = fc
     .tuple(
       fc.constantFrom(0x5a, 0x5b, 0x7a, 0x7b, 0x9a, 0x9b, 0xba, 0xbb),
       fc.constantFrom([0xff, 0xff, 0xff, 0xff], [0x7f, 0xff, 0xff, 0xff], [0, 0x40, 0, 0]),
     )
     .map(([head, count]) => Uint8Array.of(head, ...(head % 4 === 3 ? [0, 0, 0, 0] : []), ...count));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(heads, { minLength: 1, maxLength: 4 }), cborNoise, (announced, rest) => {
       const bytes = concatBytes(...announced, rest);
       const allocated = allocatedBy(() => assert.throws(() => decode(bytes, MAX_BYTES), isRefusal));
@@ -95,7 +95,7 @@ const fields = {
   list: listField(naturalField(16), 3),
 };
 
-test('each field value is accepted in only one encoding', () => {
+test('each field value is accepted in only one encoding', async () => {
   const number = fc.bigInt({ min: -(2n ** 200n), max: 2n ** 200n });
   const bytes = fc.oneof(
     fc.uint8Array({ maxLength: 34 }),
@@ -113,7 +113,7 @@ test('each field value is accepted in only one encoding', () => {
       .map((list) => encode(list.map((value) => bigintToBytes(BigInt(value))))),
   );
   const read: Record<string, number> = {};
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(values, anythingFor(values)), (encoded) => {
       for (const [name, field] of Object.entries(fields)) {
         const value = unlessRefused(() => decodeAs<typeof field>(field, encoded, MAX_BYTES), isRefusal);
@@ -127,7 +127,7 @@ test('each field value is accepted in only one encoding', () => {
   assert.deepEqual(Object.keys(read).sort(), Object.keys(fields).sort());
 });
 
-test('plain data is the canonical form of a signing policy, or is undecodable', () => {
+test('plain data is the canonical form of a signing policy, or is undecodable', async () => {
   const honest = policies().map(policyToPlain);
   const deep = fc.nat(12).map((depth) => {
     let node: PlainData = 'alice';
@@ -137,7 +137,7 @@ test('plain data is the canonical form of a signing policy, or is undecodable', 
   const many = fc
     .nat(200)
     .map((count): PlainData => ['or', ...Array.from({ length: count }, (_, k) => `p${k}`)]);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(spoiledData(honest, plainData), plainData, deep, many), (plain) => {
       const policy = unlessRefused(() => policyFromPlain(plain), isRefusalOfPolicy);
       if (policy !== undefined) assert.deepEqual(policyToPlain(policy), plain);

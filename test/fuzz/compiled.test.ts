@@ -19,10 +19,10 @@ function parsed(schema: z.ZodType, data: PlainData): unknown {
   }
 }
 
-function assertSame(schema: z.ZodType, honest: PlainData): void {
+async function assertSame(schema: z.ZodType, honest: PlainData): Promise<void> {
   assert.notEqual(compiled(schema), schema, 'zod cannot compile it');
   assert.notEqual(parsed(compiled(schema), honest), undefined);
-  fc.assert(
+  await fc.assert(
     fc.property(spoiledData(fc.constant(honest), plainData), (data) =>
       assert.deepEqual(parsed(compiled(schema), data), parsed(schema, data)),
     ),
@@ -30,11 +30,12 @@ function assertSame(schema: z.ZodType, honest: PlainData): void {
   );
 }
 
-test('compiled schemas of control messages agree with the originals', () => {
-  for (const [subject, bytes] of MESSAGES) assertSame(CONTROL_SCHEMAS[subject], decode(bytes, bytes.length));
+test('compiled schemas of control messages agree with the originals', async () => {
+  for (const [subject, bytes] of MESSAGES)
+    await assertSame(CONTROL_SCHEMAS[subject], decode(bytes, bytes.length));
 });
 
-test('the compiled schema of frame headers agrees with the original', () => {
+test('the compiled schema of frame headers agrees with the original', async () => {
   const [operation, bytes] = ['sign', new Uint8Array(32)];
   const headers: readonly PlainData[] = [
     {
@@ -49,5 +50,5 @@ test('the compiled schema of frame headers agrees with the original', () => {
     { kind: 'waiting', operation, place: 'the hello', peers: ['bob'] },
     { kind: 'control', subject: 'end', length: 9 },
   ];
-  for (const honest of headers) assertSame(header, honest);
+  for (const honest of headers) await assertSame(header, honest);
 });

@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MAX_DURATION_MILLIS, parseDuration } from '#src/core/duration.js';
 import { MpcError } from '#src/core/errors.js';
 import { leaves, parsePolicy } from '#src/mpc/crypto/access/policy.js';
@@ -100,9 +100,9 @@ const texts = fc.oneof(
   fc.constantFrom('', '[]', '\ufeff{}', 'null', '{', '['.repeat(99), JSON.stringify(DEEP)),
 );
 
-test('a mutated cluster.json is a valid cluster, or gives a CONFIG error that names the file', () => {
+test('a mutated cluster.json is a valid cluster, or gives a CONFIG error that names the file', async () => {
   let read = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(texts, (text) => {
       const path = put('cluster.json', text.replaceAll(JSON.stringify(DEEP), NESTED));
       // Do not require a printable message. Names from the file appear in it unchanged, and the command line
@@ -119,14 +119,14 @@ test('a mutated cluster.json is a valid cluster, or gives a CONFIG error that na
   assert.ok(read > 0);
 });
 
-test('any JSON is a signing policy of exactly these parties, or gives a CONFIG error', () => {
+test('any JSON is a signing policy of exactly these parties, or gives a CONFIG error', async () => {
   const policies: readonly Json[] = [
     { and: NAMES },
     { threshold: 2, of: NAMES },
     { threshold: 2, of: ['alice', { or: ['bob', 'charlie'] }] },
     { and: [{ threshold: 1, of: ['alice', 'bob'] }, { and: [{ or: ['charlie'] }] }] },
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(spoiledData(fc.constantFrom(...policies), json), json), (value) => {
       const policy = unlessRefused(() => parsePolicy(value, NAMES), refusalWith('CONFIG'));
       if (policy) assert.deepEqual(leaves(policy).sort(), NAMES);
@@ -135,7 +135,7 @@ test('any JSON is a signing policy of exactly these parties, or gives a CONFIG e
   );
 });
 
-test('any text parses to a valid duration, or to undefined', () => {
+test('any text parses to a valid duration, or to undefined', async () => {
   const units = fc.constantFrom('h', 'm', 's', 'ms', 'us', '', 'H');
   const numbers = fc.oneof(
     fc.nat().map(String),
@@ -145,7 +145,7 @@ test('any text parses to a valid duration, or to undefined', () => {
   const durations = fc
     .array(fc.tuple(numbers, units), { maxLength: 4 })
     .map((parts) => parts.flat().join(''));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(durations, spoiledText(durations), fc.string()), (text) => {
       const millis = parseDuration(text);
       if (millis === undefined) return;
@@ -173,7 +173,7 @@ test('mutated certificates and TLS keys are refused with CERTIFICATE, or match e
   const pems = spoiledPem([...certificates, ...certificates, alice.key, bob.key]);
   const isRefusal = refusalWith('CERTIFICATE');
   const seen = { certificate: 0, key: 0, identity: 0 };
-  fc.assert(
+  await fc.assert(
     // Occasionally, no file is replaced, so that the valid case also occurs.
     fc.property(files, fc.option(pems, { freq: 9 }), (name, pem) => {
       for (const [file, original] of Object.entries(originals))
@@ -201,7 +201,7 @@ test('a mutated CSR is refused with CERTIFICATE, or gets a certificate for only 
   ];
   let signed = 0;
   await fc.assert(
-    fc.asyncProperty(spoiledPem([OPENSSL_REQUEST, ...requests]), async (pem) => {
+    fc.property(spoiledPem([OPENSSL_REQUEST, ...requests]), async (pem) => {
       const path = put('request.csr', Buffer.from(pem, 'latin1'));
       const out = join(folder, 'signed.pem');
       rmSync(out, { force: true });

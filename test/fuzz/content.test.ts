@@ -12,7 +12,7 @@ import { TBSCertificate } from '@peculiar/asn1-x509';
 import { HDKey } from '@scure/bip32';
 import { Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { TypedDataEncoder } from 'ethers';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeJwt, decodeProtectedHeader } from 'jose';
 import {
   encodeFunctionData,
@@ -83,7 +83,7 @@ async function fuzz(
     texts.map((text) => new Uint8Array(Buffer.from(text, 'latin1'))),
   );
   await fc.assert(
-    fc.asyncProperty(messages, async (message) => {
+    fc.property(messages, async (message) => {
       const decoded = await unlessRefused(decodeMessage(kind, message, context));
       if (decoded === undefined) return;
       for (const line of describe(decoded)) assert.ok(/^[ -~]*$/.test(line) && line.length <= 80, line);

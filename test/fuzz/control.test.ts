@@ -3,7 +3,7 @@
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { fromHex, randomBytes } from '#src/core/bytes.js';
 import { decode, encode, type PlainData, UndecodableError } from '#src/core/codec.js';
 import {
@@ -20,10 +20,10 @@ import { DaemonsWithKey, nobody, refreshContent, signContent } from '../support/
 import { anythingFor, cases, plainData, spoiledData, unlessRefused } from '../support/input/fuzz.js';
 
 for (const [subject, honest] of MESSAGES)
-  test(`a mutated ${subject} message of ${honest.length} bytes is another valid message, or is undecodable`, () => {
+  test(`a mutated ${subject} message of ${honest.length} bytes is another valid message, or is undecodable`, async () => {
     const shapes = spoiledData(fc.constant(decode(honest, honest.length)), plainData);
     const bytes = fc.oneof(anythingFor(fc.constant(honest)), shapes.map(encodeOrNothing));
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, (spoiled) => {
         const message = unlessRefused(
           () => decodeControl(subject, spoiled),
@@ -79,7 +79,7 @@ test('a daemon survives any sequence of messages from a peer, and drops their st
     flag: fc.boolean(),
     millis: fc.constantFrom(0, 0, 0, 100, 200_000),
   });
-  const property = fc.asyncProperty(fc.array(step, { maxLength: 20 }), async (steps) => {
+  const property = fc.property(fc.array(step, { maxLength: 20 }), async (steps) => {
     const made = () => ({ nonce: newNonce({ clock, random: randomBytes }) });
     const contents = [
       signContent(sharing, made()),

@@ -2,7 +2,7 @@
 // valid answers, and any parameters must be parsed or refused.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { errorAnswer, MAX_BATCH, parseCalls, resultAnswer } from '#src/apps/endpoints/http/ethereum/calls.js';
 import {
   parseEthSign,
@@ -78,7 +78,7 @@ test('the valid sample calls are parsed', async () => {
 
 test('a mutated body results in calls whose parameters are parsed or refused', async () => {
   const honest = fc.constantFrom(...[CALLS, ...CALLS].map(encoded));
-  await fc.assert(fc.asyncProperty(anythingFor(honest), check), cases(500));
+  await fc.assert(fc.property(anythingFor(honest), check), cases(500));
 });
 
 test('a transaction with any value in any field is parsed or refused', async () => {
@@ -86,15 +86,15 @@ test('a transaction with any value in any field is parsed or refused', async () 
   const field = fc.constantFrom(...Object.keys(TRANSACTION), 'gasPrice', 'data', 'gasLimit', '__proto__');
   const changes = fc.array(fc.tuple(field, fc.oneof(hex, fc.jsonValue())), { minLength: 1, maxLength: 3 });
   await fc.assert(
-    fc.asyncProperty(changes, (changed) =>
+    fc.property(changes, (changed) =>
       check(encoded({ ...CALLS[0], params: [{ ...TRANSACTION, ...Object.fromEntries(changed) }] })),
     ),
     cases(500),
   );
 });
 
-test('splitting any JSON array or object gives the texts of its values', () => {
-  fc.assert(
+test('splitting any JSON array or object gives the texts of its values', async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), fc.constantFrom('', ' ', '\r\n\t'), (generated, space) => {
       const text = space + JSON.stringify(generated, null, space) + space;
       const [value, entries, fields] = [JSON.parse(text), entriesIn(text), fieldsIn(text)];

@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { randomBytes, Secret } from '#src/core/bytes.js';
 import { decode, encode, UndecodableError } from '#src/core/codec.js';
 import { newHeader, parseHeader } from '#src/signer/storage/keystore/header.js';
@@ -39,7 +39,7 @@ const info = {
 } as const;
 const manifest = { ...emptyManifest(sharing), sharings: [info], backups: [testBackup(share)] };
 
-test('a mutated manifest is undecodable, or encodes back to the same bytes', () => {
+test('a mutated manifest is undecodable, or encodes back to the same bytes', async () => {
   const honest = encodeManifest(manifest);
   const shapes = spoiledData(fc.constant(decode(honest, honest.length)), plainData).map((plain) => {
     try {
@@ -48,7 +48,7 @@ test('a mutated manifest is undecodable, or encodes back to the same bytes', () 
       return new Uint8Array();
     }
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(anythingFor(fc.constant(honest)), shapes), (bytes) => {
       const read = unlessRefused(
         () => decodeManifest(bytes, sharing.keyId, 'alice'),
@@ -65,7 +65,7 @@ test('a mutated header is parsed, or refused with a FILE error', async () => {
   const { text, fileKey } = await newHeader('alice', passphrase, { N: 2 ** 14, r: 8, p: 1 });
   fileKey.dispose();
   const honest = new TextEncoder().encode(text);
-  fc.assert(
+  await fc.assert(
     fc.property(anythingFor(fc.constant(honest)), (bytes) => {
       unlessRefused(() => parseHeader(bytes, 'state/alice/keystore.json'), refusalWith('FILE'));
     }),
@@ -73,11 +73,11 @@ test('a mutated header is parsed, or refused with a FILE error', async () => {
   );
 });
 
-test('a sealed file opens only if it is unchanged', () => {
+test('a sealed file opens only if it is unchanged', async () => {
   using key = Secret.own(randomBytes(32));
   const identity = { party: 'alice', keyId: sharing.keyId, file: 'a.share' };
   const honest = seal(key, identity, share.x.bytes);
-  fc.assert(
+  await fc.assert(
     fc.property(anythingFor(fc.constant(honest)), (bytes) => {
       const opened = open(key, identity, bytes);
       assert.equal(opened !== undefined, Buffer.compare(bytes, honest) === 0);

@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { concatBytes, equalBytes, toHex } from '#src/core/bytes.js';
 import { decode, encode, type PlainData } from '#src/core/codec.js';
 import { recoverShare, verifyBackup } from '#src/mpc/library/protocol.js';
@@ -51,7 +51,7 @@ for (const { release, what, backup: honest, recoveryKey, recoveryPublicKey, alic
         .map(withRecord),
     );
     await fc.assert(
-      fc.asyncProperty(backups, async (backup) => {
+      fc.property(backups, async (backup) => {
         const share = await recoverShare({ backup, recoveryKey }).catch(refused);
         const verifying = verifyBackup({ backup, holder: 'alice', share: bob, recoveryPublicKey });
         const isAccepted = await verifying.then(() => true, refused);

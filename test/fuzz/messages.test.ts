@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { z } from 'zod';
 import { decode, decodeAs, encode, encodeAs, type PlainData, UndecodableError } from '#src/core/codec.js';
 import { type Policy, parsePolicy } from '#src/mpc/crypto/access/policy.js';
@@ -117,12 +117,16 @@ const ROUNDS: readonly AnyRound[] = [
 
 const isRefusal = (error: unknown): boolean => error instanceof UndecodableError;
 
-function fuzz({ maxBytes }: AnyRound, schema: z.ZodType, honest: Uint8Array | undefined): void {
+async function fuzz(
+  { maxBytes }: AnyRound,
+  schema: z.ZodType,
+  honest: Uint8Array | undefined,
+): Promise<void> {
   assert.ok(honest, 'it was sent');
   assert.deepEqual(encodeAs(schema, decodeAs(schema, honest, maxBytes)), honest);
   const shapes = spoiledData(fc.constant(decode(honest, maxBytes)), plainData);
   const bytes = fc.oneof(anythingFor(fc.constant(honest)), shapes.map(encodeOrNothing));
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, (message) => {
       const value = unlessRefused(() => decodeAs(schema, message, maxBytes), isRefusal);
       if (value !== undefined) assert.deepEqual(encodeAs(schema, value), message);
@@ -154,7 +158,7 @@ test('the setup of ot, in both roles', async () => {
   assert.equal(messages.length, 4);
   for (const { round: name, direct } of messages) {
     const round = multiplication.setupRounds.find((each) => each.name === name)!;
-    fuzz(round, round.direct!, direct!);
+    await fuzz(round, round.direct!, direct!);
   }
 });
 

@@ -3,7 +3,7 @@
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Pkcs11Application } from '#src/apps/endpoints/pkcs11/application.js';
 import { answerCall } from '#src/apps/endpoints/pkcs11/calls.js';
 import { CKR } from '#src/apps/endpoints/pkcs11/constants.js';
@@ -36,15 +36,15 @@ const sent = fc.array(fc.tuple(fc.nat(), fc.uint8Array(), fc.stringMatching(/^[a
 const streamOf = (frames: readonly (readonly [number, Uint8Array, string])[]): Uint8Array =>
   Buffer.concat([Buffer.of(1), ...frames.map((each) => frame(...each))]);
 
-test('frames arrive unchanged, wherever the stream is split', () => {
+test('frames arrive unchanged, wherever the stream is split', async () => {
   const property = fc.property(sent, sizes, (frames, cuts) => {
     const expected = frames.map(([tag, body]) => [tag, Buffer.from(body).toString('hex')]);
     assert.deepEqual(framesIn(streamOf(frames), cuts), expected);
   });
-  fc.assert(property, cases());
+  await fc.assert(property, cases());
 });
 
-test('a mutated stream gives the same frames or the same refusal, wherever it is split', () => {
+test('a mutated stream gives the same frames or the same refusal, wherever it is split', async () => {
   const property = fc.property(anythingFor(sent.map(streamOf)), sizes, (stream, cuts) => {
     const [whole, cut] = [[Infinity], cuts].map((each) =>
       unlessRefused(
@@ -54,7 +54,7 @@ test('a mutated stream gives the same frames or the same refusal, wherever it is
     );
     assert.deepEqual(cut, whole);
   });
-  fc.assert(property, cases());
+  await fc.assert(property, cases());
 });
 
 test('the length in a header allocates no memory before its bytes have arrived', () => {
@@ -91,7 +91,7 @@ test('every call gets an answer, and only the parts that were accepted are signe
     fc.tuple(session, data).map((each) => calls.verifyUpdate(...each)),
   );
   let signatures = 0;
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(fc.oneof(honest, anythingFor(honest)), { maxLength: 30, size: 'max' }),
     async (bodies) => {
       const signed: UntypedPayload[] = [];

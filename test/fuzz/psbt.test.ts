@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Psbt, Transaction } from 'bitcoinjs-lib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { toHex } from '#src/core/bytes.js';
 import { walletProblems } from '#src/policy/catalog/wallet-list.js';
 import { decodeMessage, describe } from '#src/policy/content/content.js';
@@ -32,7 +32,7 @@ test('a mutated PSBT is refused, or has the digest that bitcoinjs-lib computes a
     psbtOf([{ ...multisig, claimed: 9000n }], [payment, { ...shared('m/1/6'), value: 5n }]),
   ].map((psbt) => new Uint8Array(psbt.toBuffer()));
   await fc.assert(
-    fc.asyncProperty(anythingFor(fc.constantFrom(...drafts)), async (message) => {
+    fc.property(anythingFor(fc.constantFrom(...drafts)), async (message) => {
       const decoded = await decodeMessage('bitcoin', message, context).catch((error: unknown) => {
         if (!refusalWith('CONTENT')(error)) throw error;
       });
@@ -52,9 +52,9 @@ test('a mutated PSBT is refused, or has the digest that bitcoinjs-lib computes a
   );
 });
 
-test('a mutated descriptor is accepted, or gives a short, printable error', () => {
+test('a mutated descriptor is accepted, or gives a short, printable error', async () => {
   const honest = fc.constantFrom(descriptorOf(), descriptorOf({ isWrapped: true }, '/0/*'));
-  fc.assert(
+  await fc.assert(
     fc.property(spoiledText(honest), (descriptor) => {
       for (const { what, hint } of walletProblems([{ descriptor }]))
         assert.match(what + hint, /^[ -~…]{20,300}$/);

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseCosignCall } from '#src/apps/cli/cosign/call.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import {
@@ -35,7 +35,7 @@ async function readOrRefused(
 
 test('the decoded fields of a mutated in-toto statement match the result of JSON.parse', async () => {
   await fc.assert(
-    fc.asyncProperty(spoiledJson(statement()), async (text) => {
+    fc.property(spoiledJson(statement()), async (text) => {
       const names = (await readOrRefused('dsse', pae(text)))?.facts.names;
       if (names === undefined) return;
       assert.deepEqual(
@@ -53,7 +53,7 @@ test('any predicate is shown in full', async () => {
       String.fromCodePoint(Number.parseInt(code, 16)).repeat(count),
     );
   await fc.assert(
-    fc.asyncProperty(fc.jsonValue({ stringUnit: 'grapheme' }), async (predicate) => {
+    fc.property(fc.jsonValue({ stringUnit: 'grapheme' }), async (predicate) => {
       const decoded = await readOrRefused('dsse', pae(statement({ predicate })));
       const shown = decoded?.fields.find(({ name }) => name === 'predicate')?.value;
       if (shown !== undefined)
@@ -67,7 +67,7 @@ test('a mutated JWT header is accepted only if any key in it is the signing key'
   const jwk = jwkOf('P-256', curveByName('P-256').multiplyBase(7n).toUncompressed());
   const claims = Buffer.from(signingInput({})).toString().split('.')[1];
   await fc.assert(
-    fc.asyncProperty(spoiledJson({ alg: 'ES256', jwk }), async (text) => {
+    fc.property(spoiledJson({ alg: 'ES256', jwk }), async (text) => {
       const message = Buffer.from(`${Buffer.from(text).toString('base64url')}.${claims}`);
       if ((await readOrRefused('jwt', message)) === undefined) return;
       const { x, y } = JSON.parse(text).jwk ?? jwk;
@@ -77,7 +77,7 @@ test('a mutated JWT header is accepted only if any key in it is the signing key'
   );
 });
 
-test('a mutated call from cosign is refused, or names a key', () => {
+test('a mutated call from cosign is refused, or names a key', async () => {
   const signOptions = {
     rpcOptions: { ctxDeadline: '2026-03-02T09:30:00Z' },
     messageOptions: { hashFunc: 5 },
@@ -87,7 +87,7 @@ test('a mutated call from cosign is refused, or names a key', () => {
     methodName: 'signMessage',
     signMessage: { signOptions },
   };
-  fc.assert(
+  await fc.assert(
     fc.property(spoiledJson(call), (text) => {
       const read = unlessRefused(() => parseCosignCall(['v1', text]), refusalWith('USAGE'));
       if (read !== undefined) assert.ok(/^[\w.-]+$/.test(read.key) && !Number.isNaN(read.deadline));

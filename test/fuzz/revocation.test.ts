@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AsnConvert } from '@peculiar/asn1-schema';
 import { TBSCertList } from '@peculiar/asn1-x509';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { element } from '#src/core/der.js';
 import { decodeMessage, describe } from '#src/policy/content/content.js';
 import { keyOn, refused } from '../support/input/content.js';
@@ -77,5 +77,5 @@ test('a mutated CRL is refused, or has the entries that the ASN.1 library finds'
     );
   };
   await agrees(honest);
-  await fc.assert(fc.asyncProperty(spoiled(fc.constant(honest)), agrees), cases(2000));
+  await fc.assert(fc.property(spoiled(fc.constant(honest)), agrees), cases(2000));
 });

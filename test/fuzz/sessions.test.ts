@@ -6,7 +6,7 @@
  */
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { encode, UndecodableError } from '#src/core/codec.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import { inlineCompute } from '#src/mpc/protocol/compute/inline.js';
@@ -121,14 +121,14 @@ function encodeOrNothing(plain: Parameters<typeof encode>[0]): Uint8Array {
   }
 }
 
-test('a mutated frame is another valid frame, or is undecodable', () => {
+test('a mutated frame is another valid frame, or is undecodable', async () => {
   const headers = spoiledData(honestHeaders as fc.Arbitrary<Parameters<typeof encode>[0]>, plainData);
   const bytes = fc.oneof(
     anythingFor(frames.map(encodeFrame)),
     headers.map((header) => framed(encodeOrNothing(header))),
     cborNoise.map(framed),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, (frame) => {
       const decoded = unlessRefused(
         () => decodeFrame(frame),
@@ -187,7 +187,7 @@ function spoiler(list: readonly Spoil[]): Intercept {
 
 test('mutated frames from one party never get an honest party blamed, or disturb another session', async () => {
   await fc.assert(
-    fc.asyncProperty(spoils, async (list) => {
+    fc.property(spoils, async (list) => {
       const timer = new AbortController();
       const outcomes = runParties(
         PARTIES,
@@ -314,7 +314,7 @@ test('for any frames in any order, alice succeeds or fails with an expected erro
   );
   const ends = new Map<string, number>();
   await fc.assert(
-    fc.asyncProperty(edits, async (list) => {
+    fc.property(edits, async (list) => {
       const arrivals = list.reduce<(Arrival | Omit<Arrival, 'bytes'>)[]>(
         (all, { at, remove, insert }) => all.toSpliced(at % (all.length + 1), remove, ...insert),
         honestly,

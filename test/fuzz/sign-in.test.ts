@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SignIn } from '#src/apps/endpoints/console/sign-in.js';
 import { systemClock } from '#src/core/clock.js';
 import { parseApprovalPolicy } from '#src/policy/parse.js';
@@ -22,8 +22,8 @@ const signIn = new SignIn({
 });
 const values = fc.oneof(fc.jsonValue(), fc.base64String(), fc.constantFrom('\ud800', 'constructor', ''));
 
-test('any name gets a challenge or a refusal', () => {
-  fc.assert(
+test('any name gets a challenge or a refusal', async () => {
+  await fc.assert(
     fc.property(values, (person) => {
       try {
         assert.ok(signIn.challenge({ person }).passkeys.length > 0);
@@ -34,10 +34,10 @@ test('any name gets a challenge or a refusal', () => {
   );
 });
 
-test('a proof with one mutated field is refused', () => {
+test('a proof with one mutated field is refused', async () => {
   const { person, ticket, challenge } = signIn.challenge({ person: 'ann' });
   const proof = { person, ticket, ...PEOPLE.ann.sign(challenge, { origin: CONSOLES.alice }) };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...Object.keys(proof)), values, (field, value) =>
       assert.throws(() => signIn.check({ ...proof, [field]: value }), { code: /^(USAGE|FORBIDDEN)$/ }),
     ),

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decimal } from '#src/policy/content/amount.js';
 import { decodeMessage, describe, plainMessage } from '#src/policy/content/content.js';
 import { keyOn } from '../support/input/content.js';
@@ -51,7 +51,7 @@ test('a mutated message that is accepted is canonical, and has the amounts that 
   const flipped = fc
     .tuple(honest, fc.nat(), fc.nat(255))
     .map(([bytes, at, byte]) => bytes.with(at % bytes.length, byte));
-  const property = fc.asyncProperty(fc.oneof(spoiled(honest), flipped), async (given) => {
+  const property = fc.property(fc.oneof(spoiled(honest), flipped), async (given) => {
     const bytes = plainMessage('solana', given);
     const decoded = await decodeMessage('solana', bytes, { key, tokens: [USDC] }).catch((error) => {
       if (!refusalWith('CONTENT')(error)) throw error;

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseKnownHosts } from '#src/policy/catalog/known-hosts.js';
 import { decodeMessage, describe, type MessageTypeName } from '#src/policy/content/content.js';
 import { isInNetworks } from '#src/policy/rules/networks.js';
@@ -61,10 +61,7 @@ test('a mutated message is refused or shown, and is never valid as both message 
     [await shown('ssh', message), await shown('ssh-certificate', message)].filter(Boolean).length;
   for (const message of honest) assert.equal(await readers(message), 1);
   await fc.assert(
-    fc.asyncProperty(
-      anythingFor(fc.constantFrom(...honest)),
-      async (message) => (await readers(message)) < 2,
-    ),
+    fc.property(anythingFor(fc.constantFrom(...honest)), async (message) => (await readers(message)) < 2),
     cases(),
   );
 });
@@ -91,10 +88,10 @@ test('a million principals or options are refused because of their size', async 
     );
 });
 
-test('a mutated network is within 10.0.0.0/8 only if its text says so', () => {
+test('a mutated network is within 10.0.0.0/8 only if its text says so', async () => {
   const isAllowed = isInNetworks(['10.0.0.0/8']);
   const texts = spoiledText(fc.constantFrom('10.1.0.0/16', '10.2.3.4', '::ffff:10.0.0.1/128'));
-  fc.assert(
+  await fc.assert(
     fc.property(texts, (text) => !isAllowed(text) || /^10(\.\d+){3}(\/([89]|[123]\d))?$/.test(text)),
     cases(),
   );

@@ -4,23 +4,25 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { encode, type PlainData } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
 import { allocatedBy, keptBy, plainData, refusalWith, spoiled, spoiledData } from '../support/input/fuzz.js';
 
 const MIB = 1024 * 1024;
 
-test('most mutated values differ from the original, and some do not', () => {
+test('most mutated values differ from the original, and some do not', async () => {
   const honest = encode({ a: [1, 2, new Uint8Array(40)], b: 'text' });
-  const sample = fc.sample(spoiled(fc.constant(honest)), 1000).map((bytes) => Buffer.compare(bytes, honest));
+  const sample = (await fc.sample(spoiled(fc.constant(honest)), { numRuns: 1000 })).map((bytes) =>
+    Buffer.compare(bytes, honest),
+  );
   const same = sample.filter((difference) => difference === 0).length;
   assert.ok(same > 10 && same < 500, `${same} of 1000`);
 });
 
-test('mutations also change the structure of data', () => {
+test('mutations also change the structure of data', async () => {
   const honest: PlainData = { a: [1, 2], b: { c: new Uint8Array(4) } };
-  const sample = fc.sample(spoiledData(fc.constant(honest), plainData), 1000);
+  const sample = await fc.sample(spoiledData(fc.constant(honest), plainData), { numRuns: 1000 });
   const shapes = new Set(sample.map((data) => JSON.stringify(data)));
   assert.ok(shapes.size > 100, `${shapes.size} of 1000`);
 });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Psbt, Transaction } from 'bitcoinjs-lib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { toHex } from '#src/core/bytes.js';
 import { decodeMessage, describe } from '#src/policy/content/content.js';
 import { refused } from '../support/input/content.js';
@@ -18,7 +18,7 @@ test('a mutated Taproot PSBT is refused, or has the digests that bitcoinjs-lib c
   const coins = places.map((place) => ({ ...place, claimed: 9000n }));
   const draft = new Uint8Array(psbtOf(coins, [payment, { ...back, value: 5n }]).toBuffer());
   await fc.assert(
-    fc.asyncProperty(anythingFor(fc.constant(draft)), async (message) => {
+    fc.property(anythingFor(fc.constant(draft)), async (message) => {
       const decoded = await decodeMessage('bitcoin', message, context).catch((error: unknown) => {
         if (!refusalWith('CONTENT')(error)) throw error;
       });

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { test } from 'node:test';
 import type { TLSSocket } from 'node:tls';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { concatBytes, randomBytes } from '#src/core/bytes.js';
 import { UndecodableError } from '#src/core/codec.js';
 import { APPLICATION_PROTOCOL, identifyPeer } from '#src/signer/network/certificate.js';
@@ -60,8 +60,8 @@ function read(stream: Uint8Array, sizes: readonly number[]): { frames: Frame[]; 
 
 const pieces = fc.array(fc.integer({ min: 1, max: 400 }), { minLength: 1, maxLength: 5 });
 
-test('a mutated stream gives valid frames or a FrameError, however it is split', () => {
-  fc.assert(
+test('a mutated stream gives valid frames or a FrameError, however it is split', async () => {
+  await fc.assert(
     fc.property(anythingFor(streams), pieces, (stream, sizes) => {
       const { frames, error } = read(stream, sizes);
       assert.ok(error === undefined || error instanceof FrameError, String(error));
@@ -84,8 +84,8 @@ const lengths = fc.oneof(
   fc.constantFrom(MAX_FRAME_BYTES, MAX_FRAME_BYTES + 1, 2 ** 31, 2 ** 32 - 1),
 );
 
-test('a declared length never makes a decoder allocate more memory than it has received', () => {
-  fc.assert(
+test('a declared length never makes a decoder allocate more memory than it has received', async () => {
+  await fc.assert(
     fc.property(lengths, fc.nat(9), fc.uint8Array({ maxLength: 64 }), (length, kind, rest) => {
       const head = Buffer.alloc(5);
       head.writeUInt32BE(length);
@@ -133,9 +133,9 @@ const hellos = fc
   })
   .map(encodeHello);
 
-test('a mutated hello is another valid hello, or is undecodable', () => {
+test('a mutated hello is another valid hello, or is undecodable', async () => {
   const isRefusal = (error: unknown) => error instanceof UndecodableError;
-  fc.assert(
+  await fc.assert(
     fc.property(anythingFor(hellos), (bytes) => {
       const hello = unlessRefused(() => decodeHello(bytes), isRefusal);
       if (hello) assert.deepEqual(encodeHello(hello), bytes);
@@ -167,7 +167,7 @@ test('a mutated certificate of a peer is refused with a known reason', async () 
   const ca = [new X509Certificate(authority.cert)];
   const parties = ['alice', 'bob', 'charlie'].map((name) => ({ name, fingerprint: 'ab'.repeat(32) }));
   let judged = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(spoiledPem(issued.map(({ cert }) => cert)), fc.boolean(), (pem, authorized) => {
       const certificate = unlessRefused(
         () => new X509Certificate(pem),

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { toHex } from 'viem';
 import { privateKeyToAddress } from 'viem/accounts';
 import { createSiweMessage, parseSiweMessage } from 'viem/siwe';
@@ -72,7 +72,7 @@ test('mutated typed data never gets a different digest than in viem or ethers', 
     spoiledText(fc.constant(JSON.stringify(batch))).map(utf8),
   );
   await fc.assert(
-    fc.asyncProperty(messages, async (message) => {
+    fc.property(messages, async (message) => {
       const decoded = await read('ethereum-typed-data', message);
       if (decoded !== undefined)
         for (const digest of digestsOfLibraries(message)) assert.equal(digestOf(decoded), digest);
@@ -122,7 +122,7 @@ test('a mutated login has no domain, or the one that viem finds', async () => {
     resources: ['urn:a'],
   });
   await fc.assert(
-    fc.asyncProperty(spoiledText(fc.constant(login)), async (text) => {
+    fc.property(spoiledText(fc.constant(login)), async (text) => {
       const { domain, chain } = (await read('ethereum-message', utf8(text)))?.facts ?? {};
       if (domain === undefined) return;
       const parsed = parseSiweMessage(text);

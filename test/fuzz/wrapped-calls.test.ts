@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { bytesToHex, hexToBytes, zeroAddress, zeroHash } from 'viem';
 import { entryPoint08Abi, toPackedUserOperation } from 'viem/account-abstraction';
 import { encodeFunctionData } from 'viem/utils';
@@ -102,7 +102,7 @@ test('two wrapped transactions that differ in any byte never have the same field
     .tuple(fc.constantFrom(...honest), fc.integer({ min: 0, max: 2 ** 20 }), fc.constantFrom(1, 2, 128))
     .map(([message, at, bit]) => message.with(at % message.length, message[at % message.length]! ^ bit));
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.oneof(
         { weight: 4, arbitrary: flipped },
         { weight: 1, arbitrary: spoiled(fc.constantFrom(...honest)) },
@@ -125,7 +125,7 @@ test('a mutated call has the same risk flags in a SafeTx as in execTransaction, 
       spoiled(fc.constant(hexToBytes(sent.data!))).map((data) => ({ ...sent, data: bytesToHex(data) })),
     );
   await fc.assert(
-    fc.asyncProperty(sents, async (sent) => {
+    fc.property(sents, async (sent) => {
       const [sentByKey, signed] = [
         await unlessRefused(readSent(exec(sent))),
         await unlessRefused(readTyped(safeTx(sent))),
@@ -147,7 +147,7 @@ test('nested calls are decoded completely within the limits, and refused beyond 
     maxLength: 6,
   });
   await fc.assert(
-    fc.asyncProperty(widths, async (levels) => {
+    fc.property(widths, async (levels) => {
       const tree = levels.reduce(
         (inner, width) => multicall(...Array(width - 1).fill(swap()), inner),
         swap(),

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { shownJson } from '#src/apps/endpoints/console/escapes.js';
 import { escapeHidden, isDisplayName, normalName } from '#src/core/display-name.js';
 import { searchForm } from '#src/core/search.js';
@@ -87,12 +87,12 @@ test('escapes a word that mixes scripts', () => {
   assert.match(change, /^[ -~]+u\{430\}[ -~]+$/);
 });
 
-test('any text is shown within the length limit, is escaped only once, and can be recorded as a reason', () => {
+test('any text is shown within the length limit, is escaped only once, and can be recorded as a reason', async () => {
   const unit = fc.oneof(
     fc.constantFrom(...TEXTS, ...HIDDEN, ' ', '\u0301'),
     fc.string({ unit: 'binary', maxLength: 2 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit, maxLength: 6 }), fc.integer({ min: 10, max: 120 }), (text, max) => {
       const shown = legible(text, max);
       assert.ok(shown.length <= max);

@@ -13,7 +13,7 @@ export async function shrink<P extends { readonly steps: readonly unknown[] }>(
   const attempt = async (tried: P): Promise<void> => {
     if (JSON.stringify(tried) !== JSON.stringify(least) && (await fails(tried))) least = tried;
   };
-  for (let before: P | undefined; before !== least; ) {
+  for (let before: P | undefined; before !== least;) {
     before = least;
     for (let at = least.steps.length - 1; at >= 0; at -= 1)
       await attempt({ ...least, steps: least.steps.toSpliced(at, 1) });

@@ -103,7 +103,7 @@ export const leaks = (runs: readonly Comparison[]): boolean =>
 export function measure(operation: Operation, millis: number, now = processorMillis): Comparison {
   const repeats = repeatsOf(operation, millis / 10, now);
   const times: Readonly<Record<'fixed' | 'random', number[]>> = { fixed: [], random: [] };
-  for (const end = now() + millis; now() < end; ) {
+  for (const end = now() + millis; now() < end;) {
     const isFixed = randomInt(2) === 0;
     const run = operation(isFixed);
     const start = now();
@@ -118,7 +118,7 @@ export function measure(operation: Operation, millis: number, now = processorMil
  */
 function repeatsOf(operation: Operation, millis: number, now: () => number): number {
   let fastest = Number.POSITIVE_INFINITY;
-  for (const end = now() + millis; now() < end; ) {
+  for (const end = now() + millis; now() < end;) {
     const run = operation(randomInt(2) === 0);
     const start = now();
     run();

@@ -2,7 +2,7 @@
  * Controls how much a daemon's heap may grow between two garbage collections. A fixed flag cannot do this:
  * the growth that suits a small heap takes one of 300 MB to the systemd unit's limit of 1 GB.
  */
-import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks';
+import { constants, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 /**
@@ -69,7 +69,7 @@ export function steerHeapGrowth(): void {
     setYoungFactor(youngBytes() < YOUNG_BYTES ? 2 : 1);
     const kinds = entries
       .getEntries()
-      .map((entry) => (entry.toJSON().detail as NodeGCPerformanceDetail).kind);
+      .map((entry) => (entry.toJSON().detail as { readonly kind: number }).kind);
     if (kinds.includes(constants.NODE_PERFORMANCE_GC_MAJOR))
       setPercent(growthOf(getHeapStatistics().used_heap_size));
   }).observe({ entryTypes: ['gc'] });

@@ -80,6 +80,4 @@ export interface ReadyCluster {
 }
 
 export type SupervisorMessage =
-  | { readonly folder: string }
-  | { readonly ready: ReadyCluster }
-  | { readonly error: ErrorDescription };
+  { readonly folder: string } | { readonly ready: ReadyCluster } | { readonly error: ErrorDescription };

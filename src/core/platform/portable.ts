@@ -22,7 +22,7 @@ const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 export const platform: Platform = {
   fillRandom(bytes) {
     for (let at = 0; at < bytes.length; at += MAX_RANDOM_BYTES)
-      crypto.getRandomValues(bytes.subarray(at, at + MAX_RANDOM_BYTES));
+      crypto.getRandomValues(bytes.subarray(at, at + MAX_RANDOM_BYTES) as Uint8Array<ArrayBuffer>);
     return bytes;
   },
   areEqual: equalBytes,

@@ -3,7 +3,7 @@
  * change. No difference is left out.
  */
 
-import { getOrInsert, groupBy } from '../../core/collections.js';
+import { groupBy } from '../../core/collections.js';
 import { consolesOf, listedOf } from '../checks.js';
 import { normalizedAddress } from '../content/addresses.js';
 import type { Contract, ListedFunction } from '../content/catalog.js';
@@ -123,7 +123,7 @@ function addressChangesOf(
     for (const [name, [was, ...more]] of groupBy(without(old, next), (item) => payeeOf.get(item))) {
       const [now, ...others] = added.get(name) ?? [];
       if (now === undefined || more.length + others.length > 0) continue;
-      const move = getOrInsert(moves, was!, () => ({ now, lists: [] }));
+      const move = moves.getOrInsertComputed(was!, () => ({ now, lists: [] }));
       if (move.now === now) move.lists.push(list);
     }
   }

@@ -3,7 +3,6 @@
  * because an import can have thousands.
  */
 
-import { getOrInsert } from '../../core/collections.js';
 import type { MpcError } from '../../core/errors.js';
 import { show } from '../../core/json-file.js';
 import { didYouMean } from '../../core/similar.js';
@@ -213,7 +212,7 @@ class EditedLists {
         checkUnused(this.#policy, titled(name), ({ to }) => to?.includes(name) === true);
     const changes = new Map<string, { replaced: Map<number, ListItem | undefined>; added: ListItem[] }>();
     const changesOf = (list: string) =>
-      getOrInsert(changes, list, () => ({ replaced: new Map(), added: [] }));
+      changes.getOrInsertComputed(list, () => ({ replaced: new Map(), added: [] }));
     for (const entry of this.#original)
       if (!this.#entries.has(entry)) changesOf(entry.list).replaced.set(entry.index!, undefined);
     for (const entry of this.#entries) {
@@ -308,9 +307,9 @@ class EditedLists {
 
   #put(entry: ListEntry): void {
     this.#entries.add(entry);
-    getOrInsert(this.#byAddress, keyOf(entry.address), () => new Set()).add(entry);
+    this.#byAddress.getOrInsertComputed(keyOf(entry.address), () => new Set()).add(entry);
     if (entry.name !== undefined)
-      getOrInsert(this.#byName, spellingKeyOf(entry.name), () => new Set()).add(entry);
+      this.#byName.getOrInsertComputed(spellingKeyOf(entry.name), () => new Set()).add(entry);
   }
 
   #delete(entry: ListEntry): void {

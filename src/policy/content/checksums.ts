@@ -9,7 +9,6 @@
 import { keccak_256 } from '@noble/hashes/sha3.js';
 import { bech32, bech32m, createBase58check } from '@scure/base';
 import { toHex } from '../../core/bytes.js';
-import { getOrInsert } from '../../core/collections.js';
 import { isSegwit, normalizedAddress } from './addresses.js';
 import { sha256 } from './message-type.js';
 import { isSolanaAddress } from './solana/address.js';
@@ -36,7 +35,7 @@ function isEip55(digits: string): boolean {
   const lower = digits.toLowerCase();
   if (digits === lower || digits === digits.toUpperCase()) return true;
   if (checksummed.size >= MAX_CHECKSUMMED) checksummed.clear();
-  return digits === getOrInsert(checksummed, lower, () => withEip55(lower));
+  return digits === checksummed.getOrInsertComputed(lower, () => withEip55(lower));
 }
 
 function withEip55(lower: string): string {

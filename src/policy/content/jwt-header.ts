@@ -182,7 +182,7 @@ function readCertificate(text: Json, index: number): X509Certificate {
 /** Returns the certificate's public key as a JWK, or an empty object if the key cannot be exported as one. */
 function keyIn(certificate: X509Certificate): Readonly<Record<string, unknown>> {
   try {
-    return validatedKey(certificate.publicKey).export({ format: 'jwk' });
+    return { ...validatedKey(certificate.publicKey).export({ format: 'jwk' }) };
   } catch {
     return {};
   }

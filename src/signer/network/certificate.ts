@@ -124,7 +124,7 @@ export const fingerprintOf = (certificate: X509Certificate): string =>
   plainFingerprint(certificate.fingerprint256);
 
 /** The public half of `key`, as a SubjectPublicKeyInfo in DER. */
-export const publicDer = (key: KeyObject): Buffer =>
+export const publicDer = (key: KeyObject): Buffer<ArrayBuffer> =>
   (key.type === 'public' ? key : createPublicKey(key)).export({ type: 'spki', format: 'der' });
 
 /** SHA-256 of the public half of `key` (SubjectPublicKeyInfo, DER), 64 lower-case hex digits. */

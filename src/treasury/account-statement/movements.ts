@@ -1,6 +1,6 @@
 /** Collects what is known to have changed an account, and reads single blocks to learn more. */
 import { createHash } from 'node:crypto';
-import { getOrInsert, groupsOf } from '../../core/collections.js';
+import { groupsOf } from '../../core/collections.js';
 import { MpcError } from '../../core/errors.js';
 import { unsignedTransaction } from '../../policy/content/ethereum/unsigned.js';
 import type { StatementRow } from '../../signer/public-types/account-statement.js';
@@ -207,7 +207,7 @@ export class Movements {
   }
 
   #set(block: number, source: string, movements: readonly Movement[]): void {
-    const sources = getOrInsert(this.#blocks, block, () => new Map());
+    const sources = this.#blocks.getOrInsertComputed(block, () => new Map());
     const rowsIn = (all: readonly Movement[] = []): number =>
       all.filter(({ value }) => value !== NONCE).length;
     this.#rows += rowsIn(movements) - rowsIn(sources.get(source));

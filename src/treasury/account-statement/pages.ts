@@ -47,7 +47,7 @@ export async function wholeStatement(
 ): Promise<AccountStatement> {
   let whole: AccountStatement | undefined;
   let after: number | undefined;
-  for (let jobs = 0; jobs <= MAX_JOBS; ) {
+  for (let jobs = 0; jobs <= MAX_JOBS;) {
     const { statement, progress, next, ...answer }: StatementAnswer = await ask({
       job,
       after,

@@ -4,7 +4,7 @@
  *
  * It has one listing of the names, and beside it the names that have changed since.
  */
-import { bisect, getOrInsert, groupBy } from '../../core/collections.js';
+import { bisect, groupBy } from '../../core/collections.js';
 import { KEY_PREFIX_LENGTH, keyPrefixOf } from '../../signer/daemon/extension/claim.js';
 
 const prefixOf = (name: string): string => name.slice(0, KEY_PREFIX_LENGTH);
@@ -24,7 +24,7 @@ export class ChangeOrder {
   }
 
   moveToEnd(name: string): void {
-    const moved = getOrInsert(this.#moved, prefixOf(name), () => new Set());
+    const moved = this.#moved.getOrInsertComputed(prefixOf(name), () => new Set());
     moved.delete(name);
     moved.add(name);
     this.changes += 1;

@@ -10,7 +10,6 @@
  * list, and only connected peers count.
  */
 import { z } from 'zod';
-import { getOrInsert } from '../../core/collections.js';
 import type { PartyName } from '../../core/errors.js';
 import { type KeyAccount, nonceNameOf } from '../../signer/daemon/extension/claim.js';
 import { type ClaimMessage, MAX_NONCES } from '../../signer/daemon/extension/claim-messages.js';
@@ -127,7 +126,7 @@ export class OtherNonces {
 
   received(peer: PartyName, { names, are }: ClaimMessage<'nonces'>): void {
     if (are === 'final') {
-      const final = getOrInsert(this.#finalAt, peer, () => new Map<string, number>());
+      const final = this.#finalAt.getOrInsertComputed(peer, () => new Map<string, number>());
       for (const name of names) {
         const [, prefix, nonce] = /^(.+ )(\d{1,15})$/.exec(name) ?? [];
         if (prefix && (final.has(prefix) || final.size < MAX_KEPT_NONCES)) final.set(prefix, Number(nonce));

@@ -164,7 +164,7 @@ export class HttpNode implements ChainNode {
     const { limit } = this;
     const start = this.#clock.millis();
     let failure: NodeFailure | undefined;
-    for (let tries = 1; ; ) {
+    for (let tries = 1; ;) {
       if (limit.isPaused) {
         attempt?.onPause?.();
         if (!(await limit.resumesWithin(NODE_TIMEOUT_MILLIS, start, ending.signal)))

@@ -155,12 +155,12 @@ export async function judgeInGroups(
   ahead?: readonly SpendCount[],
 ): Promise<Batch[]> {
   const batches: Batch[] = [];
-  for (let rest = payments; rest.length > 0; ) {
+  for (let rest = payments; rest.length > 0;) {
     const counted = batches.at(-1)?.judged.after() ?? ahead;
     // Each try decodes its transactions, so the search begins at the size of the previous request.
     const guess = Math.min(batches.at(-1)?.all.length ?? Infinity, rest.length);
     let best: Batch | undefined;
-    for (let [good, bad, count] = [0, rest.length + 1, guess]; bad - good > 1; ) {
+    for (let [good, bad, count] = [0, rest.length + 1, guess]; bad - good > 1;) {
       const all = rest.slice(0, count);
       const drafts = all.map(({ draft }) => draft);
       const judged = await judge(parts, drafts, asker, counted);

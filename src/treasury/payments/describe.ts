@@ -1,6 +1,5 @@
 /** Describes a payment to callers, from what this party knows. It asks neither a node nor a peer. */
 
-import { getOrInsert } from '../../core/collections.js';
 import { memoized } from '../../core/memoized.js';
 import { decimal } from '../../policy/content/amount.js';
 import { COIN_DECIMALS, tokenAt } from '../../policy/content/ethereum/assets.js';
@@ -92,8 +91,8 @@ export function namesOf(parts: PaymentParts): Names {
     tokens: cluster.tokens,
     addresses: policyApprovals.file.policy?.names,
     former: formerPayees,
-    key: (id) => getOrInsert(keys, id, () => storedName(store, id)),
-    coin: (chain) => getOrInsert(coins, chain, () => coinOfChain(parts, chain).asset),
+    key: (id) => keys.getOrInsertComputed(id, () => storedName(store, id)),
+    coin: (chain) => coins.getOrInsertComputed(chain, () => coinOfChain(parts, chain).asset),
   };
 }
 

@@ -7,7 +7,7 @@
  * the small rest of a file, so only the rules that allow the `sum` of its order judge it.
  */
 
-import { getOrInsert, groupsOf } from '../../core/collections.js';
+import { groupsOf } from '../../core/collections.js';
 import { memoized } from '../../core/memoized.js';
 import { decimal, larger, unitsOf } from '../../policy/content/amount.js';
 import { COIN_DECIMALS, coinName } from '../../policy/content/ethereum/assets.js';
@@ -193,7 +193,7 @@ export async function planPieces<R extends Row>(
   const isBlind = hasRulesOnlyAtPeers(parts, rows[0]!.order.key);
   const judges = new Map<Pricing, Promise<Judge<R>>>();
   const judgeAt = (pricing: Pricing): Promise<Judge<R>> =>
-    getOrInsert(judges, pricing, () => judgeFor(parts, rows, terms, pricing));
+    judges.getOrInsertComputed(pricing, () => judgeFor(parts, rows, terms, pricing));
   const judge = await judgeAt(usualFees);
   const pieces: Piece<R>[] = [];
   let counted: readonly SpendCount[] = [];

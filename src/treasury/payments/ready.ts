@@ -366,7 +366,7 @@ export class Readiness {
       this.#jobs.move(job, { is: 'void' }, `another transaction has taken the nonce ${stored.nonce}`);
       return false;
     });
-    for (let [percent, size] = [USUAL_CAP, rows.length]; rows.length > 0; ) {
+    for (let [percent, size] = [USUAL_CAP, rows.length]; rows.length > 0;) {
       // Each draft has one row more than the previous signing, and not all that are left, because decoding a
       // row costs more than judging it.
       const some = rows.slice(0, size + Number(size > 0));

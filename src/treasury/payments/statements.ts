@@ -1,7 +1,6 @@
 /** Implements the command `statement`, with the nodes, names and records of this party. */
 
 import { pause } from '../../core/clock.js';
-import { getOrInsert } from '../../core/collections.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { chainName } from '../../policy/content/ethereum/assets.js';
 import { loadEthSigner } from '../../policy/content/packages.js';
@@ -134,7 +133,7 @@ export class Statements {
     const described = describeChain(found, assets, {
       names: this.#namesFor(from, tokens),
       recordOf: await records.finderFor(found.movements),
-      checksummed: (address) => getOrInsert(checksums, address, () => addr.addChecksum(address)),
+      checksummed: (address) => checksums.getOrInsertComputed(address, () => addr.addChecksum(address)),
     });
     // Each listed token is checked against its contract. With wrong decimals or a wrong address, the
     // statement would add up, but show wrong amounts.

@@ -180,7 +180,7 @@ export class Tracker {
     const known = claims.store.get(name);
     // A stop must have a higher number than the earlier ones, of which this party may have missed some.
     if (known !== undefined) await claims.read([known.order]);
-    for (let marked: string | undefined; ; ) {
+    for (let marked: string | undefined; ;) {
       const claim = claims.store.get(name);
       const binding = claim?.isChosen && boundOf(claim);
       if (!binding || binding.transaction === marked) return [];

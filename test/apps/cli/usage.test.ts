@@ -277,7 +277,7 @@ test('--version prints the version', async () => {
 });
 
 test('the launcher refuses the version of Node.js whose UTF-8 is broken', async () => {
-  const pretend = "data:text/javascript,Object.defineProperty(process.versions,'node',{value:'22.7.0'})";
+  const pretend = "data:text/javascript,Object.defineProperty(process.versions,'node',{value:'24.16.0'})";
   const { status, stdout, stderr } = await start(process.execPath, [
     '--import',
     pretend,
@@ -285,7 +285,7 @@ test('the launcher refuses the version of Node.js whose UTF-8 is broken', async 
     '--version',
   ]).ended;
   assert.deepEqual([status, stdout], [2, '']);
-  assert.match(stderr, /Node.js 22.7.0 .*\nhint: install a later version/);
+  assert.match(stderr, /Node.js 24.16.0 is too old\nhint: install Node.js 26 or later/);
 });
 
 test('before the build, the launcher says how to build', async () => {

@@ -41,7 +41,7 @@ function jitless<T>(begin: () => T): T {
 async function prepareDaemons(name: string): Promise<DaemonProcesses> {
   const { cwd } = await makeFolder(name, PARTIES, { multiplication: 'ot' });
   const daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ approval: 'auto', presignatures: 0 }));
-  // The launcher of the tests loads the HTTP server, for which Node.js 20 itself needs WebAssembly.
+  // The launcher of the tests loads the HTTP server, for which Node.js itself may need WebAssembly.
   daemons.install('alice', LAUNCHER);
   return daemons;
 }

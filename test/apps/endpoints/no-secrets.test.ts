@@ -4,12 +4,12 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { API, SignatureKind, type Type } from 'typescript/unstable/sync';
+import { API, SignatureKind, type Type } from 'typescript/sync';
 
 const root = fileURLToPath(new URL('../../../../', import.meta.url));
 const api = new API({ cwd: root });
 after(() => api.close());
-const { checker } = api.updateSnapshot({ openProject: `${root}tsconfig.json` }).getProjects()[0]!;
+const { checker } = api.createSnapshot({ openProjects: [`${root}tsconfig.json`] }).getProjects()[0]!;
 
 const SECRET_TYPES = /^(Keystore|KeyFiles|KeyRing|KeyShare|NewSetup|Presignature|Journal|Secret)$/;
 /**

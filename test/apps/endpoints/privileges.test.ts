@@ -5,8 +5,9 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import * as ast from 'typescript/unstable/ast';
-import { API, type Symbol as Member } from 'typescript/unstable/sync';
+import * as ast from 'typescript/ast';
+import { createFileSystemLayer } from 'typescript/fs';
+import { API, type Symbol as Member } from 'typescript/sync';
 
 /** This list only shrinks. If an endpoint needs more, let the service describe it. */
 const ALLOWED: Readonly<Record<string, readonly string[]>> = {
@@ -71,13 +72,13 @@ const SAMPLE = `
   ({ waiting } = some);
 `;
 
-const compiler = new API({
-  cwd: root,
-  fs: { readFile: (path) => (path === SAMPLE_PATH ? SAMPLE : undefined) },
-});
+const compiler = new API({ cwd: root });
 after(() => compiler.close());
 const { program, checker } = compiler
-  .updateSnapshot({ openProjects: [`${root}tsconfig.json`] })
+  .createSnapshot({
+    openProjects: [`${root}tsconfig.json`],
+    fileSystem: createFileSystemLayer([[SAMPLE_PATH, SAMPLE]]),
+  })
   .getProjects()[0]!;
 
 /** Where the name is not plain, all members of the object count as used. */

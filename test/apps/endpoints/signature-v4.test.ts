@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Sha256 } from '@smithy/core/checksum';
 import { SignatureV4 } from '@smithy/signature-v4';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { checkSignature } from '#src/apps/endpoints/http/authenticate.js';
 import { type Client, secretText } from '#src/signer/service/clients/clients.js';
 import { either } from '../../support/torture.js';
@@ -15,7 +15,7 @@ const text = fc.string({ unit: fc.constantFrom(..."aB1-_~!'(*+%=&/ \tü\u00a0"),
 
 test('accepts any request that AWS’s signer has signed, and rejects it once it is modified', () =>
   fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(text),
       fc.dictionary(text, fc.array(text, { minLength: 1 })),
       text,

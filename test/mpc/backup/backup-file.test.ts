@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { constants, createHash, privateDecrypt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { before, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { randomBytes, Secret, toHex } from '#src/core/bytes.js';
 import { decode, encode, type PlainData } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
@@ -379,20 +379,20 @@ const readsOrRefuses = (file: Uint8Array | string): void => {
   }
 };
 
-test('fuzz: a field of another kind', () => {
+test('fuzz: a field of another kind', async () => {
   const names = fc.nat().map((n) => Object.keys(fieldsOf(hpke.file))[n % 17]!);
-  fc.assert(
+  await fc.assert(
     fc.property(names, plain, (name, value) => readsOrRefuses(altered(hpke, () => ({ [name]: value })))),
     { numRuns: 400 },
   );
 });
 
-test('fuzz: bytes changed, put in, taken out', () => {
+test('fuzz: bytes changed, put in, taken out', async () => {
   const edits = fc.array(
     fc.record({ at: fc.nat(8000), remove: fc.nat(3), insert: fc.uint8Array({ maxLength: 4 }) }),
     { minLength: 1, maxLength: 4 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(edits, (list) => {
       const bytes = [...hpke.file];
       for (const { at, remove, insert } of list) bytes.splice(at % bytes.length, remove, ...insert);
@@ -402,8 +402,8 @@ test('fuzz: bytes changed, put in, taken out', () => {
   );
 });
 
-test('fuzz: any bytes, any text', () => {
-  fc.assert(
+test('fuzz: any bytes, any text', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), fc.string({ unit: 'binary' }), (bytes, text) => {
       readsOrRefuses(bytes);
       readsOrRefuses(text);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { constants, privateDecrypt } from 'node:crypto';
 import { before, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { bytesToBigint, randomBytes, Secret, toHex } from '#src/core/bytes.js';
 import { hash } from '#src/core/transcript.js';
 import { statementOf } from '#src/mpc/backup/backup.js';
@@ -159,8 +159,8 @@ const closedSets = fc
   .uniqueArray(fc.integer({ min: 0, max: INSTANCES - 1 }), { minLength: CLOSED, maxLength: CLOSED })
   .map((closed) => closed.sort((a, b) => a - b));
 
-test('the cover gives every seed outside T and none inside, with the fewest nodes', () => {
-  fc.assert(
+test('the cover gives every seed outside T and none inside, with the fewest nodes', async () => {
+  await fc.assert(
     fc.property(closedSets, (closed) => {
       const nodes = cover(closed);
       const given = nodes.flatMap(below);

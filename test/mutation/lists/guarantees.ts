@@ -89,7 +89,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'concurrent identical calls each create a request',
     file: 'signer/daemon/requests/durable/durable-requests',
-    edits: [['getOrInsert(this.#callLocks,', 'getOrInsert(new Map(),']],
+    edits: [['this.#callLocks.getOrInsertComputed(', 'new Map().getOrInsertComputed(']],
     test: 'signer/service/idempotency',
     named: 'calls with the same idempotency key and content are one request, whatever their spelling',
   },

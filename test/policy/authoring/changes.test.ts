@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parsePeriod } from '#src/core/duration.js';
 import { changesOf, describeChange, newWarnings } from '#src/policy/authoring/changes.js';
 import { listProblems, textsIn } from '#src/policy/lists.js';
@@ -261,9 +261,9 @@ function isFit(sections: object): boolean {
 
 const files = fc.record(SECTIONS).filter(isFit);
 
-test('for any two policies, mentions exactly the sections that differ, in printable ASCII', () => {
+test('for any two policies, mentions exactly the sections that differ, in printable ASCII', async () => {
   const mixed = fc.subarray(Object.keys(SECTIONS) as (keyof typeof SECTIONS)[]);
-  fc.assert(
+  await fc.assert(
     fc.property(files, files, mixed, (first, second, taken) => {
       const before = unchecked(first);
       const after = unchecked({ ...first, ...Object.fromEntries(taken.map((name) => [name, second[name]])) });
@@ -282,11 +282,11 @@ test('for any two policies, mentions exactly the sections that differ, in printa
   );
 });
 
-test('changing any single value in the new policy changes the description, even among other changes', () => {
+test('changing any single value in the new policy changes the description, even among other changes', async () => {
   const at = (value: unknown, path: readonly string[]) =>
     path.reduce((inner, key) => (inner as Record<string, unknown> | undefined)?.[key], value);
   let compared = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(files, files, files, (first, second, donor) => {
       const before = unchecked(first).policy;
       const words = changesOf(before, unchecked(second).policy);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as edits from '#src/policy/authoring/edits.js';
 import { readApprovalPolicy } from '#src/policy/authoring/flaws.js';
 import { appendAt, removeAt, setAt } from '#src/policy/authoring/json-edits.js';
@@ -235,10 +235,10 @@ test('a payee or token stays while a budget or rule names it, and other edits ke
     assert.deepEqual(read(next).budgets, read(text).budgets);
 });
 
-test('editing a JSON text gives the same result as editing its value, in every layout', () => {
+test('editing a JSON text gives the same result as editing its value, in every layout', async () => {
   const values = fc.jsonValue({ maxDepth: 2, stringUnit: 'binary' });
   const parsed = (value: unknown) => JSON.parse(JSON.stringify(value));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(values),
       values,

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { sha256 } from '@noble/hashes/sha2.js';
 import { bech32, createBase58check } from '@scure/base';
 import { Address } from '@scure/btc-signer';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { bytesToHex, getAddress } from 'viem';
 import { normalizedAddress } from '#src/policy/content/addresses.js';
 import { hasWrongChecksum } from '#src/policy/content/checksums.js';
@@ -14,11 +14,11 @@ const bytes = (length: number) => fc.uint8Array({ minLength: length, maxLength: 
 const replaced = (text: string, at: number, by: string): string =>
   text.slice(0, at) + by + text.slice(at + 1);
 
-test('detects a letter in the wrong case by EIP-55, and accepts an address that is all in one case', () => {
+test('detects a letter in the wrong case by EIP-55, and accepts an address that is all in one case', async () => {
   assert.equal(hasWrongChecksum('0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed'), false);
   assert.equal(hasWrongChecksum('0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAeD'), true);
   assert.equal(hasWrongChecksum('0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAec'), true);
-  fc.assert(
+  await fc.assert(
     fc.property(bytes(20), (raw) => {
       const address = getAddress(bytesToHex(raw));
       for (const sound of [address, address.toLowerCase(), `0x${address.slice(2).toUpperCase()}`])
@@ -51,12 +51,12 @@ test('refuses a Bech32 text whose prefix only begins like that of Bitcoin', () =
   assert.equal(hasWrongChecksum(bech32.encode('bc1q', words)), true);
 });
 
-test('accepts valid addresses of each network, and detects a change of one character', () => {
+test('accepts valid addresses of each network, and detects a change of one character', async () => {
   const scripts = fc.oneof(
     fc.record({ type: fc.constantFrom('pkh', 'sh', 'wpkh'), hash: bytes(20) }),
     fc.record({ type: fc.constant('wsh'), hash: bytes(32) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       scripts,
       fc.nat(),

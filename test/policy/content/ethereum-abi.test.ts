@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { FunctionFragment } from 'ethers';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type AbiParameter, bytesToHex, concatHex, type Hex, hexToBytes, stringToHex, toHex } from 'viem';
 import { type AbiValue, decodeCall } from '#src/policy/content/ethereum/abi.js';
 import { loadLibrary } from '#src/policy/content/ethereum/library.js';
@@ -96,8 +96,8 @@ function withHex(parameter: AbiParameter, value: unknown): unknown {
 const asHex = (value: AbiValue): unknown =>
   value instanceof Uint8Array ? bytesToHex(value) : Array.isArray(value) ? value.map(asHex) : value;
 
-test('decodes the arguments that viem encodes for random functions to the same values', () => {
-  fc.assert(
+test('decodes the arguments that viem encodes for random functions to the same values', async () => {
+  await fc.assert(
     fc.property(randomCall, fc.uint8Array({ maxLength: 40 }), ({ declaration, inputs, args, data }, more) => {
       const signature = parseSignature(declaration);
       assert.equal(signature.selector, data.slice(0, 10));
@@ -156,7 +156,7 @@ async function assertAllDiffer(
 test('two calls that differ in any byte never have the same display fields', async () => {
   let pairs = 0;
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       randomCall,
       fc.array(change, { minLength: 6, maxLength: 6 }),
       async ({ declaration, data }, changes) => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { hashMessage } from 'viem';
 import { toHex } from '#src/core/bytes.js';
 import { decodeMessage } from '#src/policy/content/content.js';
@@ -19,7 +19,7 @@ test('computes the same digests as wallets (EIP-191)', async () => {
     .string({ unit: 'grapheme' })
     .filter((text) => !/[^\P{Cc}\t\n]/u.test(text) && utf8(text).length !== 32);
   await fc.assert(
-    fc.asyncProperty(readable, async (text) => {
+    fc.property(readable, async (text) => {
       const { digests } = await decodeMessage('ethereum-message', utf8(text), context);
       assert.equal(`0x${toHex(digests[0]!.digest)}`, hashMessage(text));
     }),

@@ -1,7 +1,7 @@
 /** Tests that typed data with random types and notations has the same digest as in viem and ethers. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { getAddress } from 'viem';
 import { toHex } from '#src/core/bytes.js';
 import { decodeMessage } from '#src/policy/content/content.js';
@@ -105,7 +105,7 @@ const typedData = fc
 
 test('computes the same digests as viem and ethers for all types and notations', async () => {
   await fc.assert(
-    fc.asyncProperty(typedData.map(json), async (message) => {
+    fc.property(typedData.map(json), async (message) => {
       const decoded = await decodeMessage('ethereum-typed-data', message, context);
       assert.deepEqual(digestsOfLibraries(message), [digestOf(decoded)]);
     }),
@@ -117,7 +117,7 @@ test('rejects a declared domain type exactly if viem and ethers hash it differen
   const members = membersOf('string name,uint256 chainId,address verifyingContract');
   const values = Object.entries({ name: 'x', chainId: 1, verifyingContract: `0x${'11'.repeat(20)}` });
   await fc.assert(
-    fc.asyncProperty(fc.shuffledSubarray(members), fc.shuffledSubarray(values), async (declared, given) => {
+    fc.property(fc.shuffledSubarray(members), fc.shuffledSubarray(values), async (declared, given) => {
       fc.pre(declared.every(({ name }) => given.some(([key]) => key === name)));
       const types = { EIP712Domain: declared, Empty: [] };
       const message = json({ types, primaryType: 'Empty', domain: Object.fromEntries(given), message: {} });

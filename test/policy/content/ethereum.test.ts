@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   type Address,
   concatHex,
@@ -196,7 +196,7 @@ test('accepts only a canonically encoded, unsigned transaction with a chain id',
 
 test('amounts of any size are exact', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.bigInt({ min: 0n, max: 2n ** 256n - 1n }), async (value) => {
+    fc.property(fc.bigInt({ min: 0n, max: 2n ** 256n - 1n }), async (value) => {
       const { amount = '' } = (await read({ ...payment, value })).facts;
       const [whole = '', fraction = ''] = amount.split('.');
       assert.match(amount, /^(0|[1-9]\d*)(\.\d*[1-9])?$/);

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { hashDomain, hashStruct, hexToBytes, keccak256 } from 'viem';
 import { toHex } from '#src/core/bytes.js';
 import { element, sequenceOf } from '#src/core/der.js';
@@ -56,7 +56,7 @@ function tagsOf(bytes: Uint8Array): string {
     return [start, bytes.subarray(at + 2, start).reduce((sum, byte) => sum * 256 + byte, 0)];
   };
   const tags: string[] = [];
-  for (let [at] = head(0); bytes[0] === 0x30 && at < bytes.length && tags.length < 4; ) {
+  for (let [at] = head(0); bytes[0] === 0x30 && at < bytes.length && tags.length < 4;) {
     tags.push(toHex(bytes.subarray(at, at + 1)));
     at = head(at)[0] + head(at)[1];
   }
@@ -244,7 +244,7 @@ test('corrupted and spliced messages are also accepted as at most one SHA-256 ty
   const mixed = fc
     .array(fc.constantFrom(...members.map(({ whole }) => whole)), { maxLength: 8 })
     .map((parts) => sequence(...parts));
-  const property = fc.asyncProperty(fc.oneof(spoiled(honest), spliced, mixed), async (message) => {
+  const property = fc.property(fc.oneof(spoiled(honest), spliced, mixed), async (message) => {
     await readersOf(message);
   });
   await fc.assert(property, cases(100));

@@ -1,7 +1,7 @@
 /** Tests the rule field `including`: "two approvers, one of them the CFO". Here the CFO is cleo. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { progressOf } from '#src/apps/endpoints/console/progress.js';
 import { changesOf, newWarnings } from '#src/policy/authoring/changes.js';
 import { removeApprover } from '#src/policy/authoring/edits.js';
@@ -89,7 +89,7 @@ const selections = <T>(items: readonly T[], count: number): T[][] =>
         selections(items.toSpliced(at, 1), count - 1).map((rest) => [item, ...rest]),
       );
 
-test('a rule allows exactly if as many approvals as it needs meet it by themselves', () => {
+test('a rule allows exactly if as many approvals as it needs meet it by themselves', async () => {
   const approval = fc.record({
     person: fc.constantFrom('ann', 'bea', 'cleo', 'dan'),
     console: fc.constantFrom('alice', 'bob', 'charlie'),
@@ -116,7 +116,7 @@ test('a rule allows exactly if as many approvals as it needs meet it by themselv
       assert.equal(state === 'waits', people.length > 0);
     },
   );
-  fc.assert(property, { numRuns: 1000 });
+  await fc.assert(property, { numRuns: 1000 });
 });
 
 test('an included approver who is suspended, or operates the requester, is not replaced by another', () => {

@@ -1,7 +1,7 @@
 // Tests that transactions which replace each other count only once towards a daily limit.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseApprovalPolicy } from '#src/policy/parse.js';
 import { evaluatePolicy } from '#src/policy/rules/rules.js';
 import { MAX_REMEMBERED, type ReplacementGroup } from '#src/signer/approvals/spending/replacements.js';
@@ -188,7 +188,7 @@ const mostOf = ([first, ...others]: readonly Transaction[]): number =>
         first[1] + mostOf(others.filter(([inputs]) => ![...inputs].some((each) => first[0].includes(each)))),
       );
 
-test('after any sequence of failures, the amount that can be mined never exceeds the counted total', () => {
+test('after any sequence of failures, the amount that can be mined never exceeds the counted total', async () => {
   const inputs = fc.shuffledSubarray([...'abcde'], { minLength: 1, maxLength: 3 }).map((all) => all.join(''));
   const request = fc.array(fc.tuple(inputs, fc.nat(6)), { minLength: 1, maxLength: 3 });
   const end = fc.constantFrom('signed', 'signed', 'runs', 'fails', 'kill', 'power cut');
@@ -214,5 +214,5 @@ test('after any sequence of failures, the amount that can be mined never exceeds
       }
     },
   );
-  fc.assert(histories, { seed: 1, numRuns: either(60, 300) });
+  await fc.assert(histories, { seed: 1, numRuns: either(60, 300) });
 });

@@ -14,5 +14,5 @@ process.once('message', async (given: Omit<TransportOptions, 'self' | 'logger'> 
   if (given.stay) return;
   void transport.send('alice', new Uint8Array(Buffer.from('last words')));
   await transport.close();
-  process.disconnect();
+  process.disconnect!();
 });

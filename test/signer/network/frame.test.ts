@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { concatBytes } from '#src/core/bytes.js';
 import { encodeFrame as encodeSessionFrame } from '#src/mpc/protocol/session/frames.js';
 import { encodeFrame, type Frame, FrameDecoder, FrameError } from '#src/signer/network/frame.js';
@@ -42,8 +42,8 @@ const laterFrame: fc.Arbitrary<Frame> = fc.oneof(
   fc.constant<Frame>({ kind: 'bye' }),
 );
 
-test('decodes the same frames however the stream is split into chunks', () => {
-  fc.assert(
+test('decodes the same frames however the stream is split into chunks', async () => {
+  await fc.assert(
     fc.property(
       fc.array(laterFrame, { maxLength: 12 }),
       fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 5 }),
@@ -55,8 +55,8 @@ test('decodes the same frames however the stream is split into chunks', () => {
   );
 });
 
-test('arbitrary bytes yield frames, a wait for more data, or a FrameError', () => {
-  fc.assert(
+test('arbitrary bytes yield frames, a wait for more data, or a FrameError', async () => {
+  await fc.assert(
     fc.property(
       fc.boolean(),
       fc.uint8Array({ maxLength: 200 }),
@@ -73,8 +73,8 @@ test('arbitrary bytes yield frames, a wait for more data, or a FrameError', () =
   );
 });
 
-test('altering one byte never yields an oversized frame or an error other than FrameError', () => {
-  fc.assert(
+test('altering one byte never yields an oversized frame or an error other than FrameError', async () => {
+  await fc.assert(
     fc.property(
       fc.array(laterFrame, { minLength: 1, maxLength: 4 }),
       fc.nat(),

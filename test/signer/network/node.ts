@@ -185,7 +185,7 @@ export async function dialRaw(
   const closed = once(socket, 'close');
   const decoder = new FrameDecoder();
   const received: Frame[] = [];
-  socket.on('data', (chunk) => {
+  socket.on('data', (chunk: Buffer) => {
     decoder.push(chunk);
     for (let frame = decoder.next(); frame !== undefined; frame = decoder.next()) received.push(frame);
   });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Outbox } from '#src/signer/network/outbox.js';
 
 const body = (length: number, fill = 0): Uint8Array => new Uint8Array(length).fill(fill);
@@ -75,13 +75,13 @@ test('clearing drops all messages and restarts the numbers at 1', () => {
   assert.deepEqual(outbox.take(), { number: 1, body: body(1, 7) });
 });
 
-test('the receiver gets every message once and in order, however the connections break', () => {
+test('the receiver gets every message once and in order, however the connections break', async () => {
   const step = fc.oneof(
     fc.record({ act: fc.constant('add' as const), length: fc.integer({ min: 1, max: 400 }) }),
     fc.record({ act: fc.constant('deliver' as const), length: fc.integer({ min: 1, max: 4 }) }),
     fc.record({ act: fc.constantFrom('acknowledge' as const, 'cut' as const), length: fc.constant(0) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const outbox = new Outbox();
       const received: number[] = [];

@@ -96,7 +96,7 @@ async function call(options: CallOptions): Promise<{ frames: Frame[]; error: str
   socket.on('error', (cause: NodeJS.ErrnoException) => {
     error = cause.code ?? cause.message;
   });
-  socket.on('data', (chunk) => {
+  socket.on('data', (chunk: Buffer) => {
     decoder.push(chunk);
     for (let frame = decoder.next(); frame !== undefined; frame = decoder.next()) frames.push(frame);
   });

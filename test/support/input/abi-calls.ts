@@ -3,7 +3,7 @@
  * with arguments.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   type AbiParameter,
   type Address,

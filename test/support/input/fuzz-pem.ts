@@ -2,7 +2,7 @@
  * Generates corrupted PEM. It corrupts the text, the DER inside it or both, and combines blocks that do not
  * belong together.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { spoiled, spoiledText } from './fuzz.js';
 
 /** Returns the label and the DER of the first block of `pem`. */

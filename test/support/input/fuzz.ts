@@ -8,7 +8,7 @@
 import assert from 'node:assert/strict';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { concatBytes } from '#src/core/bytes.js';
 import type { PlainData } from '#src/core/codec.js';
 import { type ErrorCode, MpcError } from '#src/core/errors.js';

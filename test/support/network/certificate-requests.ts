@@ -53,7 +53,7 @@ export const pemOf = (der: Uint8Array): string =>
  */
 export function elementsOf(der: Buffer): { readonly content: Buffer; readonly whole: Buffer }[] {
   const elements = [];
-  for (let rest = contentOf(der).content; rest.length > 0; ) {
+  for (let rest = contentOf(der).content; rest.length > 0;) {
     const { content, length } = contentOf(rest);
     elements.push({ content, whole: rest.subarray(0, length) });
     rest = rest.subarray(length);

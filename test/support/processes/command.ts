@@ -12,6 +12,7 @@ const STORED_PRIMES_LAUNCHER = fileURLToPath(new URL('./stored-primes-launcher.j
 export const SERVICE_FLAGS: readonly string[] = [
   '--disallow-code-generation-from-strings',
   '--disable-proto=delete',
+  '--disable-sigusr1',
   '--no-addons',
 ];
 

@@ -1,10 +1,10 @@
 /**
  * For `node --import` in the short form. Node.js searches the disk and parses package.json anew for each of a
  * daemon's thousands of import statements, which takes a quarter of its start. This hook resolves each
- * file only once. Node.js 20 has no such hooks, and resolves as usual.
+ * file only once.
  */
 import { existsSync } from 'node:fs';
-import module, { type ResolveFnOutput, type ResolveHookContext } from 'node:module';
+import { type ResolveFnOutput, type ResolveHookContext, registerHooks } from 'node:module';
 
 type Resolve = (specifier: string, context: ResolveHookContext) => ResolveFnOutput;
 
@@ -23,4 +23,4 @@ function resolve(specifier: string, context: ResolveHookContext, next: Resolve):
   return known.get(target)!;
 }
 
-if ('registerHooks' in module) (module.registerHooks as (hooks: object) => void)({ resolve });
+registerHooks({ resolve });

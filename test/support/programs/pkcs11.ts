@@ -101,7 +101,7 @@ export class Pkcs11Client {
     this.socket = connect({ path }).on('error', () => {});
     this.socket.write(Buffer.of(2));
     let rest: Buffer | undefined;
-    this.socket.on('data', (chunk) => {
+    this.socket.on('data', (chunk: Buffer) => {
       rest = rest === undefined ? chunk.subarray(1) : join(rest, chunk);
       while (rest.length >= 12 && rest.length >= 12 + rest.readUInt32BE(8)) {
         const end: number = 12 + rest.readUInt32BE(8);

@@ -17,14 +17,14 @@ import { until } from '../../support/until.js';
 const LONG_ONLY = !TORTURE && 'only in the long form';
 const CHAIN = 31337;
 const GWEI = 10n ** 9n;
-/** Hardhat 3 and its native chain simulator need Node.js 22. */
-const hasChain3 = Number.parseInt(process.versions.node, 10) >= 22;
 
-for (const [version, cli, config, skip] of [
-  ['hardhat2', 'internal/cli/cli.js', 'module.exports = { networks: {} };', LONG_ONLY],
-  ['hardhat', 'dist/src/cli.js', 'export default {};', hasChain3 ? LONG_ONLY : 'needs Node.js 22'],
+for (const [version, cli, config] of [
+  ['hardhat2', 'internal/cli/cli.js', 'module.exports = { networks: {} };'],
+  ['hardhat', 'dist/src/cli.js', 'export default {};'],
 ] as const)
-  test(`the responses of ${version} are classified as refused, accepted or unknown`, { skip }, async (t) => {
+  test(`the responses of ${version} are classified as refused, accepted or unknown`, {
+    skip: LONG_ONLY,
+  }, async (t) => {
     const [cwd, port] = [mkdtempSync(join(tmpdir(), 'hardhat-')), await freePort()];
     const program = join(installed('hardhat'), 'node_modules', version);
     const isThree = version === 'hardhat';

@@ -215,14 +215,6 @@ test('forge script deploys and pays once, although the approvals come after its 
   );
 });
 
-/**
- * Hardhat 3 loads the native code of its simulated chain, which npm installs only on Node.js 22 or later. An
- * HTTP network does not use that code, so this replaces it with an empty module.
- */
-const withoutChain = () => ({
-  NAPI_RS_NATIVE_LIBRARY_PATH: join(write('hardhat', { 'no-chain.cjs': '' }), 'no-chain.cjs'),
-});
-
 /** The part of the test script that uses Hardhat's provider, and is the same for both versions. */
 const HARDHAT_SCRIPT = `
   const [from] = await provider.request({ method: 'eth_accounts' });
@@ -254,7 +246,6 @@ for (const [version, files] of Object.entries({
       TO: to,
       HARDHAT_NETWORK: 'mpc',
       CI: '1',
-      ...(version === 'hardhat' ? withoutChain() : {}),
     };
     const { output, read } = await approving(run(version, [process.execPath, 'pay.mjs'], env));
     assert.match(output, new RegExp(from));

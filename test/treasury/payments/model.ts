@@ -29,13 +29,7 @@ export type Rule =
 
 /** What may happen, but what progress must not depend on. */
 type Event =
-  | 'restart'
-  | 'loss'
-  | 'expiry'
-  | 'takeover'
-  | 'repeat'
-  | 'replacement'
-  | `cancel ${Id} at ${Party}`;
+  'restart' | 'loss' | 'expiry' | 'takeover' | 'repeat' | 'replacement' | `cancel ${Id} at ${Party}`;
 
 export interface Scenario {
   readonly submitted: readonly `${Id} at ${Party}`[];

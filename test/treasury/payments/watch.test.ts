@@ -121,7 +121,7 @@ test('a top-up ends the back-off of a payment that waits for it', async () => {
   cluster.approve(request!);
   await hears(30 * MINUTE);
   const tries = (): number => cluster.ledger.calls.filter((each) => each === 'eth_estimateGas').length;
-  for (const before = tries(); tries() === before; ) await cluster.passQuickly(5_000);
+  for (const before = tries(); tries() === before;) await cluster.passQuickly(5_000);
   cluster.ledger.funds.coin = 6n * ETHER;
   await cluster.run('alice', 'balances', {});
   await cluster.pass(20_000);

@@ -89,7 +89,7 @@ export async function warnOfLockOut(
 
 async function ownNames(options: SharedOptions, context: CommandContext): Promise<OwnNames> {
   const keys: KeyDescription[] = [];
-  for (let hasMore = true; hasMore; ) {
+  for (let hasMore = true; hasMore;) {
     const page = await askDaemon('keys', { after: keys.at(-1)?.keyId }, options, context);
     keys.push(...page.keys);
     hasMore = Boolean(page.moreKeys);

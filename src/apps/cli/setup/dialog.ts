@@ -157,7 +157,7 @@ export class Dialog {
 
 /** `shown` is on the screen already. `before` ends an open prompt before the first new message. */
 async function poll(awaited: Awaited, signal: AbortSignal, shown = '', before = ''): Promise<undefined> {
-  for (let [last, opening] = [shown, before]; ; ) {
+  for (let [last, opening] = [shown, before]; ;) {
     const what = await awaited();
     if (what === undefined) return undefined;
     if (what !== last) {

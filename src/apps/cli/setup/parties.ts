@@ -85,8 +85,7 @@ function policyJson(node: PolicyNode): unknown {
 }
 
 export type PartyChange =
-  | { readonly add: PartyName; readonly address: string }
-  | { readonly remove: PartyName };
+  { readonly add: PartyName; readonly address: string } | { readonly remove: PartyName };
 
 /**
  * Returns the text of the cluster file after a party has joined or left. The threshold for new keys stays.

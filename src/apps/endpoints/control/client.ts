@@ -120,7 +120,7 @@ function sendAndReadResponse(
   return new Promise<void>((resolve, reject) => {
     stopListening = whenAborted(signal, reject);
     let over = false;
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       try {
         for (const line of lines.push(chunk)) {
           if (over || line === '') continue;

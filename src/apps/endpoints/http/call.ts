@@ -109,7 +109,7 @@ export function parseBodyParams(call: ApiCall, maxStructureBytes = MAX_JSON_STRU
  */
 export function queryOf(call: ApiCall, names: readonly string[]): (string | undefined)[] {
   const query = call.req.queries();
-  for (const [name, values] of Object.entries(query)) {
+  for (const [name, values = []] of Object.entries(query)) {
     if (!names.includes(name))
       fail(
         400,

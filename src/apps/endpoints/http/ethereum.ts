@@ -47,7 +47,7 @@ export interface EthereumHttpRequest extends HttpBindings {
   readonly session: ClientSession;
   /** The last segment of the URL path, which should be the chain id. */
   readonly chain: string;
-  readonly query: Readonly<Record<string, readonly string[]>>;
+  readonly query: Readonly<Record<string, readonly string[] | undefined>>;
   readonly body: Uint8Array;
 }
 

@@ -3,7 +3,6 @@ import { JWKSNoMatchingKey, JWTClaimValidationFailed, JWTExpired } from 'jose/er
 import { createLocalJWKSet } from 'jose/jwks/local';
 import { decodeJwt } from 'jose/jwt/decode';
 import { jwtVerify } from 'jose/jwt/verify';
-import { getOrInsert } from '../../../core/collections.js';
 import { MpcError } from '../../../core/errors.js';
 import { jsonOf } from '../../../core/json.js';
 import type { Client, Clients } from '../../../signer/service/clients/clients.js';
@@ -89,7 +88,7 @@ export class OidcTokens {
 
   #keysOf(identity: OidcIdentity): IssuerKeys {
     const name = `${identity.issuer} ${identity.ca}`;
-    return getOrInsert(this.#issuers, name, () => new IssuerKeys(identity, this.#context));
+    return this.#issuers.getOrInsertComputed(name, () => new IssuerKeys(identity, this.#context));
   }
 }
 

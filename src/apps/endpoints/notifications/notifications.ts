@@ -398,7 +398,7 @@ export class Notifications implements Disposable {
     { mark, millis }: { mark: string; millis: number } = { mark: event, millis: CHECK_MILLIS },
   ): Promise<void> {
     const { context } = this.#source;
-    for (let wasFailing: boolean | undefined; ; ) {
+    for (let wasFailing: boolean | undefined; ;) {
       await pause(context.clock, millis, context.signal);
       if (!this.#isWanted(event)) continue;
       this.#runAndLogErrors(() => {

@@ -53,7 +53,7 @@ export class Pkcs11FrameSplitter {
    * frame that is too long.
    */
   *add(chunk: Uint8Array): Generator<Pkcs11Frame> {
-    for (let rest = chunk; ; ) {
+    for (let rest = chunk; ;) {
       const missing = this.#size - this.#collected.length;
       this.#collected.add(rest.subarray(0, missing));
       if (rest.length < missing) return;

@@ -1,5 +1,5 @@
 /** Keys in PEM, which OpenSSL and others read. A key on BIP-340 has the files of a key on secp256k1. */
-import { createPrivateKey, createPublicKey, type JsonWebKey, type KeyObject } from 'node:crypto';
+import { createPrivateKey, createPublicKey, type KeyObject, type webcrypto } from 'node:crypto';
 import { base64urlnopad } from '@scure/base';
 import { Secret } from '../../../core/bytes.js';
 import { invariant, MpcError } from '../../../core/errors.js';
@@ -58,7 +58,7 @@ export function publicKeyFromPem(pem: string): { curve: Curve; point: Point } {
  * Returns undefined if `pem` is not a public key. A private key is rejected too, because `createPublicKey`
  * would silently take its public half.
  */
-function readPublicKey(pem: string): JsonWebKey | undefined {
+function readPublicKey(pem: string): webcrypto.JsonWebKey | undefined {
   if (!/^\s*-----BEGIN PUBLIC KEY-----/.test(pem)) return undefined;
   try {
     return validatedKey(createPublicKey(pem)).export({ format: 'jwk' });

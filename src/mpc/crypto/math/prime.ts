@@ -117,7 +117,7 @@ export function toughPrime(bits: number, random: Random, aborted: () => boolean)
   // Any `count` numbers between these bounds give a p of the right length.
   const low = rootOf(3n << BigInt(bits - 3), count) + 1n;
   const high = rootOf(1n << BigInt(bits - 1), count) - 3n;
-  for (const pool: bigint[] = []; ; ) {
+  for (const pool: bigint[] = []; ;) {
     const newest = (low + sampleBelow(high - low, random)) | 3n;
     // Most of the pool is never used, so its members get only Fermat's test until they are.
     if (!isCandidate(newest) || arithmetic().powerOfTwo(newest - 1n, newest) !== 1n) continue;

@@ -7,7 +7,7 @@
  * accepts an even public exponent. With primes of 1024 bits it takes a fifth of the time of two calls of
  * `modPow`, with 1536 bits three fifths.
  */
-import { constants, createPrivateKey, type JsonWebKey, privateDecrypt } from 'node:crypto';
+import { constants, createPrivateKey, privateDecrypt, type webcrypto } from 'node:crypto';
 import { bigintToBytes, bitLength, bytesToBigint } from '../../../core/bytes.js';
 import { rsaJwk } from './rsa-jwk.js';
 import { modInverse } from './units.js';
@@ -15,7 +15,7 @@ import { modInverse } from './units.js';
 /** RSA decryption of a block as long as the modulus. */
 type Decrypt = (block: Uint8Array) => Uint8Array;
 
-function rsaDecryption(jwk: JsonWebKey): Decrypt {
+function rsaDecryption(jwk: webcrypto.JsonWebKey): Decrypt {
   const key = createPrivateKey({ key: jwk, format: 'jwk' });
   return (block) => privateDecrypt({ key, padding: constants.RSA_NO_PADDING }, block);
 }

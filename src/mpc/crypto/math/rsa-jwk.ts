@@ -1,5 +1,5 @@
 /** Private RSA keys in the form that OpenSSL imports. */
-import type { JsonWebKey } from 'node:crypto';
+import type { webcrypto } from 'node:crypto';
 import { bigintToBytes } from '../../../core/bytes.js';
 import { modPow } from './modpow.js';
 
@@ -11,7 +11,7 @@ function base64url(value: bigint): string {
 }
 
 /** The private key with modulus p₁p₂, public exponent `e` and private exponent `d` (RFC 7518 §6.3). */
-export const rsaJwk = (p1: bigint, p2: bigint, e: bigint, d: bigint): JsonWebKey => ({
+export const rsaJwk = (p1: bigint, p2: bigint, e: bigint, d: bigint): webcrypto.JsonWebKey => ({
   kty: 'RSA',
   n: base64url(p1 * p2),
   e: base64url(e),

@@ -37,7 +37,7 @@ function encrypt(base: bigint, exponent: bigint, modulus: bigint): bigint {
     format: 'der',
     type: 'pkcs1',
     padding: constants.RSA_NO_PADDING,
-  };
+  } as const;
   try {
     return bytesToBigint(publicEncrypt(key, message));
   } finally {

@@ -51,7 +51,7 @@ export function multiSendCalls(
   { library }: CallContext,
 ): readonly RawCall[] {
   const moves: RawCall[] = [];
-  for (let at = 0; at < packed.length && moves.length <= MAX_CALLS; ) {
+  for (let at = 0; at < packed.length && moves.length <= MAX_CALLS;) {
     const part = (start: number, end: number): Uint8Array => packed.subarray(at + start, at + end);
     const end = HEAD + Number(bytesToBigint(part(53, HEAD)));
     if (at + end > packed.length)

@@ -13,8 +13,7 @@ import { loadEthSigner, loadSha3 } from '../packages.js';
  * a maximum tip (EIP-1559).
  */
 export type Fees =
-  | { readonly gasPrice: bigint }
-  | { readonly maxFeePerGas: bigint; readonly maxPriorityFeePerGas: bigint };
+  { readonly gasPrice: bigint } | { readonly maxFeePerGas: bigint; readonly maxPriorityFeePerGas: bigint };
 
 export interface AccessListItem {
   readonly address: string;

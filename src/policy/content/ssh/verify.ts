@@ -2,7 +2,7 @@
  * Verifies the signature of an SSH server or CA. Supports RSA (RFC 4253 §6.6, RFC 8332), ECDSA (RFC 5656
  * §3.1), Ed25519 (RFC 8709), and OpenSSH's certificates and security keys (PROTOCOL.certkeys, PROTOCOL.u2f).
  */
-import { createPublicKey, type JsonWebKey, verify } from 'node:crypto';
+import { createPublicKey, verify, type webcrypto } from 'node:crypto';
 import { bigintToBytes, bytesToBigint, concatBytes } from '../../../core/bytes.js';
 import { sha256 } from '../message-type.js';
 import { CERTIFICATE_SUFFIX } from './keys.js';
@@ -29,7 +29,7 @@ const RSA_BYTES = { least: 128, most: 2048, exponent: 8 };
 
 /** A key and a signature in the formats that Node.js verifies. */
 interface VerifyInput {
-  readonly key: JsonWebKey;
+  readonly key: webcrypto.JsonWebKey;
   readonly hash: string | null;
   readonly signature: Uint8Array;
 }

@@ -113,7 +113,7 @@ export function decodeEntries(
   const entries: CrlEntry[] = [];
   let hasExtensions = false;
   let isOther = false;
-  for (const members = new DerCursor(list, 'the list of revoked certificates'); !members.isAtEnd; ) {
+  for (const members = new DerCursor(list, 'the list of revoked certificates'); !members.isAtEnd;) {
     const member = members.enter(TAGS.sequence, `entry ${entries.length + 1} of the revocation list`);
     const serial = member.serial();
     const at = secondsOf(member.take(...TIMES), member.what);

@@ -31,7 +31,7 @@ function elementsOf(der: Uint8Array): readonly DerElement[] {
   const sequence = firstElement(der);
   const elements: DerElement[] = [];
   if (sequence?.tag !== SEQUENCE || sequence.whole.length !== der.length) return elements;
-  for (let rest = sequence.content; elements.length < 4; ) {
+  for (let rest = sequence.content; elements.length < 4;) {
     const next = firstElement(rest);
     if (next === undefined) break;
     elements.push(next);

@@ -70,7 +70,7 @@ export const ocsp: MessageType = {
     const responder = responderFields(asn1, members, isOwn);
     const producedAt = secondsOf(members.take(GENERALIZED_TIME), WHAT);
     const singleResponses: SingleResponse[] = [];
-    for (const list = members.enter(TAGS.sequence); !list.isAtEnd; )
+    for (const list = members.enter(TAGS.sequence); !list.isAtEnd;)
       singleResponses.push(decodeSingleResponse(asn1, list.enter(TAGS.sequence), isOwn));
     if (singleResponses.length === 0)
       throw refusal(`${WHAT} is about no certificate`, 'add a SingleResponse');

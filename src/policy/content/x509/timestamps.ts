@@ -44,7 +44,7 @@ export const timestamps: ExtensionDecoder = (given) => {
   const [list, after] = vectorOf(Buffer.from(elementOf(der, what, TAGS.octets).content)) ?? [];
   if (list === undefined || after?.length !== 0) throw damaged();
   const fields: DisplayField[] = [];
-  for (let rest = list; rest.length > 0; ) {
+  for (let rest = list; rest.length > 0;) {
     const next = vectorOf(rest);
     if (next === undefined) throw damaged();
     const value = timestampText(next[0]);

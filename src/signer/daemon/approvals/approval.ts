@@ -10,7 +10,6 @@
  * This folder contains the daemon's side of approvals.
  */
 
-import { getOrInsert } from '../../../core/collections.js';
 import { Semaphore } from '../../../core/condition.js';
 import { formatDuration } from '../../../core/duration.js';
 import { invariant, MpcError, type PartyName, throwIfAborted } from '../../../core/errors.js';
@@ -134,7 +133,10 @@ function deciderOf(
       const semaphores = new Map<PartyName, Semaphore>();
       return async (request, signal) => {
         const { from } = request;
-        const own = getOrInsert(semaphores, from, () => new Semaphore(maxCommands ?? MAX_HOOK_PROCESSES));
+        const own = semaphores.getOrInsertComputed(
+          from,
+          () => new Semaphore(maxCommands ?? MAX_HOOK_PROCESSES),
+        );
         using _place = await own.enter(signal);
         return await decideByCommand(mode, request, { environment, signal });
       };

@@ -10,7 +10,6 @@
 
 import { fromHex, toHex } from '../../../core/bytes.js';
 import { UndecodableError } from '../../../core/codec.js';
-import { getOrInsert } from '../../../core/collections.js';
 import { Semaphore } from '../../../core/condition.js';
 import { type ErrorCode, MpcError, type PartyName } from '../../../core/errors.js';
 import { fingerprintsIn } from '../../../policy/authoring/adoption.js';
@@ -386,7 +385,7 @@ export class ApprovalExchange {
    */
   async #inTurn(peer: PartyName, handle: () => void): Promise<void> {
     const { clock, signal } = this.#options.context;
-    const turns = getOrInsert(this.#turns, peer, () => new Semaphore(1));
+    const turns = this.#turns.getOrInsertComputed(peer, () => new Semaphore(1));
     const turn = await turns.enter(signal).catch(() => undefined);
     // The wait for the turn fails only if the daemon has stopped.
     if (turn === undefined) return;

@@ -14,7 +14,6 @@
 
 import { z } from 'zod';
 import { boundsOf } from '../../../core/clock.js';
-import { getOrInsert } from '../../../core/collections.js';
 import { MpcError, type PartyName } from '../../../core/errors.js';
 import { ruleOperationOf } from '../../../policy/operations.js';
 import type { ApprovalPolicy } from '../../../policy/policy.js';
@@ -417,7 +416,7 @@ export class ApproverDecisions {
   }
 
   #quotaOf({ person }: PasskeyApproval): Map<string, number> {
-    return getOrInsert(this.#quotas, person, () => new Map());
+    return this.#quotas.getOrInsertComputed(person, () => new Map());
   }
 
   #storeForRelay(

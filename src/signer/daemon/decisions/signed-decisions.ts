@@ -10,7 +10,6 @@
  * This folder verifies, stores and relays decisions.
  */
 
-import { getOrInsert } from '../../../core/collections.js';
 import { asMpcError, MpcError, type PartyName } from '../../../core/errors.js';
 import type { PasskeyApproval } from '../../approvals/people/assertion.js';
 import type { TransportLogger } from '../../network/log.js';
@@ -345,7 +344,7 @@ export class SignedDecisions {
   }
 
   #peer(name: PartyName): PeerDecisions {
-    return getOrInsert(this.#peers, name, () => ({
+    return this.#peers.getOrInsertComputed(name, () => ({
       deferred: new Map(),
       bytes: 0,
       hasOverflowed: false,

@@ -4,7 +4,6 @@
  * and the history that is derived from it.
  */
 import { setImmediate } from 'node:timers/promises';
-import { getOrInsert } from '../../../core/collections.js';
 import { HashIndex } from '../../../core/hash-index.js';
 import { BlockFile } from '../../storage/files/blocks.js';
 import { lineIn, type StoredHistoryEntry } from '../../storage/history/entry.js';
@@ -78,7 +77,7 @@ export class EarlierRequests {
     for (const payment of rows)
       for (const numbers of this.#index.find(textOf(payment))) {
         const other = numbers.map((each) => each.toString(16).padStart(8, '0')).join('');
-        if (!id.startsWith(other)) getOrInsert(shared, other, () => new Set()).add(payment);
+        if (!id.startsWith(other)) shared.getOrInsertComputed(other, () => new Set()).add(payment);
       }
     return { shared, isComplete: rows.length === 0 || this.#history === 'read' };
   }

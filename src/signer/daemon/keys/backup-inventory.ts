@@ -126,7 +126,7 @@ export class BackupInventory {
     for (const peer of this.#peersOf(key)) {
       const folder = peerFolderOf(settings.folder, peer);
       const stem = backupStem(peer, { ...sharing, keyId: key.keyId });
-      for (let count = 1; tryFile(join(folder, backupFileName(stem, count)), peer); ) count += 1;
+      for (let count = 1; tryFile(join(folder, backupFileName(stem, count)), peer);) count += 1;
     }
     this.#files.set(printId(key.keyId), { sources: this.#sourcesOf(key), backups, paths });
     return !isDeepStrictEqual(before, this.reportOn(key));

@@ -10,7 +10,6 @@
  */
 import { fromHex, toHex } from '../../../core/bytes.js';
 import { pause } from '../../../core/clock.js';
-import { getOrInsert } from '../../../core/collections.js';
 import { Condition } from '../../../core/condition.js';
 import { MpcError, type PartyName } from '../../../core/errors.js';
 import { withHint } from '../../../core/with-hint.js';
@@ -139,7 +138,7 @@ export class Confirmations {
       if (lastConfirmed !== undefined && lastConfirmed.sharing.epoch >= above)
         this.#sendConfirmation(from, lastConfirmed);
       if (store.key(key) === undefined) return;
-      const askingPeers = getOrInsert(this.#askingPeers, toHex(key), () => new Map());
+      const askingPeers = this.#askingPeers.getOrInsertComputed(toHex(key), () => new Map());
       askingPeers.set(from, lastConfirmed && this.#answerId(lastConfirmed));
     } catch (error) {
       this.#reportDamagedKey(from, error);

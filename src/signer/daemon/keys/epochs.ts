@@ -5,7 +5,6 @@
  * does not make another one stale by its epoch alone: see `recovered-shares.ts`.
  */
 import { fromHex } from '../../../core/bytes.js';
-import { getOrInsert } from '../../../core/collections.js';
 import { MpcError, type PartyName } from '../../../core/errors.js';
 import { isSatisfied, MAX_PARTIES } from '../../../mpc/crypto/access/policy.js';
 import { printId } from '../../../mpc/protocol/key-share.js';
@@ -82,7 +81,7 @@ export class Epochs {
    * party has are announced.
    */
   received(peer: PartyName, { isAnswer, keys }: ControlBody<'epochs'>): void {
-    const claims = getOrInsert(this.#peers.latest, peer, () => new Map());
+    const claims = this.#peers.latest.getOrInsertComputed(peer, () => new Map());
     const answers: EpochClaim[] = [];
     for (const { key: keyId, ...claim } of keys) {
       const key = this.#listed(keyId);

@@ -8,7 +8,7 @@
  * as freezes. Otherwise this party could release a key before it learns that the key is frozen.
  */
 import { equalBytes, fromHex } from '../../../core/bytes.js';
-import { getOrInsert, groupBy, slicesOf } from '../../../core/collections.js';
+import { groupBy, slicesOf } from '../../../core/collections.js';
 import type { PartyName } from '../../../core/errors.js';
 import { printId } from '../../../mpc/protocol/key-share.js';
 import { type RecoveryState, recoveryStateOf } from '../../party/backups/losses.js';
@@ -83,7 +83,7 @@ export class Recovery {
   asked(peer: PartyName, { keys }: ControlBody<'recovering'>): void {
     const { store } = this.#context;
     for (const { keyId } of store.list(keys))
-      getOrInsert(this.#askingPeers, printId(keyId), () => new Map()).set(peer, '');
+      this.#askingPeers.getOrInsertComputed(printId(keyId), () => new Map()).set(peer, '');
     this.#sendReports(peer, keys);
   }
 

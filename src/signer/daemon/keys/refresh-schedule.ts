@@ -285,7 +285,7 @@ export class RefreshSchedule implements Disposable {
     // up {@link MAX_REJECTIONS} before the other keys are tried.
     const failuresOf = (key: ListedKey): number => this.#retryOf(key)?.failures ?? 0;
     const batches = [keys.toSorted((one, other) => failuresOf(one) - failuresOf(other))];
-    for (let rejections = 0; batches.length > 0 && rejections < MAX_REJECTIONS && !this.#isDisposed; ) {
+    for (let rejections = 0; batches.length > 0 && rejections < MAX_REJECTIONS && !this.#isDisposed;) {
       const batch = batches.shift()!;
       const reasons = new Map<string, string>();
       try {

@@ -3,7 +3,7 @@
  * It reads the party's own totals and the reports of the others, and changes none of them.
  */
 
-import { bisect, getOrInsert } from '../../../core/collections.js';
+import { bisect } from '../../../core/collections.js';
 import type { PartyName } from '../../../core/errors.js';
 import { larger } from '../../../policy/content/amount.js';
 import type { ApprovalPolicy } from '../../../policy/policy.js';
@@ -181,7 +181,7 @@ export class ClusterTotals {
       this.#cache.set(source, cached);
     }
     const name = `${key.sum} ${key.period} ${key.rule}`;
-    return getOrInsert(cached.byKey, name, () => figuresOf(entriesFor(cached.entries, policy, key)));
+    return cached.byKey.getOrInsertComputed(name, () => figuresOf(entriesFor(cached.entries, policy, key)));
   }
 }
 

@@ -6,7 +6,6 @@
  * figure of each quorum counts, and the cluster's total is the sum of those.
  */
 
-import { getOrInsert } from '../../../core/collections.js';
 import type { PartyName } from '../../../core/errors.js';
 import { larger } from '../../../policy/content/amount.js';
 import { type SpendEntry, unitsIn } from '../../../policy/spending/spend-entries.js';
@@ -32,7 +31,7 @@ export function figuresOf(entries: readonly SpendEntry[]): Map<string, Figure> {
   const figures = new Map<string, { units: bigint; parts: Map<string, bigint> }>();
   for (const entry of entries) {
     const { quorum = NO_QUORUM, digest } = entry;
-    const figure = getOrInsert(figures, quorum, () => ({ units: 0n, parts: new Map() }));
+    const figure = figures.getOrInsertComputed(quorum, () => ({ units: 0n, parts: new Map() }));
     if (digest === undefined) figure.units += unitsIn(entry);
     else figure.parts.set(digest, (figure.parts.get(digest) ?? 0n) + unitsIn(entry));
   }

@@ -13,7 +13,6 @@
  */
 
 import type { Clock } from '../../../core/clock.js';
-import { getOrInsert } from '../../../core/collections.js';
 import { Condition } from '../../../core/condition.js';
 import { MpcError, type PartyName } from '../../../core/errors.js';
 import type { SpendEntry } from '../../../policy/spending/spend-entries.js';
@@ -326,7 +325,7 @@ export class LimitExchange {
   }
 
   #peer(name: PartyName): Peer {
-    return getOrInsert(this.#peers, name, () => ({ isSilent: false }));
+    return this.#peers.getOrInsertComputed(name, () => ({ isSilent: false }));
   }
 }
 

@@ -4,7 +4,6 @@
  * It is sent when the peer's `ended` messages for earlier requests have freed enough of the quota.
  */
 
-import { getOrInsert } from '../../../core/collections.js';
 import type { PartyName } from '../../../core/errors.js';
 import { type ResourceUsage, usageOfLargestUser } from '../../../core/usage.js';
 import {
@@ -186,7 +185,7 @@ export class Announcer {
   }
 
   #quotaAt(peer: PartyName): PeerQuota {
-    return getOrInsert(this.#quotas, peer, () => new PeerQuota());
+    return this.#quotas.getOrInsertComputed(peer, () => new PeerQuota());
   }
 
   /** Sends held-back requests, taking one from each queue in turn. */
@@ -198,7 +197,7 @@ export class Announcer {
     quota.isFull = false;
     if (quota.kept.size === 0 || !isUp(peer) || signal.aborted) return;
     const requesterQueues = [...quota.kept.values()];
-    for (let sent = 0; requesterQueues.length > 0 && !quota.isFull; ) {
+    for (let sent = 0; requesterQueues.length > 0 && !quota.isFull;) {
       if (sent === SLICE) {
         quota.nextSlice = clock.after(SLICE_MILLIS, () => this.#sendHeldBack(peer));
         return;

@@ -16,7 +16,6 @@
  */
 
 import type { Clock } from '../../../core/clock.js';
-import { getOrInsert } from '../../../core/collections.js';
 import { Condition } from '../../../core/condition.js';
 import type { PartyName } from '../../../core/errors.js';
 import { BusyError } from '../busy-error.js';
@@ -209,7 +208,7 @@ export class KeyLocks {
   }
 
   of(key: string | undefined): KeyLock {
-    return getOrInsert(this.#locks, key ?? '', () => new KeyLock(this.#options));
+    return this.#locks.getOrInsertComputed(key ?? '', () => new KeyLock(this.#options));
   }
 
   /**

@@ -10,7 +10,7 @@
 
 import { whenAborted } from '../../../core/abort-signal.js';
 import type { Clock } from '../../../core/clock.js';
-import { bisect, getOrInsert } from '../../../core/collections.js';
+import { bisect } from '../../../core/collections.js';
 import type { PartyName } from '../../../core/errors.js';
 import type { ReceivedRequest } from '../validate-request.js';
 
@@ -249,7 +249,7 @@ export class PeerPacing {
    * If `signal` is aborted first, rejects with its reason.
    */
   turnOf(request: PacedRequest, signal: AbortSignal): Promise<Disposable> {
-    const pace = getOrInsert(this.#paces, request.from, () => new PeerPacer(this.#clock));
+    const pace = this.#paces.getOrInsertComputed(request.from, () => new PeerPacer(this.#clock));
     return pace.turnOf(request, signal);
   }
 

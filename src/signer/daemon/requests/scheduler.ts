@@ -187,7 +187,7 @@ export class Scheduler {
   async run(own: OwnRequest): Promise<OperationOutcome> {
     const { signal, request } = own;
     let losses = 0;
-    for (let pauses = 0; ; ) {
+    for (let pauses = 0; ;) {
       try {
         return await this.#attempt(own);
       } catch (error) {

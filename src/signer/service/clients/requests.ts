@@ -33,8 +33,7 @@ type SubmitRequest<N extends OperationName> = () => Promise<SubmittedRequest<N>>
  * request through its cause and its stack, so the request could not be garbage-collected.
  */
 type ClientRequestOutcome<N extends OperationName = OperationName> =
-  | { readonly result: OperationResult<N> }
-  | { readonly error: ErrorDescription };
+  { readonly result: OperationResult<N> } | { readonly error: ErrorDescription };
 
 export interface ClientRequest<N extends OperationName = OperationName> {
   readonly id: string;

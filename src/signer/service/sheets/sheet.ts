@@ -57,8 +57,7 @@ export function openSheet(saved: Uint8Array, name: string): Sheet {
   const bytes = savedBytes(saved);
   // Excel saves plain CSV in the code page of its Windows, which the file does not name.
   const encoding = isUtf8(bytes) ? 'utf-8' : 'windows-1252';
-  // Without `stream`, Node.js 20 decodes Windows-1252 as Latin-1, which lacks € and the quotes.
-  const whole = new TextDecoder(encoding).decode(bytes, { stream: true });
+  const whole = new TextDecoder(encoding).decode(bytes);
   const encodingWarning = encoding === 'utf-8' ? undefined : codePageWarning(whole);
   const refuse: Refuse = (message, hint) => {
     throw new MpcError('USAGE', `${name} ${message}`, {

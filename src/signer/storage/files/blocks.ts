@@ -48,7 +48,7 @@ export class BlockFile implements Disposable {
 
   /** Yields blocks of complete lines, starting at offset `start`. Omits a last line that has no LF. */
   *forwards(start: number): Generator<Buffer> {
-    for (let [at, length] = [start, BLOCK_BYTES]; at < this.size; ) {
+    for (let [at, length] = [start, BLOCK_BYTES]; at < this.size;) {
       const block = this.read(at, length);
       // End the block after its last LF. If it has no LF, `end` is 0, and the block is read again with twice
       // the length. But a block that already has the maximum size is yielded whole.
@@ -68,7 +68,7 @@ export class BlockFile implements Disposable {
    * - If an editor saved ASCII text as UTF-16, removing the zero bytes turns it back into ASCII.
    */
   *backwards(): Generator<Buffer> {
-    for (let [end, length] = [this.size, BLOCK_BYTES]; end > 0; ) {
+    for (let [end, length] = [this.size, BLOCK_BYTES]; end > 0;) {
       const start = Math.max(0, end - length);
       const block = this.read(start, end - start);
       for (let at = block.indexOf(CR); at >= 0; at = block.indexOf(CR, at)) block[at] = LF;

@@ -140,7 +140,7 @@ export function readBounded(handle: number, maxBytes: number): Uint8Array | unde
   const buffer = new Uint8Array(Math.min(maxBytes + 1, 64 * 1024));
   const parts: Uint8Array[] = [];
   try {
-    for (let length = 0; length <= maxBytes; ) {
+    for (let length = 0; length <= maxBytes;) {
       const read = fs.readSync(handle, buffer);
       if (read === 0) return concatBytes(...parts);
       parts.push(buffer.slice(0, read));

@@ -57,7 +57,7 @@ export class ExternalSorter implements Disposable {
 
   *#read(start: number, end: number): Generator<string> {
     const buffer = Buffer.alloc(READ_BYTES);
-    for (let [at, rest] = [start, '']; at < end; ) {
+    for (let [at, rest] = [start, '']; at < end;) {
       const length = fs.readSync(this.#handle!, buffer, 0, Math.min(READ_BYTES, end - at), at);
       const lines = (rest + buffer.toString('latin1', 0, length)).split('\n');
       [at, rest] = [at + length, lines.pop()!];

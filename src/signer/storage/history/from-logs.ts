@@ -8,7 +8,6 @@
  * The hash chain of the log is not checked here. `audit verify` does that.
  */
 import { join } from 'node:path';
-import { getOrInsert } from '../../../core/collections.js';
 import { jsonOf } from '../../../core/json.js';
 import { AUDIT_FILE, auditFiles } from '../audit/log.js';
 import type { AuditRecord } from '../audit/record.js';
@@ -224,7 +223,10 @@ export class LogFollower {
   }
 
   *#readFile({ file, first }: LogFile, last: number): Generator<readonly NewHistoryLine[]> {
-    const position = getOrInsert(this.#positions, first.hash, () => ({ offset: 0, isNew: () => true }));
+    const position = this.#positions.getOrInsertComputed(first.hash, () => ({
+      offset: 0,
+      isNew: () => true,
+    }));
     for (const block of file.forwards(position.offset)) {
       const lines: NewHistoryLine[] = [];
       let start = 0;

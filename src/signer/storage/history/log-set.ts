@@ -77,7 +77,7 @@ export class ClusterCheck {
     const firstUsed = (): string | undefined => [...this.#files].find(([, { ids }]) => ids.size > 0)?.[0];
     const first = firstUsed();
     const reached = new Set<string>();
-    for (let size = -1; size < reached.size; ) {
+    for (let size = -1; size < reached.size;) {
       size = reached.size;
       for (const [file, { ids, previous, head }] of this.#files) {
         const marks = [...ids, previous, head];

@@ -5,7 +5,6 @@
  * then by time.
  */
 import { setImmediate } from 'node:timers/promises';
-import { getOrInsert } from '../../../core/collections.js';
 import { type PartyName, throwIfAborted } from '../../../core/errors.js';
 import { jsonOf } from '../../../core/json.js';
 import { asciiJson } from '../../../core/untrusted.js';
@@ -85,7 +84,7 @@ export class MergedHistory implements Disposable {
   #count = 0;
 
   take(party: PartyName, record: AuditRecord): void {
-    const log = getOrInsert(this.#logs, party, () => ({
+    const log = this.#logs.getOrInsertComputed(party, () => ({
       ends: new HistoryLineBuilder(),
       open: new Map(),
       last: record,

@@ -320,7 +320,7 @@ function textsWith(block: Buffer, needles: Needles, times: ValidatedHistoryFilte
   const groups = needles.map((group) => group.map((text) => ({ bytes: Buffer.from(text), at: -1 })));
   const hasTimes = times.since !== undefined || times.until !== undefined;
   const texts: string[] = [];
-  for (let start = 0; start < block.length; ) {
+  for (let start = 0; start < block.length;) {
     // Find the next match of each group. A line must match all groups, so skip ahead to the line that
     // contains the furthest of these matches.
     let furthest = start;

@@ -211,7 +211,7 @@ function encodeList({ follows, nextSerial, changes }: ChangeList): Uint8Array {
  */
 function decodeList(bytes: Buffer): ChangeList {
   const changes: JournalChange[] = [];
-  for (let at = LIST_HEAD_BYTES; at < bytes.length; ) {
+  for (let at = LIST_HEAD_BYTES; at < bytes.length;) {
     const keyStart = at + CHANGE_BYTES + bytes.readUInt8(at + 24);
     const end = keyStart + bytes.readUInt16BE(at + 25);
     changes.push({

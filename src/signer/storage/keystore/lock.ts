@@ -165,7 +165,7 @@ function changedAt(path: string): number | undefined {
 /** Whether the lock at `path` changes within `millis`. */
 async function isRenewed(path: string, millis: number): Promise<boolean> {
   const before = changedAt(path);
-  for (const end = performance.now() + millis; performance.now() < end; ) {
+  for (const end = performance.now() + millis; performance.now() < end;) {
     await pause(Math.min(500, millis));
     if (changedAt(path) !== before) return true;
   }

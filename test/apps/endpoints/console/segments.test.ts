@@ -1,7 +1,7 @@
 // Tests how the console formats letters, amounts and addresses, and which text it leaves unchanged.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { hexToBytes, serializeTransaction, toHex } from 'viem';
 import { hasOwnEscapes } from '#src/apps/endpoints/console/escapes.js';
 import {
@@ -32,7 +32,7 @@ test('shows invisible characters, direction marks and look-alike letters as esca
   assert.equal(shown('é'.repeat(5000)), '\\u{e9*5000}');
 });
 
-test('different texts never look alike', () => {
+test('different texts never look alike', async () => {
   const unshown = (text: string): string =>
     text.replace(/\\u\{(\w+)(?:\*(\d+))?\}/g, (_, hex, count = 1) =>
       String.fromCodePoint(Number.parseInt(hex, 16)).repeat(count),
@@ -52,7 +52,7 @@ test('different texts never look alike', () => {
     '\n',
     '€',
   );
-  fc.assert(fc.property(fc.string({ unit }), (text) => unshown(shown(text)) === text));
+  await fc.assert(fc.property(fc.string({ unit }), (text) => unshown(shown(text)) === text));
 });
 
 test('a text with a literal escape sequence gets a different summary from the text with the real letter', async () => {
@@ -146,9 +146,9 @@ test('only the decoder can mark an address as being on an allowlist', async () =
   assert.equal(marks, undefined);
 });
 
-test('formatting a line about a payment changes nothing except separators', () => {
+test('formatting a line about a payment changes nothing except separators', async () => {
   const unit = fc.constantFrom('of ', '1', '000', '.', ' USDC', '"', ' (', ')', PAYEE, ' ', '\\u{202e}');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit }), (line) => plainOf(moneySegments(line, [])).replaceAll(',', '') === line),
   );
 });

@@ -2,7 +2,7 @@
 // Mattermost's "Slack compatibility".
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { chatText, literal } from '#src/apps/endpoints/notifications/message.js';
 import { either } from '../../../support/torture.js';
 
@@ -41,7 +41,7 @@ const ACTIVE = [
   ],
 ];
 
-test('untrusted text cannot become a mention, a link or a separate line', () => {
+test('untrusted text cannot become a mention, a link or a separate line', async () => {
   const link = 'https://alice.example/#/requests/ab';
   const check = (text: string): void => {
     const fields = {
@@ -69,7 +69,7 @@ test('untrusted text cannot become a mention, a link or a separate line', () => 
   };
   for (const text of ACTIVE) for (const each of [text, `"${text}"`]) check(each);
   const pieces = fc.array(fc.constantFrom(...ACTIVE, ...'.:( a1'), { minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(pieces, (each) => check(each.join(''))),
     { numRuns: either(300, 20_000) },
   );

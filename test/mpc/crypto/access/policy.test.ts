@@ -55,8 +55,8 @@ test('quorums of the nested policy', () => {
   assert.equal(reduced(), undefined);
 });
 
-test('a reduced quorum is a part of the present parties, satisfies the policy, and reduces to itself', () => {
-  fc.assert(
+test('a reduced quorum is a part of the present parties, satisfies the policy, and reduces to itself', async () => {
+  await fc.assert(
     fc.property(policies(), (policy) => {
       for (const present of subsets(policy)) {
         const quorum = reduceQuorum(policy, present);
@@ -79,8 +79,8 @@ test('a reduced quorum is a part of the present parties, satisfies the policy, a
   );
 });
 
-test('more parties never satisfy less', () => {
-  fc.assert(
+test('more parties never satisfy less', async () => {
+  await fc.assert(
     fc.property(policies(), (policy) => {
       assert.ok(isSatisfied(policy, new Set(leaves(policy))));
       assert.ok(!isSatisfied(policy, new Set()));
@@ -94,8 +94,8 @@ test('more parties never satisfy less', () => {
   );
 });
 
-test('the generator of random policies makes every kind of gate, nested ones, and redundant leaves', () => {
-  const sample = fc.sample(policies(), { numRuns: 300, seed: 7 });
+test('the generator of random policies makes every kind of gate, nested ones, and redundant leaves', async () => {
+  const sample = await fc.sample(policies(), { numRuns: 300, seed: 7 });
   const all = sample.flatMap(gates);
   for (const kind of ['threshold', 'and', 'or'] as const) {
     assert.ok(all.filter((gate) => gate.kind === kind).length > 30, kind);
@@ -106,8 +106,8 @@ test('the generator of random policies makes every kind of gate, nested ones, an
   assert.ok(sample.filter((policy) => gates(policy).length > 2).length > 60);
 });
 
-test('plain form and bytes: one encoding, which decodes to the same policy', () => {
-  fc.assert(
+test('plain form and bytes: one encoding, which decodes to the same policy', async () => {
+  await fc.assert(
     fc.property(policies(), (policy) => {
       const bytes = policyBytes(policy);
       const read = policyFromPlain(decode(bytes, 1000));
@@ -261,7 +261,7 @@ test('plain data that is no policy throws UndecodableError', () => {
   assert.deepEqual(leaves(policyFromPlain(['and', 'and', 'or'])), ['and', 'or']); // names may be such words
 });
 
-test('random plain data gives a policy with this plain form, or throws UndecodableError', () => {
+test('random plain data gives a policy with this plain form, or throws UndecodableError', async () => {
   const { tree } = fc.letrec<{ tree: PlainData }>((tie) => ({
     tree: fc.oneof(
       { maxDepth: 4 },
@@ -275,7 +275,7 @@ test('random plain data gives a policy with this plain form, or throws Undecodab
     ),
   }));
   let accepted = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(tree, (plain) => {
       try {
         assert.deepEqual(policyToPlain(policyFromPlain(plain)), plain);
@@ -310,8 +310,8 @@ test('party names', () => {
   }
 });
 
-test('largestQuorum is the size of the largest quorum that needs all its parties', () => {
-  fc.assert(
+test('largestQuorum is the size of the largest quorum that needs all its parties', async () => {
+  await fc.assert(
     fc.property(policies(), (policy) => {
       const sizes = subsets(policy).map((present) => reduceQuorum(policy, present)?.length ?? 0);
       assert.equal(largestQuorum(policy), Math.max(...sizes));

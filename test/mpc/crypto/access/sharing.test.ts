@@ -58,8 +58,8 @@ test('2 of 3: the shares are on a line through the secret', () => {
   );
 });
 
-test('every quorum reconstructs the secret, using only the parties of the reduced quorum', () => {
-  fc.assert(
+test('every quorum reconstructs the secret, using only the parties of the reduced quorum', async () => {
+  await fc.assert(
     fc.property(policies(), secrets, (policy, secret) => {
       const { shares } = share(curve, policy, secret, randomBytes);
       for (const quorum of quorums(policy)) {
@@ -71,8 +71,8 @@ test('every quorum reconstructs the secret, using only the parties of the reduce
   );
 });
 
-test('other sets of parties have no coefficients', () => {
-  fc.assert(
+test('other sets of parties have no coefficients', async () => {
+  await fc.assert(
     fc.property(policies({ maxParties: 5 }), (policy) => {
       for (const present of subsets(policy)) {
         if (isSatisfied(policy, present)) continue;
@@ -86,8 +86,8 @@ test('other sets of parties have no coefficients', () => {
 
 for (const name of ['P-256', 'secp256k1'] as const) {
   const on = curveByName(name);
-  test(`public shares are the shares times G, and consistent (${name})`, () => {
-    fc.assert(
+  test(`public shares are the shares times G, and consistent (${name})`, async () => {
+    await fc.assert(
       fc.property(policies(), fc.boolean(), (policy, zero) => {
         const secret = zero ? 0n : on.randomScalar(randomBytes);
         const { shares, commitments } = share(on, policy, secret, randomBytes);
@@ -127,8 +127,8 @@ function sharingBlindTo(
   return shares;
 }
 
-test('parties that are no quorum learn nothing: their shares are consistent with every secret', () => {
-  fc.assert(
+test('parties that are no quorum learn nothing: their shares are consistent with every secret', async () => {
+  await fc.assert(
     fc.property(policies({ maxParties: 5 }), secrets, secrets, (policy, secret, other) => {
       const { shares } = share(curve, policy, secret, randomBytes);
       for (const present of subsets(policy)) {
@@ -145,8 +145,8 @@ test('parties that are no quorum learn nothing: their shares are consistent with
   );
 });
 
-test('adding a sharing of 0 changes the shares, but not the secret', () => {
-  fc.assert(
+test('adding a sharing of 0 changes the shares, but not the secret', async () => {
+  await fc.assert(
     fc.property(policies(), secrets, (policy, secret) => {
       const { shares } = share(curve, policy, secret, randomBytes);
       const refresh = share(curve, policy, 0n, randomBytes).shares;
@@ -195,8 +195,8 @@ test('commitments: number and order, and another number is refused', () => {
     assert.throws(() => publicShares(curve, policy, wrong), { code: 'BUG' });
 });
 
-test('an altered commitment does not fit the shares', () => {
-  fc.assert(
+test('an altered commitment does not fit the shares', async () => {
+  await fc.assert(
     fc.property(policies(), fc.nat(), (policy, pick) => {
       const { shares, commitments } = share(curve, policy, 3n, randomBytes);
       const at = pick % commitments.length;
@@ -216,8 +216,8 @@ function published(policy: Policy, secret: bigint): { X: Point; shares: Map<Part
   return { X: commitments[0]!, shares };
 }
 
-test('consistency: a changed X or X_j is noticed, also of a redundant leaf', () => {
-  fc.assert(
+test('consistency: a changed X or X_j is noticed, also of a redundant leaf', async () => {
+  await fc.assert(
     fc.property(policies(), secrets, (policy, secret) => {
       const { X, shares } = published(policy, secret);
       assert.ok(isConsistent(curve, policy, X, shares));

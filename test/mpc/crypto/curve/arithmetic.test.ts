@@ -45,7 +45,7 @@ for (const name of CURVE_NAMES) {
     for (const P of [G, identity]) assertSame(() => multiples(P, [0n, 1n, q - 1n, q / 3n]));
   });
 
-  test(`${name}: multiples by random scalars, and their check in the exponent`, () => {
+  test(`${name}: multiples by random scalars, and their check in the exponent`, async () => {
     const property = fc.property(scalars, scalars, (k, m) => {
       fc.pre(curve.mod(k) !== 0n && curve.mod(m) !== 0n);
       const [P, Q] = [curve.multiplyBase(m), curve.multiplyBase(k * m - 5n)];
@@ -58,10 +58,10 @@ for (const name of CURVE_NAMES) {
         ),
       );
     });
-    fc.assert(property, RUNS);
+    await fc.assert(property, RUNS);
   });
 
-  test(`${name}: the same encodings are points`, () => {
+  test(`${name}: the same encodings are points`, async () => {
     const { ORDER: p } = ENCODINGS[name].points.Fp;
     const prefixes = [0, 1, 2, 3, 4, 6, 0xed];
     const decoded = (body: Uint8Array) =>
@@ -71,7 +71,7 @@ for (const name of CURVE_NAMES) {
     const property = fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), (body) =>
       assertSame(() => decoded(body)),
     );
-    fc.assert(property, { numRuns: 4 * RUNS.numRuns });
+    await fc.assert(property, { numRuns: 4 * RUNS.numRuns });
   });
 }
 
@@ -82,7 +82,7 @@ test('Ed25519: neither decodes a point outside the subgroup', () => {
   assertBothGive([], () => outside.flatMap((P) => curve.point(Uint8Array.of(0xed, ...P.toBytes())) ?? []));
 });
 
-test('both give the same Diffie–Hellman values on P-256, and refuse what is no point', () => {
+test('both give the same Diffie–Hellman values on P-256, and refuse what is no point', async () => {
   const { q } = curveByName('P-256');
   const peers = [1n, q / 7n].map((k) => p256.Point.BASE.multiply(k).toBytes(false));
   const scalars = fc.oneof(fc.constantFrom(1n, 2n, q - 1n), fc.bigInt({ min: 1n, max: q - 1n }));
@@ -95,5 +95,5 @@ test('both give the same Diffie–Hellman values on P-256, and refuse what is no
     });
     assert.deepEqual(typescript, openssl);
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });

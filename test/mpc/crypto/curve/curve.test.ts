@@ -46,8 +46,8 @@ for (const name of ['P-256', 'secp256k1'] as const) {
     assert.ok(curve.multiplyBase(0n).equals(identity));
   });
 
-  test(`${name}: all multiplications agree with noble, for every integer`, () => {
-    fc.assert(
+  test(`${name}: all multiplications agree with noble, for every integer`, async () => {
+    await fc.assert(
       fc.property(integers, (k) => {
         const scalar = curve.mod(k);
         assert.ok(scalar >= 0n && scalar < q && (k - scalar) % q === 0n);
@@ -68,8 +68,8 @@ for (const name of ['P-256', 'secp256k1'] as const) {
     );
   });
 
-  test(`${name}: group laws, also for the identity`, () => {
-    fc.assert(
+  test(`${name}: group laws, also for the identity`, async () => {
+    await fc.assert(
       fc.property(points, points, integers, (P, Q, k) => {
         assert.ok(P.add(Q).equals(Q.add(P)));
         assert.ok(P.add(Q).subtract(Q).equals(P));
@@ -116,8 +116,8 @@ for (const name of ['P-256', 'secp256k1'] as const) {
     assert.ok(curve.publicSum({}).isIdentity);
   });
 
-  test(`${name}: encodings`, () => {
-    fc.assert(
+  test(`${name}: encodings`, async () => {
+    await fc.assert(
       fc.property(
         points.filter((P) => !P.isIdentity),
         (P) => {
@@ -177,8 +177,8 @@ for (const name of ['P-256', 'secp256k1'] as const) {
     assert.throws(() => curve.sum([other.G]), { code: 'BUG' });
   });
 
-  test(`${name}: scalars`, () => {
-    fc.assert(
+  test(`${name}: scalars`, async () => {
+    await fc.assert(
       fc.property(integers, (k) => {
         assert.equal(bytesToBigint(curve.scalarBytes(k)), curve.mod(k));
         assert.equal(curve.scalarBytes(k).length, 32);

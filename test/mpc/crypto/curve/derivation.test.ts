@@ -100,9 +100,9 @@ test('P-256: the vectors of SLIP-0010', () => {
   }
 });
 
-test('secp256k1: random paths lead to the keys that @scure/bip32 derives', () => {
+test('secp256k1: random paths lead to the keys that @scure/bip32 derives', async () => {
   const curve = curveByName('secp256k1');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.bigInt({ min: 1n, max: curve.q - 1n }), paths, (k, path) => {
       const root = { publicKey: curve.multiplyBase(k), chainCode: randomBytes(32) };
       const expected = path.reduce(
@@ -120,9 +120,9 @@ test('secp256k1: random paths lead to the keys that @scure/bip32 derives', () =>
 for (const name of ECDSA_CURVES) {
   const curve = curveByName(name);
 
-  test(`${name}: a derived key is the root plus its offset times G`, () => {
+  test(`${name}: a derived key is the root plus its offset times G`, async () => {
     const root = { publicKey: curve.multiplyBase(77n), chainCode: randomBytes(32) };
-    fc.assert(
+    await fc.assert(
       fc.property(paths, (path) => {
         const { publicKey, offset } = deriveKey(root, path);
         assert.ok(offset >= 0n && offset < curve.q);

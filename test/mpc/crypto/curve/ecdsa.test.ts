@@ -112,7 +112,7 @@ for (const name of ECDSA_CURVES) {
   });
 }
 
-test('DER of signatures: the encoding of X.690', () => {
+test('DER of signatures: the encoding of X.690', async () => {
   const half = '7f'.padEnd(64, 'a');
   const full = 'ff'.padEnd(64, 'a');
   const encodings: readonly (readonly [string, bigint, bigint])[] = [
@@ -125,7 +125,7 @@ test('DER of signatures: the encoding of X.690', () => {
   for (const [hex, r, s] of encodings)
     assert.deepEqual(new Signature(r, s, 0).der, fromHex(hex.replaceAll(' ', '')), hex);
   const scalar = fc.bigInt({ min: 1n, max: 2n ** 255n });
-  fc.assert(
+  await fc.assert(
     fc.property(scalar, scalar, (r, s) => {
       const read = decodeDer(new Signature(r, s, 0).der);
       assert.deepEqual([read.r, read.s], [r, s]);

@@ -49,7 +49,7 @@ const cases = moduli.chain((n) =>
 
 const RUNS = { numRuns: either(100, 3000) };
 
-test('powers modulo n and n², for any base', () => {
+test('powers modulo n and n², for any base', async () => {
   const property = fc.property(cases, ([x, e, n]) => {
     const expected = modPow(x, e, n * n);
     assertBothGive([expected, expected % n, expected % n, modPow(2n, e, n)], () => {
@@ -57,10 +57,10 @@ test('powers modulo n and n², for any base', () => {
       return [power(x, e, n, 2), power(x, e, n), publicPower(x, e, n), powerOfTwo(e, n)];
     });
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });
 
-test('blinded powers are congruent to the powers, and differ each time', () => {
+test('blinded powers are congruent to the powers, and differ each time', async () => {
   const property = fc.property(cases, ([x, e, n]) => {
     const expected = modPow(x, e, n * n);
     assertBothGive([expected, expected % n], () => {
@@ -68,7 +68,7 @@ test('blinded powers are congruent to the powers, and differ each time', () => {
       return [blindedPower(x, e, n, 2) % (n * n), blindedPower(x, e, n, 1) % n];
     });
   });
-  fc.assert(property, { numRuns: RUNS.numRuns / 4 });
+  await fc.assert(property, { numRuns: RUNS.numRuns / 4 });
   const { p1 } = testPrivateKey(0);
   inBothArithmetics(() => {
     const power = (): bigint => arithmetic().blindedPower(p1 + 1n, 1n, p1, 1);
@@ -76,7 +76,7 @@ test('blinded powers are congruent to the powers, and differ each time', () => {
   });
 });
 
-test('negative powers of units, and powers of a fixed base in any order', () => {
+test('negative powers of units, and powers of a fixed base in any order', async () => {
   const property = fc.property(cases, fc.array(signed(200), { maxLength: 2 }), ([x, e, n], others) => {
     fc.pre(gcd(x, n) === 1n);
     const es = [-e, ...others, e, -e];
@@ -87,7 +87,7 @@ test('negative powers of units, and powers of a fixed base in any order', () => 
       return [power(x, -e, n, 2), power(x, -e, n), es.map((each) => open(each)), blinded(e) % n];
     });
   });
-  fc.assert(property, { numRuns: RUNS.numRuns / 4 });
+  await fc.assert(property, { numRuns: RUNS.numRuns / 4 });
 });
 
 test('a negative power of a number that is no unit throws BUG', () => {
@@ -103,7 +103,7 @@ for (const bits of [1024, 1536] as const) {
   const [p1, p2] = testSafePrimes[bits] as [bigint, bigint];
   const N = p1 * p2;
 
-  test(`a key with primes of ${bits} bits computes the same in both, also with long exponents`, () => {
+  test(`a key with primes of ${bits} bits computes the same in both, also with long exponents`, async () => {
     const bases = fc.oneof(fc.constantFrom(1n, N - 1n, N + 1n, N * N - 1n), below(4 * bits - 2));
     const longs = fc.oneof(fc.constantFrom(p1 - 1n, N, (p1 - 1n) * (p2 - 1n), -N), signed(2 * bits + 600));
     const property = fc.property(bases, longs, (x, e) => {
@@ -116,7 +116,7 @@ for (const bits of [1024, 1536] as const) {
       });
       assert.deepEqual(typescript, openssl);
     });
-    fc.assert(property, { numRuns: either(3, 60) });
+    await fc.assert(property, { numRuns: either(3, 60) });
   });
 }
 

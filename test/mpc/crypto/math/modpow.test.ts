@@ -89,13 +89,13 @@ test('OpenSSL computes the powers, and the self-test passes', () => {
   assert.equal(new Engine().selfTest(), true);
 });
 
-test('powers equal those by squaring and multiplying, for odd and even moduli of all lengths', () => {
+test('powers equal those by squaring and multiplying, for odd and even moduli of all lengths', async () => {
   const small = fc.bigInt({ min: 1n, max: 1n << 80n });
   const large = fc.bigInt({ min: 1n << 480n, max: 1n << 700n });
   const base = fc.bigInt({ min: -(1n << 750n), max: 1n << 750n });
   const exponent = fc.bigInt({ min: 0n, max: 1n << 800n });
   const engines = [new Engine(), withoutOpenSsl()];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(small, large), base, exponent, (modulus, b, e) => {
       const expected = reference(b, e, modulus);
       for (const engine of engines) assert.equal(engine.power(b, e, modulus), expected);
@@ -104,9 +104,9 @@ test('powers equal those by squaring and multiplying, for odd and even moduli of
   );
 });
 
-test('negative powers are powers of the inverse', () => {
+test('negative powers are powers of the inverse', async () => {
   const base = fc.bigInt({ min: 2n, max: N - 2n });
-  fc.assert(
+  await fc.assert(
     fc.property(base, fc.bigInt({ min: 1n, max: 1n << 500n }), (b, e) => {
       const inverse = modInverse(b, N);
       fc.pre(inverse !== undefined);
@@ -307,13 +307,13 @@ function observedBase(
   return { fixed, groups };
 }
 
-test('powers of a fixed base equal those of modPow, also for exponents longer than the modulus', () => {
+test('powers of a fixed base equal those of modPow, also for exponents longer than the modulus', async () => {
   const [p, q] = [testSafePrimes[1536][0]!, testSafePrimes[1536][1]!];
   for (const modulus of [N, p * q]) {
     const { fixed, groups } = observedBase(modulus / 3n, modulus);
     const check = (e: bigint) => assert.equal(fixed.power(e), modPow(modulus / 3n, e, modulus));
     for (const e of [0n, 1n, 2n, 3n, modulus - 1n, modulus, (1n << 4608n) - 1n]) check(e);
-    fc.assert(fc.property(fc.bigInt({ min: 0n, max: 1n << 2560n }), check), { numRuns: 8 });
+    await fc.assert(fc.property(fc.bigInt({ min: 0n, max: 1n << 2560n }), check), { numRuns: 8 });
     assert.equal(groups.length, 1);
   }
 });
@@ -406,7 +406,7 @@ function observedExponent(
   return { fixed, groups };
 }
 
-test('powers with a fixed exponent equal those of modPow, with and without a group', () => {
+test('powers with a fixed exponent equal those of modPow, with and without a group', async () => {
   for (const [exponent, modulus] of [
     [N, N ** 2n],
     [N / 3n, N],
@@ -415,7 +415,7 @@ test('powers with a fixed exponent equal those of modPow, with and without a gro
   ] as const) {
     const { fixed, groups } = observedExponent(exponent, modulus, { warmUps: 0 });
     const base = fc.bigInt({ min: -modulus, max: 2n * modulus });
-    fc.assert(
+    await fc.assert(
       fc.property(base, (b) => assert.equal(fixed.power(b), modPow(b, exponent, modulus))),
       { numRuns: WITHOUT_GROUP + 5 },
     );

@@ -20,8 +20,8 @@ function euclid(a: bigint, b: bigint): bigint {
   return x;
 }
 
-test('mod is the representative in 0 … n − 1', () => {
-  fc.assert(
+test('mod is the representative in 0 … n − 1', async () => {
+  await fc.assert(
     fc.property(big, positive, (a, n) => {
       const r = mod(a, n);
       assert(r >= 0n && r < n && (a - r) % n === 0n);
@@ -29,19 +29,19 @@ test('mod is the representative in 0 … n − 1', () => {
   );
 });
 
-test('gcd equals Euclid’s', () => {
+test('gcd equals Euclid’s', async () => {
   assert.equal(gcd(0n, 0n), 0n);
-  fc.assert(
+  await fc.assert(
     fc.property(big, big, positive, (a, b, c) => assert.equal(gcd(a * c, b * c), euclid(a * c, b * c))),
   );
 });
 
-test('inverses exist for units only', () => {
+test('inverses exist for units only', async () => {
   assert.equal(modInverse(3n, 7n), 5n);
   assert.equal(modInverse(-3n, 7n), 2n);
   assert.equal(modInverse(0n, 7n), undefined);
   assert.equal(modInverse(p, p * q), undefined);
-  fc.assert(
+  await fc.assert(
     fc.property(big, fc.bigInt({ min: 2n, max: 1n << 300n }), (a, n) => {
       const inverse = modInverse(a, n);
       assert.equal(inverse !== undefined, euclid(a, n) === 1n);
@@ -72,8 +72,8 @@ test('Jacobi symbols of a known row and of the residues modulo 15', () => {
   assert.equal(jacobi(0n, 1n), 1);
 });
 
-test('Jacobi symbols modulo a prime follow Euler’s criterion', () => {
-  fc.assert(
+test('Jacobi symbols modulo a prime follow Euler’s criterion', async () => {
+  await fc.assert(
     fc.property(fc.bigInt({ min: -p, max: p }), (a) => {
       const power = modPow(a, (p - 1n) / 2n, p);
       assert.equal(jacobi(a, p), power === p - 1n ? -1 : Number(power));
@@ -84,8 +84,8 @@ test('Jacobi symbols modulo a prime follow Euler’s criterion', () => {
   assert.equal(jacobi(-1n, p), -1);
 });
 
-test('Jacobi symbols are multiplicative in both arguments, and periodic', () => {
-  fc.assert(
+test('Jacobi symbols are multiplicative in both arguments, and periodic', async () => {
+  await fc.assert(
     fc.property(big, big, odd, odd, (a, b, m, n) => {
       assert.equal(jacobi(a * b, m), jacobi(a, m) * jacobi(b, m) + 0);
       assert.equal(jacobi(a, m * n), jacobi(a, m) * jacobi(a, n) + 0);
@@ -99,10 +99,10 @@ test('a Jacobi symbol over an even or non-positive modulus is a bug of the calle
   for (const n of [0n, 4n, -3n]) assert.throws(() => jacobi(1n, n), isBug);
 });
 
-test('isqrt is the floor of the square root', () => {
+test('isqrt is the floor of the square root', async () => {
   for (const n of [0n, 1n, 2n, 3n, 4n, 8n, 9n])
     assert.equal(isqrt(n), BigInt(Math.floor(Math.sqrt(Number(n)))));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.bigInt({ min: 0n, max: 1n << 3072n }), (n) => {
       const root = isqrt(n);
       assert(root ** 2n <= n && n < (root + 1n) ** 2n);

@@ -20,12 +20,12 @@ function reference(base: bigint, exponent: bigint, modulus: bigint): bigint {
 const [p, q] = testSafePrimes[1024] as [bigint, bigint];
 const N = p * q;
 
-test('public powers equal those by squaring and multiplying, for odd and even moduli of all lengths', () => {
+test('public powers equal those by squaring and multiplying, for odd and even moduli of all lengths', async () => {
   const small = fc.bigInt({ min: 1n, max: 1n << 80n });
   const large = fc.bigInt({ min: 1n << 500n, max: 1n << 700n });
   const base = fc.bigInt({ min: -(1n << 750n), max: 1n << 750n });
   const exponent = fc.bigInt({ min: 0n, max: 1n << 800n });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(small, large), base, exponent, (modulus, b, e) => {
       assert.equal(publicPower(b, e, modulus), reference(b, e, modulus));
     }),
@@ -60,7 +60,7 @@ test('a negative exponent and a modulus that is not positive throw BUG', () => {
   assert.throws(() => publicPower(3n, 5n, -7n), isBug);
 });
 
-test('many powers of one base equal single powers, for all moduli and lengths of exponents', () => {
+test('many powers of one base equal single powers, for all moduli and lengths of exponents', async () => {
   const modulus = fc.oneof(fc.bigInt({ min: 1n, max: 1n << 80n }), fc.bigInt({ min: 1n, max: 1n << 600n }));
   const base = fc.bigInt({ min: -(1n << 650n), max: 1n << 650n });
   const exponent = fc.oneof(
@@ -68,7 +68,7 @@ test('many powers of one base equal single powers, for all moduli and lengths of
     fc.bigInt({ min: 0n, max: 1n << 60n }),
     fc.bigInt({ min: 0n, max: 1n << 700n }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(modulus, base, fc.array(exponent, { maxLength: 10 }), (m, b, exponents) => {
       assert.deepEqual(
         publicPowers(b, exponents, m),

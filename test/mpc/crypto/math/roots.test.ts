@@ -16,11 +16,11 @@ const [p1, p2] = testSafePrimes[1024] as [bigint, bigint];
 const N = p1 * p2;
 const roots = new EighthRoots(p1, p2);
 
-test('the root of y² is a square modulo both primes, and its eighth power is y²', () => {
+test('the root of y² is a square modulo both primes, and its eighth power is y²', async () => {
   for (const bits of [1024, 1536] as const) {
     const [p, q] = testSafePrimes[bits] as [bigint, bigint];
     const roots = new EighthRoots(p, q);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.bigInt({ min: 2n, max: p * q - 1n }), (y) => {
         const x = roots.ofSquare(y);
         assert(x !== undefined);

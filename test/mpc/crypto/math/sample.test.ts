@@ -44,8 +44,8 @@ test('after a value of n or above, another one is drawn', () => {
   assert.equal(sampleBelow(200n, scripted([200], [255], [199])), 199n);
 });
 
-test('samples stay in their ranges', () => {
-  fc.assert(
+test('samples stay in their ranges', async () => {
+  await fc.assert(
     fc.property(fc.bigInt({ min: 1n, max: 1n << 600n }), (n) => {
       const below = sampleBelow(n, randomBytes);
       assert(below >= 0n && below < n);

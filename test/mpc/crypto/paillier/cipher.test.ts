@@ -28,9 +28,9 @@ const wrap = (x: bigint): bigint => {
   return r > largest ? r - N : r;
 };
 
-test('a ciphertext decrypts to its plaintext', () => {
+test('a ciphertext decrypts to its plaintext', async () => {
   assert.equal(decrypt(privateKey, fresh(publicKey, 42n)), 42n);
-  fc.assert(
+  await fc.assert(
     fc.property(plaintext, (x) => {
       assert.equal(decrypt(privateKey, fresh(publicKey, x)), x);
       assert.equal(decrypt(privateKey, fresh(privateKey, x)), x);
@@ -45,8 +45,8 @@ test('at level 128 too', () => {
   assert.equal(decrypt(key, encrypt(key, x, 12_345n)), x);
 });
 
-test('public and private key make the same ciphertext from the same nonce', () => {
-  fc.assert(
+test('public and private key make the same ciphertext from the same nonce', async () => {
+  await fc.assert(
     fc.property(plaintext, (x) => {
       const rho = sampleUnit(N, randomBytes);
       const c = encrypt(privateKey, x, rho);
@@ -65,9 +65,9 @@ test('the definition: nonce 1 gives 1 + xN, plaintext 0 gives ρ^N', () => {
   assert.equal(decrypt(privateKey, 1n), 0n);
 });
 
-test('products add plaintexts, powers multiply them, wrapping around at ±(N − 1)/2', () => {
+test('products add plaintexts, powers multiply them, wrapping around at ±(N − 1)/2', async () => {
   const factor = fc.oneof(fc.bigInt({ min: -(1n << 600n), max: 1n << 600n }), fc.constantFrom(0n, 1n, -1n));
-  fc.assert(
+  await fc.assert(
     fc.property(plaintext, plaintext, factor, (x, y, k) => {
       const [c, d] = [fresh(publicKey, x), fresh(privateKey, y)];
       assert.equal(decrypt(privateKey, add(publicKey, c, d)), wrap(x + y));

@@ -23,9 +23,9 @@ const publicKey = parsed;
 
 const exponent = fc.bigInt({ min: -(1n << 2600n), max: 1n << 2600n });
 
-test('public and private key compute the same powers of units modulo N and N²', () => {
+test('public and private key compute the same powers of units modulo N and N²', async () => {
   assert.deepEqual([publicKey.N, publicKey.NN], [N, NN]);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.bigInt({ min: 2n, max: N - 2n }),
       fc.bigInt({ min: 2n, max: NN - 2n }),

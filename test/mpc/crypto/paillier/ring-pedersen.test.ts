@@ -30,8 +30,8 @@ const exponent = fc.oneof(
   fc.constantFrom(0n, 1n, -1n),
 );
 
-test('a party and its peers compute the same commitments, also to negative numbers', () => {
-  fc.assert(
+test('a party and its peers compute the same commitments, also to negative numbers', async () => {
+  await fc.assert(
     fc.property(exponent, exponent, (a, b) => {
       const commitment = owner.commit(a, b);
       assert.equal(publicParameters.commit(a, b), commitment);
@@ -41,8 +41,8 @@ test('a party and its peers compute the same commitments, also to negative numbe
   );
 });
 
-test('commitments are homomorphic', () => {
-  fc.assert(
+test('commitments are homomorphic', async () => {
+  await fc.assert(
     fc.property(exponent, exponent, exponent, exponent, (a, b, c, d) => {
       assert.equal((owner.commit(a, b) * owner.commit(c, d)) % N, owner.commit(a + c, b + d));
     }),

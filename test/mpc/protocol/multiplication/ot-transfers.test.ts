@@ -86,12 +86,12 @@ for (const name of CURVES) {
         assert.equal(curve.mod(answer.c[l]! + finished[l]), curve.mod(inputs[l] * chi));
     }));
 
-  test(`${name}: c + d = a·χ for random keys and inputs`, () => {
+  test(`${name}: c + d = a·χ for random keys and inputs`, async () => {
     const scalars = fc.oneof(
       { weight: 4, arbitrary: fc.bigInt({ min: 0n, max: curve.q - 1n }) },
       fc.constantFrom(0n, 1n, curve.q - 1n, curve.q / 2n, 2n ** 255n),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(scalars, scalars, (a_0, a_1) => {
         const ctx = contextOf(name);
         const pair = pairKeys();

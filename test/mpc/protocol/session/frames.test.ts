@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { encode, type PlainData, UndecodableError } from '#src/core/codec.js';
 import {
   type ControlFrame,
@@ -63,8 +63,8 @@ const frames: fc.Arbitrary<SentFrame | ControlFrame> = fc.oneof(
   }),
 );
 
-test('every frame survives its encoding, also within a larger buffer', () => {
-  fc.assert(
+test('every frame survives its encoding, also within a larger buffer', async () => {
+  await fc.assert(
     fc.property(frames, fc.nat(20), (frame, offset) => {
       const bytes = encodeFrame(frame);
       assert.deepEqual(decodeFrame(bytes), frame);
@@ -75,8 +75,8 @@ test('every frame survives its encoding, also within a larger buffer', () => {
   );
 });
 
-test('any change to a header is another frame or none', () => {
-  fc.assert(
+test('any change to a header is another frame or none', async () => {
+  await fc.assert(
     fc.property(frames, fc.nat(), fc.integer({ min: 1, max: 255 }), (frame, at, change) => {
       const bytes = encodeFrame(frame);
       const changed = Uint8Array.from(bytes);
@@ -91,8 +91,8 @@ test('any change to a header is another frame or none', () => {
   );
 });
 
-test('random bytes decode to UndecodableError, and never to another failure', () => {
-  fc.assert(
+test('random bytes decode to UndecodableError, and never to another failure', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 400 }), (bytes) => {
       const head = Uint8Array.from([0, 0, 0, bytes.length & 255, ...bytes]);
       for (const candidate of [bytes, head]) assert.throws(() => decodeFrame(candidate), UndecodableError);

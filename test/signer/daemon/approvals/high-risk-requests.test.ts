@@ -154,7 +154,12 @@ test('a durable high-risk request is decided again after a restart, and its webh
   t.after(() => receiver.close().closeAllConnections());
   const webhook = `http://127.0.0.1:${(receiver.address() as AddressInfo).port}/`;
   const client = pair.alice.clients.add({ name: 'tools', keys: [pair.key], may: ['sign'], webhook });
-  startWebhooks(pair.context.service, { debug() {}, info() {}, warn: assert.fail, error: assert.fail });
+  startWebhooks(pair.context.service, {
+    debug() {},
+    info() {},
+    warn: () => assert.fail(),
+    error: () => assert.fail(),
+  });
   for (const also of [[], ['deployments']] as ApproveAlsoValue[][]) {
     const { id } = await pair.sessionOf(client).ask('sign', {
       ...paramsOf(ETHEREUM['a deployment']!),

@@ -1,7 +1,7 @@
 // Tests how the figures of the parties add up to the cluster's total, and which of them are contradicted.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { breakdownOf, type Figure, type FolderFigures, totalOf } from '#src/signer/daemon/limits/figures.js';
 import { NO_QUORUM } from '#src/signer/daemon/limits/quorum-labels.js';
 
@@ -105,7 +105,7 @@ function honestFolder(party: string, messages: History): FolderFigures {
   return folder(party, Object.fromEntries(figures));
 }
 
-test('the total is never below what was signed if each quorum has an honest member', () => {
+test('the total is never below what was signed if each quorum has an honest member', async () => {
   const anyFigure = fc
     .tuple(fc.nat(100), fc.dictionary(fc.constantFrom(...DIGESTS), fc.nat(100)))
     .map(([units, parts]) => figure(units, parts));
@@ -128,15 +128,15 @@ test('the total is never below what was signed if each quorum has an honest memb
       for (const each of [folders, folders.toReversed()]) assert.ok(totalOf(each) >= signedIn(messages));
     },
   );
-  fc.assert(property, { seed: 1, numRuns: 500 });
+  await fc.assert(property, { seed: 1, numRuns: 500 });
 });
 
-test('with honest parties the total is exact, and nothing is contradicted', () => {
+test('with honest parties the total is exact, and nothing is contradicted', async () => {
   const property = fc.property(history, (all) => {
     const messages = all.map((each) => (each.quorums.length > 1 ? { ...each, namers: PARTIES } : each));
     const folders = PARTIES.map((party) => honestFolder(party, messages));
     assert.equal(totalOf(folders), signedIn(messages));
     assert.ok(seenBy('a', folders).every(({ contradiction }) => contradiction === undefined));
   });
-  fc.assert(property, { seed: 1, numRuns: 200 });
+  await fc.assert(property, { seed: 1, numRuns: 200 });
 });

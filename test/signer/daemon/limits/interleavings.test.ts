@@ -3,7 +3,7 @@
 // may pass its gate before all have allowed the session, and every session must end.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SILENT_MILLIS } from '#src/signer/daemon/limits/limit-exchange.js';
 import { Keystore } from '#src/signer/storage/keystore/keystore.js';
 import { LimitParty, type Payment, type Posted } from '../../../support/daemons/limit-parties.js';
@@ -236,8 +236,13 @@ for (const [parties, quorums, fastWires] of [
  * Runs the payments in a random order, and returns how many are signed. With `hasFaults`, parties restart,
  * and one that signs nothing may fall silent. If any two quorums share a party, timers fire at any moment.
  */
-function run(parties: readonly string[], payments: readonly Payment[], seed: number, hasFaults: boolean) {
-  const choices = fc.sample(fc.noBias(fc.nat(9_999)), { seed, numRuns: 200 });
+async function run(
+  parties: readonly string[],
+  payments: readonly Payment[],
+  seed: number,
+  hasFaults: boolean,
+) {
+  const choices = await fc.sample(fc.noBias(fc.nat(9_999)), { seed, numRuns: 200 });
   let turn = 0;
   const choose = (count: number): number => (choices[turn % 200]! + Math.floor(turn++ / 200)) % count;
   const signers = new Map(parties.map((self) => [self, new Signer(self, parties, payments)]));
@@ -277,7 +282,7 @@ function run(parties: readonly string[], payments: readonly Payment[], seed: num
 
   for (const self of parties) link(self);
   while (deliveries().length > 0) deliveries()[0]!();
-  for (let isLate = false; ; ) {
+  for (let isLate = false; ;) {
     // Sessions that all begin at once would nearly always refuse each other.
     const events = deliveries().length > 0 && choose(3 + (seed % 9)) > 0 ? deliveries() : moves();
     if (hasFaults && turn < 400 && choose(25) === 0) fault(parties[choose(parties.length)]!, choose(5));
@@ -310,12 +315,14 @@ for (const [parties, quorums] of [
   ['abcd', 'ab bc ac'],
   ['abcd', 'abc bcd abd'],
 ] as const) {
-  const mostOf = (hasFaults: boolean): number =>
-    Math.max(...SEEDS.map((seed) => run([...parties], paymentsOf(quorums, 4), seed, hasFaults)));
-  test(`in random orders, at most two of three payments are signed: ${quorums} of ${parties}`, () =>
-    assert.equal(mostOf(false), 2));
-  test(`the limit holds with restarts and silent parties: ${quorums} of ${parties}`, () =>
-    assert.ok(mostOf(true) > 0));
+  const mostOf = async (hasFaults: boolean): Promise<number> =>
+    Math.max(
+      ...(await Promise.all(SEEDS.map((seed) => run([...parties], paymentsOf(quorums, 4), seed, hasFaults)))),
+    );
+  test(`in random orders, at most two of three payments are signed: ${quorums} of ${parties}`, async () =>
+    assert.equal(await mostOf(false), 2));
+  test(`the limit holds with restarts and silent parties: ${quorums} of ${parties}`, async () =>
+    assert.ok((await mostOf(true)) > 0));
 }
 
 test('concurrent payments that fit together are all signed', () => {

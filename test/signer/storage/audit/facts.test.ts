@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asciiJson } from '#src/core/untrusted.js';
 import {
   boundedFacts,
@@ -40,10 +40,10 @@ test('records the amount and the first of many recipients, with a count and a ha
   assert.deepEqual([omitted, factsHash], [910, hashOfContent(JSON.stringify(all))]);
 });
 
-test('decoded fields take at most 4 KiB, and omitted values are counted', () => {
+test('decoded fields take at most 4 KiB, and omitted values are counted', async () => {
   const text = fc.string({ unit: 'binary', maxLength: 40, size: 'max' });
   const message = fc.record({ subject: text, days: fc.nat(), names: fc.array(text, { minLength: 1 }) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(message, { maxLength: 12 }), (all) => {
       const { facts, omitted = 0 } = boundedFacts(all);
       assert.ok(asciiJson(facts).length <= MAX_FACT_BYTES);
@@ -112,8 +112,8 @@ test('records the recipients and amounts of all inner calls before any call argu
   );
 });
 
-test('facts and readings take at most 4 KiB together, and onlyArguments says what was omitted', () => {
-  fc.assert(
+test('facts and readings take at most 4 KiB together, and onlyArguments says what was omitted', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 80 }), { minLength: 1, maxLength: 3 }), (counts) => {
       const read = counts.map((count) => ({
         grave: ['calls'],

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { HashChainChecker } from '#src/signer/storage/audit/chain.js';
 import { AUDIT_FILE, AuditLog, auditFiles } from '#src/signer/storage/audit/log.js';
 import type { AuditEvent } from '#src/signer/storage/audit/record.js';
@@ -402,7 +402,7 @@ test('the writer accepts exactly the sequences of events that verify, and their 
       fail: { event: 'failed', id: requestId(number), code: 'TIMEOUT', reason: 'x' } as const,
     })[kind] ?? opened('alice');
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 20 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 20 }), async (steps) => {
       const folder = newPath();
       mkdirSync(folder, { mode: 0o700 });
       const taken: AuditEvent[] = [opened('alice')];

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { AppendOnlyFile, readLines } from '#src/signer/storage/files/append.js';
 import { allocatedBy } from '../../../support/input/fuzz.js';
 
@@ -36,14 +36,14 @@ function expectedOf(contents: string) {
     .filter(({ isWhole, text }) => isWhole || text !== '');
 }
 
-test('reads any number of lines of any length', () => {
+test('reads any number of lines of any length', async () => {
   const length = fc.oneof(
     fc.nat(3),
     fc.nat(2 * MAX_BYTES),
     fc.constantFrom(MAX_BYTES, MAX_BYTES + 1),
     fc.nat(600_000),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(length, { maxLength: 12 }), fc.boolean(), (lengths, isWhole) => {
       const contents = lengths.map((each) => 'x'.repeat(each)).join('\n') + (isWhole ? '\n' : '');
       assert.deepEqual(linesOf(contents), expectedOf(contents));

@@ -144,7 +144,7 @@ addEventListener('hashchange', () => {
  * and throws when the daemon ends the session.
  */
 async function follow(): Promise<void> {
-  for (let seen = 0; isSignedIn(); ) {
+  for (let seen = 0; isSignedIn();) {
     const at = current;
     const view = new URLSearchParams(at.page !== PAGES[0] ? {} : at.rest ? { find: at.rest } : at.query);
     const page = /^[1-9]\d{0,8}$/.exec(view.get('page') ?? '')?.[0] ?? '1';

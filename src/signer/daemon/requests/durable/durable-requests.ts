@@ -12,7 +12,6 @@
 import { whenAborted } from '../../../../core/abort-signal.js';
 import { fromHex } from '../../../../core/bytes.js';
 import { boundsOf } from '../../../../core/clock.js';
-import { getOrInsert } from '../../../../core/collections.js';
 import { Semaphore } from '../../../../core/condition.js';
 import { asMpcError, invariant, MpcError } from '../../../../core/errors.js';
 import type { ResourceUsage } from '../../../../core/usage.js';
@@ -276,7 +275,7 @@ export class DurableRequests {
   ): Promise<Disposable> {
     signal.throwIfAborted();
     const name = nameOf(owner, repetition);
-    const turn = getOrInsert(this.#callLocks, name, () => new Semaphore(1));
+    const turn = this.#callLocks.getOrInsertComputed(name, () => new Semaphore(1));
     const lock = await turn.enter(signal);
     return {
       [Symbol.dispose]: () => {
@@ -440,7 +439,7 @@ export class DurableRequests {
   #untilEnded(id: string, { signal, millis }: WaitLimits): Promise<void> {
     const { clock, signal: ending } = this.#context;
     if (millis === 0 || signal?.aborted || ending.aborted) return Promise.resolve();
-    const waiting = getOrInsert(this.#waiting, id, () => new Set());
+    const waiting = this.#waiting.getOrInsertComputed(id, () => new Set());
     return new Promise((resolve) => {
       const wake = (): void => {
         timer?.[Symbol.dispose]();
