@@ -6,6 +6,7 @@
  */
 import * as cborg from 'cborg';
 import { z } from 'zod';
+import { compilesSchemas } from '#platform';
 import { bigintToBytes, bitLength, bytesToBigint, exactText, signedToBytes } from './bytes.js';
 import { CborReader, type PlainData, UndecodableError } from './cbor-reader.js';
 import { writeCbor } from './cbor-writer.js';
@@ -124,7 +125,9 @@ export const listField = <T extends z.ZodType>(
  * Compiles `schema` with zod for faster validation, and caches the result. Compiling takes milliseconds. That
  * is worthwhile for schemas that are used each time a signature is made.
  */
-export const compiled = memoized((schema: z.ZodType) => z.compile(schema)) as <S extends z.ZodType>(
+export const compiled = memoized((schema: z.ZodType) => (compilesSchemas ? z.compile(schema) : schema)) as <
+  S extends z.ZodType,
+>(
   schema: S,
 ) => S;
 

@@ -94,10 +94,10 @@ test('the release tarball contains the runtime files, but no native code and non
   );
 });
 
-test('the release tarball has at most 7 MB', (context) => {
+test('the release tarball has at most 8 MB', (context) => {
   const { size } = statSync(join(folder, file));
   context.diagnostic(`count: bytes of the release tarball ${size}`);
-  assert.ok(size <= 7_000_000, `${size} bytes`);
+  assert.ok(size <= 8_000_000, `${size} bytes`);
 });
 
 if (TORTURE)

@@ -12,6 +12,8 @@ import type { Platform } from './platform.js';
 
 const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
+export const compilesSchemas: boolean = true;
+
 export const platform: Platform = {
   fillRandom: (bytes) => randomFillSync(bytes),
   areEqual: (a, b) => timingSafeEqual(a, b),

@@ -19,6 +19,9 @@ const MAX_RANDOM_BYTES = 65_536;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
+/** A page parses few messages, and zod's compiler would add 10 kB to it. A bundler drops it by this constant. */
+export const compilesSchemas: boolean = false;
+
 export const platform: Platform = {
   fillRandom(bytes) {
     for (let at = 0; at < bytes.length; at += MAX_RANDOM_BYTES)
