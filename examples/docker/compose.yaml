@@ -8,7 +8,7 @@ x-party: &party
   init: true
   read_only: true
   cap_drop: [ALL]
-  security_opt: ["no-new-privileges:true"]
+  security_opt: ['no-new-privileges:true']
   environment:
     ECDSA_MPC_PASSPHRASE_FILE: /run/secrets/passphrase
   # The daemon's memory holds secrets: no core dump, no swap.
@@ -27,25 +27,25 @@ services:
     # For peers and approvers on other machines, after `init --listen 0.0.0.0:8001`:
     # ports: ['8001:8001', '9443:9443']
     healthcheck: { test: ecdsa-mpc status --self alice }
-    volumes: ["./alice:/var/lib/ecdsa-mpc"]
+    volumes: ['./alice:/var/lib/ecdsa-mpc']
     secrets: [{ source: alice, target: passphrase }]
   bob:
     <<: *party
     command: serve --self bob
     healthcheck: { test: ecdsa-mpc status --self bob }
-    volumes: ["./bob:/var/lib/ecdsa-mpc"]
+    volumes: ['./bob:/var/lib/ecdsa-mpc']
     secrets: [{ source: bob, target: passphrase }]
   charlie:
     <<: *party
     command: serve --self charlie
     healthcheck: { test: ecdsa-mpc status --self charlie }
-    volumes: ["./charlie:/var/lib/ecdsa-mpc"]
+    volumes: ['./charlie:/var/lib/ecdsa-mpc']
     secrets: [{ source: charlie, target: passphrase }]
   dave:
     <<: *party
     command: serve --self dave
     healthcheck: { test: ecdsa-mpc status --self dave }
-    volumes: ["./dave:/var/lib/ecdsa-mpc"]
+    volumes: ['./dave:/var/lib/ecdsa-mpc']
     secrets: [{ source: dave, target: passphrase }]
 
 secrets:

@@ -119,15 +119,7 @@ spec:
       containers:
         - name: daemon
           image: *image
-          command:
-            [
-              node,
-              --disallow-code-generation-from-strings,
-              --disable-proto=delete,
-              --disable-sigusr1,
-              --no-addons,
-              /usr/local/bin/ecdsa-mpc,
-            ]
+          command: [node, --disallow-code-generation-from-strings, --disable-proto=delete, --disable-sigusr1, --no-addons, /usr/local/bin/ecdsa-mpc]
           args: [serve, --state, /var/lib/ecdsa-mpc/alice, --settings, settings.json]
           workingDir: /etc/ecdsa-mpc
           env: *env
@@ -150,12 +142,7 @@ spec:
             failureThreshold: 4
           readinessProbe:
             exec:
-              command:
-                [
-                  node,
-                  -e,
-                  "fetch('http://127.0.0.1:9561/healthz').then(({ ok }) => process.exit(ok ? 0 : 1))",
-                ]
+              command: [node, -e, "fetch('http://127.0.0.1:9561/healthz').then(({ ok }) => process.exit(ok ? 0 : 1))"]
             periodSeconds: 15
             timeoutSeconds: 10
       volumes:

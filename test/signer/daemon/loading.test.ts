@@ -18,10 +18,8 @@ const words = (text: string): string[] => text.split(/\s+/);
 const ALWAYS = words(`@noble/curves @noble/hashes @scure/base bigint-crypto-utils cborg commander piscina zod
   pino pino-std-serializers @pinojs/redact atomic-sleep on-exit-leak-free quick-format-unescaped safe-stable-stringify sonic-boom thread-stream`);
 const CHAINS = words('@scure/bip32 @scure/btc-signer micro-eth-signer micro-packed');
-const X509 = words(
-  '@peculiar/asn1-csr @peculiar/asn1-schema @peculiar/asn1-x509 @peculiar/utils asn1js pvtsutils pvutils tslib',
-);
-const HTTP = words('hono @hono/node-server');
+const X509 = words('@peculiar/asn1-csr @peculiar/asn1-schema @peculiar/asn1-x509 @peculiar/utils asn1js');
+const HTTP = words('hono @hono/node-server jose');
 const METRICS = words('prom-client @opentelemetry/api bintrees tdigest');
 
 const SETTINGS = { approval: 'auto', presignatures: 0 };

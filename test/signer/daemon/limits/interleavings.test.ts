@@ -325,6 +325,7 @@ for (const [parties, quorums] of [
     assert.ok((await mostOf(true)) > 0));
 }
 
-test('concurrent payments that fit together are all signed', () => {
-  for (const seed of SEEDS) assert.equal(run([...'abcd'], paymentsOf('ab ac cd ab', 2.5), seed, false), 4);
+test('concurrent payments that fit together are all signed', async () => {
+  for (const seed of SEEDS)
+    assert.equal(await run([...'abcd'], paymentsOf('ab ac cd ab', 2.5), seed, false), 4);
 });
