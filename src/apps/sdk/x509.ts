@@ -8,13 +8,16 @@ import { MpcError } from '../../core/errors.js';
 import { contentTypeOf, type X509ContentType } from '../../policy/content/x509/forms.js';
 import type { Key } from './connect.js';
 
+/** Node.js knows usages that the DOM does not. With only these two, a key has the type of either. */
+type SignatureKey = Omit<webcrypto.CryptoKey, 'usages'> & { readonly usages: ('sign' | 'verify')[] };
+
 export interface CertificateKeys {
   /**
    * The key pair. Pass it to a generator of `@peculiar/x509` as the option `keys`, or pass its `privateKey`
    * as the option `signingKey`. The private key is only a placeholder. It works only together with the
    * provider {@link CertificateKeys.crypto}.
    */
-  readonly keys: webcrypto.CryptoKeyPair;
+  readonly keys: { readonly publicKey: SignatureKey; readonly privateKey: SignatureKey };
   /**
    * The Web Crypto provider. Pass it as the last argument to the generators of `@peculiar/x509`, such as
    * `X509CertificateGenerator.create`. It signs through the daemon, and leaves all other operations to
@@ -40,7 +43,7 @@ export async function certificateKeysOf(key: Key): Promise<CertificateKeys> {
   const privateKey = { type: 'private', extractable: false, algorithm: ALGORITHM, usages: ['sign'] } as const;
   signers.set(privateKey, key);
   return {
-    keys: { publicKey, privateKey: privateKey as unknown as webcrypto.CryptoKey },
+    keys: { publicKey: publicKey as SignatureKey, privateKey: privateKey as unknown as SignatureKey },
     crypto: delegate(webcrypto, { subtle: delegate(subtle, { sign }) }),
   };
 }

@@ -10,6 +10,7 @@ import { either } from '../../support/torture.js';
 
 const PROGRAM = `
 import 'reflect-metadata';
+// @ts-ignore This library has no types for CommonJS under node16.
 import * as x509 from '@peculiar/x509';
 // @ts-ignore This library has no types for CommonJS under node16.
 import { Psbt } from 'bitcoinjs-lib';

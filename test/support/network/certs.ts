@@ -133,7 +133,7 @@ export class TestAuthority {
       usage === 'client' ? ExtendedKeyUsage.clientAuth : ExtendedKeyUsage.serverAuth,
     );
     const certificate = await X509CertificateGenerator.create({
-      subject: `CN=${options.commonName ?? names[0] ?? 'nobody'}`,
+      subject: [{ CN: [options.commonName ?? names[0] ?? 'nobody'] }],
       issuer: this.#certificate.subject,
       publicKey: options.publicKey?.export({ type: 'spki', format: 'der' }) ?? keys.publicKey,
       signingKey: this.#privateKey,
