@@ -53,6 +53,9 @@ test('a folder that goes away at any message lets no refresh be confirmed withou
 test("a share from a peer's folder signs once its operator has confirmed the attributes", () =>
   assertNothingNew(7_000_064));
 
+test("old backups can be pruned if a holder's new one is only in the copy of a peer's folder", () =>
+  assertNothingNew(730_436));
+
 const SEEDS = either(3, 100);
 
 test(`${SEEDS} seeds about backups show no violation`, async () => {

@@ -16,8 +16,11 @@ import type { Site } from './site.js';
 
 const copyOf = ({ backupFolder }: Site): string => `${backupFolder}.copy`;
 
+/** Includes the subfolders, in which a party keeps copies for its peers. */
 const backupNames = (folder: string): string[] =>
-  existsSync(folder) ? readdirSync(folder).filter((name) => name.endsWith('.backup')) : [];
+  existsSync(folder)
+    ? readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.backup'))
+    : [];
 
 const subjectsIn = (folder: string): Map<string, BackupSubject> =>
   new Map(backupNames(folder).map((name) => [name, readBackup(join(folder, name)).subject]));
@@ -55,7 +58,7 @@ export async function pruneBackups(cluster: Cluster, site: Site): Promise<void> 
         equalBytes(later.keyId, keyId) &&
         later.epoch > epoch &&
         isSatisfied(later.policy, new Set(ownersIn(copied, later))) &&
-        (!later.parties.includes(party) || ownersIn(remaining, later).length > 0),
+        (!later.parties.includes(party) || ownersIn(remaining, later).includes(party)),
     );
     cluster.note({ type: 'pruned', party, epoch, isReplaced });
   }
