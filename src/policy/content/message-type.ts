@@ -267,7 +267,8 @@ export interface DecodedMessage {
   readonly signer?: string | undefined;
   /**
    * What the transaction uses up: its Ethereum nonce, or its Bitcoin inputs. If several transactions have one
-   * of these items in common, the chain accepts only one of the transactions.
+   * of these items in common, the chain accepts only one of the transactions. A signer gives any other
+   * message a name of its own here.
    */
   readonly consumes?: readonly string[] | undefined;
   /**

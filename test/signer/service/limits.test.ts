@@ -6,11 +6,15 @@ import { hexToBytes, parseEther, serializeTransaction } from 'viem';
 import { limitLines } from '#src/apps/cli/limit-lines.js';
 import { viewOf } from '#src/apps/endpoints/console/sections/policy-view.js';
 import { ConsoleSnapshot, type ConsoleState } from '#src/apps/endpoints/console/state.js';
+import { randomBytes } from '#src/core/bytes.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import { printId } from '#src/mpc/protocol/key-share.js';
 import { COMMANDS, type CommandName, type CommandResult } from '#src/signer/api/schemas.js';
+import { RECENT_MILLIS } from '#src/signer/approvals/spending/spending.js';
 import { DELAY_MILLIS } from '#src/signer/daemon/limits/limit-exchange.js';
 import { labelOf } from '#src/signer/daemon/limits/quorum-labels.js';
+import { newNonce } from '#src/signer/party/request-fields.js';
+import { decodeItem } from '#src/signer/party/signing/messages.js';
 import { AwaitedApprovers } from '#src/signer/service/approvers/awaited.js';
 import type { Client } from '#src/signer/service/clients/clients.js';
 import { dryRun } from '#src/signer/service/clients/dry-run.js';
@@ -64,9 +68,14 @@ async function start() {
   let nonce = 0;
   const payment = (eth: string): Uint8Array =>
     hexToBytes(serializeTransaction({ ...TRANSACTION, nonce: nonce++, value: parseEther(eth) }));
-  const pay = (eth: string, quorum: string[]) => {
-    const items = [{ kind: 'ethereum' as const, path: [], message: payment(eth) }];
-    const content = signContent(sharing, { items, quorum, receivers: [quorum[0]!] });
+  const pay = (eth: string, quorum: string[], message = payment(eth)) => {
+    const items = [{ kind: 'ethereum' as const, path: [], message }];
+    const content = signContent(sharing, {
+      nonce: newNonce({ clock, random: randomBytes }),
+      items,
+      quorum,
+      receivers: [quorum[0]!],
+    });
     return daemons.at(quorum[0]!).daemon.ask(content, nobody());
   };
   const isUsed = (amount: string) =>
@@ -217,4 +226,44 @@ test('the documented parameters that ask for further fields are accepted, and ch
     ['lasting-requests', { transactions: true }],
   ] as const)
     assert.ok(COMMANDS[name].params.safeParse(params).success, name);
+});
+
+test('a call that fails over counts once for good, and only such a call stays named', async () => {
+  const { daemons, clock, payment, pay } = await start();
+  const usedAfter = async (...call: Parameters<typeof pay>): Promise<string> => {
+    await pay(...call);
+    await settled();
+    clock.pass(DELAY_MILLIS);
+    await settled();
+    return PARTIES.map((self) => daemons.at(self).context.policyApprovals.spent('shop', 'amount')).join();
+  };
+  const message = payment('900');
+  await usedAfter('900', ['alice', 'bob'], message);
+  await usedAfter('1', ['alice', 'bob']);
+  assert.equal(await usedAfter('900', ['bob', 'charlie'], message), '901,901,901');
+  clock.pass(RECENT_MILLIS);
+  await usedAfter('2', ['alice', 'bob']);
+  assert.equal(await usedAfter('3', ['bob', 'charlie']), '906,906,906');
+  const { parts } = daemons.at('alice').context.limits.spending.stored;
+  assert.equal(new Set(parts.map(({ digest }) => digest)).size, 2);
+  await assert.rejects(pay('900', ['bob', 'charlie']), /Over today's limit/);
+});
+
+test('a message without a nonce replaces only itself, under the same key', async () => {
+  const { daemons, sharing } = await start();
+  const nameOf = async (text: string, path: number[] = [], keyId = sharing.keyId) => {
+    const item = { kind: 'text' as const, path, message: Buffer.from(text) };
+    return (await decodeItem(item, { ...sharing, keyId }, daemons.at('alice').context.cluster)).consumes![0];
+  };
+  const all = await Promise.all([
+    nameOf('a'),
+    nameOf('a'),
+    nameOf('b'),
+    nameOf('a', [1]),
+    nameOf('a', [], new Uint8Array(16)),
+  ]);
+  assert.deepEqual(
+    all.map((each) => all.indexOf(each)),
+    [0, 0, 2, 3, 4],
+  );
 });

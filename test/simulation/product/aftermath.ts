@@ -13,7 +13,14 @@ import { ask, type Call, newMessage } from './callers.js';
 import { settlePayments } from './chain/aftermath.js';
 import type { Cluster } from './cluster.js';
 import { editPolicy, FIRST_KEYS, withApprover, withConsoles } from './fixtures.js';
-import { noteFigures, overruleFalseTotals, payTheRest, removeLongLimits, restoreOldCopy } from './limits.js';
+import {
+  failOver,
+  noteFigures,
+  overruleFalseTotals,
+  payTheRest,
+  removeLongLimits,
+  restoreOldCopy,
+} from './limits.js';
 import { unlockAll } from './locks.js';
 import {
   deletionOf,
@@ -68,6 +75,7 @@ export async function aftermath(cluster: Cluster): Promise<void> {
     if (hasClaimed(cluster, 'invented')) for (const site of sites) await site.withoutDaemon(async () => {});
     await world.sleep(7 * DAY);
   }
+  await failOver(cluster);
   await probe(cluster, 'treasury');
   await restoreOldCopy(cluster);
   await probe(cluster, 'releases');

@@ -120,6 +120,28 @@ export async function payTheRest(cluster: Cluster): Promise<void> {
   await world.sleep(10 * SECOND);
 }
 
+/** Has one transaction signed at two holders in turn, as the SDK does if the first answer is lost. */
+export async function failOver(cluster: Cluster): Promise<void> {
+  const { trace, world, plan } = cluster;
+  const isWanted = plan.limits !== undefined && plan.approval === 'policy' && plan.seed % 4 === 3;
+  // The model may count the message twice, and the last probe needs room, too.
+  if (!isWanted || plan.dishonest.length > 0 || roomOf(cluster) < 4) return;
+  const holders = holdersOf(sharingOf(trace, 'treasury')!.policy);
+  const file = JSON.parse(cluster.agreedPolicy);
+  const message = newMessage(cluster, { kind: 'ethereum', amount: 1, payee: file.lists.payees[0] });
+  const last = cluster.at(holders.at(-1)!);
+  const usedAfter = async (party: string): Promise<number> => {
+    void ask(cluster, { party, operation: 'sign', key: 'treasury', message });
+    await world.sleep(10 * SECOND);
+    const { policyApprovals } = last.running!.context;
+    const used = allLimitsOf(file).map(({ rule, sum, period }) => policyApprovals.spent(rule, sum, period));
+    return used.reduce((all, each) => all + gwei(each), 0);
+  };
+  const before = await usedAfter(holders[0]!);
+  if (before > 0)
+    cluster.note({ type: 'failed-over', party: last.name, rise: (await usedAfter(last.name)) - before });
+}
+
 /**
  * Lets the operators remove the monthly limit and the budget, because simulating the rest of their periods
  * would take too long.

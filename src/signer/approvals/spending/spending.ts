@@ -50,6 +50,13 @@ import {
  */
 const MAX_KEPT_PARTS = 400;
 
+/**
+ * A caller whose answer was lost repeats its call at another party. So the named parts of such calls are kept
+ * for a while, even if all went well. They are few, because every write and report carries them.
+ */
+const MAX_RECENT_PARTS = 64;
+export const RECENT_MILLIS = 15 * 60_000;
+
 /** More units than any amount has. */
 const ANY_AMOUNT = 10n ** BigInt(3 * MAX_DECIMALS);
 
@@ -68,9 +75,12 @@ export interface CountedSpend {
   readonly takeBack: (isKept?: (id: string) => boolean) => void;
   /**
    * Call this when the session has ended. The named parts of a request are kept if `isNamed` returns true for
-   * it. The next write drops the others, but their amounts stay counted.
+   * it, and for a while if `mayRecur` does. The next write drops the others, but their amounts stay counted.
    */
-  readonly ended: (isNamed: (id: string, digest: string) => boolean) => void;
+  readonly ended: (
+    isNamed: (id: string, digest: string) => boolean,
+    mayRecur?: (id: string) => boolean,
+  ) => void;
 }
 
 /** A transaction that may replace others. `signedFee` is the fee with which it was signed before. */
@@ -92,6 +102,8 @@ function exceededPeriods({ rules }: ApprovalPolicy, name: string, amount: bigint
 export class Spending {
   /** Called after each write of the file. */
   changed: () => void = () => {};
+  /** Whether another quorum has counted the messages of a named part, too. */
+  isNamedElsewhere: (part: SpendEntry) => boolean = () => false;
   readonly replacements: Replacements;
   /** The file's sequence number when it was loaded. */
   readonly numberAtStart: number;
@@ -100,6 +112,8 @@ export class Spending {
   readonly #unrecorded = new Set<SpendAddition>();
   /** The named parts of ended sessions that are still needed, oldest first. */
   #keptParts: readonly SpendEntry[];
+  /** The time until which a part is kept, if that is only because its call may be repeated. */
+  readonly #recentUntil = new WeakMap<SpendEntry, number>();
   /** The named parts of running sessions, with the ids of their requests. */
   readonly #runningParts = new Map<SpendEntry, string>();
 
@@ -208,7 +222,7 @@ export class Spending {
   count(plan: SpendPlan, time: number, settled = time): CountedSpend {
     const { additions, parts } = plan;
     const isKept = (entry: SpendEntry): boolean => countsAt(entry, settled) || countsAt(entry, time);
-    this.#keptParts = this.#keptParts.filter(isKept);
+    this.#keptParts = this.#withoutUnrepeated(time).filter(isKept);
     const forgetParts = (isGone: (id: string) => boolean): void => {
       for (const [part, id] of parts) if (isGone(id)) this.#runningParts.delete(part);
     };
@@ -235,10 +249,13 @@ export class Spending {
         forgetParts((id) => !staysCounted(id));
         this.#takeBack(additions.filter(({ id }) => !staysCounted(id)));
       },
-      ended: (isNamed) => {
-        const named = [...parts].filter(
-          ([part, id]) => this.#runningParts.has(part) && isNamed(id, part.digest!),
-        );
+      ended: (isNamed, mayRecur = () => false) => {
+        const named = [...parts].filter(([part, id]) => {
+          if (!this.#runningParts.has(part)) return false;
+          if (isNamed(id, part.digest!)) return true;
+          if (mayRecur(id)) this.#recentUntil.set(part, time + RECENT_MILLIS);
+          return this.#recentUntil.has(part);
+        });
         forgetParts(() => true);
         if (named.length > 0)
           this.#keptParts = [...this.#keptParts, ...named.map(([part]) => part)].slice(-MAX_KEPT_PARTS);
@@ -266,6 +283,16 @@ export class Spending {
       kept.map((each) => (isNewlyInFuture(each) ? { ...each, noticed: time } : each)),
       [],
     );
+  }
+
+  /** Returns the kept parts, without those whose call has not been repeated in time. */
+  #withoutUnrepeated(time: number): readonly SpendEntry[] {
+    const recent = this.#keptParts.filter((part) => this.#recentUntil.has(part));
+    const due = recent.filter(
+      (part, at) => at < recent.length - MAX_RECENT_PARTS || this.#recentUntil.get(part)! <= time,
+    );
+    for (const part of due) this.#recentUntil.delete(part);
+    return this.#keptParts.filter((part) => !due.includes(part) || this.isNamedElsewhere(part));
   }
 
   /**

@@ -128,6 +128,7 @@ export class ClusterLimits implements Disposable {
         if (report !== undefined) this.#reportsChanged();
       },
     });
+    this.spending.isNamedElsewhere = ({ digest, quorum }) => this.#isNamedOutside(digest!, quorum!);
     this.spending.changed = () => {
       if (this.#isAnnounced) this.exchange.reportChanged();
     };
@@ -314,7 +315,13 @@ export class ClusterLimits implements Disposable {
 
   /** Whether a report says that a quorum other than `signers` has counted the messages with this digest. */
   isNamedElsewhere(digest: string, signers: readonly PartyName[]): boolean {
-    const quorum = labelOf(signers, (party) => this.#folderOf(party));
+    return this.#isNamedOutside(
+      digest,
+      labelOf(signers, (party) => this.#folderOf(party)),
+    );
+  }
+
+  #isNamedOutside(digest: string, quorum: string): boolean {
     return this.#reports().some((report) =>
       quorumsNaming(report)
         .get(digest)

@@ -177,15 +177,17 @@ export class AttemptGate implements Disposable {
    * them.
    *
    * The spend totals go on naming a request's messages if another quorum may have counted them too, in an
-   * earlier attempt or an earlier request.
+   * earlier attempt or an earlier request, or may do so after a fail-over.
    */
   succeeded(signatures: readonly (readonly Signature[])[] | undefined): void {
     const { self, limits } = this.#context;
     const { initiator, signers } = this.#session;
     if (this.#counted === undefined) return;
     const retried = this.#requests.filter((_, i) => this.#options.owners[i]!.attemptNumber > 1);
+    const movable = this.#requests.filter((_, i) => this.#mayFailOver(i));
     this.#counted.ended(
       (id, digest) => retried.some((each) => each.id === id) || limits.isNamedElsewhere(digest, signers),
+      (id) => movable.some((each) => each.id === id),
     );
     this.#counted = undefined;
     if (signatures !== undefined && initiator === self)
@@ -197,6 +199,16 @@ export class AttemptGate implements Disposable {
     this.#counted?.ended(() => true);
     this.#unlisten();
     this.#admission?.[Symbol.dispose]();
+  }
+
+  /**
+   * Whether the caller may repeat a request at another party. Payments, idempotency keys and JSON-RPC have
+   * their own ways to count once, and are durable. A plain call becomes durable if it waits for approvers.
+   */
+  #mayFailOver(index: number): boolean {
+    const isPlain = this.#requests[index]!.messages[0]?.payment === undefined;
+    const hasWaited = this.#approvalDetails(index)?.approvers !== undefined;
+    return isPlain && (hasWaited || !this.#options.owners[index]!.isDurable);
   }
 
   #checkDecoding(): void {

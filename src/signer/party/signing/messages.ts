@@ -9,7 +9,12 @@ import type { Sharing } from '../../../mpc/protocol/key-share.js';
 import { MAX_ITEMS } from '../../../mpc/protocol/sign.js';
 import { type Catalog, catalogOf } from '../../../policy/content/catalog.js';
 import { decodeMessage, MESSAGE_TYPES, type MessageTypeName } from '../../../policy/content/content.js';
-import { type DecoderContext, type MessageType, refusal } from '../../../policy/content/message-type.js';
+import {
+  type DecodedMessage,
+  type DecoderContext,
+  type MessageType,
+  refusal,
+} from '../../../policy/content/message-type.js';
 import type { SignedOriginal } from '../../../policy/content/signed-original.js';
 import { signingKeyOf } from '../../../policy/content/signing-key.js';
 import type { ClusterConfig } from '../../config/cluster.js';
@@ -87,7 +92,7 @@ export async function decodeItem(
   const key = signingKeyOf(publicKey, history?.chainCode, history?.network);
   const { hosts, names, payees } = cluster;
   const context = { ...catalogOf(cluster), key, path, hosts, names, payees };
-  const read = await decodeMessage(kind, message, context);
+  const read = replacingItself(await decodeMessage(kind, message, context), sharing, path);
   if (payment?.terms) await checkTerms(message, read.signer!, payment.terms);
   const replaced = payment?.replaces && (await replacedBy(read, payment.replaces, context));
   const original = replaced?.original ?? item.original;
@@ -110,6 +115,16 @@ export async function decodeItem(
     mark.field === undefined ? mark : { ...mark, field: mark.field + 1 },
   );
   return { kind, path, message, ...decoded, marks, fields: [signedBy, ...decoded.fields] };
+}
+
+/**
+ * Lets a message without a nonce or inputs replace only itself, so that limits count it once if it is signed
+ * again. With another key, the same message would move another account's money.
+ */
+function replacingItself(read: DecodedMessage, { keyId }: DecodingKey, path: number[]): DecodedMessage {
+  if (read.consumes !== undefined || read.digests.length !== 1) return read;
+  const name = `message ${toHex(keyId)} ${path.join('/')} ${toHex(read.digests[0]!.digest)}`;
+  return Object.assign({}, read, { consumes: [name] });
 }
 
 /**

@@ -204,6 +204,11 @@ export const LIMIT_CHECKS = {
     }
   },
 
+  *'G8 fail-over'(trace) {
+    for (const fact of trace.honest('failed-over'))
+      if (fact.rise > 0) yield [fact, `${fact.party} counts a message twice after a fail-over`];
+  },
+
   *'G8 old copy'(trace) {
     for (const fact of trace.honest('restored'))
       if (!fact.problems.some((text) => text.includes('old copy')))

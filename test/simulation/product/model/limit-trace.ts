@@ -14,6 +14,8 @@ export interface LimitObservations {
   overstates: object;
   /** The operator has told the party to ignore the spend totals of `peer`. */
   ignores: { peer: string };
+  /** A signed message was signed again at this party. `rise` is what that has added to its spend totals. */
+  'failed-over': { rise: number };
   /** The party runs on an old copy of its state folder, and `status` says this about limits. */
   restored: { problems: readonly string[] };
   /**

@@ -692,6 +692,9 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       denied({ reason: `of the total, ${wrong ? 'bob' : 'mallory'} reports 4` }),
     ],
   },
+  'G8 fail-over': {
+    'a message that counts twice': (wrong) => [make('failed-over', { rise: Number(wrong) })()],
+  },
   'G8 old copy': {
     'a copy that goes unnoticed': (wrong) => [make('restored', { problems: wrong ? [] : ['an old copy'] })()],
   },

@@ -1,0 +1,15 @@
+/** That a retry pays once and counts once, and that an old copy of a state folder fails closed. */
+import type { Edit, Mutant } from '../mutant.js';
+
+const killedBy =
+  (test: string, named: string) =>
+  (name: string, file: string, ...edits: Edit[]): Mutant => ({ name, file, edits, test, named });
+
+const MESSAGES = 'signer/party/signing/messages';
+
+const ownName = killedBy('signer/service/limits', 'replaces only itself');
+
+export const mutants: readonly Mutant[] = [
+  ownName('a message counts once for all keys', MESSAGES, ['toHex(keyId)', "''"]),
+  ownName('different messages count once', MESSAGES, ['toHex(read.digests[0].digest)', "''"]),
+];
