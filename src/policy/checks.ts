@@ -307,6 +307,9 @@ function* fieldCombinationProblems(rule: Rule, field: string): Generator<ConfigP
       what: `${field}.feesPerFile requires an Ethereum chain`,
       hint: 'add its chain, such as 1, or remove the field: Bitcoin and Solana have no payment files',
     };
+  const limited = rule.any?.find((name) => rule[name] !== undefined);
+  if (limited !== undefined)
+    yield { what: `${field} has ${limited}, and lists it in any`, hint: 'remove one of the two' };
   if (rule.wildcards !== undefined && rule.names === undefined)
     yield { what: `${field}.wildcards requires names`, hint: 'add the names, such as "*.example.com"' };
   const called =

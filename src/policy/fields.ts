@@ -72,6 +72,21 @@ export const text = z.string().min(1).max(1000);
 export const oneOf = <T extends z.ZodType<string>>(item: T, maxItems = 1000) =>
   z.preprocess((value) => (typeof value === 'string' ? [value] : value), z.array(item).min(1).max(maxItems));
 
+/** The fields of a rule that do not allow anything if they are omitted. See rules/defaults.ts. */
+export const DEFAULTED_FIELDS = [
+  'asset',
+  'function',
+  'value',
+  'fee',
+  'names',
+  'subject',
+  'user',
+  'days',
+  'extensions',
+  'statuses',
+] as const;
+export type DefaultedField = (typeof DEFAULTED_FIELDS)[number];
+
 export const timeZone = textField(isZone, 'is not a time zone', 'write for example "Europe/Zurich" or "UTC"');
 
 export const hoursSchema = z.strictObject({

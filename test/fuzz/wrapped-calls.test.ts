@@ -117,7 +117,7 @@ test('two wrapped transactions that differ in any byte never have the same field
   assert.ok(seen.size > 100, `only ${seen.size} transactions were read`);
 });
 
-test('a mutated call has the same risk flags in a SafeTx as in execTransaction, and none at an unlisted Safe', async () => {
+test('a mutated call has the same risk flags in a SafeTx as in execTransaction, and only one at an unlisted Safe', async () => {
   const inner = [multiSend(usdc(1n), addOwner(), multiSend(ether(1n))), usdc(1n), ...HONEST];
   const sents = fc
     .constantFrom(...inner)
@@ -135,7 +135,7 @@ test('a mutated call has the same risk flags in a SafeTx as in execTransaction, 
         assert.ok(signed.riskFlags?.includes('unread-bytes'));
       for (const name of sentByKey?.riskFlags ?? [])
         assert.ok(name === 'calls' || signed?.riskFlags?.includes(name));
-      assert.equal((await readTyped(safeTx(sent), without(SAFE))).riskFlags, undefined);
+      assert.deepEqual((await readTyped(safeTx(sent), without(SAFE))).riskFlags, ['unlisted-accounts']);
     }),
     cases(100),
   );

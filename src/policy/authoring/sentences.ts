@@ -10,7 +10,7 @@ import { chainText } from '../content/ethereum/assets.js';
 import { countOf } from '../content/message-type.js';
 import { listingText, shownName } from '../content/names.js';
 import type { RiskFlag } from '../content/risk-flags.js';
-import type { Hours } from '../fields.js';
+import type { DefaultedField, Hours } from '../fields.js';
 import type { RuleOperation } from '../operations.js';
 import type { ApprovalPolicy, Budget, Rule } from '../policy.js';
 import { unitOfBudget } from '../rules/budgets.js';
@@ -58,7 +58,23 @@ const HIGH_RISK_WORDS = {
   'key-headers': 'JWTs that say where to fetch their key',
   'unbound-logins': 'SSH logins that name no server',
   'durable-nonces': 'Solana transactions that never expire',
+  'unspendable-recipients': 'recipients that cannot spend what they get',
+  'far-change': 'Bitcoin change that the wallet may never find',
+  'unlisted-accounts': 'anything that an unlisted Safe or smart account can do',
 } satisfies Record<RiskFlag, string>;
+
+const ANY_WORDS = {
+  function: 'any function, including allowances',
+  value: 'any amount of attached coin',
+  fee: 'any fee',
+  asset: 'payments and other messages beside new contracts',
+  names: 'certificates for any name',
+  subject: 'JWTs for any subject',
+  user: 'SSH logins as any user',
+  days: 'any lifetime',
+  extensions: 'port forwarding beside the forced command',
+  statuses: 'CRLs and OCSP responses',
+} satisfies Record<DefaultedField, string>;
 
 const DAYS = {
   mon: 'Monday',
@@ -158,6 +174,7 @@ const WIDENING = {
     names.length === 0
       ? 'messages that meet these conditions only when fully decoded, such as calls inside a batch'
       : joined(names.map((name) => `${HIGH_RISK_WORDS[name]} (${name})`)),
+  any: (fields) => joined(fields.map((field) => ANY_WORDS[field])),
   ca: () => 'certificates that make their holder a CA',
   weakKey: () => 'certificates for weak keys',
   wildcards: () => 'certificates for wildcards',

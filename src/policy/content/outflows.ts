@@ -8,6 +8,7 @@ import { decimal, MAX_DECIMALS, sumOf, unitsOf } from './amount.js';
 import { marked, unmarked } from './marks.js';
 import type { DecodedMessage, DisplayField } from './message-type.js';
 import { labelled } from './names.js';
+import type { RiskFlag } from './risk-flags.js';
 
 export interface Recipient {
   readonly address: string;
@@ -126,11 +127,23 @@ export function feeWarning(fee: bigint, paid: bigint, coin: string, decimals: nu
 /** The high fees in coins that are worth so little that 0.1 of them is an ordinary fee, or no loss. */
 const HIGH_FEES = new Map(Object.entries({ POL: '10', MATIC: '10', CELO: '10', AVAX: '1', XDAI: '1' }));
 
+/** Returns the fee, in whole coins, that is high whatever the transaction pays. */
+export const highFeeIn = (coin: string): string => HIGH_FEES.get(coin) ?? '0.1';
+
+/** On Bitcoin, a fee above this many satoshis is high whatever the transaction pays. */
+export const HIGH_BITCOIN_FEE = 1_000_000n;
+
+/** Returns the risk flags of some outflows. */
+export const lossFlags = (outflows: readonly Outflow[]): RiskFlag[] =>
+  outflows.some(({ to, amount }) => to.loss !== undefined && amount !== '0')
+    ? ['unspendable-recipients']
+    : [];
+
 export const warningFields = (warning: string | undefined): DisplayField[] =>
   warning === undefined ? [] : [{ name: 'warning', value: warning }];
 
 export function lowestHighFee(paid: bigint, coin: string, decimals: number): bigint {
-  const high = unitsOf(HIGH_FEES.get(coin) ?? '0.1') / 10n ** BigInt(MAX_DECIMALS - decimals);
+  const high = unitsOf(highFeeIn(coin)) / 10n ** BigInt(MAX_DECIMALS - decimals);
   if (paid === 0n || paid >= high) return high;
   return paid < high / 10n ? high / 10n : paid + 1n;
 }

@@ -25,6 +25,10 @@ export const RISK_FLAGS = {
     'a JWT that tells the verifier where to fetch the key (`jku`, `x5u`), or an ACME request (`url`)',
   'unbound-logins': 'an SSH login that does not name its server',
   'durable-nonces': 'a Solana transaction that never expires',
+  'unspendable-recipients':
+    "a payment to an address that cannot spend it, such as a burn address or a token's contract",
+  'far-change': "Bitcoin change far beyond the inputs' addresses, where the wallet may never look",
+  'unlisted-accounts': 'a signature for an unlisted Safe or EntryPoint, whose calls no rule can judge',
 } as const;
 
 export type RiskFlag = keyof typeof RISK_FLAGS;

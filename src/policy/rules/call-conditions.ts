@@ -107,7 +107,9 @@ export const calledFunction = {
   ...condition({
     schema: oneOf(functionName)
       .optional()
-      .describe('`transfer`, `transferFrom`, `approve` or `permit`; with `allow`, any function name'),
+      .describe(
+        '`transfer`, `transferFrom`, `approve` or `permit`; with `allow`, any function name. [Default](#defaults) in a rule for an asset: `transfer`',
+      ),
     refusals: (wanted, judged) =>
       ofEach(judged, ({ facts }) => mustBeOne('function', facts.function, wanted)),
     covers: coversTexts,

@@ -10,7 +10,7 @@ import { hasWrongChecksum } from '../content/checksums.js';
 import type { DecodedFields } from '../content/message-type.js';
 import { holdEndText } from '../content/names.js';
 import { ANY_PURPOSE, purposeName, TLS_PURPOSES } from '../content/x509/purposes.js';
-import type { Hours } from '../fields.js';
+import type { DefaultedField, Hours } from '../fields.js';
 import { NamePatterns } from './name-patterns.js';
 
 /** The named lists of an approval policy, or its named groups of approvers. */
@@ -33,9 +33,13 @@ const copiesAt = memoized((now: Date) =>
 
 /**
  * Why a condition is not met. A reason that other code must recognise has a tag: the value is refused only
- * because of its `hold`, or the request has no such value (`omission`).
+ * because of its `hold`, the request has no such value (`omission`), or it exceeds the `default` of a field
+ * that the rule omits.
  */
-export type Refusal = string | { readonly is: 'hold' | 'omission'; readonly reason: string };
+export type Refusal =
+  | string
+  | { readonly is: 'hold' | 'omission'; readonly reason: string }
+  | { readonly is: 'default'; readonly field: DefaultedField; readonly reason: string };
 
 export const refusalText = (refusal: Refusal): string =>
   typeof refusal === 'string' ? refusal : refusal.reason;

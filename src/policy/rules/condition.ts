@@ -7,6 +7,7 @@ import type { z } from 'zod';
 import type { PartyName } from '../../core/errors.js';
 import type { Catalog } from '../content/catalog.js';
 import type { DecodedFields } from '../content/message-type.js';
+import type { DefaultedField } from '../fields.js';
 import { oneOf, text } from '../fields.js';
 import type {
   PartTotals,
@@ -51,12 +52,21 @@ export interface RelatedRuleFields extends RuleViewFields {
   readonly approvals?: number;
   readonly kind?: readonly string[] | undefined;
   readonly type?: readonly string[] | undefined;
+  readonly any?: readonly DefaultedField[] | undefined;
+  readonly function?: readonly string[] | undefined;
+  readonly to?: readonly string[] | undefined;
+  readonly codeHash?: readonly string[] | undefined;
+  readonly value?: string | undefined;
   readonly fee?: string | undefined;
+  readonly feesPerDay?: string | undefined;
   readonly feesPerFile?: string | undefined;
   readonly monthZone?: string | undefined;
   readonly days?: number | undefined;
   readonly minutes?: number | undefined;
   readonly names?: readonly string[] | undefined;
+  readonly subject?: readonly string[] | undefined;
+  readonly user?: readonly string[] | undefined;
+  readonly statuses?: readonly string[] | undefined;
   readonly domain?: readonly string[] | undefined;
   readonly criticalOptions?: readonly string[] | undefined;
   readonly forceCommand?: readonly string[] | undefined;

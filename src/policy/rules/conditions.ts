@@ -43,6 +43,7 @@ import {
   oneText,
   type RuleCondition,
 } from './condition.js';
+import { any } from './defaults.js';
 import { claimedHost, host } from './host-conditions.js';
 import { messageKind } from './kind-condition.js';
 import { days, minutes } from './lifetimes.js';
@@ -104,6 +105,7 @@ export type ContentConditions = {
   | 'kind'
   | 'path'
   | 'allow'
+  | 'any'
   | 'perDay'
   | 'perMonth'
   | 'monthZone'
@@ -327,6 +329,8 @@ export const CONTENT_CONDITIONS = {
     ...allTexts('audience', 'audience', 'allowlist for the `aud` claim of a JWT'),
     narrowsUse: true,
   },
+  // The defaults come last, so that a denial begins with what the rule itself says.
+  any,
 } satisfies ContentConditions;
 
 type ConditionTable = Readonly<Record<string, RuleCondition<unknown>>>;

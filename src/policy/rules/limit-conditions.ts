@@ -65,7 +65,11 @@ export const maxFee = {
   fact: 'fee' as const,
   example: amount.optional(),
   ...condition({
-    schema: amount.optional().describe("maximum fee per request, in the chain's native coin"),
+    schema: amount
+      .optional()
+      .describe(
+        "maximum fee per request, in the chain's native coin. [Default](#defaults): the level of a warning",
+      ),
     refusals: (limit, judged) =>
       hasFileLimit(judged)
         ? ofEach(judged, (part) => mustNotExceed('fee', limit, judged, () => feeOf(part)))
@@ -126,12 +130,17 @@ export const attachedCoin = {
     schema: amount
       .optional()
       .describe(
-        'maximum amount of native coin that one request may attach to its calls. Default in a rule for a token: none',
+        'maximum amount of native coin that one request may attach to its calls. [Default](#defaults) in a rule for a token, contract or function: none',
       ),
     *refusals(limit, judged) {
       const { rule } = judged;
       yield* mustNotExceed('value', limit, judged);
-      if (limit === undefined && rule.asset !== undefined && !isForCoin(rule, judged))
+      if (
+        limit === undefined &&
+        rule.asset !== undefined &&
+        !isForCoin(rule, judged) &&
+        !rule.any?.includes('value')
+      )
         yield* ofEach(judged, ({ facts }) =>
           facts.asset === rule.asset && hasCoin(facts)
             ? [`the call has coin attached beside ${rule.asset}, and the rule has no value`]
@@ -140,7 +149,9 @@ export const attachedCoin = {
     },
     covers: (wide, narrow, rules) =>
       wide === undefined
-        ? narrow === undefined || rules.wide.asset === undefined
+        ? rules.wide.asset === undefined ||
+          rules.wide.any?.includes('value') === true ||
+          (narrow === undefined && !rules.narrow.any?.includes('value'))
         : coversAmount(wide, narrow),
   }),
 };

@@ -5,7 +5,10 @@ import { LIMIT_FIELDS } from '../spending/limits.js';
 import { asAddress, meansOwn, type NamedLists, OWN, type ValueComparison, valuesOf } from './comparisons.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
 
-const ROWS = [...REQUEST_ROWS, ...CONTENT_ROWS].filter(({ field }) => !LIMIT_FIELDS.includes(field));
+/** The defaults are left out: a rule for the staff with a high `fee` is narrower than one for all. */
+const ROWS = [...REQUEST_ROWS, ...CONTENT_ROWS].filter(
+  ({ field }) => field !== 'any' && !LIMIT_FIELDS.includes(field),
+);
 const SUBJECT_ROWS = ROWS.filter(({ field }) => !['amount', 'fee', 'feesPerFile', 'value'].includes(field));
 
 const asText: ValueComparison = { ...asAddress, allowed: asAddress.forms };

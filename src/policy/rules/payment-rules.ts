@@ -1,6 +1,7 @@
 import { memoized } from '../../core/memoized.js';
 import { unitsOf } from '../content/amount.js';
 import type { Rule } from '../policy.js';
+import { anyWith } from './defaults.js';
 
 /**
  * A payment request is judged without hours, and without limits per day or month. Those judge each signing,
@@ -18,6 +19,7 @@ export const withoutLimits = memoized(
     perDay: undefined,
     perMonth: undefined,
     feesPerDay: undefined,
+    any: rule.feesPerDay === undefined ? rule.any : anyWith(rule, 'fee'),
   }),
 );
 
@@ -68,6 +70,7 @@ export function forReplacement(
   const kept = { name, operation, from, client, key, hours, path, chain, fee, feesPerDay, ca: false };
   return {
     ...(isCancellation ? kept : conditions),
+    any: value === undefined ? rule.any : anyWith(rule, 'value'),
     ...(isApproved ? { approvals: 0 } : { approvals, of, including, excludeSender, consoles }),
   };
 }

@@ -191,12 +191,17 @@ export interface RuleExplanation {
 export function explain({ contract, to }: Rule, refusals: Iterable<ConditionFailure>): RuleExplanation {
   const failures = new Map<string, ConditionFailure>();
   const fields = new Set<ConditionFailure['field']>();
+  let exceedsDefault = false;
   for (const refusal of refusals) {
     const isHold = refusal.field === 'to' && refusal.is === 'hold';
     const failure: ConditionFailure = isHold ? { field: 'notBefore', reason: refusal.reason } : refusal;
     const { field, reason } = failure;
     if (LIMIT_FIELDS.has(field) && (fields.has('asset') || fields.has('chain'))) continue;
-    fields.add(field);
+    // The defaults of a rule for other requests explain nothing.
+    // A rule in which only they fail was meant for this request, so they weigh little.
+    if (failure.is !== 'default') fields.add(field);
+    else if (fields.isDisjointFrom(SUBJECT_FIELDS)) exceedsDefault = true;
+    else continue;
     if (!failures.has(reason) && failures.set(reason, failure).size === MAX_REASONS) break;
   }
   const namesCalledContract = contract !== undefined && !fields.has('contract');
@@ -205,7 +210,7 @@ export function explain({ contract, to }: Rule, refusals: Iterable<ConditionFail
     failures: [...failures.values()],
     distance: [...fields].reduce(
       (sum, field) => sum + weightOf(field, namesCalledContract, namesRecipient),
-      0,
+      exceedsDefault ? 1 / 4 : 0,
     ),
   };
 }

@@ -18,7 +18,7 @@ import {
 import { unlessEmpty } from '../../signer/service/unless-empty.js';
 import { NEW_ID_HINT, NO_PEOPLE_TEXT } from './asked.js';
 import { type CallTerms, planCall, requestsFor, rulesLeftOut } from './call-plan.js';
-import { currentFees, estimateGas, ifFailing, weiOf } from './fees.js';
+import { currentFees, estimateGas, ifFailing } from './fees.js';
 import { type Job, type Jobs, type Submitted, tagOf, unlessFailing } from './jobs.js';
 import type { Leading } from './leading.js';
 import { nodeOf, type PaymentParts } from './parts.js';
@@ -59,10 +59,10 @@ const isNew = ({ job }: JobRow): boolean => job.state.is === 'new';
 
 const mustAsk = ({ state }: Job): boolean => state.is === 'new' && state.mustAsk === true;
 
-const grantsOf = ({ ceilings, rule }: Piece<JobRow>): [Job, Grant][] =>
+const grantsOf = ({ ceilings, ruleFee }: Piece<JobRow>): [Job, Grant][] =>
   Array.from(ceilings, ([{ job, gas }, fees]) => [
     job,
-    { ceiling: String(gas * capOf(fees)), ruleFee: weiOf(rule?.fee) },
+    { ceiling: String(gas * capOf(fees)), ruleFee: ruleFee?.toString() },
   ]);
 
 export class Asking {

@@ -13,8 +13,9 @@ import type { ApprovalRequest } from '../../signer/daemon/approvals/approval-req
 import { reasonOf, whyNot } from '../../signer/daemon/approvals/refusal.js';
 import { originOf, type PaymentRef } from '../../signer/daemon/extension/claim.js';
 import { approvalRequest, type ValidRequest } from '../../signer/daemon/validate-request.js';
+import { feeOfRule } from './fees.js';
 import type { PaymentParts } from './parts.js';
-import { type Drafted, feeOfRule, type Sent } from './replacement-drafts.js';
+import type { Drafted, Sent } from './replacement-drafts.js';
 import { type Draft, isAllowed, requestFor, verdictOn } from './requests.js';
 import { areSigners, hasHook, signerOf, signersFor, signersOfRequest, signsUnasked } from './signers.js';
 
@@ -68,10 +69,10 @@ export async function coveringSigners(
 }
 
 /** Returns the `fee` of the rule under which this party has signed a payment, in wei. */
-export function storedRuleFee({ service }: PaymentParts, { order, binding }: Sent): bigint | undefined {
-  const { rows, policyApprovals } = service.context;
+export function storedRuleFee(parts: PaymentParts, { order, binding }: Sent): bigint | undefined {
+  const { rows, policyApprovals } = parts.service.context;
   const { rule } = rows.find(originOf(binding), order.id) ?? {};
-  return feeOfRule(rulesNamed(policyApprovals.file.policy?.rules ?? [], rule)[0]);
+  return feeOfRule(parts, rulesNamed(policyApprovals.file.policy?.rules ?? [], rule)[0], order.chain);
 }
 
 /**
@@ -101,7 +102,7 @@ async function judgeFor(
   quorum: readonly PartyName[] | undefined,
 ): Promise<Judged> {
   const { rows, policyApprovals } = parts.service.context;
-  const { key } = drafts[0]!.order;
+  const { key, chain } = drafts[0]!.order;
   const request = await requestFor(parts, drafts, { client, signers: quorum });
   const asked = covering ? approvalRequest(request) : withoutRows(approvalRequest(request));
   const basis = rows.basisOf(asked);
@@ -121,7 +122,7 @@ async function judgeFor(
       needsNobody &&
       (signers?.every((each) => decidesAlike(parts, each, isApproved)) ?? !hasHook(parts, key)),
     denial: refusal ?? (verdict?.is === 'deny' ? whyNot(verdict) : undefined),
-    ruleFee: feeOfRule(rule),
+    ruleFee: feeOfRule(parts, rule, chain),
     after: () =>
       verdict?.after().map((count) => (count.rule === rule?.name ? raiseOf(count, asked) : count)) ?? ahead,
   };

@@ -5,10 +5,13 @@ import { larger, MAX_DECIMALS, unitsOf } from '../../policy/content/amount.js';
 import { COIN_DECIMALS } from '../../policy/content/ethereum/assets.js';
 import { capOf, type TransactionContent, tipOf } from '../../policy/content/ethereum/transfer.js';
 import type { Fees } from '../../policy/content/ethereum/unsigned.js';
+import type { Rule } from '../../policy/policy.js';
+import { defaultFeeOf, hasDefault } from '../../policy/rules/defaults.js';
 import type { ChainNode } from '../ethereum/chain-node.js';
 import { asOutage, isVerdict } from '../ethereum/evm-errors.js';
 import { feesOf, type TransactionParams } from '../ethereum/fill.js';
 import { gasOf } from '../ethereum/gas.js';
+import type { PaymentParts } from './parts.js';
 
 /**
  * The highest price of gas that a transaction offers, in hundredths of the base fee. It pays only the base
@@ -81,6 +84,17 @@ export const within = (fees: Fees, gas: bigint, most: string | bigint | undefine
 
 export const weiOf = (amount: string | undefined, decimals = COIN_DECIMALS): string | undefined =>
   amount === undefined ? undefined : String(unitsOf(amount) / 10n ** BigInt(MAX_DECIMALS - decimals));
+
+/** Returns a rule's `fee` on a chain in wei, or the default that takes its place. */
+export function feeOfRule(
+  { service }: PaymentParts,
+  rule: Rule | undefined,
+  chain: number,
+): bigint | undefined {
+  const { policy } = service.context.policyApprovals.file;
+  const wei = weiOf(rule && policy && hasDefault(rule, 'fee') ? defaultFeeOf(chain, policy) : rule?.fee);
+  return wei === undefined ? undefined : BigInt(wei);
+}
 
 export interface FeeWishes {
   readonly maxFee?: string | undefined;

@@ -15,6 +15,7 @@ import { contentOf, tipOf } from '../../policy/content/ethereum/transfer.js';
 import type { Fees } from '../../policy/content/ethereum/unsigned.js';
 import { lowestHighFee } from '../../policy/content/outflows.js';
 import type { ApprovalPolicy, Rule } from '../../policy/policy.js';
+import { anyWith } from '../../policy/rules/defaults.js';
 import { withoutLimits } from '../../policy/rules/payment-rules.js';
 import { expectedRuleOf } from '../../policy/rules/rules.js';
 import { type SentBy, sendersOf } from '../../policy/rules/senders.js';
@@ -25,6 +26,7 @@ import { judgedSumOf, type Order } from '../../signer/daemon/extension/claim.js'
 import { approvalRequest } from '../../signer/daemon/validate-request.js';
 import {
   type FeeWishes,
+  feeOfRule,
   feesAt,
   feesLike,
   LOW_CAP,
@@ -67,6 +69,8 @@ export interface Piece<R extends Row> {
   readonly verdict: Verdict | undefined;
   /** The rule that is expected to allow it. */
   readonly rule: Rule | undefined;
+  /** The `fee` of that rule, or its default, in wei. */
+  readonly ruleFee: bigint | undefined;
   /** What the earlier pieces add to the spend totals. The verdict includes it. */
   readonly ahead: readonly SpendCount[];
   /** The fees with which each row reaches its ceiling. */
@@ -132,6 +136,7 @@ const withoutFees = memoized(
       fee: undefined,
       feesPerFile: undefined,
       feesPerDay: undefined,
+      any: anyWith(rule, 'fee'),
     })),
   }),
 );
@@ -214,12 +219,16 @@ export async function planPieces<R extends Row>(
       let ahead = counted;
       for (const [some, verdict] of cut(group, (each) => priced(each, ahead, under))) {
         const rule = verdict && expectedRuleOf(policy!, verdict.judgement);
+        const ruleFee = feeOfRule(parts, rule, some[0]!.order.chain);
         const gas = some.reduce((all, each) => all + each.gas, 0n);
         const ceilings = some.map((row) => {
           // If only the peers have rules, the ceiling is just the usual fee, because their rules may allow no
           // more.
           const isTight = verdict ? verdict.is === 'deny' : isBlind && row.maxFee === undefined;
-          return [row, isTight ? pricing(row) : ceilingOf(row, pricing(row), rule, gas, coin)] as const;
+          return [
+            row,
+            isTight ? pricing(row) : ceilingOf(row, pricing(row), { rule, ruleFee }, gas, coin),
+          ] as const;
         });
         if (some.length < group.length) uncut ??= priced(group, counted, under)?.judgement.nearest;
         const cutBy =
@@ -232,6 +241,7 @@ export async function planPieces<R extends Row>(
           rows: some,
           verdict,
           rule,
+          ruleFee,
           ahead,
           ceilings: new Map(ceilings),
           sum,
@@ -391,11 +401,17 @@ const rulesOf = ({ judgement }: Verdict): string =>
  * in proportion to their gas, of which `gas` is the total. If a share is so large that approvers would be
  * warned of a high fee, it is lowered to just below that warning, but not below the default ceiling.
  */
-function ceilingOf(row: Row, least: Fees, rule: Rule | undefined, gas: bigint, coin: string): Fees {
+function ceilingOf(
+  row: Row,
+  least: Fees,
+  { rule, ruleFee }: Pick<Piece<Row>, 'rule' | 'ruleFee'>,
+  gas: bigint,
+  coin: string,
+): Fees {
   const ample = DEFAULT_CEILING * priceOf(row.usual, row.tip);
   const calm = (lowestHighFee(contentOf(row.order).value, coin, COIN_DECIMALS) - 1n) / row.gas;
   const shared = weiOf(rule?.feesPerFile ?? rule?.fee);
   const share = shared === undefined ? ample : smaller(BigInt(shared) / gas, larger(ample, calm));
   const fees = feesLike(least, share, 'gasPrice' in least ? share : tipOf(least));
-  return within(within(fees, row.gas, weiOf(rule?.fee)), row.gas, row.maxFee);
+  return within(within(fees, row.gas, ruleFee), row.gas, row.maxFee);
 }

@@ -12,7 +12,6 @@ import {
   tipOf,
 } from '../../policy/content/ethereum/transfer.js';
 import type { Fees } from '../../policy/content/ethereum/unsigned.js';
-import type { Rule } from '../../policy/policy.js';
 import {
   boundOf,
   type NonceBinding,
@@ -23,7 +22,7 @@ import {
 import type { Progress } from '../claims/progress.js';
 import type { ProvenTransaction } from '../claims/proof.js';
 import type { ChainNode } from '../ethereum/chain-node.js';
-import { estimateGas, feesAt, feesLike, ifFailing, priceOf, weiOf, within } from './fees.js';
+import { estimateGas, feesAt, feesLike, ifFailing, priceOf, within } from './fees.js';
 import { type CostedOrder, type Funds, feeText, lackOf } from './funds.js';
 import type { PaymentParts } from './parts.js';
 import { type Draft, sentBy } from './requests.js';
@@ -109,10 +108,6 @@ export async function poolOf(parts: PaymentParts, account: Order, funds: Funds):
 
 export const isUnderpriced = ({ proven }: Sent, usual: Fees): boolean =>
   capOf(proven.fees) < priceOf(usual, undefined);
-
-/** Returns a rule's `fee` in wei. */
-export const feeOfRule = (rule: Rule | undefined): bigint | undefined =>
-  rule?.fee === undefined ? undefined : BigInt(weiOf(rule.fee)!);
 
 /** Returns the most that a replacement may offer unless its own caller names a highest fee. */
 const feeCapOf = ({ order, progress }: Sent): bigint => BigInt(progress.maxFee ?? nodeCapOf(order.chain));

@@ -58,6 +58,21 @@ test('check prints the same hash for all encodings of a file, and points out whi
   assert.match(stderr, /has blank lines, and no newline at its end\. White space counts for the hash/);
 });
 
+test('check lists the defaults that narrow a rule, also if one of them fails a test', async () => {
+  const rules = [{ name: 'tokens', operation: 'sign', chain: 1, asset: 'USDC', fee: '1', approvals: 2 }];
+  const request = { operation: 'sign', from: 'alice', kind: 'ethereum', chain: 1, asset: 'USDC', fee: '1' };
+  for (const [name, expected] of [
+    ['transfer', 0],
+    ['approve', 2],
+  ] as const) {
+    const tests = [{ name, request: { ...request, function: name }, expect: 'waiting' }];
+    writeFileSync(join(cwd, 'narrowed.json'), JSON.stringify({ ...policyFile(), rules, tests }));
+    const { status, stdout } = await approvals('check', 'narrowed.json');
+    assert.equal(status, expected);
+    assert.match(stdout, /^default: "tokens" has no function/m);
+  }
+});
+
 test('check shows who can approve what, and reports warnings and errors', async () => {
   const file = policyFile();
   writeFileSync(join(cwd, 'sound.json'), JSON.stringify(file));

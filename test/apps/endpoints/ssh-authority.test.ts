@@ -187,7 +187,7 @@ describe('with real SSH tools', { skip: !existsSync(SSHD) && 'there is no sshd h
       assert.equal(await toWeb(...own(name)), 'in\n');
     }
     await assert.rejects(ssh(port, 'db.example.com', USER, ...own('ann')), /Host key verification failed/);
-    await issue('ann', `-n ${USER} -V +10m -O force-command=whoami`);
+    await issue('ann', `-n ${USER} -V +10m -O clear -O force-command=whoami`);
     assert.equal(await toWeb(...own('ann')), `${USER}\n`);
   });
 

@@ -49,7 +49,7 @@ const SAMPLES: readonly (readonly [sample: Fields, rule?: Fields, constant?: Fie
   [{ kind: 'ssh-certificate', type: 'user', names: 'ann', days: 1, extensions: [], forceCommand: 'true' }],
   [{ kind: 'certificate', names: 'example.com', purposes: 'serverAuth', days: 90 }],
   [{ kind: 'crl', statuses: 'good', days: 7 }],
-  [{ kind: 'jwt', issuer: 'us', subject: 'ann', audience: 'shop' }],
+  [{ kind: 'jwt', issuer: 'us', subject: 'ann', audience: 'shop' }, { any: 'days' }],
   [{ kind: 'dsse', type: 'https://slsa.dev/provenance/v1', names: 'app' }],
 ];
 

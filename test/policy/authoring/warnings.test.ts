@@ -95,12 +95,12 @@ test('warns about rules that allow too much without human approval', () => {
     amount: '10',
     feesPerDay: '1',
   };
-  assert.deepEqual(automatic({ ...small, function: undefined, perDay: '100' }), [
+  assert.deepEqual(automatic({ ...small, function: undefined, any: 'function', perDay: '100' }), [
     '"new" also lets a spender withdraw USDC later, through approve and permit: add function',
   ]);
   assert.deepEqual(automatic(small), ['"new" pays without human approval or a daily limit: add perDay']);
   assert.deepEqual(automatic({ ...small, perDay: '100' }), []);
-  assert.deepEqual(automatic({ ...small, perDay: '100', feesPerDay: undefined }), [
+  assert.deepEqual(automatic({ ...small, perDay: '100', feesPerDay: undefined, any: 'fee' }), [
     '"new" limits the amount and not the fee, which can cost as much: add fee',
   ]);
   assert.deepEqual(automatic({ ...small, perDay: '100', feesPerDay: undefined, function: 'permit' }), []);
@@ -274,22 +274,22 @@ test('warns about a rule that allows more than it appears to, even in a policy w
       /params.tokenIn of sell, .* USDC/,
       { arguments: { tokenIn: WETH } },
     ],
-    [{ asset: 'BTC', perDay: '1' }, /add fee$/, { feesPerDay: '1' }],
+    [{ asset: 'BTC', perDay: '1' }, /add feesPerDay$/, { feesPerDay: '1' }],
     [{ ...ETHER, fee: '0.01' }, /add feesPerDay$/, { feesPerDay: '1' }],
-    [{ ...ETHER, type: 'PackedUserOperation' }, /add fee$/, { type: 'SafeTx' }],
+    [{ ...ETHER, type: 'PackedUserOperation', any: 'fee' }, /add fee$/, { type: 'SafeTx' }],
     [
-      { ...ETHER, kind: 'ethereum-typed-data', allow: ['calls'], function: 'transfer' },
+      { ...ETHER, kind: 'ethereum-typed-data', allow: ['calls'], function: 'transfer', any: 'fee' },
       /add fee$/,
       { allow: [] },
     ],
-    [{ allow: [], chain: 1, value: '1', approvals: 2 }, /add fee$/, { fee: '1' }],
-    [{ days: 90 }, /certifies every name/, server],
-    [{ names: 'a.example.com' }, /may never expire/, server],
-    [{ issuer: 'shop' }, /may never expire/, { minutes: 5 }],
+    [{ allow: [], chain: 1, value: '1', any: 'fee', approvals: 2 }, /add fee$/, { any: undefined }],
+    [{ days: 90, any: 'names' }, /certifies every name/, { ...server, any: undefined }],
+    [{ names: 'a.example.com', any: 'days' }, /may never expire/, { any: undefined }],
+    [{ issuer: 'shop', any: 'days' }, /may never expire/, { minutes: 5 }],
     [{ names: 'Issuing CA', days: 90, ca: true }, /allows a CA/, { approvals: 2 }],
     [{ ...server, ca: true, approvals: 2 }, /allows a CA/, { ca: false }],
-    [{ forceCommand: 'backup', names: 'backup', days: 1 }, /port forwarding/, { extensions: [] }],
-    [{ extensions: [], days: 1 }, /including root/, { names: 'backup' }],
+    [{ forceCommand: 'backup', names: 'backup', days: 1, approvals: 2 }, /port forwarding/, { approvals: 0 }],
+    [{ extensions: [], days: 1, any: 'names' }, /including root/, { any: undefined }],
     [{ kind: 'crl', days: 7 }, /undo a revocation/, { approvals: 2 }],
     [{ kind: 'dsse', names: 'shop.tar' }, /signs any image without human approval/, { key: 'provenance' }],
   ];

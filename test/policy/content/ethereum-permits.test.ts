@@ -38,7 +38,7 @@ async function read(
   const data = json({ types: Object.fromEntries(types), primaryType: types[0]![0], domain, message });
   const decoded = await decodeMessage('ethereum-typed-data', data, { ...context, ...more });
   assert.deepEqual(digestsOfLibraries(data), [digestOf(decoded)]);
-  assert.deepEqual([decoded.signer, decoded.riskFlags], [OWN, undefined]);
+  assert.deepEqual([decoded.signer, decoded.riskFlags ?? []], [OWN, []]);
   return decoded;
 }
 

@@ -191,7 +191,7 @@ test('rejects an execTransaction that cannot be decoded', async () => {
   });
 });
 
-test('for an unlisted Safe, rules see no calls or risk flags, but the summary still warns', async () => {
+test('for an unlisted Safe, rules see only a risk flag, but the summary still warns', async () => {
   const cases = [
     ...UNREAD,
     [addOwner(), /^WARNING: a self-call/],
@@ -203,7 +203,7 @@ test('for an unlisted Safe, rules see no calls or risk flags, but the summary st
     assert.match(decoded.summary, summary);
     assert.deepEqual(
       [decoded.riskFlags, decoded.calls, decoded.facts],
-      [undefined, undefined, decoded.basicFacts],
+      [['unlisted-accounts'], undefined, decoded.basicFacts],
     );
     assert.match(fieldOf(decoded, 'not listed') ?? '', new RegExp(`add .*"chain": 1, "address": "${SAFE}"`));
   }
@@ -285,7 +285,7 @@ test('a new Safe shows its owners and threshold', async () => {
   assert.deepEqual((await create(STRANGER)).riskFlags, ['calls', 'delegatecalls', 'unread-bytes']);
 });
 
-test('a SafeMessage is a blind signature, and has a risk flag if the Safe is listed', async () => {
+test('a SafeMessage is a blind signature, and has a risk flag', async () => {
   const read = (domain: object) =>
     readTyped({
       types: { SafeMessage: [{ name: 'message', type: 'bytes' }] },
@@ -295,8 +295,8 @@ test('a SafeMessage is a blind signature, and has a risk flag if the Safe is lis
   const cases = [
     [{ chainId: 1, verifyingContract: SAFE }, ['unread-bytes']],
     [{ verifyingContract: SAFE }, ['unread-bytes']],
-    [{ chainId: 10, verifyingContract: SAFE }, []],
-    [{ chainId: 1, verifyingContract: STRANGER }, []],
+    [{ chainId: 10, verifyingContract: SAFE }, ['unlisted-accounts']],
+    [{ chainId: 1, verifyingContract: STRANGER }, ['unlisted-accounts']],
   ] as const;
   for (const [domain, riskFlags] of cases) {
     const decoded = await read(domain);

@@ -226,7 +226,7 @@ test('a user operation without execute is a self-call, and one with unlisted con
   assert.ok(noAccount.calls === undefined && noAccount.riskFlags?.includes('unread-bytes'));
   assert.match(fieldOf(noAccount, 'not read') ?? '', new RegExp(`add .*${ACCOUNT}`));
   const noEntryPoint = await readTyped(typedOperation(PAYING), without(ENTRY_POINT));
-  assert.deepEqual([noEntryPoint.calls, noEntryPoint.riskFlags], [undefined, undefined]);
+  assert.deepEqual([noEntryPoint.calls, noEntryPoint.riskFlags], [undefined, ['unlisted-accounts']]);
   assert.match(fieldOf(noEntryPoint, 'not listed') ?? '', new RegExp(`add .*${ENTRY_POINT}`));
   const typed = typedOperation(PAYING);
   const short = { ...typed, message: { ...typed.message, paymasterAndData: STRANGER } };

@@ -1,16 +1,18 @@
 /** Tests rules for attestations and JWT headers, using the real decoders and rule evaluation. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decodeMessage, type MessageTypeName } from '#src/policy/content/content.js';
 import { parseApprovalPolicy } from '#src/policy/parse.js';
 import { messageKind } from '#src/policy/rules/kind-condition.js';
 import { evaluatePolicy } from '#src/policy/rules/rules.js';
+import { withAny } from '../../support/approvals/any.js';
 import { policyWith } from '../../support/approvals/people.js';
 import { PROVENANCE, pae, SHA256, signingInput, statement } from '../../support/input/attestations.js';
 import { keyOn } from '../../support/input/content.js';
 
 async function allows(conditions: object, kind: MessageTypeName, message: Uint8Array): Promise<boolean> {
-  const rule = { name: 'rule', operation: 'sign', approvals: 0, ...conditions };
+  const rule = { name: 'rule', operation: 'sign', approvals: 0, ...withAny(conditions) };
   const policy = parseApprovalPolicy(policyWith(rule), 'approvals.json');
   const messages = [{ kind, ...(await decodeMessage(kind, message, { key: keyOn('P-256') })) }];
   const request = { from: 'alice', operation: 'sign', messages };

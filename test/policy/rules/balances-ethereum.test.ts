@@ -406,6 +406,7 @@ const world: World = {
         ...limitsOf(chance),
         chain: 1,
         asset,
+        any: 'function',
         ...chance.pick([{}, { fee: '0.01' }, { fee: '0.01', feesPerDay: '0.02' }, {}]),
         ...(chance.between(0, 6) > 0 && {
           ...wide,

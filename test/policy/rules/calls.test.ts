@@ -229,7 +229,7 @@ test('a daily fee limit includes the fees that were signed earlier', () => {
 });
 
 test('attached coin counts towards the amount in a rule for the native coin', () => {
-  const rule = { ...CALLS, chain: 1, asset: 'ETH', amount: '1' };
+  const rule = { ...CALLS, chain: 1, asset: 'ETH', function: 'deposit', amount: '1' };
   assert.equal(said(rule, call({ asset: 'ETH', amount: '1', value: '1' })), 'approved');
   assert.equal(
     said(rule, call({ asset: 'ETH', amount: '0.1', value: '900' })),
@@ -248,11 +248,12 @@ test('attaching one wei does not turn an arbitrary contract call into a payment'
 });
 
 test('a rule for a token allows attached coin only up to its value', () => {
-  const rule = { ...CALLS, chain: 1, asset: 'USDC', amount: '10' };
+  const rule = { ...CALLS, chain: 1, asset: 'USDC', function: 'deposit', amount: '10' };
   const message = call({ asset: 'USDC', amount: '1', value: '2' });
   assert.equal(said(rule, message), 'the call has coin attached beside USDC, and the rule has no value');
   assert.equal(said({ ...rule, value: '1' }, message), 'the attached coin 2 ETH exceeds the limit of 1 ETH');
   assert.equal(said({ ...rule, value: '2' }, message), 'approved');
+  assert.equal(said({ ...rule, any: 'value' }, message), 'approved');
 });
 
 test('counts attached coin once if several calls share it', () => {
@@ -536,8 +537,7 @@ test('a rule can allow every new contract, and nothing else', () => {
   );
   assert.equal(said(rule, call({ asset: 'USDC' }, { riskFlags: [] })), 'the hash of the code is not known');
   const warned = (fields: object): string => [...warningsOf(policyOf([fields]))].join('\n');
-  assert.doesNotMatch(warned(rule), /everything be signed|every payment/);
-  assert.match(warned({ allow: ['deployments'], approvals: 2 }), /allows every payment, too/);
+  assert.doesNotMatch(warned(rule), /everything be signed/);
 });
 
 test('warns about conditions that no contract entry can satisfy', () => {

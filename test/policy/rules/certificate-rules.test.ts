@@ -2,6 +2,7 @@
  * Tests that a rule for certificates allows no more than it appears to. Real certificates are decoded and
  * then evaluated.
  */
+
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { test } from 'node:test';
@@ -13,6 +14,7 @@ import { readApprovalPolicy } from '#src/policy/authoring/flaws.js';
 import { decodeMessage } from '#src/policy/content/content.js';
 import { parseApprovalPolicy } from '#src/policy/parse.js';
 import { evaluatePolicy } from '#src/policy/rules/rules.js';
+import { withAny } from '../../support/approvals/any.js';
 import { policyFile } from '../../support/approvals/approvals.js';
 import { policyWith } from '../../support/approvals/people.js';
 import { keyOn } from '../../support/input/content.js';
@@ -103,7 +105,7 @@ async function said(conditions: object, wanted: Wanted): Promise<string> {
   const { kind = 'certificate' } = wanted;
   const { facts } = await decodeMessage(kind, new Uint8Array(derOf(wanted)), { key: keyOn('P-256', secret) });
   const policy = parseApprovalPolicy(
-    policyWith({ name: 'it', operation: 'sign', approvals: 0, ...conditions }),
+    policyWith({ name: 'it', operation: 'sign', approvals: 0, ...withAny(conditions) }),
     'it',
   );
   const request = { from: 'alice', operation: 'sign', messages: [{ kind, facts }] };

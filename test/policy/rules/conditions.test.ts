@@ -22,9 +22,9 @@ test('every condition refuses a request in which its decoded field is unknown', 
   };
   assert.equal(decisionBy({}), 'approved');
   for (const { field, schema } of [...REQUEST_ROWS, ...CONTENT_ROWS]) {
-    // Skip boolean fields and `allow`. They widen a rule, and have their own tests. `monthZone` is no
+    // Skip boolean fields, `allow` and `any`. They widen a rule, and have their own tests. `monthZone` is no
     // condition by itself.
-    if (schema.safeParse(true).success || field === 'allow' || field === 'monthZone') continue;
+    if (schema.safeParse(true).success || ['allow', 'any', 'monthZone'].includes(field)) continue;
     const values = [
       'wanted',
       '1',

@@ -26,7 +26,7 @@ test('feesPerFile limits the sum of a payment request, and fee each of its rows'
   assert.equal(failedFields(rule, [2, 2, 1.1], {}), 'feesPerFile');
   assert.equal(failedFields(rule, [1, 2.1], {}), 'fee');
   assert.equal(failedFields(rule, [1, undefined], {}), 'fee');
-  assert.equal(failedFields({ ...rule, fee: undefined }, [1, undefined], {}), 'feesPerFile');
+  assert.equal(failedFields({ ...rule, fee: undefined }, [0.1, undefined], {}), 'feesPerFile');
 });
 
 test('fee limits the sum of a signing, and of a payment request under a rule without feesPerFile', () => {

@@ -2,6 +2,7 @@
  * Tests that all message types with a lifetime have the same tolerance for clock differences, under both
  * `days` and `minutes`.
  */
+
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { test } from 'node:test';
@@ -12,6 +13,7 @@ import { textOfRule } from '#src/policy/authoring/sentences.js';
 import { decodeMessage } from '#src/policy/content/content.js';
 import { parseApprovalPolicy } from '#src/policy/parse.js';
 import { evaluatePolicy } from '#src/policy/rules/rules.js';
+import { withAny } from '../../support/approvals/any.js';
 import { policyWith } from '../../support/approvals/people.js';
 import { keyOn } from '../../support/input/content.js';
 import { crlOf, ocspOf, single, utcTime } from '../../support/input/revocation.js';
@@ -60,7 +62,10 @@ type Kind = keyof typeof MESSAGES;
 const KINDS = Object.keys(MESSAGES) as Kind[];
 
 const policyOf = (conditions: object) =>
-  parseApprovalPolicy(policyWith({ name: 'it', operation: 'sign', approvals: 0, ...conditions }), 'it');
+  parseApprovalPolicy(
+    policyWith({ name: 'it', operation: 'sign', approvals: 0, ...withAny(conditions) }),
+    'it',
+  );
 
 /**
  * Evaluates a message against a rule with this limit. Returns `approved`, or the reasons for refusing. `from`

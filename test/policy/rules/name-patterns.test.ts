@@ -2,6 +2,7 @@
  * Tests that a `*` matches one label in every condition on names, and that a pattern alone does not allow
  * wildcard names.
  */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { textOfRule } from '#src/policy/authoring/sentences.js';
@@ -9,10 +10,14 @@ import { warningsOf } from '#src/policy/authoring/warnings/warnings.js';
 import type { DecodedFields } from '#src/policy/content/message-type.js';
 import { parseApprovalPolicy } from '#src/policy/parse.js';
 import { evaluatePolicy } from '#src/policy/rules/rules.js';
+import { withAny } from '../../support/approvals/any.js';
 import { policyWith } from '../../support/approvals/people.js';
 
 const policyOf = (conditions: object) =>
-  parseApprovalPolicy(policyWith({ name: 'it', operation: 'sign', approvals: 0, ...conditions }), 'it');
+  parseApprovalPolicy(
+    policyWith({ name: 'it', operation: 'sign', approvals: 0, ...withAny(conditions) }),
+    'it',
+  );
 
 /**
  * Evaluates a message against a rule with these conditions. Returns `approved`, or the reasons for refusing.

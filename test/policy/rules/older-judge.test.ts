@@ -12,6 +12,7 @@ import { evaluatePolicy } from '#src/policy/rules/rules.js';
 import { approvalOf, withBasicFacts } from '#src/signer/daemon/approvals/approval.js';
 import type { ApprovalRequest } from '#src/signer/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/signer/daemon/approvals/manual-approvals.js';
+import { NEW_DEFAULTS, withAny } from '../../support/approvals/any.js';
 import { WALLETS } from '../../support/corpus/bitcoin.js';
 import { CATALOG } from '../../support/corpus/ethereum.js';
 import {
@@ -79,7 +80,10 @@ const SPELLINGS: Readonly<Record<string, readonly [like: string, reason: string]
  */
 type Losses = Readonly<Record<string, readonly [rules: string, reason: string]>>;
 
+const [OF_SAFE, OF_ACCOUNT] = ['auto all typed chain contracts types', 'auto all typed chain types'];
+
 const STRICTER: Losses = {
+  'a payment by an unlisted Safe': [OF_ACCOUNT, 'no rule can judge its calls'],
   'a permit of another owner': [
     'all typed chain payees permissions contracts usdc usdc-small',
     'a rule must name the owner',
@@ -94,8 +98,6 @@ const STRICTER: Losses = {
   'a certificate that begins in a year': ['days', 'the time until its end counts'],
 };
 
-const [OF_SAFE, OF_ACCOUNT] = ['auto all typed chain contracts types', 'auto all typed chain types'];
-
 /** Further messages that fewer rules allow, if the catalog lists their contracts. */
 const STRICTER_IF_LISTED: Losses = {
   'a deposit by a Safe': [OF_SAFE, 'a call is grave'],
@@ -107,6 +109,14 @@ const STRICTER_IF_LISTED: Losses = {
   'a refund by a Safe': [OF_SAFE, 'the refund pays an amount that nobody can read'],
   'a user operation': [OF_ACCOUNT, 'a call of the account is grave'],
   'a user operation with initCode': [OF_ACCOUNT, 'a delegation is grave'],
+};
+
+/** Without a catalog, every Safe and EntryPoint is unlisted, so even a plain payment has a risk flag. */
+const STRICTER_IF_UNLISTED: Losses = {
+  ...STRICTER_IF_LISTED,
+  'a payment by a Safe': [OF_SAFE, 'unlisted'],
+  'a payment by a Safe with hex numbers': [OF_SAFE, 'unlisted'],
+  'a transfer by a Safe': [OF_SAFE, 'unlisted'],
 };
 
 /**
@@ -137,7 +147,12 @@ const KNOWN = ['chain', 'asset', 'function', 'to', 'amount', 'fee', 'contract', 
 const auto = approvalOf({ by: 'auto' }, { manualApprovals: new ManualApprovals() });
 const THIS_VERSION: Version = {
   readContent: decodeMessage,
-  parseApprovalPolicy,
+  // only-narrower.test.ts is about what the defaults of omitted fields take away.
+  parseApprovalPolicy(text, shown) {
+    const file = JSON.parse(text);
+    const rules = file.rules.map((rule: object) => withAny(rule, NEW_DEFAULTS));
+    return parseApprovalPolicy(JSON.stringify({ ...file, rules }), shown);
+  },
   judge: evaluatePolicy,
   async askProgram(request: ApprovalRequest) {
     const { decision } = await auto(request, new AbortController().signal);
@@ -173,7 +188,7 @@ test('the recorded verdicts belong to this corpus, which covers every message ty
 });
 
 for (const [title, verdicts, losses, newFacts] of [
-  ['without a catalog', bare, STRICTER, NEW_FACTS],
+  ['without a catalog', bare, { ...STRICTER, ...STRICTER_IF_UNLISTED }, NEW_FACTS],
   ['with a catalog', listed, { ...STRICTER, ...STRICTER_IF_LISTED }, NEW_FACTS_IF_LISTED],
 ] as const) {
   const before = (name: string): Verdict => OLD[SPELLINGS[name]?.[0] ?? name]!;

@@ -178,6 +178,9 @@ const strays = (request: object): Sample[] => [
   [request, { feesSpent: '0.1' }],
 ];
 
+const SESSION = { kind: 'jwt', subject: 'ann', audience: 'shop', minutes: 60 };
+const NOON = '2026-03-02T12:00:00Z';
+
 const RECIPES: Readonly<Record<string, Recipe>> = {
   [DEFAULTS]: {
     allows: [
@@ -377,6 +380,10 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
   'integrations/typed-data.md: Messages and logins': {
     allows: [[{ kind: 'ethereum-message', domain: 'app.example.com' }]],
     denies: each({ kind: 'ethereum-message' }, {}, { domain: 'example.org' }),
+  },
+  'reference/rules.md: Defaults': {
+    allows: [[SESSION, { ...NOBODY, at: NOON }]],
+    denies: each(SESSION, { audience: 'bank' }, { minutes: 66 }).map(([request]) => [request, { at: NOON }]),
   },
   'integrations/x509.md: Rules for certificates': {
     allows: [[API_SERVER, NOBODY]],

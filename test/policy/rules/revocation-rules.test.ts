@@ -69,7 +69,7 @@ test('a rule for certificates or JWTs allows neither CRLs nor OCSP responses', a
       { kind: 'certificate' },
     ])
       assert.notEqual(await said(rule, kind, message), 'approved');
-    assert.equal(await said({}, kind, message), 'approved');
+    assert.equal(await said({ any: ['statuses', 'days'] }, kind, message), 'approved');
   }
 });
 

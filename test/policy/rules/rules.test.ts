@@ -185,7 +185,7 @@ test('evaluates conditions on certificates, SSH logins and JWTs', () => {
     'rejected',
     'the lifetime is not known',
   ]);
-  assert.deepEqual(judgeFacts({ subject: 'x' }, 'jwt', { subject: 'ann"\u202e' }), [
+  assert.deepEqual(judgeFacts({ subject: 'x', any: 'days' }, 'jwt', { subject: 'ann"\u202e' }), [
     'rejected',
     `the subject "ann'\\u{202e}" is not x`,
   ]);

@@ -102,7 +102,7 @@ test('a SafeTx that cannot be decoded matches no payment rule, whatever risk fla
     await refuses(signed(sent), { ...PAYMENTS, allow: RISK_FLAG_NAMES });
     await refuses(signed(sent), { account: SAFE, allow: RISK_FLAG_NAMES });
     await refuses(signed(sent), { type: 'SafeTx', contract: SAFE });
-    await allows(readTyped(safeTx(sent), without(SAFE)), { type: 'SafeTx', contract: SAFE });
+    await refuses(readTyped(safeTx(sent), without(SAFE)), { type: 'SafeTx', contract: SAFE });
     await allows(signed(sent), { type: 'SafeTx', contract: SAFE, allow: RISK_FLAG_NAMES });
   }
 });
@@ -185,13 +185,13 @@ test('a payment rule does not allow an attached delegation, nor a delegation rul
 test('a rule must name the account from which transferFrom pays', async () => {
   const outOf = (owner: string): Sent => call(USDC, 'transferFrom(address,address,uint256)', owner, BOB, 1n);
   for (const allow of [undefined, []]) {
-    const rule = { ...OWN, function: undefined, allow };
+    const rule = { ...OWN, function: 'transferFrom', allow };
     await allows(readSent(outOf(KEY)), rule);
     for (const account of [undefined, '@own', OTHER_SAFE])
       await refuses(readSent(outOf(SAFE)), { ...rule, account });
     for (const account of [SAFE, '*']) await allows(readSent(outOf(SAFE)), { ...rule, account });
   }
-  const ofSafe = { ...PAYMENTS, function: undefined };
+  const ofSafe = { ...PAYMENTS, function: 'transferFrom' };
   await allows(signed(outOf(SAFE)), ofSafe);
   for (const owner of [OTHER_SAFE, KEY]) await refuses(signed(outOf(owner)), ofSafe, { allow: [] });
 });

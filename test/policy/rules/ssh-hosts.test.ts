@@ -1,6 +1,7 @@
 /**
  * Tests which servers a rule's `host` matches, for the sorts of lines that real `known_hosts` files contain.
  */
+
 import assert from 'node:assert/strict';
 import { createHmac, randomBytes } from 'node:crypto';
 import { test } from 'node:test';
@@ -10,6 +11,7 @@ import { parseKnownHosts } from '#src/policy/catalog/known-hosts.js';
 import { decodeMessage } from '#src/policy/content/content.js';
 import { parseApprovalPolicy } from '#src/policy/parse.js';
 import { evaluatePolicy } from '#src/policy/rules/rules.js';
+import { withAny } from '../../support/approvals/any.js';
 import { policyFile } from '../../support/approvals/approvals.js';
 import { policyWith } from '../../support/approvals/people.js';
 import { keyOn } from '../../support/input/content.js';
@@ -43,7 +45,7 @@ const read = (lines: readonly string[], login: Uint8Array = LOGIN) =>
  * Evaluates a login against a rule with these conditions. Returns `approved`, or the reasons for refusing.
  */
 async function said(conditions: object, lines: readonly string[], login?: Uint8Array): Promise<string> {
-  const rule = { name: 'it', operation: 'sign', approvals: 0, ...conditions };
+  const rule = { name: 'it', operation: 'sign', approvals: 0, ...withAny(conditions) };
   const messages = [{ kind: 'ssh', ...(await read(lines, login)) }];
   const policy = parseApprovalPolicy(policyWith(rule), 'it');
   const { decision, verdicts } = evaluatePolicy(policy, { from: 'alice', operation: 'sign', messages }, [], {

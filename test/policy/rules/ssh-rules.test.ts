@@ -1,4 +1,5 @@
 /** Tests rules for SSH certificates and logins, using the real decoders and rule evaluation. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
@@ -8,6 +9,7 @@ import { decodeMessage, type MessageTypeName } from '#src/policy/content/content
 import { parseApprovalPolicy } from '#src/policy/parse.js';
 import { isInNetworks } from '#src/policy/rules/networks.js';
 import { evaluatePolicy } from '#src/policy/rules/rules.js';
+import { withAny } from '../../support/approvals/any.js';
 import { policyFile } from '../../support/approvals/approvals.js';
 import { policyWith } from '../../support/approvals/people.js';
 import { keyOn } from '../../support/input/content.js';
@@ -31,7 +33,7 @@ const ruleWith = (conditions: object, name = 'it') => ({
   name,
   operation: 'sign',
   approvals: 0,
-  ...conditions,
+  ...withAny(conditions),
 });
 
 /**

@@ -53,7 +53,7 @@ for (const [name, version, schema] of [
   ['bundle', bundleSchema.shape.version.value, bundleSchema],
   ['clients', clientsSchema.shape.version.value, clientsSchema],
   // Approval policy files still say version 1, because the format has only gained optional fields.
-  ['approval-policy', 7, approvalPolicySchema],
+  ['approval-policy', 8, approvalPolicySchema],
   ['approval-policy-change', storedChange.shape.version.value, storedChange],
   ['folder-version', FOLDER_VERSION, folderVersionSchema],
   ['freezes', freezesSchema.shape.version.value, freezesSchema],

@@ -30,6 +30,7 @@ export const RULE_VALUES = {
   kind: ['text', 'digest'],
   path: ['7/*', 'm'],
   allow: [[], 'calls', ['calls', 'delegatecalls']],
+  any: ['fee', ['fee', 'names'], 'value'],
   chain: [1, 777],
   asset: ['ETH', 'USDC'],
   account: [...ADDRESSES, '@own', '*'],

@@ -45,16 +45,18 @@ interface Spending {
   readonly change?: Coin;
   /** Further outputs. */
   readonly outputs?: readonly (readonly [script: Uint8Array, amount: bigint])[];
+  readonly fee?: bigint;
   readonly sequence?: number;
   readonly isWitnessAlone?: boolean;
 }
 
-/** A payment of 0.001 BTC to the payee, with a fee of 0.00001 BTC. */
+/** A payment of 0.001 BTC to the payee, by default with a fee of 0.00001 BTC. */
 export function psbt(spending: Spending = {}): Message {
   const {
     inputs = [coinAt([0, 0])],
     change = coinAt([1, 0]),
     outputs = [],
+    fee = 1_000n,
     sequence = 0xfffffffd,
   } = spending;
   const transaction = new Transaction({ allowUnknownOutputs: true });
@@ -72,7 +74,7 @@ export function psbt(spending: Spending = {}): Message {
   }
   const paid = [[payee!.script, 100_000n] as const, ...outputs];
   for (const [script, amount] of paid) transaction.addOutput({ script, amount });
-  const left = paid.reduce((sum, [, each]) => sum - each, BigInt(inputs.length) * amount - 1_000n);
+  const left = paid.reduce((sum, [, each]) => sum - each, BigInt(inputs.length) * amount - fee);
   transaction.addOutput({ ...change, amount: left });
   return { kind: 'bitcoin', message: transaction.toPSBT() };
 }

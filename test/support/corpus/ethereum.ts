@@ -13,8 +13,8 @@ const address = (byte: string): Hex => viem.getAddress(`0x${byte.repeat(20)}`);
 export const OWN = privateKeyToAddress(viem.pad('0x07'));
 export const [PAYEE, STRANGER, USDC] = [address('a1'), address('b2'), address('11')];
 export const [SAFE, MULTISEND, VAULT] = [address('5a'), address('5b'), address('5c')];
-const [ACCOUNT, DELEGATE, NFT, PAYROLL] = [address('5d'), address('5e'), address('5f'), address('60')];
-const WETH = '0xC02aaA39b223FE8D0A0e5C4F27eAD9083C756Cc2';
+export const [ACCOUNT, DELEGATE, NFT, PAYROLL] = [address('5d'), address('5e'), address('5f'), address('60')];
+export const WETH = '0xC02aaA39b223FE8D0A0e5C4F27eAD9083C756Cc2';
 const PERMIT2 = '0x000000000022D473030F116dDEE9F6B43aC78BA3';
 const ENTRY_POINT = '0x4337084D9E255Ff0702461CF8895CE9E3b5Ff108';
 const ZERO = viem.zeroAddress;
@@ -104,14 +104,14 @@ const permit = (more: object = {}, domain: object = OF_USDC): Message =>
     { owner: OWN, spender: PAYEE, value: '5000000', nonce: 0, deadline: END, ...more },
   );
 
-const signedPayment = (type: string): Message =>
+export const signedPayment = (type: string, to: Hex = PAYEE): Message =>
   typedData(
     OF_USDC,
     {
       [type]:
         'address from, address to, uint256 value, uint256 validAfter, uint256 validBefore, bytes32 nonce',
     },
-    { from: OWN, to: PAYEE, value: 5_000_000, validAfter: 0, validBefore: END, nonce: viem.zeroHash },
+    { from: OWN, to, value: 5_000_000, validAfter: 0, validBefore: END, nonce: viem.zeroHash },
   );
 
 export const safeTx = (fields: object, safe = SAFE): Message =>
@@ -142,9 +142,9 @@ export const batchOf = (...calls: readonly (readonly [to: Hex, value: bigint, da
   ),
 });
 
-const userOperation = (more: object = {}): Message =>
+export const userOperation = (more: object = {}, entryPoint: Hex = ENTRY_POINT): Message =>
   typedData(
-    at(ENTRY_POINT, { name: 'ERC4337', version: '1' }),
+    at(entryPoint, { name: 'ERC4337', version: '1' }),
     {
       PackedUserOperation:
         'address sender, uint256 nonce, bytes initCode, bytes callData, bytes32 accountGasLimits, uint256 preVerificationGas, bytes32 gasFees, bytes paymasterAndData',

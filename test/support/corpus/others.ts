@@ -10,7 +10,7 @@ import { keyFor, type Message } from './message.js';
 
 /** The time at which the requests are evaluated. */
 export const NOW = new Date('2026-03-02T09:30:00Z');
-const inDays = (days: number): Date => new Date(NOW.getTime() + days * 86_400_000);
+export const inDays = (days: number): Date => new Date(NOW.getTime() + days * 86_400_000);
 
 const POINT = p256.Point.fromBytes(keyFor('ssh').publicKey([])!).toBytes(false);
 const SPKI_START = Buffer.from('3059301306072a8648ce3d020106082a8648ce3d030107034200', 'hex');
@@ -77,7 +77,7 @@ const asked = new CertificationRequestInfo({
   attributes: new Attributes(),
 });
 
-const jwt = (claims: object): Message => ({
+export const jwt = (claims: object): Message => ({
   kind: 'jwt',
   message: Buffer.from(
     [{ alg: 'ES256' }, claims]

@@ -47,7 +47,8 @@ const sol: Coin = {
   // Builds a legacy message with one System Program transfer by hand, because Solana's library takes too long
   // to load.
   payment(key, amount) {
-    const [payee, program, blockHash] = [7, 0, 9].map((byte) => Buffer.alloc(32, byte));
+    // The payee's bytes must be a point on the curve, or nobody could spend the payment.
+    const [payee, program, blockHash] = [3, 0, 9].map((byte) => Buffer.alloc(32, byte));
     const transfer = Buffer.alloc(12);
     transfer.writeUInt32LE(2);
     transfer.writeBigUInt64LE(parseUnits(amount, 9), 4);

@@ -102,7 +102,7 @@ async function restart(): Promise<void> {
   await daemons.start(party);
 }
 
-const payeeOf = (n: number) => toBeHex(0x10000 + n, 20) as Address;
+const payeeOf = (n: number) => toBeHex(0x20000 + n, 20) as Address;
 const received = async (n: number) => Number(await anvil.call('eth_getBalance', payeeOf(n), 'latest'));
 
 /**

@@ -423,6 +423,23 @@ test('a payment with the highest fee of its rule can be cancelled once the node 
   );
 });
 
+test('under a rule without a limit on fees, a payment stays within the default, and can be cancelled', async () => {
+  const rule = { ...PAYROLL, fee: undefined, feesPerDay: undefined };
+  const cluster = await PayingDaemons.start(shared, { policy: paymentsPolicy([rule]), facts: true });
+  const { ledger } = cluster;
+  ledger.isAutomatic = false;
+  // Ten times the estimate, which is the usual ceiling, would exceed the default of 0.1 ETH.
+  ledger.baseFee = 600n * GWEI;
+  const payments = [1, 2, 3].map((n) => ({ id: `row-${n}`, amount: '1', asset: 'USDC', to: 'Acme Ltd' }));
+  const answer = await cluster.run('alice', 'pay', { payments });
+  assert.equal(new Set(answer.payments.map(({ request }) => request)).size, 1);
+  cluster.approve(answer.payments[0]!.request!);
+  await cluster.passUntil(() => ledger.pool.length === 3, 'the transactions');
+  await cluster.run('alice', 'cancel-payment', { id: 'row-3' });
+  await cluster.passUntil(() => ledger.offered.some(({ data }) => data === '0x'), 'the cancellation');
+  await assertAgreement(cluster.daemons, true);
+});
+
 test('a cancellation ends up outbidding a transaction that only the node has', async () => {
   const cluster = await sentPayroll();
   const { ledger } = cluster;

@@ -6,9 +6,10 @@
 import { MpcError } from '../../../core/errors.js';
 import { terminalSafe } from '../../../core/untrusted.js';
 import { changeWarnings } from '../../../policy/authoring/changes.js';
-import { readApprovalPolicy } from '../../../policy/authoring/flaws.js';
+import { checkFlawless, readApprovalPolicy } from '../../../policy/authoring/flaws.js';
 import { summaryOf } from '../../../policy/authoring/summary.js';
-import { NO_APPROVERS, warningsOf } from '../../../policy/authoring/warnings/warnings.js';
+import { defaultsIn, NO_APPROVERS, warningsOf } from '../../../policy/authoring/warnings/warnings.js';
+import { parseAcceptedPolicy } from '../../../policy/parse.js';
 import type { ApprovalPolicy } from '../../../policy/policy.js';
 import type { TriedPayment } from '../../../signer/api/dry-run-schemas.js';
 import { readPolicyText } from '../../../signer/approvals/policy-text.js';
@@ -25,7 +26,18 @@ export async function checkFile(
   options: TryOptions,
   context: CommandContext,
 ): Promise<void> {
-  const policy = readPolicyFile(file);
+  const policy = parseAcceptedPolicy(readPolicyText(file), file);
+  const defaults = defaultsIn(policy);
+  const printDefaults = (): void => {
+    for (const each of defaults) printFolded(each, 'default: ');
+  };
+  try {
+    checkFlawless(policy, file);
+  } catch (error) {
+    // After an upgrade, a default may be what fails a test.
+    if (!options.json) printDefaults();
+    throw error;
+  }
   noteStrayWhiteSpace(file, policy);
   const payment = paymentOf(policy, words, options);
   const answer =
@@ -42,10 +54,12 @@ export async function checkFile(
     ...(inForce?.hash === previous ? changeWarnings(inForce, policy, known) : []),
     ...warningsOf(policy, known),
   ].filter((each) => !(isFirst && each === NO_APPROVERS));
-  if (options.json) printJson({ event: 'approvals-check', hash, previous, tests: tests.length, warnings });
+  if (options.json)
+    printJson({ event: 'approvals-check', hash, previous, tests: tests.length, warnings, defaults });
   else {
     printLine(`hash ${hash}, ${tests.length === 1 ? '1 test passes' : `${tests.length} tests pass`}`);
     if (answer === undefined) for (const line of summaryOf(policy)) printFolded(line);
+    printDefaults();
     for (const warning of warnings) printFolded(warning, 'warning: ');
     if (isFirst) printLine(`next, add the approvers: ecdsa-mpc approvals setup NAME… --file ${file}`);
   }

@@ -4,6 +4,7 @@
  */
 
 import type { Rule } from '../../policy.js';
+import { hasDefault } from '../../rules/defaults.js';
 import { isPattern } from '../../rules/name-patterns.js';
 
 /**
@@ -25,19 +26,23 @@ function kindsOf(rule: Rule): readonly string[] {
  * name in front.
  */
 export function* warningsOfAuthority(rule: Rule): Generator<string> {
-  const { approvals, ca, names, purposes, days, minutes, forceCommand, extensions } = rule;
+  const { approvals, ca, names, purposes, any, minutes, forceCommand, extensions } = rule;
   const has = (...kinds: string[]): boolean => kindsOf(rule).some((kind) => kinds.includes(kind));
   const seemsLimited = purposes !== undefined || names?.some(isPattern);
   if (ca && has('certificate') && (approvals === 0 || seemsLimited))
     yield 'allows a CA, which can issue certificates for any name and purpose: give ca a rule of its own, with approvers';
-  if (forceCommand !== undefined && extensions === undefined)
+  if (forceCommand !== undefined && extensions === undefined && !hasDefault(rule, 'extensions'))
     yield 'allows port forwarding beside the forced command: add "extensions": []';
   if (approvals > 0) return;
-  if (has('ssh-certificate') && names === undefined)
+  if (has('ssh-certificate') && any?.includes('names'))
     yield 'certifies every principal without human approval, including root: add names';
-  if (has('certificate') && names === undefined)
+  if (has('certificate') && any?.includes('names'))
     yield 'certifies every name without human approval: add names';
-  if ((days ?? minutes) === undefined && has('certificate', 'ssh-certificate', 'jwt', 'crl', 'ocsp'))
+  if (
+    any?.includes('days') &&
+    minutes === undefined &&
+    has('certificate', 'ssh-certificate', 'jwt', 'crl', 'ocsp')
+  )
     yield 'signs, without human approval, credentials that may never expire: add days or minutes';
   if (has('crl')) yield 'signs CRLs without human approval, and a CRL can undo a revocation by omitting it';
 }

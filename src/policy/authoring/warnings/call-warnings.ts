@@ -15,6 +15,7 @@ import { hasCoin, isForCoin } from '../../parts.js';
 import type { ApprovalPolicy, Rule } from '../../policy.js';
 import { BASIC_FUNCTIONS, plainName, shortName } from '../../rules/call-conditions.js';
 import { itemsOf, meansOwn } from '../../rules/comparisons.js';
+import { functionsOf } from '../../rules/defaults.js';
 import { joinedAbridged } from '../../wording.js';
 
 /**
@@ -31,8 +32,6 @@ export function* warningsOfCalls(rule: Rule, policy: ApprovalPolicy): Generator<
     yield 'sees no contract of a transaction: add allow, which may be empty';
   if (codeHash !== undefined && !allow?.includes('deployments'))
     yield 'can never be met: add deployments to allow';
-  if (allow?.join() === 'deployments' && (codeHash ?? asset ?? contract) === undefined)
-    yield 'allows every payment, too: add "codeHash": "*" for new contracts only';
   if (allow?.includes('delegations') && contract === undefined)
     yield 'allows no delegation: add contract, with the delegates';
   yield* warningsOfEntries(rule, policy);
@@ -94,10 +93,10 @@ function namedBy<T extends { readonly chain: ChainId; readonly address: string }
 /** Returns the entries that match the rule's fields `allow`, `chain`, `contract` and `function`. */
 export function entriesOf(rule: Rule, policy: ApprovalPolicy): readonly ListedContractFunction[] {
   if (!rule.allow?.includes('calls') || rule.codeHash !== undefined) return [];
-  const wanted = rule.function && new Set(rule.function);
+  const wanted = functionsOf(rule);
   return namedBy(rule, policy.contracts, policy)
     .flatMap((contract) => contract.functions.map((listed) => ({ name: nameOf(listed), listed, contract })))
-    .filter(({ name }) => wanted?.has(name) ?? true);
+    .filter(({ name }) => wanted?.includes(name) ?? true);
 }
 
 /**

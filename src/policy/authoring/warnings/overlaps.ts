@@ -10,6 +10,7 @@ import type { ApprovalPolicy, Rule } from '../../policy.js';
 import { ANY } from '../../rules/call-conditions.js';
 import { asAddress, expand, isSubset, meansOwn, OWN } from '../../rules/comparisons.js';
 import { CONTENT_ROWS } from '../../rules/conditions.js';
+import { functionsOf, isOnlyForDeployments } from '../../rules/defaults.js';
 import type { Period } from '../../spending/limits.js';
 import { joined, joinedAbridged, titled, withThousandsSeparators, word } from '../../wording.js';
 
@@ -73,7 +74,7 @@ interface Scope {
 /** Returns the scopes of the rules that can pay, by name, so that their order changes no warning. */
 const scopesOf = memoized((policy: ApprovalPolicy): readonly Scope[] =>
   policy.rules
-    .filter((rule) => rule.operation === 'sign' && !isForOtherMessages(rule))
+    .filter((rule) => rule.operation === 'sign' && !isForOtherMessages(rule) && !isOnlyForDeployments(rule))
     .filter(({ asset, contract, type, codeHash }) => asset !== undefined || !(contract ?? type ?? codeHash))
     .map((rule) => {
       const { from, client, path, account = [OWN], kind, contract, type } = rule;
@@ -85,7 +86,7 @@ const scopesOf = memoized((policy: ApprovalPolicy): readonly Scope[] =>
         to: recipientsOf(policy, rule.to),
         key,
         sources: [key, bits(from), bits(client), bits(path), payers],
-        means: [bits(kind), bits(rule.function), bits(type), recipientsOf(policy, contract)],
+        means: [bits(kind), bits(functionsOf(rule)), bits(type), recipientsOf(policy, contract)],
         most: maximaOf(rule),
       };
     })

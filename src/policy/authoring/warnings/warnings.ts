@@ -5,11 +5,13 @@
  */
 
 import { approversOf, consolesOf, isForBitcoin, listedOf } from '../../checks.js';
+import type { DefaultedField } from '../../fields.js';
 import { OPERATION_ROWS } from '../../operations.js';
 import { isForCoin } from '../../parts.js';
 import type { ApprovalPolicy, Rule } from '../../policy.js';
 import { itemsOf, meansOwn } from '../../rules/comparisons.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from '../../rules/conditions.js';
+import { defaultText, functionsOf, hasDefault, narrowingFieldsOf } from '../../rules/defaults.js';
 import { freesOwnNames, mayShareKey } from '../../rules/key-names.js';
 import { hasLiteralAsterisk } from '../../rules/name-patterns.js';
 import { usersOf } from '../../users.js';
@@ -74,6 +76,21 @@ export function* warningsOf(policy: ApprovalPolicy, known: Surroundings = {}): G
   if (hasApprovers) yield* warningsOfChanges(policy);
 }
 
+/** Returns a sentence for each omitted field whose default narrows a rule. */
+export const defaultsIn = (policy: ApprovalPolicy): string[] =>
+  policy.rules.flatMap((rule) =>
+    narrowedFieldsOf(rule, policy).map((field) => `${titled(rule.name)} ${defaultText(field)}`),
+  );
+
+export function narrowedFieldsOf(rule: Rule, policy: ApprovalPolicy): readonly DefaultedField[] {
+  if (rule.operation !== 'sign') return [];
+  // Without `allow`, the only use of a chain's coin is a transfer.
+  const isOnlyTransfers = isForCoin(rule, policy) && rule.allow === undefined;
+  return narrowingFieldsOf(rule).filter((field) =>
+    field === 'fee' ? hasFees(rule, policy) : !(field === 'function' && isOnlyTransfers),
+  );
+}
+
 function* lookAlikeNameWarnings(names: readonly string[]): Generator<string> {
   const seen = new Map<string, string>();
   for (const name of names) {
@@ -129,8 +146,8 @@ function* warningsOfPayments(rule: Rule, policy: ApprovalPolicy): Generator<stri
   const { approvals, amount, value, fee, feesPerDay } = rule;
   const total = rule.perDay ?? rule.perMonth;
   if ((amount ?? total ?? value) !== undefined && feesPerDay === undefined && hasFees(rule, policy)) {
-    if (fee === undefined) yield 'limits the amount and not the fee, which can cost as much: add fee';
-    else if (approvals === 0 && total !== undefined && /[1-9]/.test(fee))
+    if (rule.any?.includes('fee')) yield 'limits the amount and not the fee, which can cost as much: add fee';
+    else if (approvals === 0 && total !== undefined && (fee === undefined || /[1-9]/.test(fee)))
       yield 'pays fees without human approval or a daily limit: add feesPerDay';
   }
   if (
@@ -138,7 +155,7 @@ function* warningsOfPayments(rule: Rule, policy: ApprovalPolicy): Generator<stri
     !isForBitcoin(rule) &&
     !isForCoin(rule, policy) &&
     rule.chain !== 'solana' &&
-    rule.function === undefined
+    functionsOf(rule) === undefined
   )
     yield `also lets a spender withdraw ${rule.asset} later, through approve and permit: add function`;
   if (rule.chain === 'solana' && approvals > 0 && !rule.allow?.includes('durable-nonces'))
@@ -164,17 +181,8 @@ function* warningsOfAttestations(rule: Rule, policy: ApprovalPolicy): Generator<
     yield `signs any image ${stricter ? `with fewer approvers than "${stricter.name}"` : 'without human approval'}, since cosign verify accepts every attestation as a signature: name a key that is only for attestations`;
 }
 
-function* warningsOfSsh({
-  allow,
-  host,
-  user,
-  hours,
-  kind,
-  type,
-  names,
-  days,
-  minutes,
-}: Rule): Generator<string> {
+function* warningsOfSsh(rule: Rule): Generator<string> {
+  const { allow, host, user, hours, kind, type, names, days, minutes } = rule;
   if (allow?.includes('unbound-logins') && host !== undefined)
     yield 'allows no login that names no server: write claimedHost in the place of host';
   if (!kind?.includes('ssh-certificate')) return;
@@ -184,7 +192,7 @@ function* warningsOfSsh({
     yield 'allows no SSH certificate: its type is user or host';
   if (kind.length === 1 && names?.some((name) => name.includes(',')))
     yield 'has a name with a comma, which no principal has: put several names into a JSON list';
-  if (hours !== undefined && (days ?? minutes) === undefined)
+  if (hours !== undefined && (days ?? minutes) === undefined && !hasDefault(rule, 'days'))
     yield 'allows certificates that never end: hours says when to sign; add days or minutes';
 }
 

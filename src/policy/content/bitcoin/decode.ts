@@ -6,7 +6,8 @@ import type { Transaction } from '@scure/btc-signer';
 import { decimal } from '../amount.js';
 import { type DecodedMessage, type DecoderContext, refusal } from '../message-type.js';
 import { networkOf } from '../networks.js';
-import { type DecodedBitcoinTransaction, fieldsOf, sum, summaryOf } from './display.js';
+import { riskFlagsOf } from '../risk-flags.js';
+import { type DecodedBitcoinTransaction, fieldsOf, lostCoinFlags, sum, summaryOf } from './display.js';
 import { FINAL_SEQUENCE, inputsOf } from './inputs.js';
 import { outputsOf } from './outputs.js';
 import { OwnKeys } from './own-keys.js';
@@ -29,7 +30,7 @@ export function decodePsbt(psbt: Uint8Array, context: DecoderContext): DecodedMe
       amount: decimal(sum(payments), 8),
       fee: decimal(fee, 8),
     },
-    riskFlags: isPlain ? [] : ['other-scripts'],
+    riskFlags: riskFlagsOf(isPlain ? [] : ['other-scripts'], lostCoinFlags(spending, context)),
     change: change.flatMap(({ paths }) => paths),
     consumes: inputs.map(({ name }) => name),
     digests: inputs.map(({ digest, path }) => ({ digest, path })),

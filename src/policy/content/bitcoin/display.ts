@@ -11,7 +11,15 @@ import { marked } from '../marks.js';
 import { countOf, type DecoderContext, type DisplayField, timeText, utf8 } from '../message-type.js';
 import { listedName, withName } from '../names.js';
 import { MAIN_NETWORK, networkOf } from '../networks.js';
-import { type Outflow, outflowsText, type SummaryWithGist, withGist } from '../outflows.js';
+import {
+  HIGH_BITCOIN_FEE,
+  lossFlags,
+  type Outflow,
+  outflowsText,
+  type SummaryWithGist,
+  withGist,
+} from '../outflows.js';
+import type { RiskFlag } from '../risk-flags.js';
 import type { DecodedInput } from './inputs.js';
 import type { MultisigWallet } from './multisig.js';
 import { type ClassifiedOutputs, isFindable, type PaymentOutput, type RecipientWallet } from './outputs.js';
@@ -40,7 +48,7 @@ const recipientWalletText = ({ wallet, index }: RecipientWallet): string =>
  *
  * - It is at least this amount, and also exceeds 5 % of the payments (or of the change, if there are no
  *   payments).
- * - It is more than ten times this amount.
+ * - It is more than {@link HIGH_BITCOIN_FEE}.
  */
 const HIGH_FEE = 100_000n;
 /**
@@ -49,17 +57,28 @@ const HIGH_FEE = 100_000n;
  * 20 to 1,000 unused addresses in a row.
  */
 const FAR_INDEX_GAP = 100;
+/**
+ * Beyond this gap, no wallet finds the change, and the transaction gets a risk flag. A smaller gap only
+ * warns, because a busy wallet that spends an old coin has one too.
+ */
+const HIDDEN_INDEX_GAP = 1_000;
 /** An input counts as tiny if another input is more than this many times as large. */
 const TINY_INPUT_RATIO = 100n;
 /** A block takes ten minutes on average. */
 const BLOCKS_PER_DAY = 144;
 
+/** Returns the risk flags for coins that nobody may ever spend. */
+export const lostCoinFlags = (spending: DecodedBitcoinTransaction, context: DecoderContext): RiskFlag[] => [
+  ...lossFlags(outflowsOf(spending.payments, context)),
+  ...farChange(spending, HIDDEN_INDEX_GAP).map((): RiskFlag => 'far-change'),
+];
+
 export function summaryOf(spending: DecodedBitcoinTransaction, context: DecoderContext): SummaryWithGist {
   const { payments, change, data, fee } = spending;
   const isHigh =
-    fee > 10n * HIGH_FEE || (fee >= HIGH_FEE && 20n * fee > sum(payments.length > 0 ? payments : change));
+    fee > HIGH_BITCOIN_FEE || (fee >= HIGH_FEE && 20n * fee > sum(payments.length > 0 ? payments : change));
   const outflows = outflowsOf(payments, context);
-  const warnings = [...farChange(spending), ...longLock(spending)];
+  const warnings = [...farChange(spending, FAR_INDEX_GAP), ...longLock(spending)];
   const summary = [
     `${isHigh ? 'a HIGH FEE for ' : ''}${paymentText(spending, outflows)}`,
     `fee ${coins(fee, context)}`,
@@ -80,7 +99,7 @@ export function summaryOf(spending: DecodedBitcoinTransaction, context: DecoderC
  * Tiny inputs are left out of this comparison. An attacker can send a tiny amount to an address at any path,
  * and then use it as an input. So a tiny input does not show which paths the wallet watches.
  */
-function farChange({ inputs, change }: DecodedBitcoinTransaction): readonly string[] {
+function farChange({ inputs, change }: DecodedBitcoinTransaction, gap: number): readonly string[] {
   const significantInputs = inputs.filter(({ amount }) =>
     inputs.every((other) => amount * TINY_INPUT_RATIO >= other.amount),
   );
@@ -88,7 +107,7 @@ function farChange({ inputs, change }: DecodedBitcoinTransaction): readonly stri
   const hidden = paths.find((path) => !isFindable(path, significantInputs));
   if (hidden !== undefined) return [`change at the FAR PATH ${hidden.join('/')}`];
   const farthest = Math.max(...change.map(({ index }) => index));
-  return significantInputs.every(({ index }) => farthest > index + FAR_INDEX_GAP)
+  return significantInputs.every(({ index }) => farthest > index + gap)
     ? [`change at the far index ${farthest}`]
     : [];
 }

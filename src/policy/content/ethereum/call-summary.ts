@@ -69,7 +69,7 @@ export const riskOf = ({ own }: DecodedCall): number =>
 const sizeOf = ({ facts: { amount = '0', value = '0' } }: DecodedCall): bigint =>
   larger(unitsOf(amount), unitsOf(value));
 
-const isPermission = ({ facts }: DecodedCall): boolean =>
+const isPermission = ({ facts }: Pick<DecodedCall, 'facts'>): boolean =>
   /^(approve|increaseAllowance|setApprovalForAll)$/.test(facts.function ?? '');
 
 const valuesOf = ({ facts }: DecodedCall): readonly string[] => Object.values(facts.arguments ?? {}).flat();
@@ -171,6 +171,20 @@ function notableCalls(
     dangers,
     others: [...(isRiskiestCovered ? [] : [riskiest]), ...sized.slice(0, 1), ...permissions],
   };
+}
+
+/**
+ * Returns the risk flag of a call that pays an address which cannot spend. A recipient that is only guessed
+ * from an argument's name gets just a warning, because many contracts read the zero address as "the caller".
+ */
+export function lossFlagsOf(step: Pick<DecodedCall, 'facts' | 'outflows'>, scene: CallContext): RiskFlag[] {
+  const { facts, outflows = [] } = step;
+  if (facts.to === undefined || facts.amount === '0' || isPermission(step)) return [];
+  const paid = new Map(outflows.map(({ to }) => [to.address, to]));
+  // A recipient without an outflow gets an item, or a share that is not known.
+  const isLost = (address: string): boolean =>
+    (paid.get(address) ?? recipientOf(address, scene, 'argument')).loss !== undefined;
+  return facts.to.some(isLost) ? ['unspendable-recipients'] : [];
 }
 
 /** Whether a call sends NFTs or the proceeds of a swap to an address that cannot spend them. */

@@ -15,7 +15,7 @@ import { decodeCall, selectorOf } from './abi.js';
 import type { CallContext, CallEffect } from './action.js';
 import { chainText, coinAmount, coins, contractAt } from './assets.js';
 import { decodeSingleCall } from './call.js';
-import type { DecodedCall } from './call-summary.js';
+import { type DecodedCall, lossFlagsOf } from './call-summary.js';
 import { addressText, restFields } from './display.js';
 import { decodeInnermostCall, isSelfCall, listedSignature } from './leaf.js';
 import { MAX_CALLS, MAX_DEPTH, type RawCall, type WrapperContents } from './raw-call.js';
@@ -273,7 +273,7 @@ export class CallDecoder {
       payer: account,
       outflows,
       own,
-      riskFlags: riskFlagsOf(riskFlags, own),
+      riskFlags: riskFlagsOf(riskFlags, own, lossFlagsOf({ facts, outflows }, this.scene)),
       purse,
     });
   }

@@ -4,7 +4,7 @@
  * almost nothing.
  */
 
-import { recipientText, withGist } from '../outflows.js';
+import { lossFlags, recipientText, withGist } from '../outflows.js';
 import { type AssetUnit, tokens, unitAt } from './assets.js';
 import { outflowOf, recipientOf } from './display.js';
 import {
@@ -47,8 +47,9 @@ export const ORDER_TYPES: readonly KnownType[] = [
       const isOwn = /^0x0+$/.test(order.receiver);
       const to = recipientOf(order.receiver, addressContextOf(scene));
       const summary = `an order to sell up to ${sold} for at least ${bought}${isOwn ? '' : ` to ${recipientText(to)}`} on ${scene.where}`;
+      const outflows = isOwn ? [] : [outflowOf(unit, maxSold, to)];
       return {
-        ...withGist(summary, [], isOwn ? [] : [outflowOf(unit, maxSold, to)]),
+        ...withGist(summary, [], outflows),
         fields: [
           { name: 'sells at most', value: `${sold}, with the fee` },
           { name: 'buys at least', value: `${bought}, if the whole order is filled` },
@@ -56,6 +57,7 @@ export const ORDER_TYPES: readonly KnownType[] = [
           deadlineField(order.validTo),
         ],
         facts: {},
+        riskFlags: lossFlags(outflows),
       };
     },
   },

@@ -4,8 +4,9 @@
  */
 import { decimal } from '../amount.js';
 import type { Token } from '../catalog.js';
+import { lossFlags, recipientText } from '../outflows.js';
 import { tokenAt, tokens } from './assets.js';
-import { payeeText } from './display.js';
+import { outflowOf, recipientOf } from './display.js';
 import {
   addressContextOf,
   addressInLine,
@@ -110,8 +111,9 @@ function payment(
   const { account, outOf, fields } = payerOf(from, scene);
   const sum = tokens(token, value);
   const amount = decimal(value, token.decimals);
+  const recipient = recipientOf(to, addressContextOf(scene));
   return {
-    summary: `a payment of ${sum} to ${payeeText(to, addressContextOf(scene))}${outOf} on ${scene.where}`,
+    summary: `a payment of ${sum} to ${recipientText(recipient)}${outOf} on ${scene.where}`,
     fields: [
       ...fields,
       { name: 'to', value: addressShown(to, scene) },
@@ -120,6 +122,7 @@ function payment(
       deadlineField(validBefore),
     ],
     facts: { asset: token.symbol, function: 'transfer', to: [to], amount, account },
+    riskFlags: lossFlags([outflowOf(token, value, recipient)]),
   };
 }
 

@@ -10,7 +10,7 @@ import type { Contract } from '../catalog.js';
 import { type DecodedFields, type DisplayField, refusal } from '../message-type.js';
 import { catalogFile } from '../names.js';
 import { outflowsText, type SummaryWithGist, warningFields } from '../outflows.js';
-import { riskFlagsOf } from '../risk-flags.js';
+import { type RiskFlag, riskFlagsOf } from '../risk-flags.js';
 import type { CallContext } from './action.js';
 import { coinAmount, contractAt } from './assets.js';
 import {
@@ -32,6 +32,8 @@ import type { TypedDataContext, TypedDataMeaning } from './typed-meaning.js';
 import { type UserOperation, unpack } from './user-operation.js';
 
 export type SafeTx = { to: string; value: bigint; data: Uint8Array; operation: bigint; gasPrice: bigint };
+
+const UNLISTED: readonly RiskFlag[] = ['unlisted-accounts'];
 
 const callContextOf = ({ signer, context, library }: TypedDataContext, chain: number): CallContext => ({
   chain,
@@ -60,7 +62,7 @@ export const decodeSafeMessage = (typed: TypedDataContext): TypedDataMeaning => 
   summary: `WARNING: a blind signature of the Safe, which can stand for any permission or order; in ${typed.plainSummary}`,
   fields: [],
   facts: {},
-  riskFlags: entriesOf(typed).length === 0 ? [] : ['unread-bytes'],
+  riskFlags: entriesOf(typed).length === 0 ? UNLISTED : ['unread-bytes'],
 });
 
 export function decodeSafeTx(
@@ -110,9 +112,19 @@ function atUnlistedSafe(contents: WrapperContents, safe: string, typed: TypedDat
   const warnings = [...warningsOf(decoder.steps), ...(isWithinLimits ? [] : ['more calls than can be read'])];
   const fields = [listingField('Safe', safe, typed)];
   if (warnings.length > 0)
-    return { ...warnedSummary(warnings, decoder.steps, scene, typed), fields, facts: {} };
+    return {
+      ...warnedSummary(warnings, decoder.steps, scene, typed),
+      fields,
+      facts: {},
+      riskFlags: UNLISTED,
+    };
   const what = chain === 0 ? '' : `; if that is a Safe, ${phraseText(headline(decoder.steps, scene))}`;
-  return { ...summaryOf({ what: plainSummary + what }, decoder.steps, scene), fields, facts: {} };
+  return {
+    ...summaryOf({ what: plainSummary + what }, decoder.steps, scene),
+    fields,
+    facts: {},
+    riskFlags: UNLISTED,
+  };
 }
 
 function succeeds(act: () => void): boolean {
@@ -140,7 +152,12 @@ export function decodeUserOperation(
   const { chain, contract, context, plainSummary } = typed;
   if (chain === undefined || contract === undefined) return undefined;
   if (contractAt(context.contracts, chain, contract) === undefined)
-    return { summary: plainSummary, fields: [listingField('EntryPoint', contract, typed)], facts: {} };
+    return {
+      summary: plainSummary,
+      fields: [listingField('EntryPoint', contract, typed)],
+      facts: {},
+      riskFlags: UNLISTED,
+    };
   const scene = callContextOf(typed, chain);
   const { fee, fields, moves } = unpack(operation, scene);
   const decoder = new CallDecoder(scene);

@@ -21,6 +21,7 @@ import {
 import { labelled, withName } from '../names.js';
 import {
   feeWarning,
+  lossFlags,
   type Outflow,
   outflowsText,
   recipientText,
@@ -28,7 +29,7 @@ import {
   warningFields,
   withGist,
 } from '../outflows.js';
-import type { RiskFlag } from '../risk-flags.js';
+import { riskFlagsOf } from '../risk-flags.js';
 import { addressOf, SOLANA } from './address.js';
 import { ACCOUNT_RENT, costsOf, sum, type TransactionCosts } from './costs.js';
 import { type DecodedInstruction, decodeInstructions, recipientOf } from './instructions.js';
@@ -73,11 +74,12 @@ export async function decodeSolanaMessage(
       'pay to an address of Solana',
     );
   const transaction = { ...message, own, steps, costs, totals };
-  const riskFlags: RiskFlag[] = steps[0]?.is === 'nonce' ? ['durable-nonces'] : [];
+  const outflows = await outflowsOf(transaction, context);
+  const riskFlags = riskFlagsOf(steps[0]?.is === 'nonce' ? ['durable-nonces'] : [], lossFlags(outflows));
   const shared = { chain: SOLANA, fee: decimal(costs.fee, SOL.decimals) } as const;
   const parts = totals.map((total): DecodedFields => ({ ...shared, function: 'transfer', ...total }));
   return {
-    ...(await summaryOf(transaction, context)),
+    ...(await summaryOf(transaction, outflows, context)),
     fields: [...fieldsOf(transaction, context), ...warningFields(highFeeOf(transaction))],
     // Amounts of different assets cannot be added up. So with several assets, each asset becomes one item of
     // `calls`. Approval rules with an `allow` field check each item separately.
@@ -116,19 +118,29 @@ function highFeeOf({ steps, costs }: DecodedSolanaTransaction): string | undefin
   return feeWarning(costs.fee, paid, SOL.symbol, SOL.decimals);
 }
 
-async function summaryOf(
-  transaction: DecodedSolanaTransaction,
+async function outflowsOf(
+  { steps, own }: DecodedSolanaTransaction,
   context: DecoderContext,
-): Promise<SummaryWithGist> {
-  const { steps, own } = transaction;
-  const transfers = steps.filter((step) => step.is === 'transfer');
+): Promise<Outflow[]> {
   const outflows: Outflow[] = [];
-  for (const { to, amount, token: { symbol, decimals } = SOL } of transfers)
+  for (const { to, amount, token: { symbol, decimals } = SOL } of steps.filter(
+    (step) => step.is === 'transfer',
+  ))
     outflows.push({
       asset: symbol,
       amount: decimal(amount, decimals),
       to: await recipientOf(to, own, context),
     });
+  return outflows;
+}
+
+async function summaryOf(
+  transaction: DecodedSolanaTransaction,
+  outflows: readonly Outflow[],
+  context: DecoderContext,
+): Promise<SummaryWithGist> {
+  const { steps, own } = transaction;
+  const transfers = steps.filter((step) => step.is === 'transfer');
   const unpaid = steps
     .filter((step) => step.is === 'creation')
     .filter(({ to }) => transfers.every((each) => each.to !== to));

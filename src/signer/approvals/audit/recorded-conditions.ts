@@ -26,6 +26,7 @@ import {
   countedCallsAsCoinPayments,
   countedReplacementsInFull,
   mayBeBefore05,
+  predatesDefaults,
   wildcardsInVersion04,
 } from '../../storage/audit/old-formats.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
@@ -135,7 +136,10 @@ function unmetByContent(
     !countedReplacementsInFull(format) &&
     setting.request.messages.some(({ kind }) => REPLACEABLE.includes(kind));
   const rows = CONTENT_ROWS.filter(
-    ({ field }) => canEvaluate(field, read) && !(mayReplace && LIMIT_FIELDS.includes(field)),
+    ({ field }) =>
+      canEvaluate(field, read) &&
+      !(mayReplace && LIMIT_FIELDS.includes(field)) &&
+      !(field === 'any' && predatesDefaults(format)),
   );
   const refusals = (rule: Rule, recorded: readonly RequestPart[]): string[] => {
     const parts = countedCallsAsCoinPayments(format)

@@ -45,7 +45,7 @@ const REMEDIES: Readonly<Record<ConditionFailure['field'], string>> = {
     ...(['operation', 'key', 'kind', 'path', 'allow', 'chain', 'asset', 'account', 'function'] as const),
     ...(['contract', 'arguments', 'codeHash', 'domain', 'type', 'names', 'wildcards', 'purposes'] as const),
     ...(['ca', 'statuses', 'user', 'host', 'claimedHost', 'criticalOptions', 'forceCommand'] as const),
-    ...(['sourceAddress', 'extensions', 'namespace', 'issuer', 'subject', 'audience'] as const),
+    ...(['sourceAddress', 'extensions', 'namespace', 'issuer', 'subject', 'audience', 'any'] as const),
   ),
 };
 

@@ -80,3 +80,8 @@ export const predatesPaymentRequests = ({ request, terms }: RecordedPaymentTag):
 
 /** Whether a transaction counted towards the limits in full, even if it replaced another one. */
 export const countedReplacementsInFull = (format: number): boolean => format < 7;
+
+// Formats 1 to 8
+
+/** Whether an omitted field of a rule allowed anything, where it has a default now. */
+export const predatesDefaults = (format: number): boolean => format < 9;

@@ -78,6 +78,7 @@ export { FAILED_STATES, passkeyApproval, passkeyDecision, request } from './fiel
  * - Format 8 added approvals of payment requests that name the policy's reduced hash, and locks and
  *   pins of TLS keys.
  * - Format 9 added clients with an OIDC identity or an expiring secret, and the hashes of tokens' signatures.
+ *   Its decisions apply the defaults of omitted rule fields.
  */
 export const FORMAT_VERSION = 9;
 
