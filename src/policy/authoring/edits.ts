@@ -344,7 +344,7 @@ function indexIn(entries: readonly CatalogEntry[], what: string, { name, chain }
 
 /** `uses` sees a budget once for each of its assets, in the form of a rule. */
 export function checkUnused(
-  { rules, budgets }: ApprovalPolicy,
+  { rules, budgets }: Pick<ApprovalPolicy, 'rules' | 'budgets'>,
   name: string,
   uses: (rule: Partial<Rule>) => boolean,
 ): void {
@@ -359,17 +359,31 @@ export function checkUnused(
     throw refusal(`a rule could never be met: ${titled(rule.name)} names ${name}`, 'change the rule first');
 }
 
+/** Lists a token. The budgets that count its symbol elsewhere get it too, or it would be a way around them. */
 export const addToken: PolicyTextEdit<Token> = edit((policy, { chain, address, symbol, decimals }) => {
   checkNew(tokensOf(policy), chain, address, symbol);
-  return appendAt(policy.text, ['tokens'], { chain, address, symbol, decimals });
+  return policy.budgets.reduce(
+    (text, { assets }, index) =>
+      assets.some(({ asset }) => asset.toUpperCase() === symbol.toUpperCase())
+        ? appendAt(text, ['budgets', index, 'assets'], { chain, asset: symbol })
+        : text,
+    appendAt(policy.text, ['tokens'], { chain, address, symbol, decimals }),
+  );
 });
 
 export const removeToken: PolicyTextEdit<CatalogEntryName> = edit((policy, named) => {
   const tokens = tokensOf(policy);
   const index = indexIn(tokens, 'token', named);
   const token = tokens[index]!;
-  checkUnused(policy, token.name, ({ chain, asset }) => chain === token.chain && asset === token.name);
-  return removeAt(policy.text, ['tokens', index]);
+  const isToken = ({ chain, asset }: Partial<Rule>): boolean => chain === token.chain && asset === token.name;
+  // This undoes `addToken`. A budget for which the token is the last of its symbol must be changed on purpose.
+  const isElsewhere = (each: Partial<Rule>): boolean => each.asset === token.name && !isToken(each);
+  const budgets = policy.budgets.filter(({ assets }) => !assets.some(isElsewhere));
+  checkUnused({ rules: policy.rules, budgets }, token.name, isToken);
+  return policy.budgets.reduce(
+    (text, { assets }, at) => without(text, ['budgets', at, 'assets'], assets, isToken),
+    removeAt(policy.text, ['tokens', index]),
+  );
 });
 
 export const addContract: PolicyTextEdit<NewContract> = edit(

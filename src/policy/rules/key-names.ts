@@ -1,13 +1,15 @@
 /**
  * Determines the key names against which approval rules are matched. A rule that names a key, such as
  * `treasury`, applies to whichever key has that name. Renaming a key can therefore put it under different
- * rules, just as a policy change can. So if a rule mentions the old or the new name, the renaming also needs
- * the approvals that a policy change needs.
+ * rules, just as a policy change can. So a renaming is refused if a rule or budget would lose the key. If one
+ * mentions the old or the new name, the renaming also needs the approvals that a policy change needs.
  */
 
 import { isKeyName, type KeyAttributes } from '../key-attributes.js';
 import { OPERATION_ROWS, type OperationName } from '../operations.js';
 import type { ApprovalPolicy, Rule } from '../policy.js';
+import { titled } from '../wording.js';
+import type { ConditionRequest } from './condition.js';
 
 type StoredKeyName = KeyAttributes['name'];
 
@@ -62,6 +64,26 @@ export function guardedNames(
 ): readonly string[] {
   if (freesOwnNames(rule)) return [];
   return names.filter((name) => [...rules, ...budgets].some(({ key }) => key?.includes(name)));
+}
+
+/**
+ * Returns why a key cannot give up its name: a rule or budget has that name, but neither the new one nor the
+ * key's id. The key would leave its limits without anybody having read a change of the policy.
+ */
+export function renamingRefusal(
+  { rules, budgets }: ApprovalPolicy,
+  { operation }: Pick<Rule, 'operation'>,
+  {
+    key: id,
+    keyName,
+    names = [],
+  }: Pick<ConditionRequest, 'key' | 'keyName'> & { readonly names?: readonly string[] | undefined },
+): string | undefined {
+  if (keyName === undefined || !names.includes(keyName) || OPERATION_ROWS[operation].keyName === 'freed')
+    return undefined;
+  const isKept = (each: string): boolean => each !== keyName && (each === id || names.includes(each));
+  const owner = [...rules, ...budgets].find(({ key }) => key?.includes(keyName) && !key.some(isKept));
+  return owner && `${titled(owner.name)} names the key ${keyName}: first add the new name to its field key`;
 }
 
 /**

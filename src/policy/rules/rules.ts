@@ -33,7 +33,7 @@ import {
   seatsOf,
   unfillableText,
 } from './including.js';
-import { guardedNames } from './key-names.js';
+import { guardedNames, renamingRefusal } from './key-names.js';
 import { matchingSize } from './matching.js';
 import { narrowestOf } from './narrowest.js';
 import {
@@ -427,6 +427,8 @@ function judgeApprovers(rule: Rule, asked: EvaluationCase): RuleEvaluation {
   const own = evaluateApprovals(rule, asked);
   const names = guardedNames(asked.policy, rule, asked.request.names);
   if (names.length === 0) return own;
+  const refusal = renamingRefusal(asked.policy, rule, asked.request);
+  if (refusal !== undefined) return { state: 'refuses', reasons: [refusal], people: [] };
   const change: EvaluationCase = {
     ...asked,
     request: { ...asked.request, operation: 'approvals', names: [] },

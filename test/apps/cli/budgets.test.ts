@@ -203,5 +203,5 @@ test('`approvals add-budget` proposes a budget', async () => {
     monthZone: 'Europe/Berlin',
   });
   const removed = await run('approvals', 'remove-token', 'USDC', '--chain=base');
-  assert.match(removed.stderr, /the budget "Acme" names USDC/);
+  assert.match(removed.stderr, /"invoices" names USDC/);
 });

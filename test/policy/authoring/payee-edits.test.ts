@@ -343,3 +343,18 @@ test('warns if a change leaves no spare approver, but only once', () => {
   );
   assert.deepEqual(changeWarnings(after, edited(after, { edit: 'add-payee', address: NEW }), {}), []);
 });
+
+test('a token on another chain joins the budgets that count its symbol, and leaves them again', () => {
+  const before = policyOf({
+    budgets: [CAP, { ...CAP, name: 'ether', assets: [{ chain: 1, asset: 'ETH' }] }],
+  });
+  const token = { chain: 8453, address: addressOf(9), symbol: 'USDC', decimals: 6 };
+  const after = edited(before, { edit: 'add-token', ...token });
+  const chainsOf = ({ budgets }: ApprovalPolicy) =>
+    budgets.map(({ assets }) => assets.map(({ chain }) => chain));
+  assert.deepEqual(chainsOf(after), [[1, 8453], [1]]);
+  assert.equal(edited(after, { edit: 'remove-token', name: 'USDC', chain: 8453 }).text, before.text);
+  const byHand = policyOf({ budgets: [CAP], tokens: [...before.tokens, token] });
+  assert.match([...warningsOf(byHand)].join('\n'), /the budget "Acme" does not count USDC on Base/);
+  assert.doesNotMatch([...warningsOf(after)].join('\n'), /does not count USDC/);
+});

@@ -6,11 +6,21 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readApprovalPolicy } from '#src/policy/authoring/flaws.js';
 import { parseApprovalPolicy } from '#src/policy/parse.js';
-import { namesOf } from '#src/policy/rules/key-names.js';
+import { namesOf, renamingRefusal } from '#src/policy/rules/key-names.js';
 import { evaluatePolicy } from '#src/policy/rules/rules.js';
 import { policyFile } from '../../support/approvals/approvals.js';
-import { CHANGES, NEEDS, REHEARSALS, type Rule, side, TREASURY } from '../../support/approvals/named-keys.js';
+import {
+  TREASURY as BY_NAME,
+  CHANGES,
+  NEEDS,
+  REHEARSALS,
+  type Rule,
+  side,
+} from '../../support/approvals/named-keys.js';
 import { policyWith } from '../../support/approvals/people.js';
+
+/** This rule names the key by its id too, so it does not keep the key from being renamed. */
+const TREASURY = { ...BY_NAME, key: ['treasury', '00'.repeat(16)] };
 
 /**
  * Evaluates a request that renames a key from `from` to `to`. Each approval in `given` has the form
@@ -55,6 +65,26 @@ test('gaining or losing a name that a rule mentions also needs the approvers for
   }
 });
 
+test('a key cannot give up a name by which alone a rule or budget knows it', () => {
+  const all = ['ann@alice', 'bea@bob'];
+  for (const to of ['other', null]) {
+    const { decision, verdicts } = judged([side('terms'), BY_NAME, CHANGES], 'treasury', to, ...all);
+    assert.deepEqual(
+      [decision, verdicts[0]?.reasons],
+      ['rejected', ['"treasury" names the key treasury: first add the new name to its field key']],
+    );
+  }
+  const both = { ...BY_NAME, key: ['treasury', 'other'] };
+  assert.equal(judged([side('terms'), both, CHANGES], 'treasury', 'other', ...all).decision, 'approved');
+  const budgets = [{ name: 'all', assets: [{ asset: 'BTC' }], key: 'treasury', perDay: '1' }];
+  const policy = parseApprovalPolicy(JSON.stringify({ ...policyFile(), budgets }), 'it');
+  const rule = { operation: 'terms' } as const;
+  assert.match(
+    renamingRefusal({ ...policy, rules: [] }, rule, namesOf({ name: 'treasury' }, 'terms', null))!,
+    /^"all" names the key/,
+  );
+});
+
 test('the approvers for policy changes do not replace the rule for the operation itself', () => {
   const given = ['ann@alice', 'bea@bob'];
   const decision = (rule: Rule) => judged([rule, TREASURY, CHANGES], 'treasury', 'other', ...given).decision;
@@ -90,13 +120,13 @@ test('the verdict names the missing approvers, and refuses if no rule for approv
 
 test('deleting a key counts as losing its name, unless the delete rule names the key', () => {
   const decision = (more: Rule, name: string) =>
-    judged([side('delete', more), TREASURY, CHANGES], name, null, 'ann@alice').decision;
+    judged([side('delete', more), BY_NAME, CHANGES], name, null, 'ann@alice').decision;
   assert.equal(decision({}, 'treasury'), 'waiting');
   assert.equal(decision({}, 'other'), 'approved');
   assert.equal(decision({ key: 'treasury' }, 'treasury'), 'approved');
   // A rule for `terms` that names the key gets no such exemption, because it covers more than renaming.
   assert.equal(
-    judged([side('terms', { key: 'one' }), CHANGES], 'one', 'other', 'ann@alice').decision,
+    judged([side('terms', { key: ['one', 'other'] }), CHANGES], 'one', 'other', 'ann@alice').decision,
     'waiting',
   );
 });
@@ -113,7 +143,7 @@ test('policy tests can rename a key', () => {
     readApprovalPolicy(JSON.stringify({ ...policyFile(), rules, tests }), 'it');
   read(
     example({ operation: 'terms' }, 'approved'),
-    example({ operation: 'terms', name: 'other' }, 'waiting'),
+    example({ operation: 'terms', name: 'other' }, 'rejected'),
     example({ operation: 'delete' }, 'waiting'),
   );
   assert.throws(

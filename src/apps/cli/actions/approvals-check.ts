@@ -11,6 +11,7 @@ import { summaryOf } from '../../../policy/authoring/summary.js';
 import { defaultsIn, NO_APPROVERS, warningsOf } from '../../../policy/authoring/warnings/warnings.js';
 import { parseAcceptedPolicy } from '../../../policy/parse.js';
 import type { ApprovalPolicy } from '../../../policy/policy.js';
+import { checkRenamedRules } from '../../../policy/spending/renamed-rules.js';
 import type { TriedPayment } from '../../../signer/api/dry-run-schemas.js';
 import { readPolicyText } from '../../../signer/approvals/policy-text.js';
 import { reportDryRun } from '../dry-run.js';
@@ -50,6 +51,7 @@ export async function checkFile(
   const isFirst = previous === null && policy.people.size === 0;
   const known = await surroundingsOf(options, context);
   const { inForce } = known;
+  if (inForce?.hash === previous) checkRenamedRules(inForce, policy, file);
   const warnings = [
     ...(inForce?.hash === previous ? changeWarnings(inForce, policy, known) : []),
     ...warningsOf(policy, known),

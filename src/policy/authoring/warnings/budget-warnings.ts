@@ -2,12 +2,13 @@
 
 import { groupBy } from '../../../core/collections.js';
 import { memoized } from '../../../core/memoized.js';
-import { coinOf } from '../../content/ethereum/assets.js';
+import type { Token } from '../../content/catalog.js';
+import { chainText, coinOf } from '../../content/ethereum/assets.js';
 import type { RiskFlag } from '../../content/risk-flags.js';
 import { seenAs } from '../../lists.js';
 import type { ApprovalPolicy, Budget, Rule } from '../../policy.js';
 import { mayShareKey } from '../../rules/key-names.js';
-import { joined, joinedAbridged, titled } from '../../wording.js';
+import { joined, joinedAbridged, titled, word } from '../../wording.js';
 import { entriesOf } from './call-warnings.js';
 import { addressesOf, isForOtherMessages } from './overlaps.js';
 import { hasAsset } from './start-warnings.js';
@@ -15,7 +16,7 @@ import { hasAsset } from './start-warnings.js';
 export function* warningsOfBudgets(policy: ApprovalPolicy): Generator<string> {
   if (policy.budgets.length === 0) return;
   for (const budget of policy.budgets)
-    for (const warning of recipientWarnings(budget, policy))
+    for (const warning of [...recipientWarnings(budget, policy), ...chainWarnings(budget, policy)])
       yield `the budget ${titled(budget.name)} ${warning}`;
   for (const rule of policy.rules) {
     if (rule.operation !== 'sign' || isForOtherMessages(rule)) continue;
@@ -49,6 +50,15 @@ function* recipientWarnings({ to, assets }: Budget, policy: ApprovalPolicy): Gen
     .filter((name) => !named.has(name));
   if (missed.length > 0)
     yield `does not count ${joinedAbridged(missed.map(titled))}, which looks like its payee: spell the names alike`;
+}
+
+/** A token that is listed by hand does not get into the budgets by itself. */
+function* chainWarnings({ assets }: Budget, policy: ApprovalPolicy): Generator<string> {
+  const isCounted = ({ chain, symbol }: Token): boolean =>
+    policy.budgets.some((each) => each.assets.some((one) => one.chain === chain && one.asset === symbol));
+  for (const token of policy.tokens)
+    if (assets.some(({ asset }) => asset === token.symbol) && !isCounted(token))
+      yield `does not count ${word(token.symbol)} on ${chainText(token.chain, policy)}, and no other budget does: add it to assets`;
 }
 
 type Asset = Budget['assets'][number];

@@ -18,6 +18,7 @@ import { startWarningsOf } from '../../../policy/authoring/warnings/start-warnin
 import { parseAcceptedPolicy } from '../../../policy/parse.js';
 import { APPROVALS_FILE, type ApprovalPolicy } from '../../../policy/policy.js';
 import { MAX_SAVED_POLICY_BYTES } from '../../../policy/size.js';
+import { checkRenamedRules } from '../../../policy/spending/renamed-rules.js';
 import type { EventSink } from '../../party/events.js';
 import { OUTDATED } from '../../storage/audit/proposal.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
@@ -131,7 +132,7 @@ export class PolicyFile {
     const text = policyTextIn(this.#folder);
     // If the file was deleted, the current policy stays in force until the daemon stops.
     const policy =
-      text === undefined || text === before?.text ? undefined : readApprovalPolicy(text, APPROVALS_FILE);
+      text === undefined || text === before?.text ? undefined : this.#chosen(text, APPROVALS_FILE);
     return () => {
       // A policy that has come into force meanwhile has overwritten the file that was read.
       if (this.#policy !== before) return false;
@@ -147,10 +148,22 @@ export class PolicyFile {
 
   /** Installs a policy that this party's operator has chosen. Throws `CONFIG` if the policy is invalid. */
   install(text: string): ApprovalPolicy {
-    const policy = readApprovalPolicy(text, 'the file');
+    const policy = this.#chosen(text, 'the file');
     this.#record(policy);
     this.#write(policy);
     this.#use(policy);
+    return policy;
+  }
+
+  /**
+   * Parses a policy of the operator's choice. Only an edit of the policy in force is compared with it: the
+   * operator cannot change an earlier policy, or a later one that the other parties have.
+   */
+  #chosen(text: string, shown: string): ApprovalPolicy {
+    const policy = readApprovalPolicy(text, shown);
+    const before = this.#policy;
+    const isEdit = before !== undefined && [null, before.hash, before.previous].includes(policy.previous);
+    if (isEdit && policy.hash !== before.previous) checkRenamedRules(before, policy, shown);
     return policy;
   }
 
@@ -160,11 +173,14 @@ export class PolicyFile {
    */
   next(text: string): ApprovalPolicy {
     if (text === this.#policy?.text) return this.#policy;
-    if (text === this.#proposed?.text) return this.#checkFollows(this.#proposed);
-    const policy = this.#parsed(text);
-    checkFlawless(policy, NEW_POLICY_LABEL);
-    this.#proposed = policy;
-    return this.#checkFollows(policy);
+    if (text !== this.#proposed?.text) {
+      const policy = this.#parsed(text);
+      checkFlawless(policy, NEW_POLICY_LABEL);
+      this.#proposed = policy;
+    }
+    const policy = this.#checkFollows(this.#proposed);
+    checkRenamedRules(this.#policy!, policy, NEW_POLICY_LABEL);
+    return policy;
   }
 
   /**

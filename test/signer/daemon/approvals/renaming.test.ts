@@ -62,7 +62,8 @@ const askFor = <N extends OperationName>(daemons: Daemons, name: N, params: Para
   daemons.at('alice').daemon.ask(contentOf(daemons, name, params), nobody());
 
 test('one approver cannot evade a rule by renaming a key, as `explain` and `audit verify` confirm', async () => {
-  const { daemons, nameAt } = await start(side('terms'), TREASURY, REHEARSALS, CHANGES);
+  const both = { ...TREASURY, key: ['treasury', 'rehearsal'] };
+  const { daemons, nameAt } = await start(side('terms'), both, REHEARSALS, CHANGES);
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
   const renamed = askFor(daemons, 'terms', { key: 'treasury', name: 'rehearsal' });
   const id = await waitingAt(bob);
@@ -117,6 +118,26 @@ test('a deletion that frees a name used in a rule also needs the approvers for p
     (await failure(askFor(daemons, 'delete', { key: 'treasury' }))).message,
     new RegExp(`${NEEDS} treasury`),
   );
+});
+
+test('a policy that renames a limited rule is refused, unless it says whose totals the rule has', async () => {
+  const daily = { name: 'daily', operation: 'sign', chain: 1, asset: 'ETH', perDay: '1', approvals: 0 };
+  const { daemons } = await start(daily, CHANGES);
+  const approvals = daemons.at('alice').context.policyApprovals;
+  const first = approvals.file.policy!;
+  const next = (rule: Rule, previous: string | null = first.hash): string =>
+    JSON.stringify({ ...JSON.parse(policyWith({ ...daily, name: 'new', ...rule }, CHANGES)), previous });
+  const refusal = /the rule "new" would forget what "daily" has used/;
+  for (const rule of [{}, { perDay: undefined, perMonth: '9' }]) {
+    assert.throws(() => approvals.checkNext(next(rule)), refusal);
+    for (const previous of [first.hash, null])
+      assert.throws(() => approvals.install(next(rule, previous)), refusal);
+  }
+  for (const rule of [{ totals: 'daily' }, { totals: 'new' }, { chain: 10 }]) approvals.checkNext(next(rule));
+  approvals.install(next({ totals: 'new' }));
+  // Neither the earlier policy nor a later one of the other parties can be edited.
+  approvals.install(first.text);
+  approvals.install(next({}, 'ab'.repeat(32)));
 });
 
 test('a rule that names a key also applies at a new holder', async () => {
