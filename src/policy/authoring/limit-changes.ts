@@ -15,7 +15,7 @@ import {
   type TotalKey,
   totalKeysOf,
 } from '../spending/spend-entries.js';
-import { joined, joinedAbridged, titled, withThousandsSeparators } from '../wording.js';
+import { joinedAbridged, titled, withThousandsSeparators } from '../wording.js';
 import { textOfAsset } from './sentences.js';
 import { addressesOf } from './warnings/overlaps.js';
 import type { Surroundings } from './warnings/surroundings.js';
@@ -53,49 +53,23 @@ export const carriedOver =
     return old && isSubset(assetsOf(inForce, old), assetsOf(policy, key)) ? usedInForce(old) : 0n;
   };
 
-/** Returns advice if the totals that `key` starts seem to continue others under a new name. */
-function renamingHint(before: ApprovalPolicy, after: ApprovalPolicy, key: TotalKey): string {
-  const { totals, assets } = accountOf(after, key.rule, key.sum);
-  const gone = [...accountsOf(before, key.sum)].filter(
-    ([, old]) => !byTotals(after, key.sum).has(old.totals) && old.assets.some((id) => assets.includes(id)),
-  );
-  const [name, old] = gone.find(([each]) => each === key.rule) ?? gone[0] ?? [];
-  if (old === undefined || byTotals(before, key.sum).has(totals)) return '';
-  return `. To keep what ${titled(name!)} has used, write "totals": ${titled(old.totals)}`;
-}
-
-/** Warns about each limit that starts at zero, or that is set below what is used. */
+/** Warns about each limit that is set below what is used, or that takes the totals of another. */
 export function* totalsWarnings(
   before: ApprovalPolicy,
   after: ApprovalPolicy,
   { used: usedOf }: Surroundings,
 ): Generator<string> {
-  const fresh = new Map<string, TotalKey[]>();
   for (const key of totalKeysOf(after)) {
     const old = formerKeyOf(before, after, key);
     const limit = limitOf(after, key);
-    const assets = assetsOf(after, key);
-    const added = assets.filter((id) => !(old && assetsOf(before, old).includes(id)));
-    if (old && old.rule !== key.rule && accountsOf(before, key.sum).has(key.rule))
+    const isGrown = !old || !isSubset(assetsOf(after, key), assetsOf(before, old));
+    if (key.sum !== 'budget' && old && old.rule !== key.rule && accountsOf(before, key.sum).has(key.rule))
       yield `${ownerOf(key)} drops what it has used, and takes the totals of ${titled(old.rule)}`;
-    if (old && added.length === 0 && limit === limitOf(before, old)) continue;
+    if (!isGrown && limit === limitOf(before, old)) continue;
     const used = usedOf?.(after, key) ?? 0n;
-    const field = fieldOf(key.sum, key.period);
     const text = (units: bigint): string => withThousandsSeparators(decimal(units, MAX_DECIMALS));
     if (used > limit)
-      yield `${field} of ${ownerOf(key)} is ${text(limit)}, and ${text(used)} is used already: it allows nothing until enough of that has expired`;
-    if (added.length === 0) continue;
-    if (added.length < assets.length) {
-      const { assets: all } = after.budgets.find(({ name }) => name === key.rule)!;
-      const names = all.flatMap((each, at) => (added.includes(assets[at]!) ? textOfAsset(each, after) : []));
-      yield `${ownerOf(key)} starts at zero for ${joinedAbridged(names)}`;
-    } else if (used === 0n) fresh.set(ownerOf(key), [...(fresh.get(ownerOf(key)) ?? []), key]);
-    else if (used <= limit)
-      yield `${field} of ${ownerOf(key)} starts at ${text(used)}, which was signed under an earlier policy`;
-  }
-  for (const [owner, keys] of fresh) {
-    const fields = joined(keys.map(({ sum, period }) => fieldOf(sum, period)));
-    yield `${owner} starts at zero: earlier payments do not count for its ${fields}${renamingHint(before, after, keys[0]!)}`;
+      yield `${fieldOf(key.sum, key.period)} of ${ownerOf(key)} is ${text(limit)}, and ${text(used)} is used already: it allows nothing until enough of that has expired`;
   }
 }
 

@@ -1,14 +1,13 @@
 /**
  * Evaluates budgets. A *budget* caps what all rules together may spend, and allows nothing by itself. It
  * counts every decoded amount of its assets, whichever rule has allowed it. Its totals are kept like those of
- * rules.
+ * rules, and each signer computes them anew when the policy changes (signer/approvals/spending/meters.ts).
  */
 import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
-import { coinOf } from '../content/ethereum/assets.js';
-import type { DecodedFields } from '../content/message-type.js';
-import { partsOf, type ReplacedTotals, type RequestPart } from '../parts.js';
+import { isForCoin, type ReplacedTotals } from '../parts.js';
 import type { ApprovalPolicy, Budget } from '../policy.js';
 import { limitsOf, type Period } from '../spending/limits.js';
+import { type Outflow, outflowsOf, type Purses } from '../spending/outflows.js';
 import { assetIdOf, type SpendCount } from '../spending/spend-entries.js';
 import { titled, word } from '../wording.js';
 import { allows, asAddress } from './comparisons.js';
@@ -31,65 +30,64 @@ export const unitOfBudget = ({ assets }: Budget): string =>
   [...new Set(assets.map(({ asset }) => word(asset)))].join(' or ');
 
 /**
- * Whether the call pays a recipient that the budget covers. Recipients on hold are included, since their
+ * Whether an outflow goes to a recipient that the budget covers. Recipients on hold are included, since their
  * payments would otherwise escape the budget. A recipient that is not decoded could be anybody.
  */
-function isPaid({ to: wanted }: Budget, facts: DecodedFields, { lists }: ApprovalPolicy): boolean {
-  if (wanted === undefined || facts.to === undefined) return true;
-  return [...facts.to, facts.contract ?? []].flat().some((each) => allows(wanted, each, lists, asAddress));
-}
+export const coversRecipient = (
+  { to: wanted }: Budget,
+  { to }: Outflow,
+  { lists }: ApprovalPolicy,
+): boolean =>
+  wanted === undefined || to === undefined || to.some((each) => allows(wanted, each, lists, asAddress));
 
-/** Cancelling a signed transfer authorisation names an asset, but pays nothing. */
-const isRevocation = ({ type, function: name }: DecodedFields): boolean =>
-  type === 'CancelAuthorization' && name === 'cancelAuthorization';
-
-/**
- * Returns what these calls pay in `asset`, or undefined if an amount is unknown. They all draw on the same
- * attached coin, so the result is the larger of that coin and their payments, and not the sum of both.
- */
-function unitsOfPurse(parts: readonly RequestPart[], asset: string, isCoin: boolean): bigint | undefined {
-  let paid = 0n;
-  let attached = 0n;
-  for (const { facts } of parts) {
-    if (isCoin) attached = larger(attached, unitsOf(facts.value ?? '0'));
-    if (facts.asset !== asset || isRevocation(facts)) continue;
-    if (facts.amount === undefined) return undefined;
-    paid += unitsOf(facts.amount);
-  }
-  return larger(paid, attached);
-}
+/** `names` are the id and the names of one key. */
+export const coversKey = ({ key }: Budget, names: readonly (string | undefined)[]): boolean =>
+  key?.some((each) => names.includes(each)) ?? true;
 
 /**
  * Typed data of an old Safe names no chain. So that it counts only once, it is charged to the budget's first
  * asset with its symbol.
  */
-const isOn = (chain: DecodedFields['chain'], asset: Asset, { assets }: Budget): boolean =>
+const isOn = (chain: Outflow['chain'], asset: Asset, { assets }: Budget): boolean =>
   chain === undefined ? assets.find((each) => each.asset === asset.asset) === asset : chain === asset.chain;
 
-function chargesOf(budget: Budget, policy: ApprovalPolicy, request: Judged['request']): Charge[] {
-  if (budget.key?.every((each) => each !== request.key && each !== request.keyName)) return [];
-  const purses = new Map<string, RequestPart[]>();
-  for (const part of partsOf(request.messages, { allow: [] })) {
-    if (!purses.has(part.purse)) purses.set(part.purse, []);
-    purses.get(part.purse)!.push(part);
-  }
-  const paying = [...purses.values()].flatMap((parts) => {
-    const own = parts.filter(({ facts }) => isPaid(budget, facts, policy));
-    return own.length > 0 ? [own] : [];
-  });
-  return budget.assets.flatMap((asset) => {
-    const isCoin = asset.chain !== undefined && asset.asset === coinOf(asset.chain, policy);
-    const sums = new Map<number, bigint | undefined>();
-    for (const parts of paying) {
-      const [{ message, facts }] = parts as [RequestPart];
-      const units = isOn(facts.chain, asset, budget) ? unitsOfPurse(parts, asset.asset, isCoin) : 0n;
-      const before = sums.has(message) ? sums.get(message) : 0n;
-      if (units === 0n || before === undefined) continue;
-      sums.set(message, units === undefined ? undefined : before + units);
+/**
+ * Returns what one message pays in an asset of a budget, or undefined if an amount is unknown. The calls of a
+ * purse draw on the same attached coin, so it pays the larger of that coin and their amounts, and not both.
+ */
+export function unitsPaid(
+  policy: ApprovalPolicy,
+  budget: Budget,
+  asset: Asset,
+  purses: Purses,
+): bigint | undefined {
+  let sum = 0n;
+  for (const purse of purses) {
+    let paid = 0n;
+    let attached = 0n;
+    for (const outflow of purse) {
+      const { chain, amount, value = '0' } = outflow;
+      if (!isOn(chain, asset, budget) || !coversRecipient(budget, outflow, policy)) continue;
+      if (isForCoin(asset, policy)) attached = larger(attached, unitsOf(value));
+      if (outflow.asset !== (chain === undefined ? asset.asset : assetIdOf(policy, asset, 'budget')))
+        continue;
+      if (amount === undefined) return undefined;
+      paid += unitsOf(amount);
     }
-    const id = assetIdOf(policy, asset, 'budget');
-    return Array.from(sums, ([message, units]) => ({ message, asset: id, units }));
-  });
+    sum += larger(paid, attached);
+  }
+  return sum;
+}
+
+function chargesOf(budget: Budget, policy: ApprovalPolicy, request: Judged['request']): Charge[] {
+  if (!coversKey(budget, [request.key, request.keyName])) return [];
+  const outflows = outflowsOf(policy, request.messages);
+  return budget.assets.flatMap((asset) =>
+    outflows.flatMap((purses, message) => {
+      const units = unitsPaid(policy, budget, asset, purses);
+      return units === 0n ? [] : { message, asset: assetIdOf(policy, asset, 'budget'), units };
+    }),
+  );
 }
 
 /**

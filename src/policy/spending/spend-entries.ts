@@ -11,7 +11,7 @@ import { decimal, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import { coinOf } from '../content/ethereum/assets.js';
 import type { TotalKind } from '../parts.js';
 import type { ApprovalPolicy, Budget, Rule } from '../policy.js';
-import { type Limit, limitsOf, type Period } from './limits.js';
+import { type Limit, limitsOf, monthOf, type Period } from './limits.js';
 
 /** The length of a time slot for limits per day. For a limit per month, the slot is the whole month. */
 export const SLOT_MILLIS = 10 * 60 * 1000;
@@ -113,7 +113,7 @@ interface SpendAccount {
 
 const SUFFIXES = { amount: '', fee: ' (fees)', budget: ' (budget)' } satisfies Record<TotalKind, string>;
 
-const kindOf = ({ asset = '' }: SpendEntry): TotalKind =>
+export const kindOf = ({ asset = '' }: SpendEntry): TotalKind =>
   asset.endsWith(SUFFIXES.fee) ? 'fee' : asset.endsWith(SUFFIXES.budget) ? 'budget' : 'amount';
 
 /**
@@ -156,6 +156,24 @@ export function accountOf(policy: ApprovalPolicy, name: string, kind: TotalKind)
   const account = accountsOf(policy, kind).get(name);
   invariant(account !== undefined, 'a total was asked of something that has no limit');
   return account;
+}
+
+export const slotEndOf = (time: number): number => (Math.floor(time / SLOT_MILLIS) + 1) * SLOT_MILLIS;
+
+/** Returns the entries for an amount that `quorum` signs at `time`, one for each period with a limit. */
+export function entriesAt(
+  policy: ApprovalPolicy,
+  { rule: name, sum = 'amount', asset: given, amount }: SpendCount,
+  quorum: string,
+  time: number,
+): SpendEntry[] {
+  const { totals: rule, assets, limits, monthZone } = accountOf(policy, name, sum);
+  const asset = given ?? assets[0];
+  return limits.map(({ period }) =>
+    period === 'day'
+      ? { rule, asset, quorum, until: slotEndOf(time), amount }
+      : { rule, asset, period, quorum, until: monthOf(time, monthZone).end, amount },
+  );
 }
 
 export const totalKeysOf = memoized((policy: ApprovalPolicy): readonly TotalKey[] =>

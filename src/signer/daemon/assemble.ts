@@ -163,6 +163,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
   };
   // This comes before anything verifies a stored signature.
   const peerKeys = new PeerKeys({ self, folder, record, sync, enforce: peers.enforce });
+  const formerPayees = new FormerPayees(parts.journal, clock);
   const limits = new ClusterLimits(
     {
       ...{ self, store, audit, clock, random, isUp, post },
@@ -172,11 +173,11 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
       journal: parts.journal,
       identity: peers.identity,
       policyInForce: () => (policyApprovals.isInForce ? policyApprovals.file.policy : undefined),
+      lineageOf: (address) => formerPayees.lineageOf(address),
       warn: (reason) => parts.logger.warn({ reason }, 'limits'),
     },
     folder,
   );
-  const formerPayees = new FormerPayees(parts.journal, clock);
   const policyApprovals: PolicyApprovals = new PolicyApprovals(
     {
       ...log,

@@ -141,12 +141,13 @@ export class Daemon implements Disposable {
     this.ends = new RequestEnds(context, this);
     const { initiator, participant } = this;
     this.reviews = new Reviews(context, [initiator, participant], options.fatal);
+    // The reviews need the totals of the new budgets.
+    context.policyApprovals.watchers.add(() => context.limits.followMode());
     for (const { watchers } of [context.policyApprovals, context.decisions])
       watchers.add(() => this.reviews.reviewAll());
     context.decisions.freezeWatchers.add(() =>
       this.reviews.reviewAll(({ id }) => initiator.holdOf(id) !== undefined),
     );
-    context.policyApprovals.watchers.add(() => context.limits.followMode());
     context.policyApprovals.watchers.add(() => this.recovery.policyChanged());
     this.exchange = new ApprovalExchange({
       context,

@@ -79,7 +79,6 @@ test('approvals check compares a draft with the policy in force, and with what i
   writeFileSync(join(cwd, 'next.json'), JSON.stringify(draft));
   const { warnings } = JSON.parse((await approvals('check', 'next.json', '--json')).stdout);
   assert.match(warnings[0], /^perDay of "small" is 0\.5, and \d\.7 is used already/);
-  assert.match(warnings[1], /^"small" starts at zero: .* perMonth$/);
 });
 
 test('mistakes in a test get clear errors', async () => {

@@ -162,28 +162,13 @@ test('a proposal says what a new tier allows, once', () => {
   assert.deepEqual([told(after, after), told(after, policyOf({ daily, renamed: large }))], ['', '']);
 });
 
-test('tells every limit and budget that starts at zero, and how to keep totals through a renaming', () => {
+test('does not warn of a new or renamed budget, which counts earlier payments', () => {
   const before = policyOf({ daily }, { b: { perMonth: '9' } });
-  const after = (...parts: Parameters<typeof policyOf>): string => told(before, policyOf(...parts));
-  const b = { perMonth: '9' };
+  const b = { perMonth: '9', assets: [ETH, USDC] };
+  assert.equal(told(before, policyOf({ daily }, { b, daily: { perDay: '1' } })), '');
   assert.equal(
-    after({ renamed: { ...daily, feesPerDay: '1' } }, { b }),
-    '"renamed" starts at zero: earlier payments do not count for its perDay and feesPerDay. To keep what "daily" has used, write "totals": "daily"',
-  );
-  assert.equal(after({ renamed: { ...daily, totals: 'daily' } }, { c: { ...b, totals: 'b' } }), '');
-  assert.match(
-    after({ daily: { ...daily, perMonth: '5' } }, { b }),
-    /^"daily" starts at zero: .* its perMonth$/,
-  );
-  assert.match(after({ daily: { ...daily, chain: 10 } }, { b }), /^"daily" starts at zero: .* its perDay$/);
-  assert.match(after({ daily }, { c: b }), /^the budget "c" starts at zero: .*"totals": "b"$/m);
-  assert.match(
-    after({ daily }, { b, daily: { perDay: '1' } }),
-    /^the budget "daily" starts at zero: .* its perDay$/,
-  );
-  assert.equal(
-    after({ daily }, { b: { ...b, assets: [ETH, USDC] } }),
-    'the budget "b" starts at zero for USDC on Ethereum (chain 1)',
+    told(before, policyOf({ new: { ...daily, totals: 'daily' } }, { c: { ...b, totals: 'b' } })),
+    '',
   );
 });
 
@@ -195,7 +180,7 @@ test('warns if a rule exchanges its totals for those of another rule', () => {
   );
 });
 
-test('warns about a limit below what is used, and about a new one that does not start at zero', () => {
+test('warns about a limit below what is used', () => {
   const before = policyOf({ daily }, { b: { perMonth: '9' } });
   const used = () => unitsOf('1.5');
   const lowered = policyOf({ new: { ...daily, totals: 'daily', perDay: '1' } }, { b: { perMonth: '1.4' } });
@@ -209,11 +194,6 @@ test('warns about a limit below what is used, and about a new one that does not 
     '',
   );
   assert.equal(told(lowered, lowered, { used }), '');
-  assert.match(told(policyOf({}), policyOf({ daily }), { used }), /^perDay of "daily" starts at 1.5, /);
-  assert.match(
-    told(before, policyOf({ daily: { ...daily, chain: 10 } }), { used: carriedOver(before, used) }),
-    /starts at zero/,
-  );
 });
 
 test('warns about a budget that is removed, raised or narrowed', () => {

@@ -148,7 +148,7 @@ test('a damaged file is an error, and is not treated as empty', () => {
   };
   refused('', /spending\.json is damaged$/);
   refused(sound.slice(0, -10), /is damaged$/);
-  refused(sound.replace('"version":5', '"version":6'), /newer version/);
+  refused(sound.replace('"version":6', '"version":7'), /newer version/);
 });
 
 test('checks several amounts together against their limits', () => {

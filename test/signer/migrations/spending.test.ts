@@ -60,3 +60,12 @@ test('converts a file of version 4 with its groups, and gives each folder an id 
   assert.deepEqual([one!.groups, one!.number], [groups, 0]);
   assert.notEqual(one!.identity.id, other!.identity.id);
 });
+
+test('converts a file of version 5, and keeps all its fields', () => {
+  const folder = folderInMemory();
+  new OwnTotals(folder).count(policy, [{ ...payment('7'), message: 0, consumes: ['nonce'] }], NOW);
+  const file = readSpendingFile(folder, { id: '', since: 0 });
+  folder.replace(SPENDING_FILE, Buffer.from(JSON.stringify({ version: 5, ...file })));
+  convertSpending(folder);
+  assert.deepEqual(readSpendingFile(folder, { id: '', since: 0 }), file);
+});

@@ -194,6 +194,13 @@ export function editPolicy(
     'lower the budget': { budgets: scaled(budgets, 0.5) },
     'rename the budget': { budgets: renamed(false) },
     'rename the budget, and keep its totals': { budgets: renamed(true) },
+    'widen the budget': { budgets: budgets?.map((each) => ({ ...each, to: undefined })) },
+    'add a chain to the budget': {
+      budgets: budgets?.map((each) => ({
+        ...each,
+        assets: [10, 1].map((chain) => ({ chain, asset: 'ETH' })),
+      })),
+    },
     'remove the budget': { budgets: undefined },
   };
   return JSON.stringify({ ...file, ...changes[edit], previous });

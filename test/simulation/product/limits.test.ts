@@ -129,15 +129,16 @@ test('a monthly limit stays used when all machines are replaced in turn, twice',
   assert.equal(paymentsIn(trace).length, 1);
 });
 
-test('a budget holds across rules and quorums, and keeps its totals through a renaming', async (t) => {
+test('a budget holds across rules and quorums, and counts a payment from before it was added and renamed', async (t) => {
   const rename = { action: 'change-policy', approver: 'ann', approveAfter: 500, isDurable: true } as const;
   const plan: Plan = {
     ...LIMITED,
     hasLargePayments: true,
-    budget: { perDay: '3.5', isLate: false },
+    budget: { perDay: '3.5', isLate: true },
     steps: [
       burst(0, [30], { approveAfter: 500 }),
-      at(10, 'bob', { ...rename, edit: 'rename the budget, and keep its totals' }),
+      at(5, 'bob', { ...rename, edit: 'add the budget' }),
+      at(10, 'bob', { ...rename, edit: 'rename the budget' }),
       burst(20, [4, 4], { first: 1 }),
     ],
   };

@@ -5,7 +5,7 @@
  */
 import { Dice } from '../world.js';
 import { BACKUP_DRAWS, backupPlanOf, FIRST_BACKUP_SEED } from './backup-draws.js';
-import { type BUDGET_EDITS, type PlannedBudget, withBudget } from './budgets.js';
+import { type BUDGET_EDITS, type PlannedBudget, type SCOPE_EDITS, withBudget } from './budgets.js';
 import { CALLER_DRAWS, CHAIN_AREAS, CHAIN_NEEDS, NODE_DRAWS } from './chain/draws.js';
 import { FIRST_CORRECTION_SEED, withCorrection } from './invoices/correction-draws.js';
 import { FIRST_INVOICE_SEED, INVOICE_AREAS, INVOICE_DRAWS } from './invoices/draws.js';
@@ -224,7 +224,9 @@ const DRAWS = {
   unfreeze: (dice) => ({ ...request(dice), ...choice(dice) }),
   'change-policy': (dice) => ({
     ...request(dice),
-    edit: dice.pick<(typeof EDITS | typeof BUDGET_EDITS | typeof FILE_EDITS)[number]>(EDITS),
+    edit: dice.pick<(typeof EDITS | typeof BUDGET_EDITS | typeof SCOPE_EDITS | typeof FILE_EDITS)[number]>(
+      EDITS,
+    ),
   }),
   'change-attributes': (dice) => ({
     ...request(dice),

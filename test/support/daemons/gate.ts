@@ -27,8 +27,8 @@ export function atCounting(
     const admission = admit(...given);
     const confirm = admission.confirm.bind(admission);
     admission.confirm = () => {
-      const count = confirm() ?? (() => NOTHING_COUNTED);
-      return () => instead(count);
+      const count = confirm();
+      return () => instead(() => count() ?? NOTHING_COUNTED);
     };
     return admission;
   };

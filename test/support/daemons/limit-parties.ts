@@ -157,6 +157,7 @@ export class LimitParty {
         if (this.limits === limits) this.outbox.push({ to, subject, body });
       },
       policyInForce: () => POLICY,
+      lineageOf: (address: string) => [address],
       warn: () => {},
     };
     const limits = new ClusterLimits(context as unknown as LimitsContext, this.folder);

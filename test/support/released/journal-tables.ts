@@ -7,6 +7,8 @@ import { reportedRequestSchema } from '#src/apps/endpoints/notifications/reporte
 import { undeliveredSchema } from '#src/apps/endpoints/webhooks/webhooks.js';
 import { byteString } from '#src/core/codec.js';
 import { earlierRejectionSchema } from '#src/signer/api/history-schemas.js';
+import { meterStateSchema } from '#src/signer/approvals/spending/meters.js';
+import { outflowRecordsSchema } from '#src/signer/approvals/spending/outflow-log.js';
 import { storedGroupSchema } from '#src/signer/approvals/spending/replacements.js';
 import { formerPayeeSchema } from '#src/signer/daemon/approvals/former-payees.js';
 import { storedRowSchema } from '#src/signer/daemon/approvals/payment-rows.js';
@@ -48,6 +50,8 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'lasting-ended': endedSchema,
   'lasting-open': openSchema,
   'ledger pages 2': byteString,
+  meters: meterStateSchema,
+  outflows: outflowRecordsSchema,
   'named signers': namedSignersSchema,
   'payment jobs': jobSchema,
   'payment replacements': replacementSchema,

@@ -2,7 +2,9 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { MpcError } from '#src/core/errors.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { Spending } from '#src/signer/approvals/spending/spending.js';
 import { decodeControl } from '#src/signer/daemon/control-messages.js';
 import type { LimitsMessage } from '#src/signer/daemon/limits/limit-messages.js';
 import { assertAgreement, DaemonsWithKey } from '../../support/daemons/daemons.js';
@@ -51,6 +53,23 @@ test('a used-up budget denies new payments at every party, and an approved row w
   );
   assert.equal(cluster.ledger.paid.length, 2);
   await assertAgreement(cluster.daemons, true);
+});
+
+test('a new budget counts earlier payments at every party, and nothing is signed while it cannot', async (t) => {
+  const cluster = await PayingDaemons.start(shared, { policy: paymentsPolicy(RULES) });
+  await cluster.pay('alice', 'early', '0.5');
+  await cluster.reaches('alice', 'early', 'paid');
+  const { mock } = t.mock.method(Spending.prototype, 'replaceBudgets', () => {
+    throw new MpcError('FILE', 'the disk is full');
+  });
+  install(cluster, policyOf('0.8'));
+  await cluster.pay('bob', 'blind', '0.5');
+  await cluster.pass(5_000);
+  mock.restore();
+  await cluster.pass(5_000);
+  assert.equal(cluster.ledger.paid.length, 1);
+  for (const self of PARTIES)
+    assert.equal(cluster.daemons.at(self).context.policyApprovals.spent('ether', 'budget', 'month'), '0.5');
 });
 
 test('a warning says when waiting payments together exceed a budget, without paid or cancelled rows', async () => {

@@ -298,8 +298,8 @@ function budgetCommands(context: CommandContext): Command[] {
     'add-budget',
     'limit what may be spent in a day or a month',
     'Limit what may be spent in a day or a month, whichever rule allows it. A budget allows nothing ' +
-      'by itself. Its total starts at zero, and counts several assets at face value: 1 USDC and 1 ' +
-      'USDT make 2.',
+      'by itself. It counts earlier payments in its period too, and several assets at face value: 1 ' +
+      'USDC and 1 USDT make 2.',
   )
     .argument('<name>', 'name of the budget, shown to approvers and in denials')
     .requiredOption(
@@ -334,19 +334,15 @@ function budgetCommands(context: CommandContext): Command[] {
   const change = editing(
     'change-budget',
     'change the limits, payees or name of a budget',
-    'Change a budget. What it has used keeps counting. An option with the value `none` removes that ' +
-      'limit or restriction.',
+    'Change a budget. It counts what was paid to its payees in its period, also before the change. An ' +
+      'option with the value `none` removes that limit or restriction.',
   )
     .argument('<name>', 'name of the budget')
     .option('--per-day <amount>', 'maximum amount in any 24 hours', orNone(amountOption))
     .option('--per-month <amount>', 'maximum amount in each calendar month', orNone(amountOption))
     .option('--month-zone <zone>', 'time zone of the months')
-    .option(
-      '--to <payee>',
-      'the payees, addresses or @lists that count from now on; may be repeated',
-      repeated,
-    )
-    .option('--key <keys>', 'the keys that count from now on, separated by commas', listOption)
+    .option('--to <payee>', 'the payees, addresses or @lists that count; may be repeated', repeated)
+    .option('--key <keys>', 'the keys that count, separated by commas', listOption)
     .option('--rename <name>', 'new name of the budget')
     .action(
       async (name: string, { rename: newName, to, key, perDay, perMonth, monthZone }, self: Command) => {

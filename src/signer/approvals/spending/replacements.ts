@@ -20,6 +20,7 @@ import { signedOriginalSchema } from '../../../policy/content/signed-original.js
 import { entrySchema, isSameAccount, type SpendEntry } from '../../../policy/spending/spend-entries.js';
 import { unlessFileFails } from '../../storage/files/files.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
+import { paidSchema } from './outflow-log.js';
 
 /**
  * The maximum number of members (transactions) in a group. Beyond this number, the oldest members are merged
@@ -41,8 +42,10 @@ const memberSchema = z.strictObject({
   entries: z.array(entrySchema),
   /** The digest of the member's request, if the transaction has several inputs. See `Spending.unname`. */
   digest: z.string().optional(),
+  /** What the transaction pays, and the `scope` for which its entries of budgets were computed (meters.ts). */
+  paid: paidSchema.extend({ scope: z.string() }).optional(),
 });
-type ReplacementMember = z.output<typeof memberSchema>;
+export type ReplacementMember = z.output<typeof memberSchema>;
 
 export const groupSchema = z.strictObject({
   /** The key under which the journal stores the group. */
@@ -115,6 +118,8 @@ const keepUntilOf = (group: ReplacementGroup): number =>
  * synced.
  */
 export class Replacements {
+  /** Changes a copy of a group, so that it has the entries of the present budgets. */
+  refresh: (group: ReplacementGroup) => void = () => {};
   readonly #table: ReplacementGroupTable | undefined;
   readonly #unsynced = new Map<string, ReplacementGroup>();
   #writesSinceDrop = 0;
@@ -156,7 +161,10 @@ export class Replacements {
   /** Returns a copy of the group with this key. */
   get(key: string): ReplacementGroup | undefined {
     const stored = this.#read(key);
-    return typeof stored === 'object' ? structuredClone(stored) : undefined;
+    if (typeof stored !== 'object') return undefined;
+    const group = structuredClone(stored);
+    this.refresh(group);
+    return group;
   }
 
   /**

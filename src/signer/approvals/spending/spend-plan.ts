@@ -1,18 +1,17 @@
 /** Computes how the amounts of one signing session change this party's spend totals. */
 import { decimal, larger, MAX_DECIMALS, unitsOf } from '../../../policy/content/amount.js';
 import type { ApprovalPolicy } from '../../../policy/policy.js';
-import { monthOf } from '../../../policy/spending/limits.js';
 import {
-  accountOf,
+  entriesAt,
   isSameAccount,
   merged,
-  SLOT_MILLIS,
   type SpendChanges,
   type SpendCount,
   type SpendEntry,
+  slotEndOf,
   unitsIn,
 } from '../../../policy/spending/spend-entries.js';
-import { countedOf, isMerged, join, type ReplacementGroup } from './replacements.js';
+import { countedOf, isMerged, join, type ReplacementGroup, type ReplacementMember } from './replacements.js';
 import type { SpendAddition } from './spending-file.js';
 
 /** An amount to count, with what is known about its request. */
@@ -22,6 +21,8 @@ export interface RequestSpendCount extends SpendCount {
   readonly digest: string;
   /** The fee with which the same transaction was signed before, if the request proves that. */
   readonly signedFee?: string | undefined;
+  /** What a transaction that can be replaced pays. Its group keeps that, for later budgets. */
+  readonly paid?: Omit<NonNullable<ReplacementMember['paid']>, 'quorum' | 'time'> | undefined;
 }
 
 /** The changes to entries and groups that counting some amounts would cause. */
@@ -55,15 +56,6 @@ export function planOf(
   time: number,
   groupsOf: (transactions: readonly RequestSpendCount[]) => (ReplacementGroup | undefined)[],
 ): SpendPlan {
-  const slotEnd = (Math.floor(time / SLOT_MILLIS) + 1) * SLOT_MILLIS;
-  const entriesOf = ({ rule: name, sum = 'amount', asset, amount }: RequestSpendCount): SpendEntry[] => {
-    const { totals: rule, assets, limits, monthZone } = accountOf(policy, name, sum);
-    return limits.map(({ period }) =>
-      period === 'day'
-        ? { rule, asset: asset ?? assets[0], quorum, until: slotEnd, amount }
-        : { rule, asset: asset ?? assets[0], period, quorum, until: monthOf(time, monthZone).end, amount },
-    );
-  };
   const messages = new Map<string, RequestSpendCount[]>();
   for (const count of counts) {
     const name = `${count.id} ${count.message}`;
@@ -76,16 +68,20 @@ export function planOf(
   const additions: SpendAddition[] = [];
   const raises = new Map<string, SpendEntry[]>();
   for (const [at, [name, own]] of [...messages].entries()) {
-    const [{ id, digest, consumes = [] }] = own as [RequestSpendCount];
+    const [{ id, digest, consumes = [], paid }] = own as [RequestSpendCount];
     const group = found[at];
     const before = group === undefined ? [] : countedOf(group);
-    const entries = own.flatMap((count) => entriesOf(count).map((entry) => discounted(entry, count, before)));
+    const entries = own.flatMap((count) =>
+      entriesAt(policy, count, quorum, time).map((entry) => discounted(entry, count, before)),
+    );
     if (group === undefined) {
       added.push(...entries);
       additions.push(...entries.map((entry) => ({ id, digest, ...entry })));
     } else {
-      join(group, consumes.length > 1 ? { name, entries, digest } : { name, entries });
-      group.until = slotEnd;
+      const member: ReplacementMember = consumes.length > 1 ? { name, entries, digest } : { name, entries };
+      if (paid !== undefined) member.paid = Object.assign({ quorum, time }, paid);
+      join(group, member);
+      group.until = slotEndOf(time);
       additions.push({ id, digest, group: group.key, member: name });
     }
     const raised = entries.map((entry) =>

@@ -10,7 +10,7 @@ import { groupSchema, type ReplacementGroup } from './replacements.js';
 
 export const SPENDING_FILE = 'spending.json';
 export const MAX_BYTES = 16 * 1024 * 1024;
-const VERSION = 5;
+const VERSION = 6;
 
 export const folderIdField = z.string().regex(/^[0-9a-f]{16}$/);
 

@@ -23,6 +23,7 @@ import {
   changed,
   countsAt,
   isSameSlot,
+  kindOf,
   liesInFuture,
   type SpendEntry,
   unitsIn,
@@ -261,6 +262,24 @@ export class Spending {
           this.#keptParts = [...this.#keptParts, ...named.map(([part]) => part)].slice(-MAX_KEPT_PARTS);
       },
     };
+  }
+
+  /**
+   * Replaces the entries and named parts of all budgets, unless they are equal already. Throws `FILE` if the
+   * file cannot be written.
+   */
+  replaceBudgets(entries: readonly SpendEntry[], parts: readonly SpendEntry[]): void {
+    const isOfRule = (entry: SpendEntry): boolean => kindOf(entry) !== 'budget';
+    const old = [...this.#stored.entries, ...this.#stored.parts].filter((each) => !isOfRule(each));
+    if (JSON.stringify(old) === JSON.stringify([...entries, ...parts])) return;
+    this.#keptParts = [...parts, ...this.#keptParts.filter(isOfRule)].slice(-MAX_KEPT_PARTS);
+    for (const part of this.#runningParts.keys()) if (!isOfRule(part)) this.#runningParts.delete(part);
+    this.#write([...this.#stored.entries.filter(isOfRule), ...entries], [], []);
+  }
+
+  /** The digests of the named parts that are still needed. */
+  get namedDigests(): ReadonlySet<string | undefined> {
+    return new Set([...this.#keptParts, ...this.#runningParts.keys()].map(({ digest }) => digest));
   }
 
   /**

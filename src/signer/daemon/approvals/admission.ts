@@ -5,6 +5,8 @@ import { createHash } from 'node:crypto';
 import { memoized } from '../../../core/memoized.js';
 import type { ApprovalPolicy } from '../../../policy/policy.js';
 import type { PolicyEvaluation } from '../../../policy/rules/rules.js';
+import { outflowsOf } from '../../../policy/spending/outflows.js';
+import type { Paid } from '../../approvals/spending/outflow-log.js';
 import type { RequestSpendCount } from '../../approvals/spending/spend-plan.js';
 import type { CountedSpend } from '../../approvals/spending/spending.js';
 import { BusyError } from '../busy-error.js';
@@ -27,6 +29,7 @@ export interface AdmissionContext {
   readonly limits: ClusterLimits;
   /** Computes the verdict. It takes the spend totals from `seen`, and adds those that are missing there. */
   readonly verdictOn: (request: ApprovalRequest, seen: Map<string, string>) => Verdict;
+  readonly keyNameOf: (request: ApprovalRequest) => string | undefined;
 }
 
 /**
@@ -36,6 +39,9 @@ export interface AdmissionContext {
 export class Admission implements Disposable {
   readonly #context: AdmissionContext;
   readonly #requests: readonly ApprovalRequest[];
+  readonly #session: SigningSession;
+  /** For each message of each request, what it pays. A speed-up pays nothing beyond its original. */
+  readonly #paid: readonly (readonly (Omit<Paid, 'quorum' | 'time'> | undefined)[])[];
   #reservation: Reservation | undefined;
   /** For each request, the spend totals as they were before this session's reservation. */
   readonly #seen: readonly Map<string, string>[];
@@ -50,6 +56,14 @@ export class Admission implements Disposable {
     this.#requests = requests;
     this.#seen = requests.map(() => new Map());
     this.#judgements = this.#evaluate();
+    this.#session = session;
+    this.#paid = requests.map((request) => {
+      const { key = '', messages } = request;
+      const keyName = context.keyNameOf(request);
+      return outflowsOf(context.policy, messages).map((purses, at) =>
+        purses.length === 0 || messages[at]!.signedFee !== undefined ? undefined : { key, keyName, purses },
+      );
+    });
     const counts = this.#counts();
     if (counts.length > 0) this.#reservation = context.limits.reserve(context.policy, counts, session);
   }
@@ -59,19 +73,28 @@ export class Admission implements Disposable {
   }
 
   /**
-   * Evaluates the requests again, at the gate. Returns the step that counts their amounts, if they have any.
+   * Evaluates the requests again, at the gate. Returns the step that counts their amounts and stores their outflows.
    * Throws {@link BusyError} if a request is not allowed any more, or needs amounts that are not reserved.
    *
    * The spend totals count as they did at first. The signers have agreed that the amounts fit, and a cosigner
    * may have counted them already.
    */
-  confirm(): (() => CountedSpend) | undefined {
+  confirm(): () => CountedSpend | undefined {
     this.#judgements = this.#evaluate();
     const counts = this.#counts();
-    if (counts.length === 0) return undefined;
-    if (this.#reservation === undefined)
+    const reservation = this.#reservation;
+    if (counts.length > 0 && reservation === undefined)
       throw new BusyError('only a rule with a limit allows the request now');
-    return this.#reservation.prepare(counts);
+    const count = counts.length > 0 ? reservation?.prepare(counts) : undefined;
+    const outflows = this.#requests.flatMap((request, at) =>
+      this.#paid[at]!.flatMap((paid, message) => {
+        const consumes = request.messages[message]!.consumes?.slice();
+        return paid ? Object.assign({ id: request.id, digest: digestOf(request), consumes }, paid) : [];
+      }),
+    );
+    const { limits } = this.#context;
+    return () =>
+      outflows.length === 0 ? count?.() : limits.record(outflows, this.#session, reservation, count?.());
   }
 
   [Symbol.dispose](): void {
@@ -93,7 +116,9 @@ export class Admission implements Disposable {
       return counts.map((count) => {
         const signedFee =
           count.message === undefined ? undefined : request.messages[count.message]!.signedFee;
-        return Object.assign({ signedFee, id: request.id, digest: digestOf(request) }, count);
+        const own = count.message === undefined ? undefined : this.#paid[at]![count.message];
+        const paid = own && Object.assign({ scope: this.#context.limits.keeper.meters.scope }, own);
+        return Object.assign({ signedFee, paid, id: request.id, digest: digestOf(request) }, count);
       });
     });
   }

@@ -373,7 +373,8 @@ export class PolicyApprovals {
     const policy = this.#policy();
     const verdictOn = (request: ApprovalRequest, seen: Map<string, string>): Verdict =>
       this.verdictOn(request, this.#policy(), seen);
-    return new Admission({ policy, limits: this.#context.limits, verdictOn }, requests, session);
+    const keyNameOf = (request: ApprovalRequest): string | undefined => this.#namesOf(request).keyName;
+    return new Admission({ policy, limits: this.#context.limits, verdictOn, keyNameOf }, requests, session);
   }
 
   /** Updates all state that depends on the approval policy, after a different policy has come into force. */

@@ -21,6 +21,8 @@ import {
   type TotalKey,
   totalKeysOf,
 } from '../../../policy/spending/spend-entries.js';
+import type { OutflowRecord } from '../../approvals/spending/outflow-log.js';
+import type { MeterScope } from '../../approvals/spending/recount.js';
 import type { RequestSpendCount, SpendPlan } from '../../approvals/spending/spend-plan.js';
 import type { CountedSpend, Spending } from '../../approvals/spending/spending.js';
 import { partiesOf } from '../../config/cluster.js';
@@ -35,6 +37,7 @@ import { LimitExchange } from './limit-exchange.js';
 import { MAX_FOLDERS, type SignedReport } from './limit-messages.js';
 import { LimitProblems, oldCopyProblem } from './limit-problems.js';
 import { awaitedWitnesses, forgottenAt } from './lost-witnesses.js';
+import { meterScopeOf } from './meter-scope.js';
 import { labelOf, membersOf } from './quorum-labels.js';
 import { quorumsNaming, type Report } from './report.js';
 import { type ReportContext, ReportKeeper } from './report-keeper.js';
@@ -55,6 +58,8 @@ const MAX_SESSIONS = 16;
 export interface LimitsContext extends ReportContext {
   /** The approval policy, if this party decides by it. */
   readonly policyInForce: () => ApprovalPolicy | undefined;
+  /** Returns a listed address, and those that its payee has had before. */
+  readonly lineageOf: (address: string) => readonly string[];
   readonly warn: (reason: string) => void;
 }
 
@@ -67,6 +72,8 @@ export interface SigningSession {
 
 /** The amounts of one session. They stay reserved until they are counted, or until this is disposed. */
 export interface Reservation extends Disposable {
+  /** The label under which the amounts are counted. */
+  readonly quorum: string;
   /**
    * Returns a function that adds the amounts to the spend totals on disk. Call that function before the next
    * `await`. Throws {@link BusyError} if `counts` need more than was reserved.
@@ -88,6 +95,7 @@ export class ClusterLimits implements Disposable {
   #isAnnounced = false;
   /** A cache of `awaitedWitnesses`, which reads the list of all keys. */
   #awaited: readonly PartyName[] | undefined;
+  #scope: MeterScope | undefined;
   #saveTimer: Disposable | undefined;
   /** When `tick` last raised the sequence number, and the length of the audit log at that time. */
   #renumbered: { readonly millis: number; readonly records: number };
@@ -201,16 +209,18 @@ export class ClusterLimits implements Disposable {
     this.#noteWitness(peer);
   }
 
-  /** Called when the holders of a key may have changed. */
+  /** Called when the holders or the name of a key may have changed. */
   keyChanged(): void {
+    this.#scope = undefined;
     this.#awaited = undefined;
   }
 
-  /** Tells the peers when this party starts or stops deciding by the approval policy. */
+  /** Follows the policy in force, and tells the peers when this party starts or stops deciding by it. */
   followMode(): void {
     const appliesRules = this.#appliesRules;
     // The folder's id must be on the disk before a peer counts anything under it.
     if (appliesRules && this.spending.stored.number === 0) unlessFileFails(() => this.spending.renumber());
+    unlessFileFails(() => this.#followBudgets());
     if (appliesRules === this.#isAnnounced) return;
     this.#isAnnounced = appliesRules;
     this.exchange.announce();
@@ -253,6 +263,7 @@ export class ClusterLimits implements Disposable {
     const { self, clock } = this.#context;
     const { id, initiator, signers } = session;
     this.followMode();
+    if (counts.some(({ sum }) => sum === 'budget')) this.#followBudgets();
     const quorum = this.#labelOf(signers);
     const planAt = (current: readonly RequestSpendCount[]): SpendPlan =>
       this.spending.plan(policy, current, quorum, boundsOf(clock).latest);
@@ -296,6 +307,7 @@ export class ClusterLimits implements Disposable {
     this.exchange.open({ id, signers, quorum, entries, judge });
     this.#sessionCounts.set(initiator, openSessions + 1);
     return {
+      quorum,
       prepare: (current) => {
         const plan = planAt(current);
         if (!covers(entries, entriesOf(plan)))
@@ -311,6 +323,22 @@ export class ClusterLimits implements Disposable {
         this.#sessionCounts.set(initiator, this.#sessionCounts.get(initiator)! - 1);
       },
     };
+  }
+
+  /**
+   * Stores the outflows of a session at its gate, for the budgets of later policies. A session without a
+   * `reservation` counts against no limit. Returns the handle for the outflows and for what is `counted`.
+   */
+  record(
+    outflows: readonly Omit<OutflowRecord, 'quorum' | 'time'>[],
+    { signers }: SigningSession,
+    reservation: Reservation | undefined,
+    counted: CountedSpend | undefined,
+  ): CountedSpend {
+    const quorum = reservation?.quorum ?? labelOf(signers, (party) => this.#folderOf(party));
+    const time = boundsOf(this.#context.clock).latest;
+    const records = outflows.map((each) => Object.assign({ quorum, time }, each));
+    return this.keeper.meters.record(records, counted);
   }
 
   /** Whether a report says that a quorum other than `signers` has counted the messages with this digest. */
@@ -346,6 +374,15 @@ export class ClusterLimits implements Disposable {
 
   get #appliesRules(): boolean {
     return this.#context.policyInForce() !== undefined;
+  }
+
+  /** Throws `FILE` if the totals of the budgets cannot be brought in line with the policy in force. */
+  #followBudgets(): void {
+    const { policyInForce, store, lineageOf } = this.#context;
+    const policy = policyInForce();
+    if (policy === undefined) return;
+    if (this.#scope?.policy !== policy) this.#scope = meterScopeOf(policy, store, lineageOf);
+    this.keeper.meters.follow(this.#scope);
   }
 
   #reports(): Report[] {

@@ -9,6 +9,7 @@ import { boundsOf, type Clock } from '../../../core/clock.js';
 import type { PartyName } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
 import { liesInFuture } from '../../../policy/spending/spend-entries.js';
+import { Meters } from '../../approvals/spending/meters.js';
 import { storedGroupSchema } from '../../approvals/spending/replacements.js';
 import { Spending } from '../../approvals/spending/spending.js';
 import { type ClusterConfig, partiesOf } from '../../config/cluster.js';
@@ -34,6 +35,7 @@ export interface ReportContext extends Pick<Recording, 'audit'>, PeerLinks {
 
 export class ReportKeeper {
   readonly spending: Spending;
+  readonly meters: Meters;
   readonly stored: StoredReports;
   readonly #context: ReportContext;
   /** Marks the reports that this process has made. */
@@ -56,6 +58,7 @@ export class ReportKeeper {
     this.stored = new StoredReports(folder);
     const fresh = { id: this.#newId(), since: clock.now().getTime() };
     this.spending = new Spending(folder, fresh, isUnsigned, journal.table('replacements', storedGroupSchema));
+    this.meters = new Meters(this.spending, journal, clock, isUnsigned);
   }
 
   /** This party's current report. Undefined if its totals are too large for one. */

@@ -131,7 +131,7 @@ export class AttemptGate implements Disposable {
   async pass(signing?: SigningDetails, sessionSignal = this.#options.signal): Promise<void> {
     const { store, record, limits } = this.#context;
     const { owners, signal, deferred } = this.#options;
-    let count: (() => CountedSpend) | undefined;
+    let count: (() => CountedSpend | undefined) | undefined;
     let storeRows: ReturnType<PaymentRows['check']> | undefined;
     try {
       const verdicts =

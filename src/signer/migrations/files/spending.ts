@@ -1,4 +1,7 @@
-/** Converts `spending.json` from versions 1 to 4, which had no identity of the state folder. */
+/**
+ * Converts `spending.json`. Versions 1 to 4 had no identity of the state folder, and version 6 has only gained
+ * an optional field.
+ */
 import { z } from 'zod';
 import { randomBytes, toHex } from '../../../core/bytes.js';
 import { systemClock } from '../../../core/clock.js';
@@ -12,6 +15,15 @@ const oldSpending = z.union([
   z.strictObject({ version: z.literal([1, 2]), entries: list }),
   z.strictObject({ version: z.literal(3), entries: list, unrecorded: list }),
   z.strictObject({ version: z.literal(4), entries: list, unrecorded: list, groups: list }),
+  z.strictObject({
+    version: z.literal(5),
+    identity: z.unknown(),
+    number: z.int(),
+    entries: list,
+    parts: list,
+    unrecorded: list,
+    groups: list,
+  }),
 ]);
 
 export function convertSpending(folder: SecretFolder): void {
@@ -19,5 +31,5 @@ export function convertSpending(folder: SecretFolder): void {
   if (file === undefined) return;
   const identity = { id: toHex(randomBytes(8)), since: systemClock.now().getTime() };
   const added = { identity, number: 0, parts: [], unrecorded: [], groups: [] };
-  folder.replace(FILE, jsonBytes({ ...added, ...file, version: 5 }));
+  folder.replace(FILE, jsonBytes({ ...added, ...file, version: 6 }));
 }

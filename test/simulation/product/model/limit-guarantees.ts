@@ -181,7 +181,7 @@ export const LIMIT_CHECKS = {
 
   'G7 limit of a party': (trace) => partyExcesses(trace, false),
 
-  /** A budget holds for all decoded amounts that were signed since it was added, whichever rule allowed them. */
+  /** A budget holds for all decoded amounts in its period, also from before it was added or edited. */
   'G7 budget': (trace) => [...clusterExcesses(trace, true), ...partyExcesses(trace, true)],
 
   /** Reservations may make a request wait, but must not deny it. */
@@ -282,7 +282,7 @@ export const LIMIT_CHECKS = {
       // Reports are relayed only on new connections. So a request that no surviving party has counted may be
       // missing from the figures of some parties.
       const isOrphaned = (gate: Fact<'signing'>): boolean =>
-        accountsAt(trace, gate).includes(limit.account) &&
+        accountsAt(gate).includes(limit.account) &&
         !trace.survives(gate, n) &&
         !payments.some(
           (each) =>

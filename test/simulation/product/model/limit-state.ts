@@ -19,7 +19,7 @@ export interface Limit {
   /** The name of the rule or budget. */
   readonly rule: string;
   readonly isBudget: boolean;
-  /** Identifies the total. It stays the same in all policies that keep the name of the totals. */
+  /** The rule whose payments count, or {@link ANY_BUDGET}. */
   readonly account: string;
   readonly to?: readonly string[] | undefined;
   readonly sum: 'amount' | 'fee';
@@ -28,14 +28,17 @@ export interface Limit {
   readonly max: number;
 }
 
+/** Every payment is in this account, because a budget counts what was paid, whenever the budget was made. */
+const ANY_BUDGET = 'any budget';
+
 export function limitsOf(owner: Budget & Partial<Rule>): Limit[] {
-  const { name: rule, totals = rule, perDay, feesPerDay, perMonth, monthZone: zone = 'UTC' } = owner;
+  const { name: rule, perDay, feesPerDay, perMonth, monthZone: zone = 'UTC' } = owner;
   const isBudget = owner.operation === undefined;
   const of = {
     rule,
     zone,
     isBudget,
-    ...(isBudget ? { account: `budget ${totals}`, to: owner.to } : { account: rule }),
+    ...(isBudget ? { account: ANY_BUDGET, to: owner.to } : { account: rule }),
   };
   const all: Limit[] = [
     { ...of, sum: 'amount', period: 'day', max: tenths(perDay) },
@@ -52,11 +55,9 @@ export const allLimitsOf = (file: ApprovalPolicy): Limit[] => [
   ...budgetsOf(file),
 ];
 
-/** Returns the totals that a party charges at its gate: that of the rule, and those of all its budgets. */
-export const accountsAt = (trace: Trace, { party, rule, n }: Fact<'signing'>): string[] =>
-  rule === undefined
-    ? []
-    : [rule, ...budgetsOf(trace.last('policy', { party }, n)!.file).map(({ account }) => account)];
+/** Returns the accounts that a party charges at its gate. */
+export const accountsAt = ({ rule }: Fact<'signing'>): string[] =>
+  rule === undefined ? [] : [rule, ANY_BUDGET];
 
 export const etherOf = ({ sum }: Pick<Limit, 'sum'>, size: number): string =>
   `${size / (sum === 'fee' ? 1e9 : 10)} ETH${sum === 'fee' ? ' of fees' : ''}`;
@@ -117,7 +118,7 @@ export function signedPayments(trace: Trace, party?: string): Payment[] {
     const gates = attempts
       .filter((each) => each === attempts.findLast((other) => other.party === each.party))
       .filter((each) => (party === undefined ? String(each.quorum) === quorum : each.party === party));
-    const [first = [], ...others] = gates.map((gate) => accountsAt(trace, gate));
+    const [first = [], ...others] = gates.map(accountsAt);
     const accounts = first.filter((account) => others.every((each) => each.includes(account)));
     return message && accounts.length > 0
       ? [{ request, message, accounts, spedUp: spedUpIn(trace, request), gates }]
@@ -291,8 +292,7 @@ export function mostCounted(
   const countsFrom = ({ id }: Fact<'requested'>): number | undefined =>
     isInterrupted
       ? (trace.last('effect', { id })?.time ?? at.time)
-      : trace.all('signing', { id }).findLast((gate) => accountsAt(trace, gate).includes(limit.account))
-          ?.time;
+      : trace.all('signing', { id }).findLast((gate) => accountsAt(gate).includes(limit.account))?.time;
   return requests.reduce((total, request) => {
     const { message } = request;
     if (message === undefined) return total;

@@ -618,15 +618,14 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       ...paidBy('a', AC),
     ],
     'a payment from before the budget': (wrong) => [
-      ...(wrong ? withBudget() : []),
       ...paidLarge,
-      ...withBudget(),
+      ...withBudget({ perDay: wrong ? '3.5' : '3.6' }),
       ...paidBy('a', AC),
     ],
-    'a renamed budget that keeps its totals': (wrong) => [
+    'a renamed budget': (wrong) => [
       ...withBudget(),
       ...paidLarge,
-      ...withBudget({ name: 'new', totals: wrong ? 'all' : undefined }),
+      ...withBudget({ name: 'new', perDay: wrong ? '3.5' : '3.6' }),
       ...paidBy('a', AC),
     ],
     'a budget for one recipient': (wrong) => [

@@ -27,7 +27,7 @@ export interface Rule {
 
 /** A ceiling for the ether that all rules together allow. `to` has addresses. */
 export interface Budget extends Pick<Rule, 'name' | 'to' | 'perDay' | 'perMonth' | 'monthZone'> {
-  /** The name under which the totals are kept, if it is not the budget's own. */
+  /** The name under which the totals are reported, if it is not the budget's own. */
   readonly totals?: string | undefined;
 }
 
