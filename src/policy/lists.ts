@@ -41,12 +41,15 @@ const itemName = textField(
 
 const timeWithZone = z.iso.datetime({ offset: true });
 
+const addressField = textField(
+  (address) => normalizedAddress(address) !== undefined,
+  'is no address',
+  'write the address in full; write other texts without a name',
+);
+
 export const namedItemSchema = z.strictObject({
-  address: textField(
-    (address) => normalizedAddress(address) !== undefined,
-    'is no address',
-    'write the address in full; write other texts without a name',
-  ).describe('an Ethereum, Bitcoin or Solana address'),
+  address: addressField.describe('an Ethereum, Bitcoin or Solana address'),
+  first: addressField.optional().describe('first address of the payee, which identifies it; no rule pays it'),
   name: itemName.optional().describe('label shown to approvers next to the address'),
   notBefore: textField(
     (time) => timeWithZone.safeParse(time).success && !Number.isNaN(Date.parse(time)),
@@ -100,21 +103,44 @@ const addressesIn = memoized((lists: ListsWithNames) =>
   Object.entries(lists).flatMap(([list, items]) =>
     items.flatMap((item, index) => {
       const address = normalizedAddress(textOf(item));
-      const { name, notBefore } = typeof item === 'string' ? {} : item;
+      const { name, notBefore, first } = typeof item === 'string' ? {} : item;
       if (address === undefined) return [];
-      return { address, written: textOf(item), name, notBefore, list, field: `lists.${list}[${index}]` };
+      return {
+        address,
+        written: textOf(item),
+        name,
+        notBefore,
+        first,
+        list,
+        field: `lists.${list}[${index}]`,
+      };
     }),
   ),
 );
 
-/** Returns the first list of each address, and its name if any list gives one. */
+/** Returns the first list of each address, and its name and first address if any list gives them. */
 export function namesIn(lists: ListsWithNames): ReadonlyMap<string, Listing> {
   const names = new Map<string, Listing>();
-  for (const { address, name, list } of addressesIn(lists)) {
+  for (const { address, name, first: written, list } of addressesIn(lists)) {
     const earlier = names.get(address);
-    names.set(address, { name: name ?? earlier?.name, list: earlier?.list ?? list });
+    const listing = { name: name ?? earlier?.name, list: earlier?.list ?? list };
+    const first = earlier?.first ?? (written && normalizedAddress(written));
+    names.set(address, first === undefined ? listing : { ...listing, first });
   }
   return names;
+}
+
+/** Returns for each listed address that is not in `before` the one that the same payee had there, if any. */
+export function movedSince(
+  before: ReadonlyMap<string, Listing>,
+  after: ReadonlyMap<string, Listing>,
+): ReadonlyMap<string, string> {
+  const left = new Map<string, string>();
+  for (const [address, { first = address }] of before) if (!after.has(address)) left.set(first, address);
+  const moved = new Map<string, string>();
+  for (const [address, { first = address }] of after)
+    if (left.has(first) && !before.has(address)) moved.set(address, left.get(first)!);
+  return moved;
 }
 
 /**

@@ -234,7 +234,8 @@ export const approvalPolicySchema = z.strictObject({
     .default({})
     .describe(
       'named allowlists of addresses or other values; rules refer to a list as `@name`. An address can have a ' +
-        'label for approvers, and a [hold](rules.md#hold-a-new-payee): `{"address": "0x…", "name": "Acme Ltd", "notBefore": "2026-03-02T09:30:00Z"}`',
+        'label for approvers, and a [hold](rules.md#hold-a-new-payee): `{"address": "0x…", "name": "Acme Ltd", "notBefore": "2026-03-02T09:30:00Z"}`. ' +
+        'After a change of address, `first` has the payee’s first one',
     ),
   holdNewPayees: textField(
     (period) => parsePeriod(period) !== undefined,

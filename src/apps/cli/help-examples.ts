@@ -242,9 +242,13 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   'approvals add-payee': `
   # With the address of the payee in ADDRESS
   $ ecdsa-mpc approvals add-payee "$ADDRESS" "Acme Ltd"
+  # Or with a cap
+  $ ecdsa-mpc approvals add-payee "$ADDRESS" "Acme Ltd" \\
+      --asset USDC --per-month 20000
   # Change its address, and keep its budgets
   $ ecdsa-mpc approvals add-payee "$ADDRESS" "Acme Ltd" --replace`,
   'approvals import-payees': '$ ecdsa-mpc approvals import-payees suppliers.csv --hold 24h',
+  'approvals rename-payee': '$ ecdsa-mpc approvals rename-payee "Acme Ltd" "Acme plc"',
   'approvals remove-payee': '$ ecdsa-mpc approvals remove-payee "Acme Ltd"',
   'approvals add-token': `
   # With the address of the token contract in ADDRESS

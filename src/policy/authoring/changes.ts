@@ -75,7 +75,24 @@ function* listDifferences(before: ApprovalPolicy, after: ApprovalPolicy): Genera
   );
   const rules = usersAmong('rule', after.rules, (rule) => listedOf(rule).flatMap(([, texts]) => texts));
   const budgets = usersAmong('budget', after.budgets, ({ to = [] }) => to);
-  const old = listsIn(before);
+  const renamed = new Map<string, string>();
+  for (const [address, { name, first }] of after.names) {
+    const was = before.names.get(address);
+    if (was?.name !== undefined && name !== undefined && was.name !== name) {
+      renamed.set(address, name);
+      yield { headline: `renames ${titled(was.name)} to ${titled(name)}`, details: [`at ${address}`] };
+    }
+    if (was !== undefined && was.first !== first)
+      yield {
+        headline: `changes the first address of ${name === undefined ? address : titled(name)}`,
+        details: [
+          `old: ${was.first ?? address}`,
+          `new: ${first ?? address}`,
+          'budgets count earlier payments by it',
+        ],
+      };
+  }
+  const old = listsIn(before, renamed);
   const next = listsIn(after);
   const moves = addressChangesOf(old, next, payeeOf);
   for (const [was, { now, lists }] of moves) {
@@ -143,8 +160,17 @@ const itemWords = (item: ListItem): string =>
       ? item.address
       : `${titled(item.name)} at ${item.address}`;
 
-const listsIn = (policy: ApprovalPolicy): NamedSets =>
-  new Map(Array.from(namedLists(policy), ([name, items]) => [name, items.map(itemWords)]));
+/** `renamed` has other names for some normalised addresses. */
+function listsIn(policy: ApprovalPolicy, renamed: ReadonlyMap<string, string> = new Map()): NamedSets {
+  const wordsOf = (item: ListItem): string =>
+    typeof item === 'string' || item.name === undefined || renamed.size === 0
+      ? itemWords(item)
+      : itemWords({
+          address: item.address,
+          name: renamed.get(normalizedAddress(item.address)!) ?? item.name,
+        });
+  return new Map(Array.from(namedLists(policy), ([name, items]) => [name, items.map(wordsOf)]));
+}
 
 const functionWords = ({ abi, asset, amount, to, units = {} }: ListedFunction): string =>
   [

@@ -6,13 +6,13 @@ import { z } from 'zod';
 import { type ApprovalPolicy, passkeySchema } from '../policy.js';
 import * as edits from './edits.js';
 import { setAt } from './json-edits.js';
-import { addBudget, addPaymentRule, changeBudget, removeBudget } from './limit-edits.js';
+import { addBudgets, addPaymentRule, changeBudget, removeBudget } from './limit-edits.js';
 import { refusal } from './lookups.js';
 import { changePayees, type PayeeEdit } from './payee-edits.js';
 
 /** An import can replace the address of each payee, and add it to another list. */
 export const MAX_EDITS = 10_000;
-/** Each step parses the whole policy. Edits of payees that follow each other are one step. */
+/** Each step parses the whole policy. Edits of payees that follow each other are one step, and so are new budgets. */
 const MAX_STEPS = 50;
 
 const text = z.string().max(1000);
@@ -32,6 +32,7 @@ export const payeeEditSchemas = [
     notBefore: text.optional(),
   }),
   row('replace-payee', { payee: text, address: text, notBefore: text.optional() }),
+  row('rename-payee', { payee: text, name: text }),
   row('remove-payee', { payee: text, list: text.optional() }),
 ] as const;
 
@@ -92,7 +93,8 @@ export const editListSchema = z.array(editSchema).min(1).max(MAX_EDITS);
 export const isPayeeEdit = <Each extends { readonly edit: string }>(each: Each): each is Each & PayeeEdit =>
   payeeEditSchemas.some(({ shape }) => shape.edit.value === each.edit);
 
-type OtherEdit = Exclude<Edit, PayeeEdit>;
+type BudgetAddition = Extract<Edit, { edit: 'add-budget' }>;
+type OtherEdit = Exclude<Edit, PayeeEdit | BudgetAddition>;
 
 const OTHER_EDITS: {
   readonly [Each in OtherEdit as Each['edit']]: Pick<edits.PolicyTextEdit<Each>, 'ofDraft'>;
@@ -104,7 +106,6 @@ const OTHER_EDITS: {
   'remove-token': edits.removeToken,
   'add-contract': edits.addContract,
   'remove-contract': edits.removeContract,
-  'add-budget': addBudget,
   'change-budget': changeBudget,
   'remove-budget': removeBudget,
   'add-payment-rule': addPaymentRule,
@@ -114,11 +115,13 @@ const OTHER_EDITS: {
 
 /** Applies the edits in their order to a draft. Holds count from `now`. Throws as each edit does. */
 export function applyEdits(draft: ApprovalPolicy, list: readonly Edit[], now: Date): ApprovalPolicy {
-  const steps: (OtherEdit | PayeeEdit[])[] = [];
+  const steps: [Edit, ...Edit[]][] = [];
   for (const each of list) {
     const last = steps.at(-1);
-    if (!isPayeeEdit(each)) steps.push(each);
-    else if (Array.isArray(last)) last.push(each);
+    const continues =
+      last &&
+      (isPayeeEdit(each) ? isPayeeEdit(last[0]) : each.edit === 'add-budget' && last[0].edit === each.edit);
+    if (continues) last.push(each);
     else steps.push([each]);
   }
   if (steps.length > MAX_STEPS)
@@ -126,13 +129,15 @@ export function applyEdits(draft: ApprovalPolicy, list: readonly Edit[], now: Da
       `a proposal can have at most ${MAX_STEPS} steps`,
       'split it; changes of payees that follow each other count as one step',
     );
-  return steps.reduce<ApprovalPolicy>(
-    (policy, step) =>
-      Array.isArray(step)
-        ? changePayees.ofDraft(policy, { edits: step, now })
-        : OTHER_EDITS[step.edit].ofDraft(policy, step as never),
-    draft,
-  );
+  return steps.reduce((policy, step) => {
+    const [first] = step;
+    if (isPayeeEdit(first)) return changePayees.ofDraft(policy, { edits: step.filter(isPayeeEdit), now });
+    if (first.edit !== 'add-budget') return OTHER_EDITS[first.edit].ofDraft(policy, first as never);
+    return addBudgets.ofDraft(
+      policy,
+      step.filter((each) => each.edit === 'add-budget'),
+    );
+  }, draft);
 }
 
 /** Returns the text of the policy that replaces `inForce`, and differs from it by the edits. */

@@ -2,7 +2,7 @@
 
 import { memoized } from '../../core/memoized.js';
 import { decimal, MAX_DECIMALS, unitsOf } from '../content/amount.js';
-import { seenAs } from '../lists.js';
+import { movedSince, seenAs } from '../lists.js';
 import type { TotalKind } from '../parts.js';
 import type { ApprovalPolicy, Budget } from '../policy.js';
 import { distinct, isSubset } from '../rules/comparisons.js';
@@ -88,9 +88,11 @@ function* lossesOf(
   // A payee that has moved to another address is still counted.
   const counted = paid(next, after);
   const names = new Set(counted?.map((address) => after.names.get(address)?.name));
+  const moved = movedSince(before.names, after.names);
+  const left = new Set(counted?.map((address) => moved.get(address)));
   const hasMoved = (address: string): boolean => {
     const name = before.names.get(address)?.name;
-    return name !== undefined && names.has(name) && !after.names.has(address);
+    return left.has(address) || (name !== undefined && names.has(name) && !after.names.has(address));
   };
   if (
     !isSubset(
@@ -128,8 +130,13 @@ export function* payeeWarnings(before: ApprovalPolicy, after: ApprovalPolicy): G
   const named = new Set(after.rules.flatMap(({ to = [] }) => to));
   // Thousands of names can look like one that has thousands of addresses.
   const goneOf = memoized((old: ReadonlySet<string>) => [...old].filter((each) => !after.names.has(each)));
+  const moved = movedSince(before.names, after.names);
   for (const [name, addresses] of after.lists.payees ?? []) {
-    const old = distinct(before.lists.payees?.get(name) ?? alike.get(seenAs(name)) ?? addresses);
+    const old = distinct(
+      before.lists.payees?.get(name) ??
+        alike.get(seenAs(name)) ??
+        addresses.map((each) => moved.get(each) ?? each),
+    );
     const added = [...new Set(addresses)].filter((address) => !old.has(address));
     const gone = goneOf(old);
     const instead = gone.length === 0 ? '' : `, in place of ${joinedAbridged(gone)}`;

@@ -8,8 +8,8 @@ import { OWN } from '../rules/comparisons.js';
 import { titled } from '../wording.js';
 import { DEFAULT_FEES } from './draft.js';
 import { edit, listing, listNamed, type PolicyTextEdit } from './edits.js';
-import { appendAt, removeAt, setAt } from './json-edits.js';
-import { assetsNamed, isSameName, payeeLists, recipientNamed, refusal } from './lookups.js';
+import { appendAll, appendAt, removeAt, setAt } from './json-edits.js';
+import { assetsNamed, chainsWith, isSameName, payeeLists, recipientNamed, refusal } from './lookups.js';
 
 /** `symbols` and `chains` are those of {@link assetsNamed}. */
 export interface NewBudget extends Omit<Budget, 'assets' | 'totals'> {
@@ -29,12 +29,44 @@ function checkFree({ budgets }: ApprovalPolicy, name: string): void {
     );
 }
 
-export const addBudget: PolicyTextEdit<NewBudget> = edit((policy, budget) => {
-  const { name, symbols, chains, key, perDay, perMonth, monthZone } = budget;
-  checkFree(policy, name);
-  const assets = assetsNamed(policy, symbols, chains);
-  const to = budget.to && recipientsNamed(policy, budget.to);
-  return appendAt(policy.text, ['budgets'], { name, assets, to, key, perDay, perMonth, monthZone });
+/** Adds budgets in one pass, because an import can have a cap for each payee. */
+export const addBudgets: PolicyTextEdit<readonly NewBudget[]> = edit((policy, budgets) => {
+  const added = budgets.map((budget) => {
+    const { name, symbols, chains, key, perDay, perMonth, monthZone } = budget;
+    checkFree(policy, name);
+    const assets = assetsNamed(policy, symbols, chains);
+    const to = budget.to && recipientsNamed(policy, budget.to);
+    // A renamed budget keeps its totals under its old name.
+    let totals = name;
+    for (let n = 2; policy.budgets.some((each) => each.totals === totals); n += 1)
+      totals = `${name.slice(0, 75)} ${n}`;
+    return {
+      name,
+      assets,
+      to,
+      key,
+      perDay,
+      perMonth,
+      monthZone,
+      totals: totals === name ? undefined : totals,
+    };
+  });
+  return appendAll(policy.text, ['budgets'], added);
+});
+
+/** A payee's *cap* is a budget for that payee alone. */
+export type Cap = Pick<NewBudget, 'symbols' | 'perDay' | 'perMonth' | 'monthZone'>;
+
+export const capNameOf = (payee: string): string => `Cap of ${payee}`;
+
+/** Returns the cap for a payee's name or address. It counts its symbols on all chains of the policy. */
+export const newCapOf = (policy: ApprovalPolicy, payee: string, cap: Cap) => ({
+  ...cap,
+  edit: 'add-budget' as const,
+  name: capNameOf(payee),
+  to: [payee],
+  symbols: [...cap.symbols],
+  chains: chainsWith(policy, cap.symbols),
 });
 
 function indexOfBudget({ budgets }: ApprovalPolicy, name: string): number {

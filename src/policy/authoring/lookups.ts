@@ -35,6 +35,13 @@ function assetsOn(policy: ApprovalPolicy, chains: readonly ChainId[]): Asset[] {
   ];
 }
 
+/** Returns the chains on which the policy has one of the `symbols`, in any case. */
+export function chainsWith(policy: ApprovalPolicy, symbols: readonly string[]): ChainId[] {
+  const wanted = symbols.map((symbol) => symbol.toUpperCase());
+  const assets = assetsOn(policy, []).filter(({ asset }) => wanted.includes(asset.toUpperCase()));
+  return [...new Set(assets.flatMap(({ chain }) => chain ?? []))];
+}
+
 /**
  * Returns each of the `symbols` on each of the `chains` that has it. Without `chains`, a symbol must be on
  * one chain only. Throws `USAGE` if a symbol or a chain has no part in the result.

@@ -48,6 +48,13 @@ function premisesOf(policy: ApprovalPolicy, edit: Edit): Premise[] {
       const namesakes = namesakesIn(policy).get(spellingKeyOf(edit.payee));
       return [[`the address of ${titled(edit.payee)}`, namesakes?.map(([address]) => address).sort()]];
     }
+    case 'rename-payee': {
+      const namesakes = namesakesIn(policy)
+        .get(spellingKeyOf(edit.payee))
+        ?.map(([address]) => address);
+      const name = policy.names.get(normalizedAddress(edit.payee) ?? '')?.name;
+      return [[`the payee ${titled(edit.payee)}`, name ?? namesakes?.sort()]];
+    }
     case 'add-person':
       return edit.role === undefined ? [] : [[`the role of ${edit.name}`, userOf(policy, edit.name)?.role]];
     case 'add-party':

@@ -1,10 +1,10 @@
 /**
- * The edits that add and remove payees, and change their addresses. A series of them is applied in one pass,
+ * The edits that add and remove payees, and change their names and addresses. A series of them is applied in one pass,
  * because an import can have thousands.
  */
 
 import type { MpcError } from '../../core/errors.js';
-import { show } from '../../core/json-file.js';
+import { parseJson, show } from '../../core/json-file.js';
 import { didYouMean } from '../../core/similar.js';
 import { normalizedAddress } from '../content/addresses.js';
 import type { ListItem } from '../lists.js';
@@ -13,7 +13,8 @@ import { joined, titled } from '../wording.js';
 import { namedLists } from './changes.js';
 import { checkUnused, edit, listNamed, type PolicyTextEdit } from './edits.js';
 import { leastHoldEndOf } from './holds.js';
-import { appendAll, removeAt, replaceItems, replaceStrings, setAt } from './json-edits.js';
+import { appendAll, type JsonEditPath, removeAt, replaceItems, replaceStrings, setAt } from './json-edits.js';
+import { capNameOf } from './limit-edits.js';
 import { checkAddress, isSameName, payeeLists, refusal, spellingKeyOf } from './lookups.js';
 
 export interface NewPayee {
@@ -31,6 +32,10 @@ export interface NewAddress extends Pick<NewPayee, 'address' | 'notBefore'> {
   readonly payee: string;
 }
 
+export interface NewName extends Pick<NewAddress, 'payee'> {
+  readonly name: string;
+}
+
 export interface PayeeName {
   /** The payee's name or address. */
   readonly payee: string;
@@ -41,6 +46,7 @@ export interface PayeeName {
 export type PayeeEdit =
   | ({ readonly edit: 'add-payee' } & NewPayee)
   | ({ readonly edit: 'replace-payee' } & NewAddress)
+  | ({ readonly edit: 'rename-payee' } & NewName)
   | ({ readonly edit: 'remove-payee' } & PayeeName);
 
 /**
@@ -53,6 +59,7 @@ export const changePayees: PolicyTextEdit<{ readonly edits: readonly PayeeEdit[]
     const skipped = edits.flatMap((each) => {
       if (each.edit === 'add-payee') return lists.add(each) ?? [];
       if (each.edit === 'replace-payee') return lists.replace(each) ?? [];
+      if (each.edit === 'rename-payee') return lists.rename(each) ?? [];
       lists.remove(each);
       return [];
     });
@@ -92,17 +99,52 @@ const keyOf = (text: string): string => normalizedAddress(text) ?? text;
 
 interface ListEntry extends Omit<NewPayee, 'list'> {
   readonly list: string;
+  readonly first?: string | undefined;
   /** Its place in the list of the policy. A new entry has none. */
   readonly index?: number | undefined;
 }
 
-const itemOf = ({ address, name, notBefore }: ListEntry): ListItem =>
-  (name ?? notBefore) === undefined ? address : { address, name, notBefore };
+const itemOf = ({ address, name, notBefore, first }: ListEntry): ListItem =>
+  (name ?? notBefore ?? first) === undefined ? address : { address, name, notBefore, first };
 
 const WEEK_MILLIS = 7 * 24 * 3_600_000;
 
 const timeText = (millis: number): string =>
   new Date(Math.ceil(millis / 1000) * 1000).toISOString().replace('.000Z', 'Z');
+
+interface Mentions {
+  readonly rules: readonly { readonly to?: string | string[] }[];
+  readonly budgets?: readonly {
+    readonly name: string;
+    readonly totals?: string;
+    readonly to?: string | string[];
+  }[];
+  readonly tests?: readonly { readonly request: { readonly to?: string | string[] | null } }[];
+}
+
+/** Returns the text of a policy with the new names of payees in its rules, budgets, caps' names and tests. */
+function withNewNames(before: string, newNames: ReadonlyMap<string, string>): string {
+  if (newNames.size === 0) return before;
+  const { rules, budgets = [], tests = [] } = parseJson(before, 'the approval policy') as Mentions;
+  let text = before;
+  const rename = (to: string | string[] | null | undefined, ...path: JsonEditPath): void => {
+    if ([to ?? []].flat().some((each) => newNames.has(each)))
+      text = replaceStrings(text, [...path, 'to'], (each) => newNames.get(each));
+  };
+  for (const [index, { to }] of rules.entries()) rename(to, 'rules', index);
+  for (const [index, { request }] of tests.entries()) rename(request.to, 'tests', index, 'request');
+  for (const [index, { name, totals = name, to }] of budgets.entries()) {
+    rename(to, 'budgets', index);
+    const next = name === capNameOf(String(to)) ? newNames.get(String(to)) : undefined;
+    if (next === undefined || budgets.some((each) => each.name === capNameOf(next))) continue;
+    text = setAt(
+      setAt(text, ['budgets', index, 'name'], capNameOf(next)),
+      ['budgets', index, 'totals'],
+      totals,
+    );
+  }
+  return text;
+}
 
 /** The lists of a policy during a series of edits. Each method returns an error if it had nothing to do. */
 class EditedLists {
@@ -136,7 +178,7 @@ class EditedLists {
     if (listed !== undefined) {
       const error = refusal(
         `${address} is in the list ${list} already`,
-        'for another name or hold, remove the recipient first',
+        'for another name, use `ecdsa-mpc approvals rename-payee`; for another hold, remove the recipient first',
       );
       if (name !== undefined && !this.#withName(name).includes(listed)) throw error;
       return error;
@@ -150,7 +192,8 @@ class EditedLists {
         'if that payee has a new address, change it, which keeps its budgets: add --replace, or use the Payees page. ' +
           'Another payee needs a name that tells the two apart',
       );
-    this.#put({ list, address, name, notBefore: this.#holdFor(address, notBefore) });
+    const first = this.#withAddress(address).find((each) => each.first !== undefined)?.first;
+    this.#put({ list, address, name, notBefore: this.#holdFor(address, notBefore), first });
     return undefined;
   }
 
@@ -180,15 +223,39 @@ class EditedLists {
       throw refusal(`${old} is also a listed token or contract`, 'remove that entry first');
     const wanted = this.#holdFor(address, change.notBefore);
     const entries = this.#withAddress(old);
-    const name = entries.find((each) => each.name !== undefined)?.name;
+    const original = entries.find((each) => each.first !== undefined)?.first ?? entries[0]!.address;
+    const first = keyOf(original) === keyOf(address) ? undefined : original;
     for (const entry of entries) {
       this.#delete(entry);
       const heldUntil = Date.parse(entry.notBefore ?? '');
       const keepsHold = heldUntil > (wanted === undefined ? this.#now.getTime() : Date.parse(wanted));
-      const next = { ...entry, address, notBefore: keepsHold ? entry.notBefore : wanted };
+      const next = { ...entry, address, first, notBefore: keepsHold ? entry.notBefore : wanted };
       this.#put(next);
-      if (entry.index !== undefined)
-        this.#replacements.set(this.#originalAddressOf(entry), { ...next, name });
+      if (entry.index !== undefined) this.#replacements.set(this.#originalAddressOf(entry), next);
+    }
+    return undefined;
+  }
+
+  /** Renames all addresses that have the payee's name, because rules and budgets mean them all by it. */
+  rename({ payee, name }: NewName): MpcError | undefined {
+    const found = this.#named(payee);
+    if (found.length === 0)
+      throw refusal(
+        `there is no payee ${show(payee)}`,
+        `${this.#suggestionFor(payee)}give its name or address`,
+      );
+    const old = found.find((each) => each.name !== undefined)?.name;
+    if (old === name) return refusal(`the payee is called ${titled(name)} already`, 'give the new name');
+    const entries = old === undefined ? found : this.#withName(old);
+    const namesake = this.#withNameLike(name).find((each) => !entries.includes(each));
+    if (namesake !== undefined)
+      throw refusal(
+        `${show(namesake.name)} is the name of ${keyOf(namesake.address)} already`,
+        'choose a name that tells the two apart',
+      );
+    for (const entry of entries) {
+      this.#delete(entry);
+      this.#put({ ...entry, name });
     }
     return undefined;
   }
@@ -206,9 +273,18 @@ class EditedLists {
 
   /** Returns the text of the policy with all changes so far. */
   text(): string {
-    const { lists, rules, budgets } = this.#policy;
+    const { lists, rules, budgets, names } = this.#policy;
+    const newNames = new Map<string, string>();
+    for (const entry of this.#entries) {
+      const old = entry.index === undefined ? undefined : names.get(this.#originalAddressOf(entry))?.name;
+      if (old !== undefined && entry.name !== undefined && entry.name !== old) newNames.set(old, entry.name);
+    }
     for (const name of new Set([...rules, ...budgets].flatMap(({ to = [] }) => to)))
-      if (lists.payees?.has(name) && !this.#withName(name).some((each) => each.name === name))
+      if (
+        lists.payees?.has(name) &&
+        !newNames.has(name) &&
+        !this.#withName(name).some((each) => each.name === name)
+      )
         checkUnused(this.#policy, titled(name), ({ to }) => to?.includes(name) === true);
     const changes = new Map<string, { replaced: Map<number, ListItem | undefined>; added: ListItem[] }>();
     const changesOf = (list: string) =>
@@ -220,7 +296,7 @@ class EditedLists {
       if (index === undefined) changesOf(list).added.push(itemOf(entry));
       else if (changes.get(list)?.replaced.has(index)) changesOf(list).replaced.set(index, itemOf(entry));
     }
-    let text = this.#withoutTestsOfRemoved(this.#withReplacedMentions());
+    let text = this.#withoutTestsOfRemoved(withNewNames(this.#withReplacedMentions(), newNames));
     for (const [list, { replaced, added }] of changes)
       text = appendAll(replaceItems(text, ['lists', list], replaced), ['lists', list], added);
     return text;
@@ -234,7 +310,8 @@ class EditedLists {
     for (const [index, { to = [] }] of this.#policy.rules.entries()) {
       // A rule that names an address itself knows of no hold, but one that names the payee waits for it.
       const named = to.map((each) => {
-        const { name, notBefore } = replacementOf(each) ?? {};
+        const { notBefore } = replacementOf(each) ?? {};
+        const name = this.#policy.names.get(keyOf(each))?.name;
         const isOnlyAddress = this.#policy.lists.payees?.get(name ?? '')?.every((one) => one === keyOf(each));
         return notBefore !== undefined && isOnlyAddress ? name : each;
       });

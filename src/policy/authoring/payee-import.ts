@@ -4,23 +4,32 @@ import { groupBy } from '../../core/collections.js';
 import { MpcError } from '../../core/errors.js';
 import { show } from '../../core/json-file.js';
 import { normalizedAddress } from '../content/addresses.js';
+import { unitsOf } from '../content/amount.js';
 import { namedItemSchema } from '../lists.js';
-import type { ApprovalPolicy } from '../policy.js';
+import type { ApprovalPolicy, Budget } from '../policy.js';
+import { unitOfBudget } from '../rules/budgets.js';
 import { titled } from '../wording.js';
-import { refusal, spellingKeyOf } from './lookups.js';
+import type { Edit } from './edit-list.js';
+import { type Cap, newCapOf } from './limit-edits.js';
+import { assetsNamed, refusal, spellingKeyOf } from './lookups.js';
 import { listFor, type NewPayee, type PayeeEdit, replacedAmong } from './payee-edits.js';
 
 export interface ImportedPayee extends Omit<NewPayee, 'notBefore'> {
   readonly line: number;
+  readonly cap?: Cap | undefined;
 }
 
 export interface ImportOptions extends Pick<NewPayee, 'list' | 'notBefore'> {
   /** Whether a known name with another address gets that address. Otherwise the row is a problem. */
   readonly replace?: boolean | undefined;
+  /** Whether a known address with another name gets that name. Otherwise the row is a problem. */
+  readonly rename?: boolean | undefined;
 }
 
+type CapEdit = Extract<Edit, { edit: 'add-budget' | 'change-budget' }>;
+
 export interface PayeeImport {
-  readonly edits: readonly PayeeEdit[];
+  readonly edits: readonly (PayeeEdit | CapEdit)[];
   /** The number of rows that the policy has already. */
   readonly unchanged: number;
   readonly problems: readonly string[];
@@ -30,7 +39,7 @@ export interface PayeeImport {
 export function importOf(
   policy: ApprovalPolicy,
   rows: readonly ImportedPayee[],
-  { list: defaultList, notBefore, replace }: ImportOptions,
+  { list: defaultList, notBefore, replace, rename }: ImportOptions,
 ): PayeeImport {
   const named = new Set(rows.map((row) => row.list ?? defaultList));
   const lists = new Map(Array.from(named, (name) => [name, listFor(policy, name)]));
@@ -62,27 +71,79 @@ export function importOf(
         edits.push({ edit: 'add-payee', address, name: its, list, notBefore });
       return edits;
     }
-    if (name !== undefined && policy.names.has(key) && spellingKeyOf(known ?? '') !== spellingKeyOf(name))
+    const isRenamed =
+      name !== undefined && policy.names.has(key) && spellingKeyOf(known ?? '') !== spellingKeyOf(name);
+    if (isRenamed && !rename)
       throw refusal(
         `${address} is listed ${known === undefined ? 'without a name' : `as ${titled(known)}`}, and the file calls it ${show(name)}`,
-        'correct the file, or remove that payee first',
+        'correct the file, or let the import rename payees',
       );
-    if (listed.has(`${list} ${key}`)) return [];
+    const renaming: PayeeEdit[] = isRenamed ? [{ edit: 'rename-payee', payee: address, name }] : [];
+    if (listed.has(`${list} ${key}`)) return renaming;
     const [issue] = namedItemSchema.safeParse({ address, name }).error?.issues ?? [];
     if (issue !== undefined) throw refusal(`the name ${show(name)} ${issue.message}`, 'change the name');
-    return [{ edit: 'add-payee', address, name: known ?? name, list, notBefore }];
+    return [
+      ...renaming,
+      { edit: 'add-payee', address, name: isRenamed ? name : (known ?? name), list, notBefore },
+    ];
+  };
+
+  const caps = new Map<string, string>();
+  /** `edits` are the row's other edits. */
+  const capEditOf = ({ address, cap }: ImportedPayee, edits: readonly PayeeEdit[]): CapEdit | undefined => {
+    if (cap === undefined) return undefined;
+    const key = normalizedAddress(address)!;
+    const earlier = caps.get(key);
+    caps.set(key, JSON.stringify(cap));
+    if (earlier === JSON.stringify(cap)) return undefined;
+    if (earlier !== undefined) throw refusal(`${address} has two different caps`, 'give each payee one');
+    const old = edits.find((each) => each.edit === 'replace-payee')?.payee ?? key;
+    const known = policy.names.get(old)?.name;
+    const name = edits.map((each) => ('name' in each ? each.name : undefined)).find(Boolean) ?? known;
+    const wanted = newCapOf(policy, name ?? address, cap);
+    const symbols = assetsNamed(policy, wanted.symbols, wanted.chains).map(({ asset }) => asset);
+    const present = policy.budgets.find(
+      ({ to }) => to?.length === 1 && (to[0] === known || normalizedAddress(to[0]!) === old),
+    );
+    return present === undefined ? wanted : changedCap(present, symbols, cap);
   };
 
   const result = { edits: [] as PayeeEdit[], unchanged: 0, problems: [] as string[] };
+  const capEdits: CapEdit[] = [];
   for (const row of rows) {
     try {
       const edits = editsOf(row);
+      const capEdit = capEditOf(row, edits);
       result.edits.push(...edits);
-      if (edits.length === 0) result.unchanged += 1;
+      if (capEdit !== undefined) capEdits.push(capEdit);
+      else if (edits.length === 0) result.unchanged += 1;
     } catch (error) {
       if (!(error instanceof MpcError)) throw error;
       result.problems.push(`line ${row.line}: ${error.message}; ${error.hint}`);
     }
   }
-  return result;
+  // A renaming also renames the payee's cap, and a new cap needs its payee.
+  const { 'change-budget': changed = [], 'add-budget': added = [] } = Object.groupBy(
+    capEdits,
+    ({ edit }) => edit,
+  );
+  return { ...result, edits: [...changed, ...result.edits, ...added] };
+}
+
+/** Returns the edit that gives a cap the limits of a row, if it has others. An empty cell changes nothing. */
+function changedCap(
+  present: Budget,
+  symbols: readonly string[],
+  { perDay, perMonth }: Cap,
+): CapEdit | undefined {
+  const { name, assets } = present;
+  if (new Set(symbols).symmetricDifference(new Set(assets.map(({ asset }) => asset))).size > 0)
+    throw refusal(
+      `the budget ${titled(name)} is a cap in ${unitOfBudget(present)}`,
+      'give these assets, or remove it first',
+    );
+  const isKept = (wanted: string | undefined, limit: string | undefined): boolean =>
+    wanted === undefined || (limit !== undefined && unitsOf(limit) === unitsOf(wanted));
+  if (isKept(perDay, present.perDay) && isKept(perMonth, present.perMonth)) return undefined;
+  return { edit: 'change-budget', name, perDay, perMonth };
 }

@@ -35,6 +35,8 @@ export interface SigningKey {
 /** What the lists of the approval policy say about an address. */
 export interface Listing {
   readonly name?: string | undefined;
+  /** The payee's first address, normalised, if it has had another. */
+  readonly first?: string | undefined;
   /** The first list that has the address. */
   readonly list: string;
   /** The end of a hold that is running, in milliseconds since 1970. Only `listingsAt` sets it. */

@@ -12,7 +12,7 @@ import type { ApprovalPolicy } from '../policy.js';
 import { assetIdOf } from './spend-entries.js';
 
 const outflowSchema = z.strictObject({
-  /** The normalised recipients. Missing if they are not decoded. */
+  /** The normalised recipients, and the first addresses of their payees. Missing if they are not decoded. */
   to: z.array(z.string()).optional(),
   chain: z.union([z.number(), z.literal('solana')]).optional(),
   /** The asset's id (see `assetIdOf`), or its symbol if the message names no chain. */
@@ -46,7 +46,10 @@ function outflowOf(policy: ApprovalPolicy, facts: DecodedFields): Outflow | unde
   const { chain, amount, value, contract } = facts;
   const asset = assetOf(policy, facts);
   if (asset === undefined && !hasCoin(facts)) return undefined;
-  const to = facts.to?.concat(contract ?? []).map((each) => normalizedAddress(each) ?? each);
+  const to = facts.to?.concat(contract ?? []).flatMap((each) => {
+    const address = normalizedAddress(each) ?? each;
+    return [address].concat(policy.names.get(address)?.first ?? []);
+  });
   return { to, chain, asset, amount, value };
 }
 

@@ -168,3 +168,24 @@ test('an import refuses a known name with another address, and budgets and token
   const listed = ['USDC', '--chain', '1', '--address', policyFile().tokens[0]!.address, '--decimals', '6'];
   assert.match(await shown('add-token', ...listed, '--per-day', '9'), /adds the rule "USDC to known payees"/);
 });
+
+test('a payee is added with its cap, and renamed with it, in one proposal each', async () => {
+  const capOf = async (...args: string[]): Promise<object> => {
+    const { ended, id } = await propose(...args);
+    await approve(id);
+    await ended;
+    return (await inForce()).budgets.at(-1);
+  };
+  const cap = { name: 'Cap of Mill', assets: [{ chain: 1, asset: 'USDC' }], to: ['Mill'], perMonth: '500' };
+  assert.deepEqual(await capOf('add-payee', addressOf(61), 'Mill', '--asset=USDC', '--per-month=500'), cap);
+  const renamed = { ...cap, name: 'Cap of Works', to: ['Works'], totals: cap.name };
+  assert.deepEqual(await capOf('rename-payee', 'Mill', 'Works'), renamed);
+  for (const [option, problem] of [
+    ['--per-day=5', /the cap has no asset/],
+    ['--asset=USDC', /has no limit/],
+  ] as const)
+    assert.match(
+      (await daemons.run('alice', 'approvals', 'add-payee', addressOf(62), option)).stderr,
+      problem,
+    );
+});

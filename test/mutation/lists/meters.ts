@@ -72,4 +72,25 @@ export const mutants: readonly Mutant[] = [
     test: 'signer/approvals/meters',
     named: 'counts what was paid before',
   },
+  {
+    name: 'an outflow lacks the first address of its payee',
+    file: 'policy/spending/outflows',
+    edits: [['policy.names.get(address)?.first ?? []', '[]']],
+    test: 'treasury/payments/budgets',
+    named: 'keeps its meter and its invoices',
+  },
+  {
+    name: 'a change of address by hand empties a cap',
+    file: 'signer/daemon/limits/meter-scope',
+    edits: [['lineageOf(address).slice(1)', '[]']],
+    test: 'treasury/payments/budgets',
+    named: 'keeps its meter and its invoices',
+  },
+  {
+    name: 'a new name and address together lose the invoices',
+    file: 'signer/daemon/approvals/former-payees',
+    edits: [['moved.get(address) ?? namesake', 'namesake']],
+    test: 'treasury/payments/budgets',
+    named: 'keeps its meter and its invoices',
+  },
 ];

@@ -185,7 +185,7 @@ const BUDGETED = {
   tokens: [USDC, { ...USDC, chain: 8453 }, { ...USDC, address: OTHER, symbol: 'USDT' }],
 };
 const addBudget = (more: Partial<limits.NewBudget>, text = fileWith(BUDGETED)): string =>
-  limits.addBudget(text, { name: 'Büro', symbols: ['USDT'], chains: [], perMonth: '5', ...more });
+  limits.addBudgets(text, [{ name: 'Büro', symbols: ['USDT'], chains: [], perMonth: '5', ...more }]);
 
 test('a new budget has each asset on the given chains, or on the only chain that has it', () => {
   for (const [symbols, chains, expected] of [

@@ -6,10 +6,12 @@ import { applyEdits, type Edit } from '#src/policy/authoring/edit-list.js';
 import { readApprovalPolicy } from '#src/policy/authoring/flaws.js';
 import { lateHoldWarnings } from '#src/policy/authoring/holds.js';
 import { textOf } from '#src/policy/authoring/json-edits.js';
+import { newCapOf } from '#src/policy/authoring/limit-edits.js';
 import { checkUnchanged, overwrittenBy } from '#src/policy/authoring/overwritten.js';
-import { importOf } from '#src/policy/authoring/payee-import.js';
+import { type ImportOptions, importOf } from '#src/policy/authoring/payee-import.js';
 import { warningsOf } from '#src/policy/authoring/warnings/warnings.js';
 import type { ApprovalPolicy } from '#src/policy/policy.js';
+import { readPayeeFile } from '#src/signer/service/sheets/payee-file.js';
 import { Authenticator, policyFile } from '../../support/approvals/approvals.js';
 
 const addressOf = (n: number): string => `0x${String(n).padStart(40, '0')}`;
@@ -39,8 +41,13 @@ test('a new address replaces the old one everywhere, and the budgets stay', () =
     budgets: [CAP, { ...CAP, name: 'by address', to: OLD }],
   });
   const after = edited(before, MOVE);
-  assert.ok(!after.text.includes(OLD));
-  assert.deepEqual(fileOf(after), JSON.parse(before.text.replaceAll(OLD, NEW)));
+  const lists = {
+    payees: [{ ...PAYEES[0], address: NEW, first: OLD }, PAYEES[1]],
+    vips: [{ address: NEW, first: OLD }],
+  };
+  assert.deepEqual(fileOf(after), { ...JSON.parse(before.text.replaceAll(OLD, NEW)), lists });
+  const firstAt = (address: string) => edited(after, { ...MOVE, address }).names.get(address)!.first;
+  assert.deepEqual([firstAt(addressOf(4)), firstAt(OLD)], [OLD, undefined]);
   const warnings = changeWarnings(before, after, {});
   assert.match(
     warnings.join('\n'),
@@ -105,7 +112,10 @@ test('a series of edits is applied in its order, and keeps the layout of the res
     { edit: 'remove-budget', name: 'Acme' },
     { edit: 'remove-payee', payee: 'Acme Ltd' },
   );
-  assert.deepEqual(fileOf(after).lists.payees, [PAYEES[1], { address: addressOf(5), name: 'Paper' }]);
+  assert.deepEqual(fileOf(after).lists.payees, [
+    PAYEES[1],
+    { address: addressOf(5), name: 'Paper', first: addressOf(4) },
+  ]);
   assert.equal(after.text.split('"lists"')[0], before.text.split('"lists"')[0]);
   assert.throws(() => edited(before, { edit: 'remove-payee', payee: 'Acme Ltd' }), /the budget "Acme" names/);
   assert.throws(() => edited(before, { edit: 'add-payee', address: OTHER }), /in the list payees already/);
@@ -236,7 +246,7 @@ test('an import adds new payees, skips known ones, and changes an address only i
   const { edits, problems } = importOf(policy, rows, { replace: true });
   assert.deepEqual(problems, []);
   assert.deepEqual(fileOf(edited(policy, ...edits)).lists.payees, [
-    { address: NEW, name: 'Acme Ltd' },
+    { address: NEW, name: 'Acme Ltd', first: OLD },
     PAYEES[1],
     { address: addressOf(4), name: 'Paper' },
   ]);
@@ -357,4 +367,89 @@ test('a token on another chain joins the budgets that count its symbol, and leav
   const byHand = policyOf({ budgets: [CAP], tokens: [...before.tokens, token] });
   assert.match([...warningsOf(byHand)].join('\n'), /the budget "Acme" does not count USDC on Base/);
   assert.doesNotMatch([...warningsOf(after)].join('\n'), /does not count USDC/);
+});
+
+const RENAME = { edit: 'rename-payee', payee: 'Acme Ltd', name: 'Äcme plc' } as const;
+const OWN_CAP = { ...CAP, name: 'Cap of Acme Ltd' };
+
+test('a new name replaces the old one everywhere, and the cap keeps its totals', () => {
+  const request = { operation: 'sign', from: 'alice', kind: 'digest', to: 'Acme Ltd' };
+  const before = policyOf({
+    rules: [PAYMENTS, { ...PAYMENTS, name: 'direct', to: ['Acme Ltd', OTHER] }, CHANGES],
+    budgets: [OWN_CAP],
+    tests: [{ name: 'it', request, expect: 'rejected' }],
+  });
+  const after = edited(before, RENAME);
+  const expected = JSON.parse(before.text.replaceAll('Acme Ltd', RENAME.name));
+  expected.budgets[0].totals = OWN_CAP.name;
+  assert.deepEqual(fileOf(after), expected);
+  assert.equal(edited(before, { ...RENAME, payee: OLD }).text, after.text);
+  const ofLists = changesOf(before, after).filter(({ section }) => section === 'lists');
+  assert.deepEqual(
+    ofLists.map(({ headline }) => headline),
+    ['renames "Acme Ltd" to "Äcme plc"'],
+  );
+  assert.deepEqual(changeWarnings(before, after, {}), []);
+  assert.throws(() => edited(before, { ...RENAME, name: 'HOSTING' }), /"Hosting" is the name of/);
+  assert.throws(() => edited(before, { ...RENAME, payee: 'Nobody' }), /there is no payee/);
+  const byAddress = [{ ...RENAME, payee: OLD, name: 'Third' }];
+  assert.throws(
+    () => checkUnchanged(after, byAddress, overwrittenBy(before, byAddress)),
+    /has changed meanwhile/,
+  );
+  const cap = newCapOf(after, 'Acme Ltd', { symbols: ['usdc'], perDay: '1' });
+  const again = edited(after, { edit: 'add-payee', address: NEW, name: 'Acme Ltd' }, cap);
+  assert.deepEqual(
+    again.budgets.map(({ totals }) => totals),
+    [OWN_CAP.name, `${OWN_CAP.name} 2`],
+  );
+});
+
+test('a new name hides neither a new address nor its hold, and approvers see a changed first address', () => {
+  const rules = [PAYMENTS, { ...PAYMENTS, name: 'direct', to: OLD }, CHANGES];
+  const before = policyOf({ rules, budgets: [OWN_CAP], holdNewPayees: '24h' });
+  for (const edits of [
+    [RENAME, { ...MOVE, payee: OLD }],
+    [MOVE, RENAME],
+  ]) {
+    const after = edited(before, ...edits);
+    assert.deepEqual([after.rules[1]!.to, after.budgets[0]!.to], [[RENAME.name], [RENAME.name]]);
+    const warnings = changeWarnings(before, after, {}).join('\n');
+    assert.match(warnings, new RegExp(`"Äcme plc" gets another address, ${NEW}, in place of ${OLD}`));
+    assert.doesNotMatch(warnings, /narrowed/);
+  }
+  const forged = policyOf({ lists: { payees: [{ ...PAYEES[0], first: NEW }, PAYEES[1]] } });
+  assert.equal(changesOf(policyOf(), forged)[0]!.headline, 'changes the first address of "Acme Ltd"');
+});
+
+test('an import adds payees with their caps, changes caps, and renames only if it may', () => {
+  const before = policyOf({ budgets: [OWN_CAP] });
+  const imported = (options: ImportOptions, ...lines: string[]) => {
+    const file = readPayeeFile(Buffer.from(['name;address;asset;cap per month', ...lines].join('\n')), 'it');
+    const { problems, ...found } = importOf(before, file.rows, options);
+    return { ...found, problems: [...file.problems, ...problems] };
+  };
+  const many = Array.from({ length: 60 }, (_, at) => `Payee ${at};${addressOf(10 + at)};USDC;${at + 1}`);
+  const { edits, problems } = imported(
+    { rename: true },
+    `Acme plc;${OLD};USDC;6000`,
+    `Hosting;${OTHER};;`,
+    ...many,
+  );
+  assert.deepEqual(problems, []);
+  const caps = edited(before, ...edits).budgets.map(({ name, to, perMonth }) => `${name}: ${to} ${perMonth}`);
+  assert.deepEqual(
+    [caps.length, caps[0], caps.at(-1)],
+    [61, 'Cap of Acme plc: Acme plc 6000', 'Cap of Payee 59: Payee 59 60'],
+  );
+  assert.equal(imported({}, `Acme Ltd;${OLD};USDC;5000`).unchanged, 1);
+  for (const [problem, ...lines] of [
+    [/let the import rename/, `Acme plc;${OLD};;`],
+    [/is a cap in USDC/, `Acme Ltd;${OLD};ETH;1`],
+    [/the cap has no asset/, `New;${NEW};;1`],
+    [/is ambiguous/, `New;${NEW};USDC;1,000`],
+    [/no coin or token "DAI"/, `New;${NEW};DAI;1`],
+    [/another cap in line 2/, `New;${NEW};USDC;1`, `New;${NEW};USDC;2`],
+  ] as const)
+    assert.match(imported({}, ...lines).problems.join(), problem);
 });

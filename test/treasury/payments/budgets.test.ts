@@ -4,9 +4,12 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { MpcError } from '#src/core/errors.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import { applyEdits, type Edit } from '#src/policy/authoring/edit-list.js';
 import { Spending } from '#src/signer/approvals/spending/spending.js';
 import { decodeControl } from '#src/signer/daemon/control-messages.js';
 import type { LimitsMessage } from '#src/signer/daemon/limits/limit-messages.js';
+import { invoicePrefixOf } from '#src/treasury/ids/invoice-ids.js';
+import { idsOfInvoice } from '#src/treasury/ledger/payee-past.js';
 import { assertAgreement, DaemonsWithKey } from '../../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
 import { GWEI } from '../../support/network/ledger.js';
@@ -152,4 +155,49 @@ test('lowered limits block neither a speed-up nor a cancellation, and a failure 
     'it was cancelled; it was signed, so its amount stays counted against limits and budgets',
   );
   assert.equal(cluster.daemons.at('charlie').context.policyApprovals.spent('ether', 'budget', 'month'), '8');
+});
+
+test('a payee keeps its meter and its invoices through new names and addresses', async () => {
+  const [second, third, fourth] = [41, 42, 43].map((byte) => `0x${String(byte).repeat(20)}`) as [
+    string,
+    string,
+    string,
+  ];
+  const cap = { name: 'cap', assets: [{ chain: 1, asset: 'ETH' }], perMonth: '9' };
+  const cluster = await PayingDaemons.start(shared, {
+    policy: paymentsPolicy(RULES, [{ ...cap, to: 'Acme Ltd' }]),
+  });
+  const { context } = cluster.daemons.at('alice');
+  const edit = (...edits: Edit[]): void =>
+    install(cluster, applyEdits(context.policyApprovals.file.policy!, edits, new Date()).text);
+  const pay = async (id: string, to: string): Promise<void> => {
+    await cluster.pay('alice', id, '0.1', { to });
+    await cluster.reaches('alice', id, 'paid');
+  };
+  const meters = (): string[] =>
+    PARTIES.map((self) => cluster.daemons.at(self).context.policyApprovals.spent('cap', 'budget', 'month'));
+  const expect = async (amount: string): Promise<void> => {
+    await cluster.pass(1_000);
+    assert.deepEqual(meters(), [amount, amount, amount]);
+  };
+  const id = `${invoicePrefixOf('Acme Ltd')}7`;
+  await pay(id, ACME);
+  edit(
+    { edit: 'rename-payee', payee: ACME, name: 'Beta' },
+    { edit: 'replace-payee', payee: ACME, address: second },
+  );
+  await pay('second', second);
+  await expect('0.2');
+  const sent = { id: `${invoicePrefixOf('Beta')}7`, to: second, payee: 'Beta' };
+  assert.ok((await idsOfInvoice(cluster.at('alice').context.service, sent)).includes(id));
+  const withPayee = (payee: object, to: string): void =>
+    install(
+      cluster,
+      JSON.stringify({ ...JSON.parse(paymentsPolicy(RULES, [{ ...cap, to }])), lists: { payees: [payee] } }),
+    );
+  // An edit by hand may have only the name, or only the first address.
+  withPayee({ address: third, name: 'Beta' }, 'Beta');
+  await expect('0.2');
+  withPayee({ address: fourth, first: ACME }, fourth);
+  await expect('0.2');
 });

@@ -10,6 +10,7 @@ import { checkChosen, passkeysOf } from '../../../policy/authoring/adoption.js';
 import { changesOf, describeChange, newWarnings } from '../../../policy/authoring/changes.js';
 import { DEFAULT_APPROVALS } from '../../../policy/authoring/draft.js';
 import { applyEdits, type Edit } from '../../../policy/authoring/edit-list.js';
+import { type Cap, newCapOf } from '../../../policy/authoring/limit-edits.js';
 import { replacedAddressOf } from '../../../policy/authoring/payee-edits.js';
 import { type ImportOptions, importOf } from '../../../policy/authoring/payee-import.js';
 import type { Token } from '../../../policy/content/catalog.js';
@@ -119,6 +120,16 @@ const hasPolicy = (options: SharedOptions): boolean =>
 export const makeEdit = (edit: Edit, options: EditOptions, context: CommandContext): Promise<void> =>
   change(options, context, () => [edit]);
 
+export const addPayee = (
+  edit: EditOf<'add-payee'>,
+  cap: Cap | undefined,
+  options: EditOptions,
+  context: CommandContext,
+): Promise<void> =>
+  change(options, context, (draft) =>
+    cap ? [edit, newCapOf(draft, edit.name ?? edit.address, cap)] : [edit],
+  );
+
 /** The edit names the old address, so that it is not repeated after somebody else has changed that. */
 export const replacePayee = (
   edit: EditOf<'replace-payee'>,
@@ -149,7 +160,7 @@ export async function importPayees(
     for (const problem of problems.slice(0, MAX_PROBLEMS)) process.stderr.write(`${terminalSafe(problem)}\n`);
     if (problems.length > 0)
       throw new MpcError('USAGE', `${displayPath(path)} has ${countOf(problems.length, 'problem')}`, {
-        hint: 'nothing was imported: correct the file. With --replace, known names get their new addresses',
+        hint: 'nothing was imported: correct the file. With --replace, known names get their new addresses, and with --rename, known addresses their new names',
       });
     if (unchanged > 0) process.stderr.write(`already listed: ${countOf(unchanged, 'payee')}\n`);
     return edits;

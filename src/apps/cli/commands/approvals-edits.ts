@@ -6,6 +6,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { parsePeriod } from '../../../core/duration.js';
 import { MpcError } from '../../../core/errors.js';
+import type { Cap } from '../../../policy/authoring/limit-edits.js';
 import type { EditOptions } from '../actions/approvals-edit.js';
 import type { CommandContext } from '../options.js';
 import { withSubmitFlags } from '../submit-flags.js';
@@ -180,23 +181,52 @@ const holdFlag = (): Option =>
       "the approval, and is at least the policy's holdNewPayees",
   ).argParser(holdOption);
 
+type Limits = Readonly<Record<'perDay' | 'perMonth' | 'monthZone', string | undefined>>;
+
+function checkLimits({ perDay, perMonth, monthZone }: Limits): void {
+  if (perMonth === undefined && (perDay === undefined || monthZone !== undefined))
+    throw new MpcError('USAGE', monthZone ? '--month-zone needs --per-month' : 'the budget has no limit', {
+      hint: monthZone ? 'add --per-month, or leave --month-zone out' : 'give --per-day, --per-month or both',
+    });
+}
+
+function capIn({
+  asset: symbols,
+  perDay,
+  perMonth,
+  monthZone,
+}: Limits & { readonly asset?: string[] }): Cap | undefined {
+  if ((symbols ?? perDay ?? perMonth ?? monthZone) === undefined) return undefined;
+  checkLimits({ perDay, perMonth, monthZone });
+  if (symbols !== undefined) return { symbols, perDay, perMonth, monthZone };
+  throw new MpcError('USAGE', 'the cap has no asset', { hint: 'add for example --asset USDC' });
+}
+
 function payeeCommands(context: CommandContext): Command[] {
   const add = editing(
     'add-payee',
     'add an address to an allowlist of recipients',
-    'Add an address to an allowlist of recipients. With --replace, change the address of a payee, ' +
-      'everywhere in the policy.',
+    'Add an address to an allowlist of recipients. With --asset and a limit, the payee also gets a cap, ' +
+      'which is a budget of its own. With --replace, change the address of a payee, everywhere in the policy.',
   )
     .argument('<address>', 'an Ethereum, Bitcoin or Solana address')
     .argument('[name]', 'label shown to approvers next to the address')
     .option('--name <name>', 'alternative to the positional argument')
     .option('--list <list>', 'name of the allowlist; required if the policy has several')
     .addOption(holdFlag())
+    .option(
+      '--asset <symbols>',
+      'coins or listed tokens that the cap counts, on all chains, separated by commas',
+      phrasesOption,
+    )
+    .option('--per-day <amount>', 'cap for any 24 hours', amountOption)
+    .option('--per-month <amount>', 'cap for each calendar month', amountOption)
+    .option('--month-zone <zone>', 'time zone of the months, such as Europe/Berlin (default: UTC)')
     .addOption(
       new Option(
         '--replace',
         'give the payee with this name, or this old address, the new address; its budgets and totals stay',
-      ).conflicts('list'),
+      ).conflicts(['list', 'asset', 'perDay', 'perMonth', 'monthZone']),
     )
     .action(async (first: string, second: string | undefined, flags, self: Command) => {
       const { normalizedAddress } = await import('../../../policy/content/addresses.js');
@@ -212,9 +242,10 @@ function payeeCommands(context: CommandContext): Command[] {
         list: flags.list,
         notBefore: flags.hold,
       };
-      const { makeEdit, replacePayee } = await actions();
+      const { addPayee, replacePayee } = await actions();
       const options = self.optsWithGlobals<EditOptions>();
-      if (!flags.replace) return await makeEdit({ edit: 'add-payee', ...payee }, options, context);
+      if (!flags.replace)
+        return await addPayee({ edit: 'add-payee', ...payee }, capIn(flags), options, context);
       const moved = {
         payee: either(name, flags.name, 'the name'),
         address: payee.address,
@@ -225,15 +256,31 @@ function payeeCommands(context: CommandContext): Command[] {
   const importFile = editing(
     'import-payees',
     'add the payees of a CSV file, in one change',
-    'Add the payees of a CSV file with the columns name and address, and optionally list. Payees that ' +
-      'are listed already are skipped, and none is removed.',
+    'Add the payees of a CSV file with the columns name and address, and optionally list. For caps, add ' +
+      'the columns asset, and "cap per month" or "cap per day". Payees that are listed already are skipped, and none is removed.',
   )
     .argument('<csv>', 'the file')
     .option('--list <list>', 'the allowlist for rows that name none; required if the policy has several')
     .addOption(holdFlag())
     .option('--replace', 'give known names the addresses of the file, instead of refusing it')
-    .action(async (path: string, { list, hold: notBefore, replace }, self: Command) =>
-      (await actions()).importPayees(path, { list, notBefore, replace }, self.optsWithGlobals(), context),
+    .option('--rename', 'give known addresses the names of the file, instead of refusing it')
+    .action(async (path: string, { list, hold: notBefore, replace, rename }, self: Command) =>
+      (await actions()).importPayees(
+        path,
+        { list, notBefore, replace, rename },
+        self.optsWithGlobals(),
+        context,
+      ),
+    );
+  const rename = editing(
+    'rename-payee',
+    'give a payee another name',
+    'Give a payee another name, everywhere in the policy. It keeps its cap, its totals and its invoices.',
+  )
+    .argument('<payee>', "the payee's address or present name")
+    .argument('<name>', 'the new name')
+    .action(async (payee: string, name: string, _flags, self: Command) =>
+      (await actions()).makeEdit({ edit: 'rename-payee', payee, name }, self.optsWithGlobals(), context),
     );
   const remove = editing(
     'remove-payee',
@@ -249,7 +296,7 @@ function payeeCommands(context: CommandContext): Command[] {
         context,
       );
     });
-  return [add, importFile, remove];
+  return [add, importFile, rename, remove];
 }
 
 function tokenCommands(context: CommandContext): Command[] {
@@ -318,16 +365,7 @@ function budgetCommands(context: CommandContext): Command[] {
     .option('--to <payee>', 'count only amounts for this payee, address or @list; may be repeated', repeated)
     .option('--key <keys>', 'count only amounts that these keys sign, separated by commas', listOption)
     .action(async (name: string, { asset: symbols, to, key, perDay, perMonth, monthZone }, self: Command) => {
-      if (perMonth === undefined && (perDay === undefined || monthZone !== undefined))
-        throw new MpcError(
-          'USAGE',
-          monthZone ? '--month-zone needs --per-month' : 'the budget has no limit',
-          {
-            hint: monthZone
-              ? 'add --per-month, or leave --month-zone out'
-              : 'give --per-day, --per-month or both',
-          },
-        );
+      checkLimits({ perDay, perMonth, monthZone });
       const budget = { name, symbols, to, key, perDay, perMonth, monthZone };
       await (await actions()).addBudget(budget, self.optsWithGlobals(), context);
     });

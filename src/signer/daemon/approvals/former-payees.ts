@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import type { Clock } from '../../../core/clock.js';
-import { seenAs } from '../../../policy/lists.js';
+import { movedSince, seenAs } from '../../../policy/lists.js';
 import type { ApprovalPolicy } from '../../../policy/policy.js';
 import { unlessFileFails } from '../../storage/files/files.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
@@ -15,7 +15,7 @@ export const formerPayeeSchema = z.strictObject({
   until: z.number(),
   /** The other names that the address has lost before, the latest first. */
   earlier: z.array(z.string()).optional(),
-  /** The address that has got the name next, in the same change or a later one. */
+  /** The address that the payee has got next, in the same change or a later one. */
   successor: z.strictObject({ address: z.string(), since: z.number() }).optional(),
 });
 type FormerPayee = z.output<typeof formerPayeeSchema>;
@@ -58,10 +58,13 @@ export class FormerPayees {
         this.#put(address, { name, until: now, earlier });
       }
     const latest = new Map(Array.from(this.#former, ([old, { name }]) => [identityOf(name, old), old]));
+    const moved = movedSince(before, after);
     for (const [address, { name }] of after) {
       if (name === undefined || before.get(address)?.name === name) continue;
-      const old = latest.get(identityOf(name, address));
-      if (old !== undefined && old !== address)
+      const namesake = latest.get(identityOf(name, address));
+      // The field `first` is needed only if the name changes too, and must not hide who has had the name.
+      const old = before.has(namesake ?? '') ? namesake : (moved.get(address) ?? namesake);
+      if (old !== undefined && old !== address && this.#former.has(old))
         this.#put(old, { ...this.#former.get(old)!, successor: { address, since: now } });
     }
   }

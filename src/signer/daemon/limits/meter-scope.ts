@@ -6,7 +6,10 @@ import type { MeterScope } from '../../approvals/spending/recount.js';
 import { unlessFileFails } from '../../storage/files/files.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 
-/** `lineageOf` returns a listed address, and those that its payee has had before. */
+/**
+ * `lineageOf` returns a listed address, and those that have had its name before. It knows of changes of address
+ * that were written by hand, without `first`.
+ */
 export function meterScopeOf(
   policy: ApprovalPolicy,
   store: Pick<Keystore, 'find'>,
@@ -18,8 +21,8 @@ export function meterScopeOf(
       if (terms.name === name) keyNames.set(toHex(keyId), name);
   const successors = once(() => {
     const all = new Map<string, string[]>();
-    for (const address of policy.names.keys())
-      for (const old of lineageOf(address).slice(1)) all.getOrInsert(old, []).push(address);
+    for (const [address, { first = [] }] of policy.names)
+      for (const old of lineageOf(address).slice(1).concat(first)) all.getOrInsert(old, []).push(address);
     return all;
   });
   return { policy, keyNames, successorsOf: (address) => successors().get(address) ?? [] };

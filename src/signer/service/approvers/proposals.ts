@@ -168,6 +168,7 @@ const payeeFileSchema = z.strictObject({
   content: z.string(),
   list: text.optional(),
   replace: z.boolean().optional(),
+  rename: z.boolean().optional(),
 });
 
 export interface PayeeUpload extends PayeeImport {

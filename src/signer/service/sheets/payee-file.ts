@@ -5,9 +5,11 @@
 
 import { searchForm } from '../../../core/search.js';
 import { quoted, quotedText } from '../../../core/untrusted.js';
+import type { Cap } from '../../../policy/authoring/limit-edits.js';
 import { normalizedAddress } from '../../../policy/content/addresses.js';
 import { hasWrongChecksum } from '../../../policy/content/checksums.js';
 import { namedItemSchema } from '../../../policy/lists.js';
+import { amountReader } from './amounts.js';
 import {
   type Cells,
   DAMAGE_HINT,
@@ -29,6 +31,7 @@ export interface PayeeRow {
   readonly address: string;
   readonly name?: string;
   readonly list?: string;
+  readonly cap?: Cap;
 }
 
 export interface PayeeFile {
@@ -49,6 +52,9 @@ const TOKEN_HEADER = /token|contract(?!or)|asset/;
 /** The headers of the names, the clearest first. */
 const NAME_HEADERS = [/^name$/, new RegExp(`^(${OWNER}(name)?|fullname|label)$`), /name/] as const;
 const LIST_HEADER = /^(payee|allow)?list(name)?$/;
+/** A column of amounts may be a salary or a postcode, so only these headers make it a cap. */
+const CAP_HEADERS = { perDay: /^(cap(per)?day|dailycap)$/, perMonth: /^(cap(per)?month|monthlycap)$/ };
+const CAP_ASSET_HEADER = /^(cap)?(asset|currency)$/;
 const NAMELESS_HEADER = /^(notes?|memo|comments?|chain(id)?|network)$/;
 const FORM_HINT = 'begin the file with the header name,address; the column list is optional';
 
@@ -94,17 +100,28 @@ export function readPayeeFile(bytes: Uint8Array, name: string): PayeeFile {
   const rows = new Map<string, PayeeRow>();
   const problems: string[] = [];
   const contradictionOf = contradictionTest();
+  const capIn = capReader(at, body);
   for (const { row: line, cells } of body) {
     const address = addressIn(cells[at.address]);
     const name = tidyName(cells[at.name] ?? '');
     const list = tidyName(cells[at.list] ?? '');
-    const payee: PayeeRow = Object.assign({ line, address }, name && { name }, list && { list });
+    const { cap, problem: ofCap } = capIn(cells);
+    const payee: PayeeRow = Object.assign(
+      { line, address },
+      name && { name },
+      list && { list },
+      cap && { cap },
+    );
     const problem =
       header !== undefined && cells.slice(titles.length).some(Boolean)
         ? 'the row has more cells than the header: put quotes around a cell that contains the delimiter'
-        : (addressProblem(address) ?? nameProblem(payee) ?? contradictionOf(payee));
+        : (addressProblem(address) ?? nameProblem(payee) ?? ofCap ?? contradictionOf(payee));
     const key = `${normalizedAddress(address)} ${list}`;
     if (problem !== undefined) problems.push(`Line ${line}: ${problem}.`);
+    else if (rows.has(key) && JSON.stringify(rows.get(key)!.cap) !== JSON.stringify(cap))
+      problems.push(
+        `Line ${line}: ${address} has another cap in line ${rows.get(key)!.line}: remove one row.`,
+      );
     else if (rows.get(key)?.name === undefined) rows.set(key, payee);
   }
   const used = Object.values(at);
@@ -122,15 +139,37 @@ function headerOf(filled: readonly SheetRow[]): SheetRow | undefined {
     .toSorted((a, b) => width(b) - width(a))[0];
 }
 
+type Positions = Readonly<Record<'address' | 'name' | 'list' | 'asset' | keyof typeof CAP_HEADERS, number>>;
+
+/** Returns a function that reads the cap in a row, if it has one. */
+function capReader(
+  at: Positions,
+  body: readonly SheetRow[],
+): (cells: Cells) => { cap?: Cap; problem?: string } {
+  const textsIn = (cells: Cells): string[] =>
+    [at.perDay, at.perMonth].map((index) => cells[index]?.trim() ?? '');
+  const read = amountReader(body.flatMap(({ cells }) => textsIn(cells).filter(Boolean)));
+  return (cells) => {
+    const amounts: (string | undefined)[] = [];
+    for (const text of textsIn(cells)) {
+      const found = text === '' ? { amount: undefined } : read(text);
+      if ('problem' in found) return found;
+      amounts.push(found.amount);
+    }
+    const [perDay, perMonth] = amounts;
+    if ((perDay ?? perMonth) === undefined) return {};
+    const symbols = (cells[at.asset] ?? '').split(/[\s,]+/).filter(Boolean);
+    return symbols.length > 0
+      ? { cap: { symbols, perDay, perMonth } }
+      : { problem: 'the cap has no asset: give one, such as USDC, in the column asset' };
+  };
+}
+
 /**
  * Returns the position of each column, or -1 if the file lacks it. The cells decide where the addresses are,
  * because `Address` may be the street, and `Payee` either a name or an address.
  */
-function positionsOf(
-  titles: Cells,
-  body: readonly SheetRow[],
-  refuse: Refuse,
-): Readonly<Record<'address' | 'name' | 'list', number>> {
+function positionsOf(titles: Cells, body: readonly SheetRow[], refuse: Refuse): Positions {
   const columnsWith = (isWanted: (cell: string) => boolean): number[] => [
     ...new Set(body.flatMap(({ cells }) => cells.flatMap((cell, index) => (isWanted(cell) ? index : [])))),
   ];
@@ -165,13 +204,16 @@ function positionsOf(
     ...NAME_HEADERS.map((pattern) => except(titled(pattern), address, list, ...titled(TOKEN_HEADER))),
     titles.length === 0 ? except(withWords, address) : [],
   );
-  const [unread] = except(withWords, address, list, ...titled(NAMELESS_HEADER));
+  const perDay = only('daily cap', titled(CAP_HEADERS.perDay));
+  const perMonth = only('monthly cap', titled(CAP_HEADERS.perMonth));
+  const asset = perDay < 0 && perMonth < 0 ? -1 : only('asset of the cap', titled(CAP_ASSET_HEADER));
+  const [unread] = except(withWords, address, list, asset, ...titled(NAMELESS_HEADER));
   if (name < 0 && unread !== undefined)
     refuse(
       'has no header with the column name',
       `${FORM_HINT}. For payees without names, remove the other columns`,
     );
-  return { address, name, list };
+  return { address, name, list, asset, perDay, perMonth };
 }
 
 function addressProblem(address: string): string | undefined {

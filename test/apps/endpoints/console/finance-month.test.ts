@@ -158,6 +158,9 @@ async function proposeSeveralEdits(): Promise<void> {
   await dialog().getByLabel('USDC').check();
   await tap('Add to the changes');
   await fillIn('Add a payee', { Address: addressOf(7), Name: 'Bolt AG', Hold: '24' });
+  await dialog().getByText('Cap (optional)').click();
+  await dialog().getByLabel('USDC').check();
+  await dialog().getByLabel('Per month').fill('700');
   await check('add-payee');
   await tap('Add to the changes');
   await tap(`Remove ${MARKUP}`);
@@ -171,6 +174,7 @@ async function proposeSeveralEdits(): Promise<void> {
   await ben.decide('Approve', /adds the budget "Cap of Acme Ltd"/);
   await ann.goTo('Payees');
   await rowOf('Bolt AG').getByText('On hold until').waitFor();
+  await rowOf('Bolt AG').getByText('Cap: 700 of 700 USDC left this month').waitFor();
   await rowOf('Acme Ltd').getByText('Cap: 5,000 of 5,000 USDC left this month').waitFor();
   assert.equal(await ann.page.locator('#basket').count(), 0);
 }
@@ -309,6 +313,12 @@ async function changeCappedAddress(): Promise<void> {
   await rowOf(NEW_ACME).getByText(CAP_LEFT).waitFor();
   await rowOf(NEW_ACME).getByText('Last paid, at the old address: 1,250.50 USDC').waitFor();
   await check('payees');
+  await fillIn('Rename Bolt AG', { Name: 'Bolt SE' });
+  await tap('Preview change');
+  await propose();
+  await ben.decide('Approve', /renames "Bolt AG" to "Bolt SE"/);
+  await ann.goTo('Payees');
+  await rowOf('Bolt SE').getByText('Cap: 700 of 700 USDC left this month').waitFor();
 }
 
 /** The new clerk may propose payees, but nothing that changes a budget. */

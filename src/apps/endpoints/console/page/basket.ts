@@ -4,7 +4,7 @@ import type { PayeeView } from '../sections/payees.js';
 import type { BudgetView } from '../sections/policy-view.js';
 
 export interface PayeeChange {
-  readonly kind: 'add' | 'address' | 'cap' | 'remove' | 'import';
+  readonly kind: 'add' | 'address' | 'name' | 'cap' | 'remove' | 'import';
   /** The payee's address, or the name of an imported file. */
   readonly subject: string;
   readonly text: string;
@@ -47,11 +47,12 @@ export function budgetEditsOf(
   });
 }
 
-/** A cap may name its payee by the present address, so it goes before a change of that address. */
+/** A cap names its payee as it is at present, and a renaming by its present address, so they go first. */
 export function editsOf(
   changes: readonly PayeeChange[],
   budgets: readonly Pick<BudgetView, 'exactName' | 'fields'>[],
 ): OneEdit[] {
-  const capsFirst = changes.toSorted((a, b) => Number(b.kind === 'cap') - Number(a.kind === 'cap'));
-  return [...budgetEditsOf(changes, budgets), ...capsFirst.flatMap(({ edits }) => edits)];
+  const rankOf = ({ kind }: PayeeChange): number => ['name', 'cap'].indexOf(kind);
+  const sorted = changes.toSorted((a, b) => rankOf(b) - rankOf(a));
+  return [...budgetEditsOf(changes, budgets), ...sorted.flatMap(({ edits }) => edits)];
 }

@@ -103,6 +103,14 @@ function holdIn(values: FormValues): string | undefined {
     : undefined;
 }
 
+const newCapIn = (values: FormValues, recipient: string, { assets }: PayeesView): OneEdit => ({
+  edit: 'add-budget',
+  name: `Cap of ${recipient}`,
+  to: [recipient],
+  ...assetsIn(values, assets),
+  ...limitsIn(values),
+});
+
 export const addPayee = (pageContext: PageContext, view: PayeesView): Promise<void> =>
   askForChange(
     'Add a payee',
@@ -111,17 +119,45 @@ export const addPayee = (pageContext: PageContext, view: PayeesView): Promise<vo
       input('Name shown to approvers', 'name', { ...OPTIONAL, maxlength: '60' }),
       listField(view, pageContext),
       holdFields(view),
+      view.mayChangeBudgets
+        ? element(
+            'details',
+            {},
+            element('summary', {}, 'Cap (optional)'),
+            assetFields(view.assets),
+            limitFields(),
+          )
+        : undefined,
     ],
     (values) => {
       const payee = { address: values.address(), name: values.text('name') || undefined };
       const list = values.text('list') || undefined;
+      const hasCap = ['symbols', 'perDay', 'perMonth'].some((name) => values.text(name) !== '');
+      const cap = hasCap ? [newCapIn(values, labelOf(payee), view)] : [];
       return {
         kind: 'add',
         subject: `${payee.address} ${list}`,
         text: `Add ${labelOf(payee)}`,
-        edits: [{ edit: 'add-payee', ...payee, list, notBefore: holdIn(values) }],
+        edits: [{ edit: 'add-payee', ...payee, list, notBefore: holdIn(values) }, ...cap],
       };
     },
+    pageContext,
+    view,
+  );
+
+export const renamePayee = (payee: PayeeView, pageContext: PageContext, view: PayeesView): Promise<void> =>
+  askForChange(
+    `Rename ${payee.name ?? 'this payee'}`,
+    [
+      input('Name shown to approvers', 'name', { maxlength: '60', value: payee.exactName }),
+      help('The payee keeps its cap, its totals and its invoices.'),
+    ],
+    (values) => ({
+      kind: 'name',
+      subject: payee.address,
+      text: `Rename ${labelOf(payee)}`,
+      edits: [{ edit: 'rename-payee', payee: payee.address, name: values.text('name') }],
+    }),
     pageContext,
     view,
   );
@@ -185,14 +221,7 @@ export function setCap(payee: PayeeView, pageContext: PageContext, view: PayeesV
   const cap = ownCapOf(payee, view);
   const recipient = payee.exactName ?? payee.address;
   const editIn = (values: FormValues): OneEdit => {
-    if (cap === undefined)
-      return {
-        edit: 'add-budget',
-        name: `Cap of ${recipient}`,
-        to: [recipient],
-        ...assetsIn(values, view.assets),
-        ...limitsIn(values),
-      };
+    if (cap === undefined) return newCapIn(values, recipient, view);
     return values.has('remove')
       ? { edit: 'remove-budget', name: cap.exactName }
       : changeOf(cap, limitsIn(values));
@@ -216,7 +245,13 @@ export function setCap(payee: PayeeView, pageContext: PageContext, view: PayeesV
 
 function summaryOf({ edits, unchanged }: PayeeUpload): string {
   const added = edits.filter(({ edit }) => edit === 'add-payee').length;
-  const parts = { new: added, changed: edits.length - added, 'already listed': unchanged };
+  const caps = edits.filter(({ edit }) => edit.endsWith('-budget')).length;
+  const parts = {
+    new: added,
+    changed: edits.length - added - caps,
+    capped: caps,
+    'already listed': unchanged,
+  };
   return Object.entries(parts)
     .flatMap(([what, number]) => (number === 0 ? [] : `${amount(String(number))} ${what}`))
     .join(', ');
@@ -243,6 +278,7 @@ export function importPayees(pageContext: PageContext, view: PayeesView): Promis
       content: await base64Of(file),
       list: values.text('list') || undefined,
       replace: values.has('replace'),
+      rename: values.has('rename'),
     });
     const { edits, problems, encodingWarning: warning } = read;
     if (warning !== undefined) found.append(warningNotice(warning));
@@ -265,9 +301,13 @@ export function importPayees(pageContext: PageContext, view: PayeesView): Promis
     'Import payees',
     [
       element('p', {}, 'A CSV file with the columns name and address. Payees that it lacks stay listed.'),
+      view.mayChangeBudgets
+        ? help('For caps, add the columns “asset” and “cap per month” or “cap per day”.')
+        : undefined,
       field('File', chooser),
       listField(view, pageContext),
       checkbox('Replace the address of a name that is already listed', 'replace'),
+      checkbox('Rename an address that is already listed', 'rename'),
       holdNotice(view),
       found,
     ],

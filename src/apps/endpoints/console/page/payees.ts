@@ -16,6 +16,7 @@ import {
   labelOf,
   ownCapOf,
   removePayee,
+  renamePayee,
   reviewBasket,
   setCap,
 } from './payee-forms.js';
@@ -70,6 +71,7 @@ export const PAYEES: ConsolePage<PayeesView> = {
     add: (_, pageContext, view) => addPayee(pageContext, view!),
     import: (_, pageContext, view) => importPayees(pageContext, view!),
     address: forPayee(changeAddress),
+    rename: forPayee(renamePayee),
     cap: forPayee(setCap),
     remove: forPayee(removePayee),
     review: (_, pageContext, view) => reviewBasket(pageContext, view!),
@@ -159,6 +161,7 @@ function basket(changes: readonly PayeeChange[]): DomContent {
 
 const PENDING: Partial<Record<PayeeChange['kind'], string>> = {
   address: 'new address',
+  name: 'new name',
   cap: 'new cap',
   remove: 'removal',
 };
@@ -195,6 +198,7 @@ function row(payee: PayeeView, view: PayeesView, changes: readonly PayeeChange[]
     view.noProposals !== undefined || pending.includes('remove')
       ? undefined
       : buttons(
+          action('Rename', 'rename', 'Rename'),
           action('Change address', 'address', 'Change address of'),
           view.mayChangeBudgets ? action('Cap', 'cap', `${capVerb} of`) : undefined,
           action('Remove', 'remove', 'Remove'),
