@@ -9,7 +9,7 @@ import type { Period } from '#src/policy/spending/limits.js';
 import { outflowsOf } from '#src/policy/spending/outflows.js';
 import { Meters } from '#src/signer/approvals/spending/meters.js';
 import { PAGE_RECORDS } from '#src/signer/approvals/spending/outflow-log.js';
-import type { MeterScope } from '#src/signer/approvals/spending/recount.js';
+import { MAX_LABELLED_FOLDERS, type MeterScope } from '#src/signer/approvals/spending/recount.js';
 import type { CountedSpend } from '#src/signer/approvals/spending/spending.js';
 import { folderInMemory } from '#src/signer/storage/files/folder.js';
 import { policyFile } from '../../support/approvals/approvals.js';
@@ -39,6 +39,7 @@ class Signer {
   readonly tables = new Map<string, Map<string, unknown>>();
   readonly folder = folderInMemory();
   now = NOW;
+  quorum = 'alice,zoe';
   totals!: OwnTotals;
   #meters!: Meters;
   #scope!: MeterScope;
@@ -82,7 +83,7 @@ class Signer {
     const ofRequest = { id, digest: id, paid: { ...paid, scope: this.#meters.scope } };
     const counts = budgetCounts(policy, request).map((count) => ({ ...count, ...ofRequest }));
     const { spending } = this.totals;
-    const [quorum, time] = ['alice,zoe', this.now.getTime()];
+    const [quorum, time] = [this.quorum, this.now.getTime()];
     const counted =
       counts.length > 0 ? spending.count(spending.plan(policy, counts, quorum, time), time) : undefined;
     return this.#meters.record([{ ...paid, id, digest: id, quorum, time, consumes }], counted);
@@ -188,6 +189,16 @@ test('amounts without stored outflows, such as those of version 0.7, stay under 
   signer.pay('2');
   assert.equal(signer.meter(budgeted({ name: 'renamed' })), '2');
   assert.equal(signer.meter(budgeted({ name: 'renamed', totals: 'b' })), '3');
+});
+
+test('a cosigner that claims a new folder for each payment cannot fill the totals', () => {
+  const signer = new Signer();
+  for (let n = 0; n < 50; n += 1) {
+    signer.quorum = `alice,zoe:${String(n).padStart(16, '0')}`;
+    signer.pay('1');
+  }
+  assert.equal(signer.meter(budgeted({ perMonth: undefined })), '50');
+  assert.equal(signer.totals.spending.stored.entries.length, MAX_LABELLED_FOLDERS + 1);
 });
 
 test('a recount that cannot be written is tried again', (t) => {

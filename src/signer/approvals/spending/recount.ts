@@ -80,6 +80,23 @@ interface Alternatives {
   counted: readonly SpendEntry[];
 }
 
+/** A party may have this many state folders in the labels of a recount. */
+export const MAX_LABELLED_FOLDERS = 8;
+
+/**
+ * Returns a function that takes a signer's further folder ids out of labels. No limit checks the label of a
+ * payment that it does not count, so a dishonest cosigner could claim so many that no report holds them.
+ */
+function boundedLabels(): (label: string) => string {
+  const folders = new Map<string, Set<string>>();
+  return (label) =>
+    label.replace(/([^,:]+):[^,]+/g, (member, party: string) => {
+      const known = folders.getOrInsertComputed(party, () => new Set());
+      if (known.size < MAX_LABELLED_FOLDERS) known.add(member);
+      return known.has(member) ? member : party;
+    });
+}
+
 export interface Recount {
   readonly entries: readonly SpendEntry[];
   readonly parts: readonly SpendEntry[];
@@ -96,6 +113,7 @@ export function recount(
   named: ReadonlySet<string | undefined>,
 ): Recount {
   const entriesOf = entriesUnder(scope);
+  const bounded = boundedLabels();
   const sums = new Sums();
   const parts = new Sums();
   const groups = new Set<Alternatives>();
@@ -128,7 +146,7 @@ export function recount(
     if (entry.digest === undefined) sums.add(entry);
     else if (named.has(entry.digest)) parts.add(entry);
   for (const record of records) {
-    const entries = entriesOf(record);
+    const entries = entriesOf({ ...record, quorum: bounded(record.quorum) });
     if (entries.length === 0) continue;
     const before = join(record, entries);
     const { digest, isNamed } = record;
