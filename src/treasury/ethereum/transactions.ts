@@ -23,12 +23,19 @@ import { MAX_PREDECESSORS } from '../../signer/storage/audit/fields.js';
 import type { EthereumAccount } from './accounts.js';
 import type { ChainNode, SharedNode } from './chain-node.js';
 import { transactionCountOf } from './chain-queries.js';
+import { EqualCallers } from './equal-callers.js';
 import { belowNodeCap, feesOf, nodeFor, type TransactionParams } from './fill.js';
 import { gasOf } from './gas.js';
 import { NonceTable } from './nonce-table.js';
 import { awaitEarlier, checkReplacement } from './nonces.js';
 import { type NonceUse, TICK_MILLIS, TransactionOutbox } from './outbox.js';
-import { type PaymentIdentity, type RetryDecision, RetryDetector, wasRefused } from './retries.js';
+import {
+  hashWentToEqualCall,
+  type PaymentIdentity,
+  type RetryDecision,
+  RetryDetector,
+  wasRefused,
+} from './retries.js';
 import { RequestError, signCallParams, signedBy, stillOpen, stillQueued } from './signing.js';
 import {
   accountOf,
@@ -100,6 +107,8 @@ export class Transactions {
   readonly #outboxes = new Map<string, TransactionOutbox>();
   /** For each JSON-RPC batch, the hashes of its `eth_sendTransaction` calls that have no nonce. */
   readonly #batches = new WeakMap<TransactionCaller, Set<string>>();
+  /** An entry is dropped once its hash is delivered, so that it keeps no connection in memory. */
+  readonly #equalCallers = new WeakMap<TrackedTransaction, EqualCallers>();
 
   constructor(options: TransactionsOptions) {
     this.#options = options;
@@ -157,6 +166,7 @@ export class Transactions {
         this.#beginning.set(name, same);
       }
       const tracked = await same;
+      if (sends && params.nonce === undefined) return await this.#competeForHash(tracked, caller);
       // A speed-up that comes too late gets the hash of its original. That tells the original's caller
       // nothing, so a retry by that caller must still get the hash.
       const isOwn = params.nonce === undefined || tracked.head.nonceIs === 'given' || wasRefused(tracked);
@@ -230,9 +240,21 @@ export class Transactions {
     this.#batches.set(caller, names.add(name));
   }
 
+  async #competeForHash(tracked: TrackedTransaction, caller: TransactionCaller): Promise<string> {
+    const callers = this.#equalCallers.getOrInsertComputed(tracked, () => new EqualCallers());
+    const call = { signal: caller.signal };
+    callers.waiting.add(call);
+    try {
+      return await this.#waitForResult(tracked, caller, () => callers.wins(call));
+    } finally {
+      callers.waiting.delete(call);
+    }
+  }
+
   async #waitForResult(
     tracked: TrackedTransaction,
     { signal, arrived, whenTold }: TransactionCaller,
+    getsHash: () => boolean = () => true,
   ): Promise<string> {
     const { trouble } = tracked;
     const isUndecided = (): boolean => isPending(tracked) && tracked.head.stopped === true;
@@ -252,7 +274,9 @@ export class Transactions {
     const { clock, synced } = this.#service.context;
     const isHash = head.sends && body !== undefined && 'result' in body;
     await synced();
+    if (isHash && !getsHash()) throw hashWentToEqualCall(tracked);
     whenTold(() => {
+      this.#equalCallers.delete(tracked);
       // Mark the result as delivered (`told`) only if it has not changed. It can change while the response
       // waits for the other calls of the batch: a transaction that the node refused may be mined after all.
       if (tracked.head.ended === head.ended)

@@ -147,12 +147,41 @@ test('a payment that is rejected within its head start leaves its nonce to a con
   assert.deepEqual(paid(), ['0: 2']);
 });
 
-test('concurrent equal calls share one request, unless they come from different clients', async () => {
+test('only one of the concurrent equal calls of a client gets the hash, and the other can then pay', async () => {
   const client = pair.alice.clients.add({ name: 'second', keys: ['treasury'], may: ['sign'] });
   const calls = Promise.all([pay(1), pay(1), pay(1, {}, { client })]);
   for (const id of await endpoint.open(2)) endpoint.decide(id);
-  const [one, same, other] = (await calls).map(({ result }) => result);
-  assert.deepEqual([one === same, one === other, asked()], [true, false, 2]);
+  const answers = await calls;
+  const hashes = answers.flatMap(({ result }) => result ?? []);
+  const errors = answers.flatMap(({ error }) => error?.data?.code ?? []);
+  assert.deepEqual([new Set(hashes).size, errors, paid().length], [2, ['UNDECIDED'], 2]);
+  endpoint.decision = APPROVED;
+  await pay(1);
+  assert.deepEqual([asked(), paid().length], [3, 3]);
+});
+
+test('a call keeps the hash if its retry hangs up, and while its batch is open', async () => {
+  const params = (value: number) => [{ from: account.from, to: PAYEE, value }];
+  const batch = [1, 2].map((id) => ({
+    jsonrpc: '2.0',
+    id,
+    method: 'eth_sendTransaction',
+    params: params(id),
+  }));
+  const answer = endpoint.post(JSON.stringify(batch), account);
+  const [first, second] = await endpoint.open(2);
+  const { answered } = endpoint;
+  await assert.rejects(pay(1, {}, { hangsUp: true }));
+  await until(() => endpoint.answered > answered, 'the endpoint has seen the caller leave');
+  endpoint.decide(first);
+  await until(
+    () => transactionsOf(pair.alice.context).ofRequest(first!)!.head.ended !== undefined,
+    'it is sent',
+  );
+  await pair.alice.context.synced();
+  assert.equal((await pay(1)).error?.data?.code, 'UNDECIDED');
+  endpoint.decide(second);
+  assert.equal(JSON.parse((await answer).text)[0].result, node.of(account.from)[0]!.hash);
 });
 
 test('a payment continues without its caller, the next equal call gets its hash, and the one after pays again', async () => {

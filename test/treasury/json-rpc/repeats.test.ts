@@ -136,7 +136,7 @@ test('a late response counts as received if a retry gets the same hash promptly'
   await retry.arrived;
   endpoint.decision = APPROVED;
   endpoint.decide(id);
-  assert.equal((await first).result, (await retry.answer).result);
+  assertUndecided(await first, (await retry.answer).result as string);
   await pay(1);
   assert.deepEqual(paid(), ['0: 1', '1: 1']);
 });

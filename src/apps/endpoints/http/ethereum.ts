@@ -74,10 +74,11 @@ export class EthereumEndpoint {
 
     const place = this.#nodeResponseQuota.take(session.client.accessKeyId, 0);
     using untilDisconnect = anyOf(context.service.context.signal);
+    const hangUp = (): void => untilDisconnect.abort(new MpcError('INTERRUPTED', 'the client has hung up'));
     // Free the reservation in the memory quota (`place`) only when the HTTP response closes. The response
     // stays in memory until the client has read it.
     whenClosed(httpRequest, () => {
-      untilDisconnect.abort(new MpcError('INTERRUPTED', 'the client has hung up'));
+      hangUp();
       place[Symbol.dispose]();
     });
     using untilWaitLimit = anyOf(untilDisconnect.signal);
@@ -110,7 +111,8 @@ export class EthereumEndpoint {
     // The callbacks in `whenTold` record that the client has received a result, so they must not run after a
     // disconnect. First let the event loop run, so that Node.js can notice a recent disconnect.
     if (whenTold.length > 0) for (const _ of [1, 2]) await setImmediate();
-    if (!untilDisconnect.signal.aborted && socket.writable) for (const act of whenTold) act();
+    if (!socket.writable) hangUp();
+    if (!untilDisconnect.signal.aborted) for (const act of whenTold) act();
     return isBatch && answers.length > 0 ? `[${answers.join(',')}]` : (answers[0] ?? '');
   }
 

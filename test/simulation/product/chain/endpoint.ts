@@ -132,7 +132,13 @@ export class Endpoint {
     const answer = this.site
       .call(() => endpoint.answer(posted as unknown as EthereumHttpRequest))
       .then(
-        (body): RpcAnswer<T> => JSON.parse(body),
+        (body): RpcAnswer<T> => {
+          const parsed = JSON.parse(body);
+          const isWithoutNonce = method === 'eth_sendTransaction' && !('nonce' in (params[0] as object));
+          if (isWithoutNonce && parsed.result && socket.writable)
+            this.#cluster.note({ type: 'hash-written', party: this.party, hash: parsed.result });
+          return parsed;
+        },
         (cause: unknown) => void (cause instanceof Disconnected || this.#failed(running, cause)),
       )
       .finally(() => outgoing.emit('close'));

@@ -108,6 +108,10 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       returned({ call: 2, end: 'done', hash: 'one' }),
     ],
   },
+  'G6 one caller': {
+    'one hash for two calls': (wrong) =>
+      ['0x1', wrong ? '0x1' : '0x2'].map((hash) => make('hash-written', { hash })()),
+  },
   'G6 displacement': {
     'a nonce that the daemon assigns twice': (wrong) => [
       requested('one'),

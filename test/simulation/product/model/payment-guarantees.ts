@@ -98,6 +98,16 @@ export const PAYMENT_CHECKS = {
     }
   },
 
+  /** The daemon cannot tell a caller that has timed out from a second payer, so only one may get the hash. */
+  *'G6 one caller'(trace) {
+    for (const written of trace.all('hash-written')) {
+      const { hash, party, n } = written;
+      const earlier = trace.all('hash-written', { hash }).findLast((each) => each.n < n);
+      if (earlier !== undefined && earlier.n > (trace.last('started', { party }, n)?.n ?? -1))
+        yield [written, 'two calls without a nonce get the same hash'];
+    }
+  },
+
   *'G6 displacement'(trace) {
     const made = paymentsMade(trace);
     for (const [mined, request] of made)

@@ -27,6 +27,8 @@ export interface TransactionRecord {
 }
 
 export interface PaymentObservations {
+  /** A call without a nonce has got this hash on an open connection. Its caller may have stopped reading. */
+  'hash-written': { hash: string };
   /**
    * A caller calls `eth_sendTransaction`. If `cancels` is set, the call is meant to replace the payment with
    * that number.
