@@ -162,7 +162,8 @@ type Address = SocketAddress | NetworkAddress;
  * contacted until you call a method of the returned {@link Service}.
  *
  * With a list of several parties, payments, reads of keys, and signatures without `idempotencyKey` and
- * `detach` move on when a party is unreachable. All other calls always go to the first party.
+ * `detach` move on when a party is unreachable. All other calls, and Solana messages, always go to the first
+ * party.
  */
 export async function connect(address: Address | readonly Address[]): Promise<Service> {
   const parties = Array.from(Array.isArray(address) ? address : [address], partyAt);
@@ -516,8 +517,10 @@ export class Key {
     checkArgument(typeof detach === 'boolean', 'detach is neither true nor false', 'give { detach: true }');
     const items = Array.from(messages, (message) => itemOf(message, this.path));
     const params = { key: this.id, items, note: note || undefined, idempotencyKey };
+    const isSolana =
+      this.solanaAddress !== undefined && items.some(({ kind = 'solana' }) => kind === 'solana');
     if (!detach && idempotencyKey === undefined)
-      return signaturesOf(await this.#endpoint.sign(params, signal));
+      return signaturesOf(await this.#endpoint.sign(params, signal, isSolana));
     // Create the durable request and get its id first, even if the caller wants to wait. If the daemon then
     // restarts, the SDK can use the id to continue waiting.
     const { id, state } = await this.#endpoint.detach(params, signal);

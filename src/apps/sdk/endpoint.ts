@@ -19,7 +19,8 @@ export interface Endpoint {
     after: string,
     signal?: AbortSignal,
   ): Promise<{ readonly keys: readonly { keyId: string; kinds: readonly string[] }[] }>;
-  sign(params: SignParams, signal: AbortSignal | undefined): Promise<SdkSignResult>;
+  /** `isSolana` says that a message is a Solana transaction, whose signature only one party remembers. */
+  sign(params: SignParams, signal: AbortSignal | undefined, isSolana?: boolean): Promise<SdkSignResult>;
   /** Creates a durable request, and returns without waiting for its result. */
   detach(params: SignParams, signal: AbortSignal | undefined): Promise<DetachedRequest>;
   /** Waits for the result of a durable request, even across a restart of the daemon. */

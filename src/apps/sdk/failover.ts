@@ -1,7 +1,8 @@
 /**
  * Spreads the SDK's calls over several parties. A call moves to the next party only if it is safe to repeat
- * there: payments, reads of keys, and signatures without an idempotency key. Durable requests and their
- * idempotency keys exist at one party only, so their calls always go to the first party of the list.
+ * there: payments, reads of keys, and signatures without an idempotency key. Durable requests, their
+ * idempotency keys and the signatures of Solana messages exist at one party only, so their calls always go to
+ * the first party of the list.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { anyOf } from '../../core/abort-signal.js';
@@ -112,8 +113,9 @@ export class FailoverEndpoint implements Endpoint {
     }
   }
 
-  sign(params: SignParams, signal: AbortSignal | undefined): Promise<SdkSignResult> {
-    return this.#atAny((endpoint, own) => endpoint.sign(params, own), isSignerUnreachable, signal);
+  sign(params: SignParams, signal: AbortSignal | undefined, isSolana = false): Promise<SdkSignResult> {
+    const call: Call<SdkSignResult> = (endpoint, own) => endpoint.sign(params, own);
+    return isSolana ? this.#atFirst(call, signal) : this.#atAny(call, isSignerUnreachable, signal);
   }
 
   detach(params: SignParams, signal: AbortSignal | undefined): Promise<DetachedRequest> {
@@ -173,7 +175,7 @@ export class FailoverEndpoint implements Endpoint {
     } catch (cause) {
       signal?.throwIfAborted();
       if (!(cause instanceof MpcError && isAway(cause))) throw cause;
-      const why = 'only the first party knows its idempotency keys and detached requests';
+      const why = 'only the first party knows its idempotency keys, detached requests and Solana signatures';
       throw new MpcError('UNREACHABLE', `${cause.message}; this call does not fail over, because ${why}`, {
         hint: 'repeat the call when that party is back; another party would sign again',
         cause,

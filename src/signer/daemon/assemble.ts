@@ -36,6 +36,7 @@ import { type PeerLatencies, PipelineDepth } from './presignatures/pipeline-dept
 import { PresignaturePool } from './presignatures/pool.js';
 import type { Recorder } from './recorder.js';
 import { decidedRequests } from './requests/decided-requests.js';
+import { FirstSignatures } from './requests/first-signatures.js';
 import { KeyLocks } from './requests/key-lock.js';
 import { RunningOperations } from './requests/running-operations.js';
 import { StoredPartials } from './requests/stored-partials.js';
@@ -236,6 +237,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     identity: peers.identity,
     peerKeys,
     partials,
+    firstSignatures: new FirstSignatures(parts.journal, clock),
     synced,
     post,
     during: (kind, ending, act) =>

@@ -33,6 +33,7 @@ import type { PeerLinks } from './peer-states.js';
 import type { PipelineDepth } from './presignatures/pipeline-depth.js';
 import type { PresignaturePool } from './presignatures/pool.js';
 import type { Recording } from './recorder.js';
+import type { FirstSignatures } from './requests/first-signatures.js';
 import type { KeyLocks } from './requests/key-lock.js';
 import type { RunningOperations } from './requests/running-operations.js';
 import type { StoredPartials } from './requests/stored-partials.js';
@@ -66,6 +67,7 @@ export interface DaemonContext extends Recording, PeerLinks {
   readonly locks: KeyLocks;
   /** This party's stored partial signatures for durable requests. */
   readonly partials: StoredPartials;
+  readonly firstSignatures: FirstSignatures;
   readonly pool: PresignaturePool;
   readonly disks: DiskWatch;
   readonly pipelineDepth: PipelineDepth;

@@ -263,3 +263,12 @@ test('`pay` refuses a number as amount, and fields or options that would have no
     await assert.rejects(keyAt().pay(given as never, options as never), { code: 'USAGE', message });
   assert.deepEqual(alice.calls, []);
 });
+
+test('a Solana message does not move, because the next party would give it another signature', async () => {
+  const parties = [gone, bob.address].map((address) => ({ name: '', endpoint: new HttpsEndpoint(address) }));
+  const key = new Key(new FailoverEndpoint(parties), { ...facts, solana: 'address' });
+  for (const kind of ['solana', undefined])
+    await assert.rejects(key.sign({ kind, message: 'a' }), /does not fail over.*Solana/);
+  bob.replies = [signed];
+  await key.sign({ kind: 'text', message: 'a' });
+});

@@ -6,11 +6,15 @@ const killedBy =
   (name: string, file: string, ...edits: Edit[]): Mutant => ({ name, file, edits, test, named });
 
 const EQUAL_CALLERS = 'treasury/ethereum/equal-callers';
+const FIRST = 'signer/daemon/requests/first-signatures';
 const MESSAGES = 'signer/party/signing/messages';
 
+const solana = killedBy('signer/daemon/requests/first-signatures', 'gets one signature');
 const ownName = killedBy('signer/service/limits', 'replaces only itself');
 
 export const mutants: readonly Mutant[] = [
+  solana('a Solana message gets a new signature', FIRST, ['first !== undefined', 'false']),
+  solana("a Solana message gets another message's signature", FIRST, ['.update(message)', '']),
   killedBy('treasury/json-rpc/payments', 'only one of the concurrent')(
     'equal calls all get the hash',
     EQUAL_CALLERS,

@@ -39,6 +39,7 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'dropped edits': z.string(),
   'ethereum outcomes': transactionField,
   'ethereum transactions': storedSchema,
+  'first signatures': byteString,
   'folder ids': z.string(),
   'former payees': formerPayeeSchema,
   'signed rows': storedRowSchema,

@@ -67,6 +67,7 @@ export async function runOperation(
     DaemonContext,
     | ('record' | 'synced' | 'running' | 'self' | 'during' | 'keys' | 'backups' | 'policyApprovals')
     | ('handOver' | 'identity' | 'cluster' | 'store' | 'clock' | 'emit' | 'partials' | 'decisions' | 'sync')
+    | 'firstSignatures'
   >,
   requests: readonly ValidRequest[],
   {
@@ -149,10 +150,14 @@ export async function runOperation(
     const signatures = outcome.signatures && partsOf(requests, outcome.signatures);
     gate.succeeded(signatures);
     return requests.map((request, i) => {
-      const own = { ...outcome, signatures: signatures?.[i] };
+      const made = signatures?.[i];
+      const given = made && request.from === self ? context.firstSignatures.of(request, made) : made;
+      const own = { ...outcome, signatures: given };
       if (request.from !== self && gate.partials.canResend(request.id)) return own;
       done(i, own);
-      record(doneRecord(request, own));
+      // The logs of several receivers must agree, so they have the signatures of this session.
+      const isShared = (request.facts.receivers?.length ?? 0) > 1;
+      record(doneRecord(request, isShared ? { ...outcome, signatures: made } : own));
       return own;
     });
   });
