@@ -301,6 +301,7 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   'clients add': '$ ecdsa-mpc clients add shop --keys treasury --kinds ethereum',
   'clients list': '$ ecdsa-mpc clients list',
   'clients rotate': '$ ecdsa-mpc clients rotate shop --keep-old 7d',
+  'clients resume': '$ ecdsa-mpc clients resume',
   'clients finish-rotation': '$ ecdsa-mpc clients finish-rotation shop',
   'clients remove': '$ ecdsa-mpc clients remove shop',
   contracts: `

@@ -399,6 +399,13 @@ export const COMMANDS = {
     params: z.strictObject({ name: z.string() }),
     result: z.strictObject({ event: z.literal('rotation-finished'), party, name: z.string() }),
   },
+  /** Lets a party that runs on an old copy of its state folder serve clients again. */
+  'resume-clients': {
+    route: 'socket',
+    waitsFor: 'nothing',
+    params: z.strictObject({}),
+    result: z.strictObject({ event: z.literal('clients-resumed'), party, wasStopped: z.boolean() }),
+  },
   'remove-client': {
     route: 'socket',
     waitsFor: 'nothing',

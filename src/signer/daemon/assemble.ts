@@ -28,6 +28,7 @@ import { nameOf } from './extension/claim.js';
 import { EarlierRejections } from './history/earlier-rejections.js';
 import { EarlierRequests } from './history/earlier-requests.js';
 import { KeptRequests } from './history/kept-requests.js';
+import { KeyUses } from './history/key-uses.js';
 import { forgetRejections, rememberDecision } from './history/remember.js';
 import { RowStates } from './history/row-states.js';
 import { Backups } from './keys/backups.js';
@@ -228,6 +229,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     rowStates: new RowStates({ self, audit, rows, clock, journal: parts.journal }, (payment) =>
       daemon.extension.claims.store.get(nameOf(payment)),
     ),
+    keyUses: new KeyUses(parts.journal),
     compute: peers.compute,
     isUp,
     reconnectingMillis: peers.reconnectingMillis,

@@ -26,6 +26,7 @@ import type { DiskWatch } from './disk-watch.js';
 import type { EarlierRejections } from './history/earlier-rejections.js';
 import type { EarlierRequests } from './history/earlier-requests.js';
 import type { KeptRequests } from './history/kept-requests.js';
+import type { KeyUses } from './history/key-uses.js';
 import type { RowStates } from './history/row-states.js';
 import type { Backups } from './keys/backups.js';
 import type { ClusterLimits } from './limits/cluster-limits.js';
@@ -102,6 +103,7 @@ export interface DaemonContext extends Recording, PeerLinks {
   readonly earlierRejections: EarlierRejections;
   readonly earlierRequests: EarlierRequests;
   readonly rowStates: RowStates;
+  readonly keyUses: KeyUses;
   readonly policyApprovals: PolicyApprovals;
   readonly limits: ClusterLimits;
   readonly rows: PaymentRows;
@@ -135,6 +137,7 @@ export interface PublicContext
       | 'formerPayees'
       | 'earlierRequests'
       | 'rowStates'
+      | 'keyUses'
     >,
     Pick<
       DaemonContext,
@@ -142,7 +145,10 @@ export interface PublicContext
     > {
   readonly store: PublicStore;
   readonly rows: Pick<PaymentRows, 'folder' | 'find' | 'basisOf' | 'isUsed'>;
-  readonly limits: Pick<ClusterLimits, 'totals' | 'problems' | 'ignored' | 'checkOther' | 'ignore'>;
+  readonly limits: Pick<
+    ClusterLimits,
+    'totals' | 'problems' | 'ignored' | 'checkOther' | 'ignore' | 'checkServesClients'
+  >;
   readonly journal: {
     readonly table: <S extends z.ZodType>(name: EndpointTable, schema: S) => JournalTable<z.output<S>>;
   };
@@ -161,6 +167,7 @@ type EndpointTable =
   | 'payment jobs'
   | 'payment replacements'
   | 'finished claims'
+  | 'explained nonces'
   | 'ledger pages 2';
 
 /** Called when an operation that a peer asked for fails here. */

@@ -177,6 +177,16 @@ const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
     record({ event: 'rotation-finished', client: name });
     return { event: 'rotation-finished', party: self, name };
   },
+  'resume-clients'({ context: { self, record, sync, limits } }) {
+    const wasStopped = limits.holdsClients;
+    if (wasStopped) {
+      // The record comes first, so that no client is served without it.
+      record({ event: 'clients-resumed' });
+      sync();
+      limits.confirmOldCopy();
+    }
+    return { event: 'clients-resumed', party: self, wasStopped };
+  },
   'remove-client'({ context: { self, record }, clients }, { name }) {
     clients.remove(name);
     record({ event: 'client-removed', client: name });

@@ -40,7 +40,9 @@ const MAX_PAUSE_MILLIS = 3_600_000;
  * `loss` is the time of the loss of a state folder that this party knew of when it wrote the entry, or 0. An
  * entry from before a later loss belongs to an old copy of the folder.
  */
-export const basisSchema = standingSchema.omit({ holders: true, epoch: true }).extend({ loss: z.int() });
+export const basisSchema = standingSchema
+  .omit({ holders: true, epoch: true, plainPaths: true })
+  .extend({ loss: z.int() });
 type Basis = z.output<typeof basisSchema>;
 export const cursorSchema = z.strictObject({ upTo: z.int(), loss: z.int() });
 
@@ -57,6 +59,7 @@ export type ClaimsContext = Pick<
   | 'post'
   | 'synced'
   | 'disks'
+  | 'keyUses'
 > & { readonly limits: Pick<DaemonContext['limits'], 'ignored' | 'isOldCopy'> };
 
 export class Copies implements Disposable {
@@ -109,7 +112,7 @@ export class Copies implements Disposable {
    * it before each vote, because it also records that this party votes.
    */
   awaited(key: string): PartyName[] {
-    const { self, cluster, limits, clock } = this.#context;
+    const { self, cluster, limits } = this.#context;
     const own = this.#standing(key);
     if (!isBehind(own)) {
       if (own.holders.length > 0 && !this.#bases.has(key)) this.#change(key, {});
@@ -122,17 +125,22 @@ export class Copies implements Disposable {
       isGivenUp: (party) => limits.ignored.includes(party) || !partiesOf(cluster).includes(party),
     });
     if (awaited.length > 0) return awaited;
+    if (isIncomplete) this.noteLoss(key);
     this.#change(key, {
       completeAt: own.epoch,
       handovers: own.handovers.filter(({ epoch }) => epoch > own.epoch),
       hasGaps: false,
-      lostBefore: isIncomplete ? Math.max(clock.now().getTime(), own.lostBefore + 1) : own.lostBefore,
     });
     this.#copied.delete(key);
-    // Payments must wait at the other holders, too. This message makes them ask, and so learn of the loss.
-    for (const peer of isIncomplete ? connectedPeers(this.#context) : [])
-      this.#context.post(peer, 'claims-held', { keys: [key] });
     return [];
+  }
+
+  /** Records that claims of the key may be lost. New payments then wait for the operator. */
+  noteLoss(key: string): void {
+    const { clock, post } = this.#context;
+    this.#change(key, { lostBefore: Math.max(clock.now().getTime(), this.#standing(key).lostBefore + 1) });
+    // Payments must wait at the other holders, too. This message makes them ask, and so learn of the loss.
+    for (const peer of connectedPeers(this.#context)) post(peer, 'claims-held', { keys: [key] });
   }
 
   /** Records who has held a key before a resharing. Must resolve before any share of `next` is stored. */
@@ -238,7 +246,7 @@ export class Copies implements Disposable {
         if (claim?.order.key === key) claims.push(claim);
         upTo = Math.max(upTo, this.#claims.changeOf(name));
       }
-      return { key, upTo, standing };
+      return { key, upTo, standing: { ...standing, plainPaths: this.#context.keyUses.of(key).plainPaths } };
     });
     this.#context.post(peer, 'claims', { claims, keys });
   }
@@ -258,6 +266,7 @@ export class Copies implements Disposable {
       if (upTo > this.#cursorOf(peer, key)) this.#cursors.put(`${peer} ${key}`, { upTo, loss: this.#loss });
       if (standing === undefined) continue;
       this.#endedAt.set(`${peer} ${key}`, this.#context.clock.millis());
+      for (const path of standing.plainPaths ?? []) this.#context.keyUses.addPlain(key, path);
       // The time also identifies the loss, so it must stay as it is if the peer's clock is a little ahead.
       const lostBefore = Math.min(standing.lostBefore, this.#context.clock.now().getTime() + DAY_MILLIS);
       if (lostBefore > this.#standing(key).lostBefore) this.#change(key, { lostBefore });

@@ -9,6 +9,7 @@ import { transactionCountOf } from '../ethereum/chain-queries.js';
 import { accountOf } from '../ethereum/transaction-store.js';
 import type { Jobs } from './jobs.js';
 import { type PaymentParts, waitForHolders } from './parts.js';
+import { unexplainedNoncesOf } from './unexplained-nonces.js';
 
 /** Returns why no payment of the key may be signed, be claimed or expire now. Cancellations can go on. */
 export function whyPaymentsWait(
@@ -65,7 +66,8 @@ export async function prepareConfirmation(
  * payment on the chain, and its repeat would pay again with the next nonce. A known JSON-RPC transaction with
  * that nonce is no excuse: it may be replacing such a payment, and either of the two can still be mined.
  */
-async function checkUnmined({ nodes, claims }: PaymentParts, account: KeyAccount): Promise<void> {
+async function checkUnmined(parts: PaymentParts, account: KeyAccount): Promise<void> {
+  const { nodes, claims } = parts;
   const { chain, from } = account;
   const node = nodes.of(chain);
   if (node === undefined) return;
@@ -92,4 +94,5 @@ async function checkUnmined({ nodes, claims }: PaymentParts, account: KeyAccount
           hint: 'wait until it is mined, or replace it through JSON-RPC; then compare the waiting payments with the chain again, and repeat the command',
         },
       );
+  unexplainedNoncesOf(parts).confirm(account, pending);
 }

@@ -34,6 +34,7 @@ import {
   slowSignerOf,
 } from './signers.js';
 import { grantOf, requestOf, type State } from './state.js';
+import { unexplainedNoncesOf } from './unexplained-nonces.js';
 
 /** The maximum number of an account's payments that are signed, but not mined. */
 const MAX_UNMINED = 64;
@@ -150,6 +151,13 @@ export class Signer {
     const due = isBusy() ? [] : this.#due(jobs);
     if (jobs.length === 0 || !this.#needsNode(jobs, due, isPollDue)) return;
     const node = await this.#askNode(jobs);
+    const doubt = unexplainedNoncesOf(this.#parts).check(this.#account, this.#pending!);
+    // After a loss, the next round holds all payments, and gives them their reason.
+    if (doubt === 'lost') return this.#jobs.wake(jobs[0]!);
+    if (doubt !== undefined) {
+      for (const job of jobs) pause(job, doubt, now + TICK_MILLIS);
+      return;
+    }
     await this.#nonces.dropForged(this.#account, this.#pending!);
     for (const job of jobs.filter(isSigning))
       if (!claims.store.get(job.name)?.isChosen && this.#mustLeave(job))

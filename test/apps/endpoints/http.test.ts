@@ -493,3 +493,13 @@ test('an OIDC token signs, a bad one gets 401, and the SDK fetches the next one'
   alice.clients.remove('ci');
   assert.equal(await statusOf(await issuer.token()), 401);
 });
+
+test('an old copy of a state folder answers no client', TIMEOUT, async (t) => {
+  t.mock.getter(alice.context.limits, 'holdsClients', () => true);
+  const service = await connectSdk({
+    url: `https://localhost:${await serve()}`,
+    secret: `${shop.accessKeyId}.${secretText(shop.secret!)}`,
+    ca,
+  });
+  await assert.rejects(service.key(), { code: 'UNREACHABLE', hint: /clients resume/ });
+});

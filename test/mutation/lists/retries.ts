@@ -7,12 +7,32 @@ const killedBy =
 
 const EQUAL_CALLERS = 'treasury/ethereum/equal-callers';
 const FIRST = 'signer/daemon/requests/first-signatures';
+const OLD_COPIES = 'treasury/payments/old-copies';
 const MESSAGES = 'signer/party/signing/messages';
 
 const solana = killedBy('signer/daemon/requests/first-signatures', 'gets one signature');
+const oldCopy = killedBy(OLD_COPIES, 'an exposed old copy');
 const ownName = killedBy('signer/service/limits', 'replaces only itself');
 
 export const mutants: readonly Mutant[] = [
+  oldCopy('an old copy takes the calls of clients', 'signer/service/operations/handle-request', [
+    'context.limits.checkServesClients();',
+    ';',
+  ]),
+  oldCopy('an old copy signs the open requests of clients', 'signer/daemon/requests/gate', [
+    'limits.holdsClients',
+    'false',
+  ]),
+  killedBy('apps/endpoints/http', 'answers no client')(
+    'an old copy answers over HTTPS',
+    'apps/endpoints/http/server',
+    ['context.service.context.limits.checkServesClients();', ''],
+  ),
+  killedBy(OLD_COPIES, 'all machines come back')(
+    'an unexplained nonce stops no payment',
+    'treasury/payments/unexplained-nonces',
+    ['claims.copies.noteLoss(account.key);', ''],
+  ),
   solana('a Solana message gets a new signature', FIRST, ['first !== undefined', 'false']),
   solana("a Solana message gets another message's signature", FIRST, ['.update(message)', '']),
   killedBy('treasury/json-rpc/payments', 'only one of the concurrent')(

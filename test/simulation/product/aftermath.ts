@@ -59,7 +59,7 @@ export async function aftermath(cluster: Cluster): Promise<void> {
   await finishRequests(cluster);
   if (cluster.plan.paysInvoices) await probe(cluster, 'treasury');
   if (trace.last('unwell')) await probe(cluster, 'releases');
-  if (cluster.plan.paysInvoices) return;
+  if (cluster.plan.paysInvoices) return await cluster.invoices.repeatAfterSnapshots();
   await settlePayments(cluster, () => finishRequests(cluster));
   await alignPolicies(cluster);
   noteFigures(cluster);

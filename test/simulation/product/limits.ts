@@ -53,7 +53,7 @@ export async function overruleFalseTotals(cluster: Cluster): Promise<void> {
 
 /**
  * Restarts the party that has just signed the last probe from a copy of its state folder that lacks that
- * payment. The manual forbids this, so the party only has to notice it.
+ * payment. The manual forbids this, so the party only has to notice it, and to refuse its clients.
  */
 export async function restoreOldCopy(cluster: Cluster): Promise<void> {
   const { trace, plan, world } = cluster;
@@ -68,7 +68,14 @@ export async function restoreOldCopy(cluster: Cluster): Promise<void> {
   site.machine.restore({ back: 'signing', part: 'disk' });
   site.start();
   await world.sleep(10 * SECOND);
-  cluster.note({ type: 'restored', party: site.name, problems: await problemsAt(site) });
+  const items = [{ kind: 'ethereum', message: 'AA==' }];
+  const call = site.running!.client()?.ask('sign', { key: cluster.idOf('treasury'), items });
+  const servesClients = await call?.then(
+    () => true,
+    ({ code }) => code !== 'UNREACHABLE',
+  );
+  cluster.note({ type: 'restored', party: site.name, problems: await problemsAt(site), servesClients });
+  await site.command('resume-clients', {});
 }
 
 /** Adds the figure that each party shows for each limit to the trace. */

@@ -170,6 +170,7 @@ function tableInMemory() {
   return {
     get: (key: string) => values.get(key),
     put: (key: string, value: unknown) => void values.set(key, structuredClone(value)),
+    has: (key: string) => values.has(key),
     delete: (key: string) => void values.delete(key),
     keys: () => [...values.keys()],
   };

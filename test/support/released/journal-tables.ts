@@ -14,6 +14,7 @@ import { formerPayeeSchema } from '#src/signer/daemon/approvals/former-payees.js
 import { storedRowSchema } from '#src/signer/daemon/approvals/payment-rows.js';
 import { relayedRejection } from '#src/signer/daemon/decisions/approver-decisions.js';
 import { keptSchema } from '#src/signer/daemon/history/kept-requests.js';
+import { keyUseSchema } from '#src/signer/daemon/history/key-uses.js';
 import { namedSignersSchema } from '#src/signer/daemon/history/row-states.js';
 import { endedSchema, openSchema } from '#src/signer/daemon/requests/durable/store.js';
 import { entrySchema, givenUpSchema } from '#src/signer/daemon/requests/stored-partials.js';
@@ -35,10 +36,12 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'claim cursors': cursorSchema,
   'claimed nonces': nonceGroupSchema,
   claims: storedClaimSchema,
+  'confirmed copies': z.literal(true),
   'confirmed losses': z.int(),
   'dropped edits': z.string(),
   'ethereum outcomes': transactionField,
   'ethereum transactions': storedSchema,
+  'explained nonces': z.int(),
   'first signatures': byteString,
   'folder ids': z.string(),
   'former payees': formerPayeeSchema,
@@ -48,6 +51,7 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'finished claims': z.int(),
   'kept requests': keptSchema,
   'key labels': labelsSchema,
+  'key uses': keyUseSchema,
   'lasting-ended': endedSchema,
   'lasting-open': openSchema,
   'ledger pages 2': byteString,

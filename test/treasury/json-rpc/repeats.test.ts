@@ -136,7 +136,8 @@ test('a late response counts as received if a retry gets the same hash promptly'
   await retry.arrived;
   endpoint.decision = APPROVED;
   endpoint.decide(id);
-  assertUndecided(await first, (await retry.answer).result as string);
+  assert.equal((await first).error?.data?.code, 'UNDECIDED');
+  assert.equal((await retry.answer).result, node.of(account.from)[0]?.hash);
   await pay(1);
   assert.deepEqual(paid(), ['0: 1', '1: 1']);
 });

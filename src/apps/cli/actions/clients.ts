@@ -106,6 +106,12 @@ export async function finishRotation(
   else printLine(`${name} has no old secret any more`);
 }
 
+export async function resume(options: SharedOptions, context: CommandContext): Promise<void> {
+  const resumed = await askDaemon('resume-clients', {}, options, context);
+  if (options.json) printJson(resumed);
+  else printLine(`${resumed.party} serves its clients ${resumed.wasStopped ? 'again' : 'already'}`);
+}
+
 export async function list(options: SharedOptions, context: CommandContext): Promise<void> {
   const found = await askDaemon('clients', {}, options, context);
   if (options.json) printJson(found);

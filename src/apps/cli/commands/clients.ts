@@ -137,6 +137,14 @@ export function clientsCommand(context: CommandContext): Command {
       (await actions()).remove(name, self.optsWithGlobals(), context),
     );
 
+  const resume = new Command('resume')
+    .summary('serve clients again after a snapshot was restored')
+    .description(
+      'A party that runs on an old copy of its state folder serves no client until you run this command. ' +
+        'First follow the steps in docs/operate/recovery.md.',
+    )
+    .action(async (_options, self: Command) => (await actions()).resume(self.optsWithGlobals(), context));
+
   return new Command('clients')
     .summary('manage API clients and their permissions')
     .description(
@@ -147,5 +155,6 @@ export function clientsCommand(context: CommandContext): Command {
     .addCommand(list)
     .addCommand(rotate)
     .addCommand(finish)
-    .addCommand(remove);
+    .addCommand(remove)
+    .addCommand(resume);
 }

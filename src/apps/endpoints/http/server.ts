@@ -223,6 +223,7 @@ function appOf(
     checkExpiry(client, clock.now());
     using _checked = isAuthenticatedBySecret ? undefined : requestQuota.take(client.accessKeyId, body.length);
     for (const each of [unauthenticated, idle]) each.identified(connectionName(incoming.socket));
+    context.service.context.limits.checkServesClients();
     call.set('session', new ClientSession(context, client, byToken?.claims));
     call.set('body', body);
     call.set('signed', signed);

@@ -59,6 +59,12 @@ export type Vote = z.output<typeof voteSchema>;
 const handoverSchema = z.strictObject({ voters: anyPartiesField, epoch: z.int() });
 export type Handover = z.output<typeof handoverSchema>;
 
+/**
+ * The paths of a key's accounts that have signed something other than payments (see key-uses.ts). They are
+ * few and short, because one message has those of many keys.
+ */
+export const plainPathsField = z.array(z.string().regex(/^[\d/*]{0,24}$/)).max(8);
+
 /** What a party knows about a key, at the moment at which it has sent its last claim for that key. */
 export const standingSchema = z.strictObject({
   /** The holders of the key, and the epoch of their sharing. Empty and 0 if the party is not one of them. */
@@ -72,6 +78,7 @@ export const standingSchema = z.strictObject({
   hasGaps: z.boolean(),
   /** The last time at which a holder has begun to vote although claims may be lost, or 0. */
   lostBefore: timeField,
+  plainPaths: plainPathsField.optional(),
 });
 export type Standing = z.output<typeof standingSchema>;
 

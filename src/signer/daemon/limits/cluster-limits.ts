@@ -10,6 +10,7 @@
  *   limit together.
  */
 
+import { z } from 'zod';
 import { bytesToBigint } from '../../../core/bytes.js';
 import { boundsOf } from '../../../core/clock.js';
 import { MpcError, type PartyName } from '../../../core/errors.js';
@@ -30,6 +31,7 @@ import { recoveryStateOf } from '../../party/backups/losses.js';
 import { refused } from '../../party/request-fields.js';
 import { unlessFileFails } from '../../storage/files/files.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
+import type { JournalTable } from '../../storage/journal/journal.js';
 import { BusyError } from '../busy-error.js';
 import { connectedPeers } from '../peer-states.js';
 import { ClusterTotals } from './cluster-totals.js';
@@ -87,6 +89,8 @@ export class ClusterLimits implements Disposable {
   readonly keeper: ReportKeeper;
   readonly #context: LimitsContext;
   readonly #problems: LimitProblems;
+  /** The ids that old copies have got, once the operator has confirmed them. */
+  readonly #confirmedCopies: JournalTable<true>;
   /** The number of open sessions of each initiator. */
   readonly #sessionCounts = new Map<PartyName, number>();
   /** The peers that have sent all their decisions, such as freezes. */
@@ -106,6 +110,7 @@ export class ClusterLimits implements Disposable {
     this.#context = context;
     this.keeper = new ReportKeeper(context, folder);
     this.#problems = new LimitProblems(context);
+    this.#confirmedCopies = context.journal.table('confirmed copies', z.literal(true));
     this.#renumbered = { millis: clock.millis(), records: audit.head.n };
     this.totals = new ClusterTotals({
       self,
@@ -154,6 +159,31 @@ export class ClusterLimits implements Disposable {
   /** Whether a peer has ever shown that this state folder is an old copy. */
   get isOldCopy(): boolean {
     return this.spending.stored.identity.exposedBy !== undefined;
+  }
+
+  /**
+   * Whether this party serves no client, because an old copy may have clients that were removed, and has
+   * forgotten idempotency keys. The proof is a report that this party has signed, so no peer can invent it.
+   */
+  get holdsClients(): boolean {
+    return this.isOldCopy && !this.#confirmedCopies.has(this.spending.stored.identity.id);
+  }
+
+  /** Throws `UNREACHABLE` while {@link holdsClients} is true, so that callers try later or elsewhere. */
+  checkServesClients(): void {
+    const { self } = this.#context;
+    if (this.holdsClients)
+      throw new MpcError(
+        'UNREACHABLE',
+        `${self} runs on an old copy of its state folder, and serves no client`,
+        {
+          hint: `its operator must follow \`ecdsa-mpc status\`, and then run: ecdsa-mpc clients resume --self ${self}`,
+        },
+      );
+  }
+
+  confirmOldCopy(): void {
+    this.#confirmedCopies.put(this.spending.stored.identity.id, true);
   }
 
   /** Throws `USAGE` unless `party` is a peer, has made or passed on a report, or is ignored. */
@@ -363,7 +393,7 @@ export class ClusterLimits implements Disposable {
     const now = this.#context.clock.now().getTime();
     const keys = policy === undefined ? [] : totalKeysOf(policy);
     return this.#problems.list({
-      identity: this.spending.stored.identity,
+      oldCopy: this.holdsClients ? this.spending.stored.identity : undefined,
       awaited: keys.some((key) => now < this.#unknownUntil(policy!, key)) ? this.#awaited! : [],
     });
   }

@@ -4,9 +4,6 @@ import type { Clock } from '../../../core/clock.js';
 import type { PartyName } from '../../../core/errors.js';
 import type { FolderIdentity } from '../../approvals/spending/spending-file.js';
 
-/** How long `status` warns of an old copy of the state folder. An operator still sees it after a weekend. */
-const OLD_COPY_MILLIS = 3 * 24 * 60 * 60_000;
-
 /** How long `status` warns after reservations have blocked a request. Requests are reviewed every minute. */
 const RECENT_MILLIS = 150_000;
 
@@ -16,7 +13,7 @@ const BLOCKED_MILLIS = 30_000;
 const IGNORE = 'ecdsa-mpc approvals ignore-totals';
 
 export const oldCopyProblem = (self: PartyName, { since, exposedBy }: FolderIdentity): string =>
-  `${self} runs on an old copy of its state folder: ${exposedBy} showed a later report of it at ${new Date(since).toISOString()}. Limits count what the other parties report. Check the clients and settings, because changes since the copy are undone`;
+  `${self} runs on an old copy of its state folder: ${exposedBy} showed a later report of it at ${new Date(since).toISOString()}. It serves no client, because changes since the copy are undone. Repeat your removals of clients, freezes and changes of settings, check that no application retries a call from since the copy, and then run \`ecdsa-mpc clients resume --self ${self}\``;
 
 interface ProblemsContext {
   readonly self: PartyName;
@@ -24,7 +21,8 @@ interface ProblemsContext {
 }
 
 export interface LimitState {
-  readonly identity: FolderIdentity;
+  /** The state folder, if it is an old copy that the operator has not confirmed. */
+  readonly oldCopy: FolderIdentity | undefined;
   /** The peers whose reports this party needs before it can use its limits. */
   readonly awaited: readonly PartyName[];
 }
@@ -56,11 +54,9 @@ export class LimitProblems {
     this.#blocked = by.length === 0 ? undefined : { since, latest, by };
   }
 
-  list({ identity, awaited }: LimitState): string[] {
-    const { self, clock } = this.#context;
+  list({ oldCopy, awaited }: LimitState): string[] {
     const problems: string[] = [];
-    if (identity.exposedBy !== undefined && clock.now().getTime() < identity.since + OLD_COPY_MILLIS)
-      problems.push(oldCopyProblem(self, identity));
+    if (oldCopy !== undefined) problems.push(oldCopyProblem(this.#context.self, oldCopy));
     if (awaited.length > 0)
       problems.push(
         `limits count as used up until their period is over, or until more of ${awaited.join(', ')} have sent their spend totals. If a party is gone for good: ${IGNORE} PARTY`,

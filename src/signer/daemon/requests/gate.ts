@@ -40,6 +40,7 @@ type GateContext = Pick<
   | 'policyApprovals'
   | 'limits'
   | 'rows'
+  | 'keyUses'
   | 'partials'
   | 'decisions'
   | 'record'
@@ -103,6 +104,7 @@ export class AttemptGate implements Disposable {
     this.#session = { id: `${id} ${options.attempt}`, initiator: from, signers: participants.parties };
     this.#checkDecoding();
     this.checkKeys();
+    this.#checkClients();
     this.#checkRejections();
     this.#checkRows();
     context.limits.followMode();
@@ -140,6 +142,7 @@ export class AttemptGate implements Disposable {
       signal.throwIfAborted();
       if (signing !== undefined) checkUnfrozen(store, signing.keyId);
       this.#checkDecoding();
+      this.#checkClients();
       this.#checkRejections();
       if (this.#isDecidedByPolicy() !== (this.#admission !== undefined)) throw modeChangedError();
       count = this.#admission?.confirm();
@@ -152,6 +155,7 @@ export class AttemptGate implements Disposable {
       this.#counted = count?.();
       storeRows?.(this.#admission?.judgements ?? []);
       if (signing !== undefined) this.partials.markReleased();
+      for (const request of this.#requests) this.#context.keyUses.signs(request);
       for (const event of this.#records(signing)) record(event);
     }
     for (const owner of owners) owner.passGate(signing !== undefined);
@@ -214,6 +218,14 @@ export class AttemptGate implements Disposable {
   #checkDecoding(): void {
     if (!this.#isResend && this.#requests.some((request) => isOutdated(this.#context, request)))
       throw new BusyError('the approval policy or the holders have changed since the request was decoded');
+  }
+
+  /** The requests that an old copy has resumed or accepted before it was exposed must wait, too. */
+  #checkClients(): void {
+    const { self, limits } = this.#context;
+    const isOfClient = ({ from, content }: ValidRequest): boolean => from === self && content.client !== null;
+    if (!this.#isResend && limits.holdsClients && this.#requests.some(isOfClient))
+      throw new BusyError(`${self} runs on an old copy of its state folder, and serves no client`);
   }
 
   #checkRows(): ReturnType<PaymentRows['check']> | undefined {

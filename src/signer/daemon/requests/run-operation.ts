@@ -67,7 +67,7 @@ export async function runOperation(
     DaemonContext,
     | ('record' | 'synced' | 'running' | 'self' | 'during' | 'keys' | 'backups' | 'policyApprovals')
     | ('handOver' | 'identity' | 'cluster' | 'store' | 'clock' | 'emit' | 'partials' | 'decisions' | 'sync')
-    | 'firstSignatures'
+    | ('firstSignatures' | 'keyUses')
   >,
   requests: readonly ValidRequest[],
   {
@@ -149,6 +149,7 @@ export async function runOperation(
     });
     const signatures = outcome.signatures && partsOf(requests, outcome.signatures);
     gate.succeeded(signatures);
+    if (step === 'keygen') context.keyUses.created(outcome.sharing!);
     return requests.map((request, i) => {
       const made = signatures?.[i];
       const given = made && request.from === self ? context.firstSignatures.of(request, made) : made;

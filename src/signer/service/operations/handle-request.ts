@@ -56,6 +56,7 @@ export async function handleRequest<N extends OperationName>(
 
   // 2. Authorise. For a client, `authorise` also fills in the full id of the key and the type of each
   //    message.
+  if (client !== undefined) context.limits.checkServesClients();
   const params = parse(compiled(operation.params), requester.authorise(fields));
   using privateKey = operation.privateKey?.(params);
 

@@ -390,6 +390,8 @@ export const recordSchema = z.discriminatedUnion('event', [
   record('issuer-keys-replaced', { client }),
   /** The operator has revoked all old secrets of a client. */
   record('rotation-finished', { client }),
+  /** The operator has let this party serve clients again, although its state folder is an old copy. */
+  record('clients-resumed', {}),
   /** This party is about to back up its share to the recovery key with this fingerprint. */
   record('backup', { key, epoch, recipient: digest }),
   /** This party is about to erase a share of a key, and still has another share of that key. */

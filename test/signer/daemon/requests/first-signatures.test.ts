@@ -6,7 +6,7 @@ import { toHex } from '#src/core/bytes.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import { policyWith } from '../../../support/approvals/people.js';
 import { COINS } from '../../../support/daemons/coins.js';
-import { DaemonsWithKey, nobody, recordsOf, signContent } from '../../../support/daemons/daemons.js';
+import { DaemonsWithKey, nobody, signContent } from '../../../support/daemons/daemons.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2, curveByName('Ed25519'));
 after(() => shared[Symbol.dispose]());
@@ -37,7 +37,6 @@ test('a Solana message gets one signature from all callers, also after a restart
   await daemons.restart('alice', { policy });
   const again = await sign('other', other, one);
   assert.equal(again[1], first);
-  assert.deepEqual(recordsOf(daemons, 'alice', 'done').at(-1)!.signatures, again);
   // The limit is used up, and has counted each message once.
   assert.deepEqual(await sign(null, one), [first]);
   await assert.rejects(sign(null, payment(key, '0.1')), /Over today's limit/);

@@ -24,6 +24,7 @@ import { MINUTE, type Step } from '../plan.js';
 import { Disconnected, type Running, type Site } from '../site.js';
 import { corrupt, reuseApproval } from './dishonest-requester.js';
 import type { INVOICE_DRAWS } from './draws.js';
+import { FIRST_MOVE_SEED } from './moves.js';
 import { Network } from './network.js';
 import { labelOf, type Order, Orders, paramsOf } from './orders.js';
 
@@ -317,6 +318,38 @@ export class Invoices {
         const { state, reason } = (await this.ask(site, 'payment', id)) ?? {};
         cluster.note({ type: 'closed books', party: site.name, id, state, reason });
       }
+  }
+
+  /**
+   * Brings all machines back from snapshots that lack a payment, and repeats its id. The manual forbids this,
+   * so the product only has to pay once, and only if the account has done nothing but pay by id.
+   */
+  async repeatAfterSnapshots(): Promise<void> {
+    const { trace, world, plan, sites } = this.#cluster;
+    const hasSignedOther = trace
+      .all('requested', { key: 'treasury', operation: 'sign' })
+      .some(({ role }) => !role);
+    const isWanted = plan.seed < FIRST_MOVE_SEED && plan.seed % 5 === 2 && plan.dishonest.length === 0;
+    const hasOutsider = trace
+      .actions()
+      .some((each) => each === 'take-nonce' || each === 'hide-equal-transfer');
+    if (!isWanted || hasSignedOther || hasOutsider || trace.last('lost')) return;
+    const site = this.#cluster.at(holdersOf(sharingOf(trace, 'treasury')!.policy)[0]!);
+    // The keys are older than the journals, so only a known payment shows what the account is used for.
+    await this.#payTiny(site);
+    await world.sleep(2 * MINUTE);
+    const snapshots = sites.map(({ machine }) => machine.age);
+    await this.#payTiny(site);
+    const order = this.orders.all.at(-1)!;
+    await world.sleep(2 * MINUTE);
+    for (const [at, { machine }] of sites.entries())
+      machine.restore({ back: machine.age - snapshots[at]!, part: 'disk' });
+    for (const each of sites) each.start();
+    await world.sleep(MINUTE);
+    // The model is not told of this call, because the parties have forgotten what it knows about the id.
+    const params = { key: this.#cluster.idOf('treasury'), payments: [paramsOf(order)] };
+    await succeeds(this.#cluster, site.name, site.command('pay', params));
+    await world.sleep(2 * MINUTE);
   }
 
   /** Has each caller look up its payments that have not ended. */

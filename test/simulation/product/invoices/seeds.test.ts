@@ -7,6 +7,7 @@ import { Service } from '#src/signer/service/service.js';
 import { Calls } from '#src/treasury/claims/calls.js';
 import { ClaimStore } from '#src/treasury/claims/claim-store.js';
 import { claimsOf } from '#src/treasury/claims/claims.js';
+import { Copies } from '#src/treasury/claims/copies.js';
 import { OtherNonces } from '#src/treasury/claims/other-nonces.js';
 import { TransactionStore } from '#src/treasury/ethereum/transaction-store.js';
 import { Signer } from '#src/treasury/payments/signing.js';
@@ -403,4 +404,12 @@ test('a file stays with its leader, although a peer has a higher ballot for one 
   const [asked, ...again] = ofFile('payment request');
   assert.deepEqual([violations, again, paymentsIn(asked!).length], [[], [], 3]);
   assert.deepEqual([...new Set(ofFile('signing').map(({ party }) => party))], [asked!.party]);
+});
+
+test('finds that an id pays twice if all machines come back from snapshots unnoticed', async ({ mock }) => {
+  const plan: Plan = { ...AT_ONCE, seed: FIRST_INVOICE_SEED + 1, steps: [] };
+  const failed = async (): Promise<string[]> => (await simulate(plan)).violations.map(({ check }) => check);
+  assert.deepEqual(await failed(), []);
+  mock.method(Copies.prototype, 'noteLoss', () => {});
+  assert.ok((await failed()).includes('G6 one payment for an id'));
 });

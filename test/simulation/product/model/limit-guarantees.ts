@@ -213,6 +213,7 @@ export const LIMIT_CHECKS = {
     for (const fact of trace.honest('restored'))
       if (!fact.problems.some((text) => text.includes('old copy')))
         yield [fact, `${fact.party} runs on an old copy of its state folder, and does not say so`];
+      else if (fact.servesClients) yield [fact, `${fact.party} runs on an old copy, and serves its clients`];
   },
 
   /**

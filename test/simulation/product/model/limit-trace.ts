@@ -17,7 +17,7 @@ export interface LimitObservations {
   /** A signed message was signed again at this party. `rise` is what that has added to its spend totals. */
   'failed-over': { rise: number };
   /** The party runs on an old copy of its state folder, and `status` says this about limits. */
-  restored: { problems: readonly string[] };
+  restored: { problems: readonly string[]; servesClients?: boolean | undefined };
   /**
    * After all faults have stopped, the party shows this much of a limit as used. The unit is that of the
    * message's field `sum`.

@@ -696,6 +696,9 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
   },
   'G8 old copy': {
     'a copy that goes unnoticed': (wrong) => [make('restored', { problems: wrong ? [] : ['an old copy'] })()],
+    'a copy that serves clients': (wrong) => [
+      make('restored', { problems: ['an old copy'], servesClients: wrong })(),
+    ],
   },
   'G8 prompt payment': {
     'an outage of one party': (wrong) => [

@@ -88,6 +88,8 @@ function sentence(record: AuditRecord, words: OperationWords): string {
       return `the client ${record.client} has a new ${record.secret === 'webhook' ? 'webhook ' : ''}secret`;
     case 'rotation-finished':
       return `the old secrets of the client ${record.client} were revoked`;
+    case 'clients-resumed':
+      return 'the operator let an old copy of the state folder serve clients';
     case 'client-removed':
       return `the client ${record.client} was removed`;
     case 'backup':

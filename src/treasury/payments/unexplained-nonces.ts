@@ -1,0 +1,88 @@
+/**
+ * Notices lost payment ids from the chain. If most holders come back from snapshots, no peer can expose them.
+ * But if an account has only ever paid by id, a majority knows a payment for each nonce that it has used. So
+ * each account is checked once after a start, before this party signs its first payment.
+ */
+import { z } from 'zod';
+import { memoized } from '../../core/memoized.js';
+import { boundOf, type KeyAccount, nonceNameOf } from '../../signer/daemon/extension/claim.js';
+import type { Explanation } from '../../signer/public-types/payment.js';
+import { type ChainAccount, type PaymentParts, waitForHolders } from './parts.js';
+
+/** The count for an account that was used before this party knew it. Any of its nonces may be foreign. */
+const ANY_COUNT = Number.MAX_SAFE_INTEGER;
+
+/** An account's first transaction count since the start, and the monotonic time at which it was read. */
+interface Reading {
+  readonly count: number;
+  readonly since: number;
+}
+
+/**
+ * Whether known payments have an account's first nonces, and none follows the first unexplained one. That is
+ * all that a party can know about an account that is older than its records.
+ */
+function beganWithPayments(isPayment: (nonce: number) => boolean, count: number): boolean {
+  if (!isPayment(0)) return false;
+  for (let nonce = 2; nonce < count; nonce += 1) if (isPayment(nonce) && !isPayment(nonce - 1)) return false;
+  return true;
+}
+
+class UnexplainedNonces {
+  readonly #parts: PaymentParts;
+  /** By account: a transaction count that has been checked, or that the operator has confirmed. */
+  readonly #explained;
+  readonly #readings = new Map<string, Reading | 'checked'>();
+
+  constructor(parts: PaymentParts) {
+    this.#parts = parts;
+    this.#explained = parts.service.context.journal.table('explained nonces', z.int());
+  }
+
+  /**
+   * Takes the account's transaction count with the unmined ones. Returns what the check waits for, or `lost`
+   * if it has just recorded a loss of ids.
+   */
+  check(account: ChainAccount, pending: number): Explanation | 'lost' | undefined {
+    const { claims, service } = this.#parts;
+    const { clock, keyUses } = service.context;
+    const name = nonceNameOf(account, '');
+    const reading = this.#readings.getOrInsertComputed(name, () => ({
+      count: pending,
+      since: clock.millis(),
+    }));
+    if (reading === 'checked') return undefined;
+    const { count, since } = reading;
+    const isPayment = (nonce: number): boolean => boundOf(claims.holderOf(account, nonce))?.nonce === nonce;
+    const known = this.#explainedOf(account);
+    const hasGap = count > (known ?? 0) && !isPayment(count - 1);
+    const isLost =
+      hasGap &&
+      !keyUses.isPlain(account.key, account.path) &&
+      (known !== undefined || beganWithPayments(isPayment, count));
+    if (isLost) {
+      // Claims that are copied after the count was read include every payment that it counts.
+      const missing = claims.copies.uncopied(account.key, since);
+      if (missing.length > 0) return waitForHolders(missing);
+      claims.copies.noteLoss(account.key);
+    }
+    this.#explained.put(
+      name,
+      hasGap && !isLost && known === undefined ? ANY_COUNT : Math.max(count, known ?? 0),
+    );
+    this.#readings.set(name, 'checked');
+    return isLost ? 'lost' : undefined;
+  }
+
+  /** Records that the operator has compared the account with the chain, so that it stops no payment again. */
+  confirm(account: KeyAccount, count: number): void {
+    if (count > (this.#explainedOf(account) ?? 0)) this.#explained.put(nonceNameOf(account, ''), count);
+  }
+
+  #explainedOf(account: KeyAccount): number | undefined {
+    const { isFromStart } = this.#parts.service.context.keyUses.of(account.key);
+    return this.#explained.getIfIntact(nonceNameOf(account, '')) ?? (isFromStart ? 0 : undefined);
+  }
+}
+
+export const unexplainedNoncesOf = memoized((parts: PaymentParts) => new UnexplainedNonces(parts));
