@@ -389,7 +389,7 @@ export const hashWentToEqualCall = ({ request, head }: TrackedTransaction): Requ
   new RequestError(request, {
     code: 'UNDECIDED',
     message: `equal calls without a nonce were open together, and have made one payment: another of them has got its hash ${paidBy(head) ?? head.hash}`,
-    hint: 'if this call is a second payment, it was not made, so repeat it; send equal payments one after the other, or give each a nonce',
+    hint: 'if this is a retry, that transaction is your payment; a second payment was not made: send equal payments one after the other, or give each a nonce',
   });
 
 const stillWaiting = ({ request, head }: TrackedTransaction): RequestError =>

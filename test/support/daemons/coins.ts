@@ -23,7 +23,7 @@ export interface Coin {
   isSigned(key: Uint8Array, payment: Uint8Array, signature: Uint8Array): boolean;
 }
 
-/** A counter that gives each payment its own nonce or input, so that no payment replaces another. */
+/** A counter that gives each payment its own nonce, input or blockhash, so that no payment replaces another. */
 let serial = 0;
 
 const ether: Coin = {
@@ -49,6 +49,7 @@ const sol: Coin = {
   payment(key, amount) {
     // The payee's bytes must be a point on the curve, or nobody could spend the payment.
     const [payee, program, blockHash] = [3, 0, 9].map((byte) => Buffer.alloc(32, byte));
+    blockHash!.writeUInt32LE(serial++);
     const transfer = Buffer.alloc(12);
     transfer.writeUInt32LE(2);
     transfer.writeBigUInt64LE(parseUnits(amount, 9), 4);

@@ -236,7 +236,7 @@ test('a retry with another quorum counts once, even at the very end of the limit
   assert.deepEqual(await used(), ['1', '1', '1']);
 });
 
-test('an undecided message without a nonce counts once with another quorum, and is denied with the same', async () => {
+test('an undecided message without a nonce counts once, with the same quorum and with another', async () => {
   const { daemons, network, up, payFromSafe, used } = await start(FROM_SAFE);
   network.drops = (sent) => nameOf(sent) === SHARE;
   const first = payFromSafe(ether(1n), AB);
@@ -247,7 +247,7 @@ test('an undecided message without a nonce counts once with another quorum, and 
   assert.equal(await first, 'UNDECIDED');
   network.drops = () => false;
   assert.deepEqual(await used(), ['1', '1', '1']);
-  assert.equal(await payFromSafe(ether(1n), AB), 'REJECTED');
+  assert.equal(await payFromSafe(ether(1n), AB), 'signed');
   assert.equal(await payFromSafe(ether(1n), AC), 'signed');
   assert.deepEqual(await used(), ['1', '1', '1']);
 });
