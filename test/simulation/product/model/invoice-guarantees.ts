@@ -308,7 +308,7 @@ export const INVOICE_CHECKS = {
         continue;
       const [, ahead = ''] = /^waits behind the payment "(.+?)"/.exec(atLeader) ?? [];
       if (trace.last('told', { id: ahead, cause: 'stopped' })) continue;
-      if (trace.isHonest(leader) && !isUndecided && !NEEDS_OPERATOR.test(reason))
+      if (trace.isHonest(leader) && !isUndecided && !NEEDS_OPERATOR.test(`${reason} ${atLeader}`))
         yield [fact, `${id} needs nobody, and at ${party} it ${reason}`];
     }
   },
