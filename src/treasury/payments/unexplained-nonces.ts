@@ -66,10 +66,8 @@ class UnexplainedNonces {
       if (missing.length > 0) return waitForHolders(missing);
       claims.copies.noteLoss(account.key);
     }
-    this.#explained.put(
-      name,
-      hasGap && !isLost && known === undefined ? ANY_COUNT : Math.max(count, known ?? 0),
-    );
+    if (count > (known ?? 0))
+      this.#explained.put(name, hasGap && !isLost && known === undefined ? ANY_COUNT : count);
     this.#readings.set(name, 'checked');
     return isLost ? 'lost' : undefined;
   }
