@@ -17,7 +17,7 @@ import type { RawFields } from '../chain/intended-payments.js';
 import type { Cluster } from '../cluster.js';
 import { PAYEES, sha256 } from '../fixtures.js';
 import { callOf } from '../model/decision-state.js';
-import { paymentsIn } from '../model/invoice-guarantees.js';
+import { hasOutsider, paymentsIn } from '../model/invoice-guarantees.js';
 import { OWN } from '../model/payment-trace.js';
 import { holdersOf, payeesAt, sharingOf } from '../model/state.js';
 import { MINUTE, type Step } from '../plan.js';
@@ -330,10 +330,7 @@ export class Invoices {
       .all('requested', { key: 'treasury', operation: 'sign' })
       .some(({ role }) => !role);
     const isWanted = plan.seed < FIRST_MOVE_SEED && plan.seed % 5 === 2 && plan.dishonest.length === 0;
-    const hasOutsider = trace
-      .actions()
-      .some((each) => each === 'take-nonce' || each === 'hide-equal-transfer');
-    if (!isWanted || hasSignedOther || hasOutsider || trace.last('lost')) return;
+    if (!isWanted || hasSignedOther || hasOutsider(trace) || trace.last('lost')) return;
     const site = this.#cluster.at(holdersOf(sharingOf(trace, 'treasury')!.policy)[0]!);
     // The keys are older than the journals, so only a known payment shows what the account is used for.
     await this.#payTiny(site);

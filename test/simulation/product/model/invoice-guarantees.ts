@@ -117,6 +117,10 @@ function waitsForBudget(trace: Trace, id: string, at: Fact): boolean {
   );
 }
 
+/** A transaction that no daemon knows looks like a payment whose id is lost. */
+export const hasOutsider = (trace: Trace): boolean =>
+  trace.actions().some((action) => action === 'take-nonce' || action === 'hide-equal-transfer');
+
 /** The reasons for which a payment may wait until an operator or its caller acts. */
 const NEEDS_OPERATOR = /frozen|confirm-ids|repeat it to pay it|no connected party works on it/;
 
@@ -328,7 +332,7 @@ export const INVOICE_CHECKS = {
       const { hash = '', wei = '' } = trace.last('told', { party, id }) ?? {};
       const isInDoubt =
         trace.last('equal transfer', { hash, wei }) ??
-        (reason?.endsWith('before payment ids were lost') && trace.last('lost'));
+        (reason?.endsWith('before payment ids were lost') && (trace.last('lost') ?? hasOutsider(trace)));
       // No party can know of a payment that was sent before all machines were lost.
       const isForgotten = trace.last('offered', { wei }, trace.last('step', { action: 'lose-all' })?.n ?? 0);
       if (isForgotten && isInDoubt && state === 'undecided') continue;
