@@ -22,6 +22,7 @@ import {
   restoreOldCopy,
 } from './limits.js';
 import { unlockAll } from './locks.js';
+import { hasOutsider } from './model/invoice-guarantees.js';
 import {
   deletionOf,
   holdersOf,
@@ -56,6 +57,7 @@ export async function aftermath(cluster: Cluster): Promise<void> {
   await world.sleep(MINUTE);
   const ignored = await overruleLiars(cluster);
   await liftSuspensions(cluster);
+  if (hasOutsider(trace)) await cluster.invoices.confirmIds();
   await finishRequests(cluster);
   if (cluster.plan.paysInvoices) await probe(cluster, 'treasury');
   if (trace.last('unwell')) await probe(cluster, 'releases');

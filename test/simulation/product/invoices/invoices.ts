@@ -272,13 +272,8 @@ export class Invoices {
     const { trace, world } = cluster;
     const holders = holdersOf(sharingOf(trace, 'treasury')!.policy).map((name) => cluster.at(name));
     const ids = [...new Set(this.#withIds.map(({ id }) => id))];
-    // An operator confirms a loss of ids, once the party has found it.
-    const confirmIds = () =>
-      Promise.all(
-        holders.map((site) => succeeds(cluster, site.name, site.command('confirm-payment-ids', {}))),
-      );
     await world.sleep(MINUTE);
-    await confirmIds();
+    await this.confirmIds();
     await world.sleep(3 * MINUTE);
     for (const id of ids) {
       const site = world.dice.pick(holders);
@@ -294,7 +289,7 @@ export class Invoices {
         });
     }
     for (let round = 0, open = ids; round < 4 && open.length > 0; round += 1) {
-      await confirmIds();
+      await this.confirmIds();
       const answers = open.map(async (id) => {
         const site = world.dice.pick(holders);
         const known = await this.ask(site, 'payment', id);
@@ -318,6 +313,15 @@ export class Invoices {
         const { state, reason } = (await this.ask(site, 'payment', id)) ?? {};
         cluster.note({ type: 'closed books', party: site.name, id, state, reason });
       }
+  }
+
+  /** The operators confirm a loss of ids, once their parties have found it. */
+  async confirmIds(): Promise<void> {
+    const cluster = this.#cluster;
+    const holders = holdersOf(sharingOf(cluster.trace, 'treasury')!.policy);
+    await Promise.all(
+      holders.map((party) => succeeds(cluster, party, cluster.at(party).command('confirm-payment-ids', {}))),
+    );
   }
 
   /**
