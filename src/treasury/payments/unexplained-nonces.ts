@@ -58,6 +58,7 @@ class UnexplainedNonces {
     const hasGap = count > (known ?? 0) && !isPayment(count - 1);
     const isLost =
       hasGap &&
+      !keyUses.isNew(account.key) &&
       !keyUses.isPlain(account.key, account.path) &&
       (known !== undefined || beganWithPayments(isPayment, count));
     if (isLost) {

@@ -8,7 +8,7 @@ import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import { inForce } from '#src/signer/party/sharings.js';
 import { COINS } from '../../support/daemons/coins.js';
 import { DaemonsWithKey, nobody, recordsOf, signContent } from '../../support/daemons/daemons.js';
-import { PayingDaemons, paymentsPolicy } from '../../support/daemons/payments.js';
+import { ACME, PayingDaemons, paymentsPolicy } from '../../support/daemons/payments.js';
 import { settled } from '../../support/settled.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -70,16 +70,24 @@ test('an account goes on paying after a transaction that only the peers have sig
   await pay(cluster, 'second');
 });
 
-test('a party knows that the accounts of a key began unused only if it has seen its creation', async () => {
-  const cluster = await PayingDaemons.start(shared, { policy });
-  const requester = { ...nobody(), authorise: <T>(params: T): T => params };
-  const { outcome } = await cluster
-    .at('alice')
-    .context.service.ask('keygen', { curve: 'secp256k1' }, requester);
-  const { keyId } = await outcome;
-  const { keyUses } = cluster.daemons.at('alice').context;
-  assert.deepEqual([keyUses.of(keyId!).isFromStart, keyUses.of(cluster.key).isFromStart], [true, false]);
-});
+for (const isRestarted of [false, true])
+  test(`an unknown first transaction of a new key ${isRestarted ? 'holds its payments after' : 'holds nothing without'} a restart`, async () => {
+    const cluster = await PayingDaemons.start(shared, { policy });
+    const requester = { ...nobody(), authorise: <T>(params: T): T => params };
+    const params = { curve: 'secp256k1', name: 'new', kinds: ['ethereum'] };
+    const key = (await (await cluster.at('alice').context.service.ask('keygen', params, requester)).outcome)
+      .keyId;
+    const { address } = await cluster.run('alice', 'balances', { key });
+    cluster.ledger.mineForeign(address, ACME, 1n);
+    if (isRestarted) await restart(cluster, PARTIES);
+    await cluster.run('alice', 'pay', {
+      key,
+      payments: [{ id: 'first', amount: '1', asset: 'ETH', to: ACME }],
+    });
+    await cluster.pass(15_000);
+    const { payment } = await cluster.run('alice', 'payment', { key, id: 'first' });
+    assert.equal(payment.cause ?? payment.state, isRestarted ? 'lost-ids' : 'paid');
+  });
 
 test('an exposed old copy signs nothing for clients until its operator confirms', async () => {
   const cluster = await PayingDaemons.start(shared, { policy });

@@ -28,6 +28,7 @@ export class KeyUses {
   readonly #table: JournalTable<KeyUse>;
   /** Every signing asks, and must not read the disk for that. */
   readonly #read = new Map<string, KeyUse>();
+  readonly #newKeys = new Set<string>();
 
   constructor(journal: Pick<Journal, 'table'>) {
     this.#table = journal.table('key uses', keyUseSchema);
@@ -43,7 +44,14 @@ export class KeyUses {
   }
 
   created({ keyId, curve }: Sharing): void {
-    if (curve.name === 'secp256k1') this.#change(printId(keyId), { isFromStart: true });
+    if (curve.name !== 'secp256k1') return;
+    this.#change(printId(keyId), { isFromStart: true });
+    this.#newKeys.add(printId(keyId));
+  }
+
+  /** Whether this process has created the key. No snapshot can then have made it forget a payment. */
+  isNew(key: string): boolean {
+    return this.#newKeys.has(key);
   }
 
   /** Called at the gate, before a partial signature leaves. */
