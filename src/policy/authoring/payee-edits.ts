@@ -95,6 +95,13 @@ export function replacedAmong(addresses: readonly string[], payee: string, next:
 export const replacedAddressOf = (policy: ApprovalPolicy, change: NewAddress): string =>
   new EditedLists(policy, new Date()).replacedBy(change);
 
+/** Returns the names of the caps that would be left without their payee after a removal. */
+export function capsLeftBy(policy: ApprovalPolicy, removal: PayeeName): string[] {
+  const lists = new EditedLists(policy, new Date());
+  lists.remove(removal);
+  return policy.budgets.flatMap(({ name, to }) => (to?.length === 1 && lists.hasLost(to[0]!) ? name : []));
+}
+
 const keyOf = (text: string): string => normalizedAddress(text) ?? text;
 
 interface ListEntry extends Omit<NewPayee, 'list'> {
@@ -271,20 +278,22 @@ class EditedLists {
     for (const entry of entries) this.#delete(entry);
   }
 
+  /** Whether the policy has a payee with this name, and the edited lists have none. */
+  hasLost(name: string): boolean {
+    const wasListed = this.#policy.lists.payees?.has(name) === true;
+    return wasListed && !this.#withName(name).some((each) => each.name === name);
+  }
+
   /** Returns the text of the policy with all changes so far. */
   text(): string {
-    const { lists, rules, budgets, names } = this.#policy;
+    const { rules, budgets, names } = this.#policy;
     const newNames = new Map<string, string>();
     for (const entry of this.#entries) {
       const old = entry.index === undefined ? undefined : names.get(this.#originalAddressOf(entry))?.name;
       if (old !== undefined && entry.name !== undefined && entry.name !== old) newNames.set(old, entry.name);
     }
     for (const name of new Set([...rules, ...budgets].flatMap(({ to = [] }) => to)))
-      if (
-        lists.payees?.has(name) &&
-        !newNames.has(name) &&
-        !this.#withName(name).some((each) => each.name === name)
-      )
+      if (this.hasLost(name) && !newNames.has(name))
         checkUnused(this.#policy, titled(name), ({ to }) => to?.includes(name) === true);
     const changes = new Map<string, { replaced: Map<number, ListItem | undefined>; added: ListItem[] }>();
     const changesOf = (list: string) =>

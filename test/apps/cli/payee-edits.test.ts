@@ -170,7 +170,7 @@ test('an import refuses a known name with another address, and budgets and token
 });
 
 test('a payee is added with its cap, and renamed with it, in one proposal each', async () => {
-  const capOf = async (...args: string[]): Promise<object> => {
+  const capOf = async (...args: string[]): Promise<{ name: string } | undefined> => {
     const { ended, id } = await propose(...args);
     await approve(id);
     await ended;
@@ -180,6 +180,7 @@ test('a payee is added with its cap, and renamed with it, in one proposal each',
   assert.deepEqual(await capOf('add-payee', addressOf(61), 'Mill', '--asset=USDC', '--per-month=500'), cap);
   const renamed = { ...cap, name: 'Cap of Works', to: ['Works'], totals: cap.name };
   assert.deepEqual(await capOf('rename-payee', 'Mill', 'Works'), renamed);
+  assert.notEqual((await capOf('remove-payee', 'Works'))?.name, renamed.name);
   for (const [option, problem] of [
     ['--per-day=5', /the cap has no asset/],
     ['--asset=USDC', /has no limit/],

@@ -11,7 +11,7 @@ import { changesOf, describeChange, newWarnings } from '../../../policy/authorin
 import { DEFAULT_APPROVALS } from '../../../policy/authoring/draft.js';
 import { applyEdits, type Edit } from '../../../policy/authoring/edit-list.js';
 import { type Cap, newCapOf } from '../../../policy/authoring/limit-edits.js';
-import { replacedAddressOf } from '../../../policy/authoring/payee-edits.js';
+import { capsLeftBy, replacedAddressOf } from '../../../policy/authoring/payee-edits.js';
 import { type ImportOptions, importOf } from '../../../policy/authoring/payee-import.js';
 import type { Token } from '../../../policy/content/catalog.js';
 import { describe } from '../../../policy/content/content.js';
@@ -136,6 +136,16 @@ export const replacePayee = (
   options: EditOptions,
   context: CommandContext,
 ): Promise<void> => change(options, context, (draft) => [{ ...edit, payee: replacedAddressOf(draft, edit) }]);
+
+export const removePayee = (
+  edit: EditOf<'remove-payee'>,
+  options: EditOptions,
+  context: CommandContext,
+): Promise<void> =>
+  change(options, context, (draft) => [
+    ...capsLeftBy(draft, edit).map((name): Edit => ({ edit: 'remove-budget', name })),
+    edit,
+  ]);
 
 const MAX_PROBLEMS = 20;
 

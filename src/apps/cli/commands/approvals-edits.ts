@@ -285,12 +285,12 @@ function payeeCommands(context: CommandContext): Command[] {
   const remove = editing(
     'remove-payee',
     'remove an address from the allowlists of recipients',
-    'Remove an address from the allowlists of recipients.',
+    "Remove an address from the allowlists of recipients. A payee's cap goes with its last address.",
   )
     .argument('<payee>', "the recipient's address or name")
     .option('--list <list>', 'remove it from this allowlist only')
     .action(async (payee: string, flags, self: Command) => {
-      await (await actions()).makeEdit(
+      await (await actions()).removePayee(
         { edit: 'remove-payee', payee, list: flags.list },
         self.optsWithGlobals(),
         context,
