@@ -39,8 +39,8 @@ const growthOf = (bytes: number): number =>
   );
 
 /**
- * The young generation, which has the new objects, stops doubling once it has this size. It then has 32 MB,
- * as on Node.js 20. Node.js 24 would go on to 128 MB, which saves a daemon no measurable CPU time.
+ * The young generation, which has the new objects, stops doubling once it has this size. It then has 32 MB.
+ * V8 would go on to 128 MB, which saves a daemon no measurable CPU time.
  *
  * V8 reads its flag for the largest size only at the start of the process, but the growth factor each time.
  */

@@ -108,7 +108,7 @@ test('no policy allows more than in version 0.7, and each loss has a listed caus
   const rankOf = (version: Version, policy: ApprovalPolicy, request: RuleRequest): number =>
     RANKS.indexOf(version.evaluatePolicy(policy, request, [], { now: NOW, spent: () => '0' }).decision);
   let losses = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(rule, { minLength: 1, maxLength: 2 }), (rules) => {
       const [was, is] = [old, THIS_VERSION].map((version) =>
         version.parseApprovalPolicy(policyTextOf(rules), 'approvals.json'),
