@@ -105,7 +105,7 @@ export class Transactions {
    */
   readonly #beginning = new Map<string, Promise<TrackedTransaction>>();
   readonly #outboxes = new Map<string, TransactionOutbox>();
-  /** For each JSON-RPC batch, the hashes of its `eth_sendTransaction` calls that have no nonce. */
+  /** For each JSON-RPC batch, the hashes of its transactions that have no nonce. */
   readonly #batches = new WeakMap<TransactionCaller, Set<string>>();
   /** An entry is dropped once its hash is delivered, so that it keeps no connection in memory. */
   readonly #equalCallers = new WeakMap<TrackedTransaction, EqualCallers>();
@@ -158,7 +158,7 @@ export class Transactions {
     const { chain } = params;
     const name = hashOf([owner, from, sends, params]);
     const asked: SubmittedCall = { owner, name, chain, from, key, path, sends, payment: paymentOf(params) };
-    if (sends && params.nonce === undefined) this.#checkBatch(caller, name);
+    if (params.nonce === undefined) this.#checkBatch(caller, name);
     try {
       let same = this.#beginning.get(name) ?? this.#retryDetector.findIdentical(name);
       if (same === undefined) {
@@ -166,10 +166,10 @@ export class Transactions {
         this.#beginning.set(name, same);
       }
       const tracked = await same;
-      if (sends && params.nonce === undefined) return await this.#competeForHash(tracked, caller);
+      if (params.nonce === undefined) return await this.#competeForHash(tracked, caller);
       // A speed-up that comes too late gets the hash of its original. That tells the original's caller
       // nothing, so a retry by that caller must still get the hash.
-      const isOwn = params.nonce === undefined || tracked.head.nonceIs === 'given' || wasRefused(tracked);
+      const isOwn = tracked.head.nonceIs === 'given' || wasRefused(tracked);
       return await this.#waitForResult(tracked, isOwn ? caller : { ...caller, whenTold: () => {} });
     } catch (cause) {
       // A retry with other gas or fees has another `name`, and may have joined the earlier transaction.
@@ -272,15 +272,15 @@ export class Transactions {
     }
     const body = this.#store.bodyOf(tracked);
     const { clock, synced } = this.#service.context;
-    const isHash = head.sends && body !== undefined && 'result' in body;
+    const hasResult = body !== undefined && 'result' in body;
     await synced();
-    if (isHash && !getsHash()) throw hashWentToEqualCall(tracked);
+    if (hasResult && !getsHash()) throw hashWentToEqualCall(tracked);
     whenTold(() => {
       this.#equalCallers.delete(tracked);
       // Mark the result as delivered (`told`) only if it has not changed. It can change while the response
       // waits for the other calls of the batch: a transaction that the node refused may be mined after all.
       if (tracked.head.ended === head.ended)
-        this.#retryDetector.told(tracked, isHash, clock.millis() - arrived);
+        this.#retryDetector.told(tracked, head.sends && hasResult, clock.millis() - arrived);
     });
     if (body === undefined || 'message' in body) throw noDurableRequestError();
     if ('error' in body) throw new RequestError(body.request, body.error);

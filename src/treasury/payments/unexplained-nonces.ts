@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import { memoized } from '../../core/memoized.js';
-import { boundOf, type KeyAccount, nonceNameOf } from '../../signer/daemon/extension/claim.js';
+import { boundOf, type KeyAccount, nonceNameOf, type Order } from '../../signer/daemon/extension/claim.js';
 import type { Explanation } from '../../signer/public-types/payment.js';
 import { type ChainAccount, type PaymentParts, waitForHolders } from './parts.js';
 
@@ -19,13 +19,19 @@ interface Reading {
 }
 
 /**
- * Whether known payments have an account's first nonces, and none follows the first unexplained one. That is
- * all that a party can know about an account that is older than its records.
+ * Judges an account that is older than this party's records. Returns whether known payments have its first
+ * nonces, none follows the first unexplained one, and the last is from after `since`. Otherwise that nonce may
+ * belong to another transaction from before the records.
  */
-function beganWithPayments(isPayment: (nonce: number) => boolean, count: number): boolean {
-  if (!isPayment(0)) return false;
-  for (let nonce = 2; nonce < count; nonce += 1) if (isPayment(nonce) && !isPayment(nonce - 1)) return false;
-  return true;
+function beganWithPayments(
+  paymentAt: (nonce: number) => Order | undefined,
+  count: number,
+  since: number,
+): boolean {
+  let next = 0;
+  while (paymentAt(next)) next += 1;
+  for (let nonce = next; nonce < count; nonce += 1) if (paymentAt(nonce)) return false;
+  return next > 0 && paymentAt(next - 1)!.since >= since;
 }
 
 class UnexplainedNonces {
@@ -53,14 +59,17 @@ class UnexplainedNonces {
     }));
     if (reading === 'checked') return undefined;
     const { count, since } = reading;
-    const isPayment = (nonce: number): boolean => boundOf(claims.holderOf(account, nonce))?.nonce === nonce;
+    const paymentAt = (nonce: number): Order | undefined => {
+      const claim = claims.holderOf(account, nonce);
+      return boundOf(claim)?.nonce === nonce ? claim!.order : undefined;
+    };
     const known = this.#explainedOf(account);
-    const hasGap = count > (known ?? 0) && !isPayment(count - 1);
+    const hasGap = count > (known ?? 0) && !paymentAt(count - 1);
     const isLost =
       hasGap &&
       !keyUses.isNew(account.key) &&
       !keyUses.isPlain(account.key, account.path) &&
-      (known !== undefined || beganWithPayments(isPayment, count));
+      (known !== undefined || beganWithPayments(paymentAt, count, keyUses.since));
     if (isLost) {
       // Claims that are copied after the count was read include every payment that it counts.
       const missing = claims.copies.uncopied(account.key, since);

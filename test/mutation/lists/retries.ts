@@ -26,12 +26,17 @@ export const mutants: readonly Mutant[] = [
   killedBy('apps/endpoints/http', 'answers no client')(
     'an old copy answers over HTTPS',
     'apps/endpoints/http/server',
-    ['context.service.context.limits.checkServesClients();', ''],
+    ['session.checkServed();', ''],
   ),
   killedBy(OLD_COPIES, 'all machines come back')(
     'an unexplained nonce stops no payment',
     'treasury/payments/unexplained-nonces',
     ['claims.copies.noteLoss(account.key);', ''],
+  ),
+  killedBy(OLD_COPIES, "from before a party's records")(
+    'a transaction from before the upgrade counts as lost ids',
+    'treasury/payments/unexplained-nonces',
+    ['.since >= since', ''],
   ),
   solana('a Solana message gets a new signature', FIRST, ['first !== undefined', 'false']),
   solana("a Solana message gets another message's signature", FIRST, ['.update(message)', '']),

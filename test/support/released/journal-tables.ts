@@ -52,6 +52,7 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'kept requests': keptSchema,
   'key labels': labelsSchema,
   'key uses': keyUseSchema,
+  'key uses since': z.number(),
   'lasting-ended': endedSchema,
   'lasting-open': openSchema,
   'ledger pages 2': byteString,

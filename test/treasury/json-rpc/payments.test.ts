@@ -160,6 +160,15 @@ test('only one of the concurrent equal calls of a client gets the hash, and the 
   assert.deepEqual([asked(), paid().length], [3, 3]);
 });
 
+test('only one of two concurrent equal calls gets the signed transaction', async () => {
+  const sign = () =>
+    endpoint.call('eth_signTransaction', [{ from: account.from, to: PAYEE, value: 1 }], account);
+  const calls = Promise.all([sign(), sign()]);
+  for (const id of await endpoint.open(1)) endpoint.decide(id);
+  const ends = (await calls).map(({ error }) => error?.data?.code ?? 'signed');
+  assert.deepEqual(ends.sort(), ['UNDECIDED', 'signed']);
+});
+
 test('a call keeps the hash if its retry hangs up, and while its batch is open', async () => {
   const params = (value: number) => [{ from: account.from, to: PAYEE, value }];
   const batch = [1, 2].map((id) => ({

@@ -70,6 +70,25 @@ test('an account goes on paying after a transaction that only the peers have sig
   await pay(cluster, 'second');
 });
 
+test("an account goes on paying if its last transaction is from before a party's records", async () => {
+  const cluster = await PayingDaemons.start(shared, { policy });
+  await pay(cluster, 'first', 'bob');
+  cluster.ledger.mineForeign((await cluster.run('alice', 'balances', {})).address, ACME, 1n);
+  // An upgrade from version 0.7 begins the records now.
+  Object.assign(cluster.daemons.at('alice').context.keyUses, { since: cluster.clock.now().getTime() + 1 });
+  await pay(cluster, 'second');
+});
+
+test("other transactions of many derived accounts say nothing of the key's own account", async () => {
+  const { daemons, key } = await PayingDaemons.start(shared, { policy });
+  const { keyUses } = daemons.at('alice').context;
+  const plain = (): boolean[] => ['', '0/0', '0/99'].map((path) => keyUses.isPlain(key, path));
+  for (let index = 0; index < 9; index += 1) keyUses.addPlain(key, `0/${index}`);
+  assert.deepEqual(plain(), [false, true, true]);
+  keyUses.addPlain(key, '');
+  assert.deepEqual(plain(), [true, true, true]);
+});
+
 for (const isRestarted of [false, true])
   test(`an unknown first transaction of a new key ${isRestarted ? 'holds its payments after' : 'holds nothing without'} a restart`, async () => {
     const cluster = await PayingDaemons.start(shared, { policy });

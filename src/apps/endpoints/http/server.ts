@@ -223,8 +223,9 @@ function appOf(
     checkExpiry(client, clock.now());
     using _checked = isAuthenticatedBySecret ? undefined : requestQuota.take(client.accessKeyId, body.length);
     for (const each of [unauthenticated, idle]) each.identified(connectionName(incoming.socket));
-    context.service.context.limits.checkServesClients();
-    call.set('session', new ClientSession(context, client, byToken?.claims));
+    const session = new ClientSession(context, client, byToken?.claims);
+    session.checkServed();
+    call.set('session', session);
     call.set('body', body);
     call.set('signed', signed);
     await next();

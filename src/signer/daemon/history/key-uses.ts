@@ -3,15 +3,17 @@
  * any other account, a nonce that no payment explains shows that payment ids are lost.
  */
 import { z } from 'zod';
+import type { Clock } from '../../../core/clock.js';
 import { printId, type Sharing } from '../../../mpc/protocol/key-share.js';
 import type { MessageTypeName } from '../../../policy/content/content.js';
+import { unlessFileFails } from '../../storage/files/files.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 import { plainPathsField } from '../extension/claim-messages.js';
 import type { ValidRequest } from '../validate-request.js';
 
 const USES_NONCE: readonly MessageTypeName[] = ['ethereum', 'ethereum-authorization', 'digest'];
 
-/** Stands for all paths of a key whose list would be too long. */
+/** Stands for all derived accounts of a key whose list would be too long. */
 const ALL_PATHS = '*';
 
 export const keyUseSchema = z.strictObject({
@@ -25,13 +27,18 @@ type KeyUse = z.output<typeof keyUseSchema>;
 const UNKNOWN: KeyUse = { isFromStart: false, plainPaths: [] };
 
 export class KeyUses {
+  /** When the records begin. Nothing is known of what was signed before. */
+  readonly since: number;
   readonly #table: JournalTable<KeyUse>;
   /** Every signing asks, and must not read the disk for that. */
   readonly #read = new Map<string, KeyUse>();
   readonly #newKeys = new Set<string>();
 
-  constructor(journal: Pick<Journal, 'table'>) {
+  constructor(journal: Pick<Journal, 'table'>, clock: Clock) {
     this.#table = journal.table('key uses', keyUseSchema);
+    const start = journal.table('key uses since', z.number());
+    this.since = start.getIfIntact('') ?? clock.now().getTime();
+    if (!start.has('')) unlessFileFails(() => start.put('', this.since));
   }
 
   of(key: string): KeyUse {
@@ -40,7 +47,7 @@ export class KeyUses {
   }
 
   isPlain(key: string, path: string): boolean {
-    return this.of(key).plainPaths.some((each) => each === path || each === ALL_PATHS);
+    return this.of(key).plainPaths.some((each) => each === path || (each === ALL_PATHS && path !== ''));
   }
 
   created({ keyId, curve }: Sharing): void {
@@ -64,7 +71,12 @@ export class KeyUses {
   addPlain(key: string, path: string): void {
     if (this.isPlain(key, path)) return;
     const paths = [...this.of(key).plainPaths, path];
-    this.#change(key, { plainPaths: plainPathsField.safeParse(paths).data ?? [ALL_PATHS] });
+    this.#change(key, {
+      plainPaths: plainPathsField.safeParse(paths).data ?? [
+        ...paths.filter((each) => each === ''),
+        ALL_PATHS,
+      ],
+    });
   }
 
   #change(key: string, fields: Partial<KeyUse>): void {

@@ -75,6 +75,11 @@ export class ClientSession {
     this.client = client;
   }
 
+  /** Throws `UNREACHABLE` if this party serves no client, because it runs on an old copy of its state folder. */
+  checkServed(): void {
+    this.#context.service.context.limits.checkServesClients();
+  }
+
   get keys(): readonly ListedKey[] {
     return this.#view.keys;
   }
