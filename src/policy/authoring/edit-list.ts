@@ -6,13 +6,13 @@ import { z } from 'zod';
 import { type ApprovalPolicy, passkeySchema } from '../policy.js';
 import * as edits from './edits.js';
 import { setAt } from './json-edits.js';
-import { addBudgets, addPaymentRule, changeBudget, removeBudget } from './limit-edits.js';
-import { refusal } from './lookups.js';
+import { addBudgets, addPaymentRule, changeBudgets, removeBudget } from './limit-edits.js';
+import { isSameName, refusal } from './lookups.js';
 import { changePayees, type PayeeEdit } from './payee-edits.js';
 
 /** An import can replace the address of each payee, and add it to another list. */
 export const MAX_EDITS = 10_000;
-/** Each step parses the whole policy. Edits of payees that follow each other are one step, and so are new budgets. */
+/** Each step parses the whole policy. Edits of payees that follow each other are one step, and so are those of caps. */
 const MAX_STEPS = 50;
 
 const text = z.string().max(1000);
@@ -93,8 +93,7 @@ export const editListSchema = z.array(editSchema).min(1).max(MAX_EDITS);
 export const isPayeeEdit = <Each extends { readonly edit: string }>(each: Each): each is Each & PayeeEdit =>
   payeeEditSchemas.some(({ shape }) => shape.edit.value === each.edit);
 
-type BudgetAddition = Extract<Edit, { edit: 'add-budget' }>;
-type OtherEdit = Exclude<Edit, PayeeEdit | BudgetAddition>;
+type OtherEdit = Exclude<Edit, PayeeEdit | { edit: 'add-budget' | 'change-budget' }>;
 
 const OTHER_EDITS: {
   readonly [Each in OtherEdit as Each['edit']]: Pick<edits.PolicyTextEdit<Each>, 'ofDraft'>;
@@ -106,22 +105,27 @@ const OTHER_EDITS: {
   'remove-token': edits.removeToken,
   'add-contract': edits.addContract,
   'remove-contract': edits.removeContract,
-  'change-budget': changeBudget,
   'remove-budget': removeBudget,
   'add-payment-rule': addPaymentRule,
   'add-party': edits.addParty,
   'remove-party': edits.removeParty,
 };
 
+/** Whether `next` can be applied in one pass with the edits of `step`. */
+function continues(step: readonly [Edit, ...Edit[]], next: Edit): boolean {
+  if (isPayeeEdit(next)) return isPayeeEdit(step[0]);
+  if (next.edit !== 'change-budget') return next.edit === 'add-budget' && step[0].edit === next.edit;
+  return step.every(
+    (each) => each.edit === next.edit && each.newName === undefined && !isSameName(each.name, next.name),
+  );
+}
+
 /** Applies the edits in their order to a draft. Holds count from `now`. Throws as each edit does. */
 export function applyEdits(draft: ApprovalPolicy, list: readonly Edit[], now: Date): ApprovalPolicy {
   const steps: [Edit, ...Edit[]][] = [];
   for (const each of list) {
     const last = steps.at(-1);
-    const continues =
-      last &&
-      (isPayeeEdit(each) ? isPayeeEdit(last[0]) : each.edit === 'add-budget' && last[0].edit === each.edit);
-    if (continues) last.push(each);
+    if (last && continues(last, each)) last.push(each);
     else steps.push([each]);
   }
   if (steps.length > MAX_STEPS)
@@ -132,11 +136,17 @@ export function applyEdits(draft: ApprovalPolicy, list: readonly Edit[], now: Da
   return steps.reduce((policy, step) => {
     const [first] = step;
     if (isPayeeEdit(first)) return changePayees.ofDraft(policy, { edits: step.filter(isPayeeEdit), now });
-    if (first.edit !== 'add-budget') return OTHER_EDITS[first.edit].ofDraft(policy, first as never);
-    return addBudgets.ofDraft(
-      policy,
-      step.filter((each) => each.edit === 'add-budget'),
-    );
+    if (first.edit === 'add-budget')
+      return addBudgets.ofDraft(
+        policy,
+        step.filter((each) => each.edit === 'add-budget'),
+      );
+    if (first.edit === 'change-budget')
+      return changeBudgets.ofDraft(
+        policy,
+        step.filter((each) => each.edit === 'change-budget'),
+      );
+    return OTHER_EDITS[first.edit].ofDraft(policy, first as never);
   }, draft);
 }
 

@@ -17,7 +17,7 @@ import { normalizedAddress } from '../content/addresses.js';
 import type { ChainId, Token } from '../content/catalog.js';
 import { parseAcceptedPolicy } from '../parse.js';
 import { enrolmentId, SHORT_FINGERPRINT, shortFingerprint } from '../passkey-id.js';
-import type { ApprovalPolicy, Passkey, Rule } from '../policy.js';
+import type { ApprovalPolicy, Budget, Passkey, Rule } from '../policy.js';
 import { itemsOf } from '../rules/comparisons.js';
 import { seatsAmong, seatsOf, unfillableText } from '../rules/including.js';
 import { type ConsoleUser, fieldOfRole, type Role, userOf } from '../users.js';
@@ -359,16 +359,27 @@ export function checkUnused(
     throw refusal(`a rule could never be met: ${titled(rule.name)} names ${name}`, 'change the rule first');
 }
 
-/** Lists a token. The budgets that count its symbol elsewhere get it too, or it would be a way around them. */
+/**
+ * Adds an asset that is new to the policy to the budgets that count its symbol elsewhere, or it would be a way
+ * around them.
+ */
+export function withCounted(policy: ApprovalPolicy, text: string, added: Budget['assets'][number]): string {
+  const isAdded = ({ chain, asset }: Partial<Rule>): boolean =>
+    chain === added.chain && asset === added.asset;
+  if (policy.rules.some(isAdded)) return text;
+  return policy.budgets.reduce(
+    (before, { assets }, index) =>
+      assets.some(({ asset }) => asset.toUpperCase() === added.asset.toUpperCase()) && !assets.some(isAdded)
+        ? appendAt(before, ['budgets', index, 'assets'], added)
+        : before,
+    text,
+  );
+}
+
 export const addToken: PolicyTextEdit<Token> = edit((policy, { chain, address, symbol, decimals }) => {
   checkNew(tokensOf(policy), chain, address, symbol);
-  return policy.budgets.reduce(
-    (text, { assets }, index) =>
-      assets.some(({ asset }) => asset.toUpperCase() === symbol.toUpperCase())
-        ? appendAt(text, ['budgets', index, 'assets'], { chain, asset: symbol })
-        : text,
-    appendAt(policy.text, ['tokens'], { chain, address, symbol, decimals }),
-  );
+  const listed = appendAt(policy.text, ['tokens'], { chain, address, symbol, decimals });
+  return withCounted(policy, listed, { chain, asset: symbol });
 });
 
 export const removeToken: PolicyTextEdit<CatalogEntryName> = edit((policy, named) => {

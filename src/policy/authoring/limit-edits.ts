@@ -2,12 +2,12 @@
 import { show } from '../../core/json-file.js';
 import { didYouMean } from '../../core/similar.js';
 import type { ChainId } from '../content/catalog.js';
-import { chainText } from '../content/ethereum/assets.js';
+import { chainText, coinOf } from '../content/ethereum/assets.js';
 import type { ApprovalPolicy, Budget, Rule } from '../policy.js';
 import { OWN } from '../rules/comparisons.js';
 import { titled } from '../wording.js';
 import { DEFAULT_FEES } from './draft.js';
-import { edit, listing, listNamed, type PolicyTextEdit } from './edits.js';
+import { edit, listing, listNamed, type PolicyTextEdit, withCounted } from './edits.js';
 import { appendAll, appendAt, removeAt, setAt } from './json-edits.js';
 import { assetsNamed, chainsWith, isSameName, payeeLists, recipientNamed, refusal } from './lookups.js';
 
@@ -87,12 +87,16 @@ export type BudgetChange = { readonly name: string; readonly newName?: string | 
 };
 
 /** Changes a budget. What it has used keeps counting, also under a new name. */
-export const changeBudget: PolicyTextEdit<BudgetChange> = edit((policy, { name, newName, ...given }) => {
+function withChange(
+  policy: ApprovalPolicy,
+  before: string,
+  { name, newName, ...given }: BudgetChange,
+): string {
   const index = indexOfBudget(policy, name);
   const old = policy.budgets[index]!;
   const wanted = { ...given, to: given.to && recipientsNamed(policy, given.to) };
   if (wanted.perMonth === null) wanted.monthZone ??= null;
-  let { text } = policy;
+  let text = before;
   for (const field of BUDGET_FIELDS) {
     const path = ['budgets', index, field];
     const value = wanted[field];
@@ -104,9 +108,14 @@ export const changeBudget: PolicyTextEdit<BudgetChange> = edit((policy, { name, 
     text = setAt(text, ['budgets', index, 'name'], newName);
     text = setAt(text, ['budgets', index, 'totals'], old.totals ?? old.name);
   }
-  if (text !== policy.text) return text;
+  if (text !== before) return text;
   throw refusal(`the budget ${titled(old.name)} would stay as it is`, 'give a new limit, name or payee');
-});
+}
+
+/** Changes budgets in one pass, because an import can have a cap for each payee. Each may occur once. */
+export const changeBudgets: PolicyTextEdit<readonly BudgetChange[]> = edit((policy, changes) =>
+  changes.reduce((text, change) => withChange(policy, text, change), policy.text),
+);
 
 export const removeBudget: PolicyTextEdit<{ readonly name: string }> = edit((policy, { name }) =>
   removeAt(policy.text, ['budgets', indexOfBudget(policy, name)]),
@@ -160,7 +169,9 @@ export const addPaymentRule: PolicyTextEdit<NewPaymentRule> = edit((policy, want
   const isSolana = chain === 'solana';
   const plain = `${asset} to known payees`;
   const isTaken = policy.rules.some(({ name }) => name === plain);
-  return appendAt(policy.text, ['rules'], {
+  const text =
+    asset === coinOf(chain, policy) ? withCounted(policy, policy.text, { chain, asset }) : policy.text;
+  return appendAt(text, ['rules'], {
     name: isTaken ? `${plain} on ${chainText(chain, policy)}` : plain,
     ...{
       operation: 'sign',

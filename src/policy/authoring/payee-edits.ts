@@ -114,6 +114,14 @@ interface ListEntry extends Omit<NewPayee, 'list'> {
 const itemOf = ({ address, name, notBefore, first }: ListEntry): ListItem =>
   (name ?? notBefore ?? first) === undefined ? address : { address, name, notBefore, first };
 
+function checkName(name: string | undefined): void {
+  if (name?.startsWith('@'))
+    throw refusal(
+      `in rules and budgets, ${show(name)} would mean a list`,
+      'choose a name that does not begin with @',
+    );
+}
+
 const WEEK_MILLIS = 7 * 24 * 3_600_000;
 
 const timeText = (millis: number): string =>
@@ -176,6 +184,7 @@ class EditedLists {
   }
 
   add({ address, name, list: named, notBefore }: NewPayee): MpcError | undefined {
+    checkName(name);
     checkAddress(address);
     const list =
       named === undefined && this.#payeeLists.length === 1
@@ -185,7 +194,7 @@ class EditedLists {
     if (listed !== undefined) {
       const error = refusal(
         `${address} is in the list ${list} already`,
-        'for another name, use `ecdsa-mpc approvals rename-payee`; for another hold, remove the recipient first',
+        'for another name, use `ecdsa-mpc approvals rename-payee`; for a cap, `add-budget --to`; for another hold, remove the recipient first',
       );
       if (name !== undefined && !this.#withName(name).includes(listed)) throw error;
       return error;
@@ -245,6 +254,7 @@ class EditedLists {
 
   /** Renames all addresses that have the payee's name, because rules and budgets mean them all by it. */
   rename({ payee, name }: NewName): MpcError | undefined {
+    checkName(name);
     const found = this.#named(payee);
     if (found.length === 0)
       throw refusal(

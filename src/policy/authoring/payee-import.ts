@@ -101,11 +101,12 @@ export function importOf(
     const known = policy.names.get(old)?.name;
     const name = edits.map((each) => ('name' in each ? each.name : undefined)).find(Boolean) ?? known;
     const wanted = newCapOf(policy, name ?? address, cap);
-    const symbols = assetsNamed(policy, wanted.symbols, wanted.chains).map(({ asset }) => asset);
+    const assets = assetsNamed(policy, wanted.symbols, wanted.chains);
     const present = policy.budgets.find(
-      ({ to }) => to?.length === 1 && (to[0] === known || normalizedAddress(to[0]!) === old),
+      ({ to, key: keys }) =>
+        keys === undefined && to?.length === 1 && (to[0] === known || normalizedAddress(to[0]!) === old),
     );
-    return present === undefined ? wanted : changedCap(present, symbols, cap);
+    return present === undefined ? wanted : changedCap(present, assets, cap);
   };
 
   const result = { edits: [] as PayeeEdit[], unchanged: 0, problems: [] as string[] };
@@ -133,17 +134,20 @@ export function importOf(
 /** Returns the edit that gives a cap the limits of a row, if it has others. An empty cell changes nothing. */
 function changedCap(
   present: Budget,
-  symbols: readonly string[],
+  wanted: Budget['assets'],
   { perDay, perMonth }: Cap,
 ): CapEdit | undefined {
   const { name, assets } = present;
-  if (new Set(symbols).symmetricDifference(new Set(assets.map(({ asset }) => asset))).size > 0)
+  const idsOf = (some: Budget['assets']): Set<string> =>
+    new Set(some.map(({ chain, asset }) => `${chain} ${asset}`));
+  const hasOther = assets.some(({ asset }) => wanted.every((each) => each.asset !== asset));
+  if (hasOther || !idsOf(wanted).isSubsetOf(idsOf(assets)))
     throw refusal(
-      `the budget ${titled(name)} is a cap in ${unitOfBudget(present)}`,
-      'give these assets, or remove it first',
+      `the budget ${titled(name)} is a cap in ${unitOfBudget(present)}${hasOther ? '' : ', for fewer assets or chains'}`,
+      'give its assets, change it by itself, or remove it first',
     );
-  const isKept = (wanted: string | undefined, limit: string | undefined): boolean =>
-    wanted === undefined || (limit !== undefined && unitsOf(limit) === unitsOf(wanted));
+  const isKept = (given: string | undefined, limit: string | undefined): boolean =>
+    given === undefined || (limit !== undefined && unitsOf(limit) === unitsOf(given));
   if (isKept(perDay, present.perDay) && isKept(perMonth, present.perMonth)) return undefined;
   return { edit: 'change-budget', name, perDay, perMonth };
 }

@@ -35,10 +35,13 @@ export const unitOfBudget = ({ assets }: Budget): string =>
  */
 export const coversRecipient = (
   { to: wanted }: Budget,
-  { to }: Outflow,
+  { to, lists: listed }: Outflow,
   { lists }: ApprovalPolicy,
 ): boolean =>
-  wanted === undefined || to === undefined || to.some((each) => allows(wanted, each, lists, asAddress));
+  wanted === undefined ||
+  to === undefined ||
+  wanted.some((each) => listed?.includes(each)) ||
+  to.some((each) => allows(wanted, each, lists, asAddress));
 
 /** `names` are the id and the names of one key. */
 export const coversKey = ({ key }: Budget, names: readonly (string | undefined)[]): boolean =>

@@ -428,7 +428,7 @@ function judgeApprovers(rule: Rule, asked: EvaluationCase): RuleEvaluation {
   const names = guardedNames(asked.policy, rule, asked.request.names);
   if (names.length === 0) return own;
   const refusal = renamingRefusal(asked.policy, rule, asked.request);
-  if (refusal !== undefined) return { state: 'refuses', reasons: [refusal], people: [] };
+  if (refusal !== undefined) return refusing({ failures: [{ field: 'key', reason: refusal }], distance: 0 });
   const change: EvaluationCase = {
     ...asked,
     request: { ...asked.request, operation: 'approvals', names: [] },

@@ -9,11 +9,16 @@ import { coinOf } from '../content/ethereum/assets.js';
 import type { DecodedFields } from '../content/message-type.js';
 import { hasCoin, partsOf, type RuleMessage } from '../parts.js';
 import type { ApprovalPolicy } from '../policy.js';
+import { allows, asAddress } from '../rules/comparisons.js';
 import { assetIdOf } from './spend-entries.js';
 
 const outflowSchema = z.strictObject({
-  /** The normalised recipients, and the first addresses of their payees. Missing if they are not decoded. */
+  /** The normalised recipients. Missing if they are not decoded. */
   to: z.array(z.string()).optional(),
+  /** The first addresses of their payees, by which these are found after a change of address. */
+  payees: z.array(z.string()).optional(),
+  /** The `@lists` that had a recipient. A list's budget must not get money back when a payee leaves it. */
+  lists: z.array(z.string()).optional(),
   chain: z.union([z.number(), z.literal('solana')]).optional(),
   /** The asset's id (see `assetIdOf`), or its symbol if the message names no chain. */
   asset: z.string().optional(),
@@ -42,15 +47,26 @@ function assetOf(policy: ApprovalPolicy, facts: DecodedFields): string | undefin
   return isListed ? assetIdOf(policy, { chain, asset }, 'budget') : undefined;
 }
 
+/** The addresses that payees have left. Whoever has such an address now is another payee. */
+const firstsIn = memoized(
+  ({ names }: ApprovalPolicy) => new Set(names.values().flatMap(({ first }) => (first ? [first] : []))),
+);
+
+/** Returns a condition for each list. They are kept, because `allows` caches by condition. */
+const listsIn = memoized(({ lists }: ApprovalPolicy) => Array.from(lists.keys(), (name) => [`@${name}`]));
+
 function outflowOf(policy: ApprovalPolicy, facts: DecodedFields): Outflow | undefined {
   const { chain, amount, value, contract } = facts;
   const asset = assetOf(policy, facts);
   if (asset === undefined && !hasCoin(facts)) return undefined;
-  const to = facts.to?.concat(contract ?? []).flatMap((each) => {
-    const address = normalizedAddress(each) ?? each;
-    return [address].concat(policy.names.get(address)?.first ?? []);
-  });
-  return { to, chain, asset, amount, value };
+  const to = facts.to?.concat(contract ?? []).map((each) => normalizedAddress(each) ?? each);
+  const payees = to?.flatMap(
+    (each) => policy.names.get(each)?.first ?? (firstsIn(policy).has(each) ? [] : each),
+  );
+  const lists = listsIn(policy).flatMap((list) =>
+    to?.some((each) => allows(list, each, policy.lists, asAddress)) ? list : [],
+  );
+  return { to, payees, lists, chain, asset, amount, value };
 }
 
 /** A request is evaluated many times. */

@@ -6,14 +6,15 @@ import { assetIdOf } from './spend-entries.js';
 
 const totalsOf = ({ name, totals = name }: Rule): string => totals;
 
-/** Returns the rules of `policy` whose totals `other` does not keep. */
-function withOwnTotals(policy: ApprovalPolicy, other: ApprovalPolicy): Rule[] {
-  const kept = new Set(other.rules.filter(hasLimit).map(totalsOf));
-  return policy.rules.filter((rule) => hasLimit(rule) && !kept.has(totalsOf(rule)));
-}
-
 const subjectOf = (policy: ApprovalPolicy, rule: Rule): string =>
   assetIdOf(policy, rule, rule.asset === undefined ? 'fee' : 'amount');
+
+/** Returns the rules of `policy` whose totals `other` does not keep. Totals are kept by name and asset. */
+function withOwnTotals(policy: ApprovalPolicy, other: ApprovalPolicy): Rule[] {
+  const idOf = (owner: ApprovalPolicy, rule: Rule): string => `${subjectOf(owner, rule)} ${totalsOf(rule)}`;
+  const kept = new Set(other.rules.filter(hasLimit).map((rule) => idOf(other, rule)));
+  return policy.rules.filter((rule) => hasLimit(rule) && !kept.has(idOf(policy, rule)));
+}
 
 /**
  * Throws `CONFIG` if `after` drops the totals of a rule, and begins others for the same asset. A renaming can

@@ -26,7 +26,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a token on another chain escapes the budgets',
     file: 'policy/authoring/edits',
-    edits: [['asset.toUpperCase() === symbol.toUpperCase()', 'false']],
+    edits: [['asset.toUpperCase() === added.asset.toUpperCase()', 'false']],
     test: 'policy/authoring/payee-edits',
     named: 'joins the budgets',
   },
@@ -68,14 +68,14 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a recount forgets the former addresses of a payee',
     file: 'signer/approvals/spending/recount',
-    edits: [['[one, ...successorsOf(one)]', '[one]']],
+    edits: [['each.to.flatMap(successorsOf)', '[]']],
     test: 'signer/approvals/meters',
     named: 'counts what was paid before',
   },
   {
     name: 'an outflow lacks the first address of its payee',
     file: 'policy/spending/outflows',
-    edits: [['policy.names.get(address)?.first ?? []', '[]']],
+    edits: [['policy.names.get(each)?.first ??', '']],
     test: 'treasury/payments/budgets',
     named: 'keeps its meter and its invoices',
   },
@@ -85,6 +85,27 @@ export const mutants: readonly Mutant[] = [
     edits: [['lineageOf(address).slice(1)', '[]']],
     test: 'treasury/payments/budgets',
     named: 'keeps its meter and its invoices',
+  },
+  {
+    name: "a list's budget gets money back when a payee leaves",
+    file: 'policy/rules/budgets',
+    edits: [['listed?.includes(each)', 'false']],
+    test: 'signer/approvals/meters',
+    named: 'leaves the list',
+  },
+  {
+    name: 'a payee is charged for another that has had its name',
+    file: 'signer/daemon/limits/meter-scope',
+    edits: [['listed < 0', 'true']],
+    test: 'treasury/payments/budgets',
+    named: 'stay apart',
+  },
+  {
+    name: 'a payee is charged for another that has its first address',
+    file: 'policy/spending/outflows',
+    edits: [['firstsIn(policy).has(each)', 'false']],
+    test: 'treasury/payments/budgets',
+    named: 'stay apart',
   },
   {
     name: 'a new name and address together lose the invoices',

@@ -369,6 +369,25 @@ test('a token on another chain joins the budgets that count its symbol, and leav
   assert.doesNotMatch([...warningsOf(after)].join('\n'), /does not count USDC/);
 });
 
+test('a coin on another chain joins the budgets that count it with its first payment rule', () => {
+  const ether = { ...CAP, assets: [{ chain: 1, asset: 'ETH' }] };
+  const rule = { chain: 8453, asset: 'ETH', perDay: '1', approvals: 0 };
+  const after = edited(policyOf({ budgets: [ether] }), { edit: 'add-payment-rule', ...rule });
+  assert.deepEqual(
+    after.budgets[0]!.assets.map(({ chain }) => chain),
+    [1, 8453],
+  );
+  const lacking = (...budgets: object[]): boolean =>
+    [...warningsOf(policyOf({ ...fileOf(after), budgets }))].some((each) =>
+      /"Acme" does not count ETH on Base/.test(each),
+    );
+  const onBase = { ...CAP, name: 'Base', assets: [{ chain: 8453, asset: 'ETH' }] };
+  assert.deepEqual(
+    [lacking(ether), lacking(ether, onBase), lacking(ether, { ...onBase, to: undefined })],
+    [true, false, true],
+  );
+});
+
 const RENAME = { edit: 'rename-payee', payee: 'Acme Ltd', name: 'Äcme plc' } as const;
 const OWN_CAP = { ...CAP, name: 'Cap of Acme Ltd' };
 
@@ -391,6 +410,7 @@ test('a new name replaces the old one everywhere, and the cap keeps its totals',
   );
   assert.deepEqual(changeWarnings(before, after, {}), []);
   assert.throws(() => edited(before, { ...RENAME, name: 'HOSTING' }), /"Hosting" is the name of/);
+  assert.throws(() => edited(before, { ...RENAME, name: '@payees' }), /would mean a list/);
   assert.throws(() => edited(before, { ...RENAME, payee: 'Nobody' }), /there is no payee/);
   const byAddress = [{ ...RENAME, payee: OLD, name: 'Third' }];
   assert.throws(
@@ -424,11 +444,12 @@ test('a new name hides neither a new address nor its hold, and approvers see a c
 
 test('an import adds payees with their caps, changes caps, and renames only if it may', () => {
   const before = policyOf({ budgets: [OWN_CAP] });
-  const imported = (options: ImportOptions, ...lines: string[]) => {
+  const importedInto = (policy: ApprovalPolicy, options: ImportOptions, ...lines: string[]) => {
     const file = readPayeeFile(Buffer.from(['name;address;asset;cap per month', ...lines].join('\n')), 'it');
-    const { problems, ...found } = importOf(before, file.rows, options);
+    const { problems, ...found } = importOf(policy, file.rows, options);
     return { ...found, problems: [...file.problems, ...problems] };
   };
+  const imported = importedInto.bind(undefined, before);
   const many = Array.from({ length: 60 }, (_, at) => `Payee ${at};${addressOf(10 + at)};USDC;${at + 1}`);
   const { edits, problems } = imported(
     { rename: true },
@@ -442,6 +463,15 @@ test('an import adds payees with their caps, changes caps, and renames only if i
     [caps.length, caps[0], caps.at(-1)],
     [61, 'Cap of Acme plc: Acme plc 6000', 'Cap of Payee 59: Payee 59 60'],
   );
+  const capped = edited(before, ...edits);
+  const raised = edited(capped, ...importedInto(capped, {}, ...many.map((line) => `${line}0`)).edits);
+  assert.equal(raised.budgets.at(-1)!.perMonth, '600');
+  const row = `Acme Ltd;${OLD};USDC;9000`;
+  const ofOneKey = policyOf({ budgets: [{ ...CAP, key: 'petty' }] });
+  assert.equal(importedInto(ofOneKey, {}, row).edits[0]!.edit, 'add-budget');
+  const token = { chain: 8453, address: addressOf(9), symbol: 'USDC', decimals: 6 };
+  const ofOneChain = policyOf({ budgets: [CAP], tokens: [...before.tokens, token] });
+  assert.match(importedInto(ofOneChain, {}, row).problems.join(), /for fewer assets or chains/);
   assert.equal(imported({}, `Acme Ltd;${OLD};USDC;5000`).unchanged, 1);
   for (const [problem, ...lines] of [
     [/let the import rename/, `Acme plc;${OLD};;`],

@@ -68,11 +68,12 @@ test('gaining or losing a name that a rule mentions also needs the approvers for
 test('a key cannot give up a name by which alone a rule or budget knows it', () => {
   const all = ['ann@alice', 'bea@bob'];
   for (const to of ['other', null]) {
-    const { decision, verdicts } = judged([side('terms'), BY_NAME, CHANGES], 'treasury', to, ...all);
+    const { decision, verdicts, nearest } = judged([side('terms'), BY_NAME, CHANGES], 'treasury', to, ...all);
     assert.deepEqual(
       [decision, verdicts[0]?.reasons],
       ['rejected', ['"treasury" names the key treasury: first add the new name to its field key']],
     );
+    assert.equal(nearest[0]?.failures[0]?.field, 'key');
   }
   const both = { ...BY_NAME, key: ['treasury', 'other'] };
   assert.equal(judged([side('terms'), both, CHANGES], 'treasury', 'other', ...all).decision, 'approved');

@@ -65,7 +65,7 @@ class Signer {
   }
 
   install(policy: ApprovalPolicy, known: Partial<MeterScope> = {}): void {
-    this.#scope = { policy, keyNames: new Map(), successorsOf: () => [], ...known };
+    this.#scope = { policy, keyNames: new Map(), successorsOf: () => [], movesOf: () => [], ...known };
     this.#meters.follow(this.#scope);
   }
 
@@ -132,6 +132,17 @@ test('a budget counts what was paid before it got its name, payees, chains, keys
   assert.equal(signer.meter(), '3');
   signer.install(budgeted({ to: MILL }), { successorsOf: (address) => (address === ACME ? [MILL] : []) });
   assert.equal(signer.meter(), '3');
+});
+
+test("a list's budget keeps what a payee was paid before it leaves the list", () => {
+  const withStaff = (...staff: string[]) =>
+    budgeted({ to: '@staff' }, { lists: { ...policyFile().lists, staff } });
+  const signer = new Signer(withStaff(ACME, MILL));
+  signer.pay('1');
+  signer.install(withStaff(MILL));
+  signer.pay('2');
+  signer.pay('4', { to: MILL });
+  assert.equal(signer.meter(), '5');
 });
 
 test('transactions that replace each other count once, also across an edit', () => {

@@ -201,3 +201,42 @@ test('a payee keeps its meter and its invoices through new names and addresses',
   withPayee({ address: fourth, first: ACME }, fourth);
   await expect('0.2');
 });
+
+test("payees stay apart if one gets the other's former name or address", async () => {
+  const [second, third] = [41, 42].map((byte) => `0x${String(byte).repeat(20)}`) as [string, string];
+  const cluster = await PayingDaemons.start(shared, { policy: paymentsPolicy(RULES) });
+  const { policyApprovals } = cluster.daemons.at('alice').context;
+  const edit = (...edits: Edit[]): void =>
+    install(cluster, applyEdits(policyApprovals.file.policy!, edits, new Date()).text);
+  const pay = async (amount: string, to: string): Promise<void> => {
+    await cluster.pay('alice', amount, amount, { to });
+    await cluster.reaches('alice', amount, 'paid');
+  };
+  await pay('0.01', ACME);
+  edit({ edit: 'rename-payee', payee: ACME, name: 'First' });
+  edit({ edit: 'add-payee', address: second, name: 'Acme Ltd' });
+  await pay('0.02', second);
+  edit({ edit: 'replace-payee', payee: 'Acme Ltd', address: third });
+  edit({ edit: 'add-payee', address: second, name: 'Last' });
+  await pay('0.04', third);
+  await pay('0.08', second);
+  const names = ['First', 'Acme Ltd', 'Last'];
+  edit(
+    ...names.map(
+      (name): Edit => ({
+        edit: 'add-budget',
+        name,
+        to: [name],
+        symbols: ['ETH'],
+        chains: [1],
+        perMonth: '9',
+      }),
+    ),
+  );
+  await cluster.pass(1_000);
+  // The last payee's address has also received the 0.02.
+  assert.deepEqual(
+    names.map((name) => policyApprovals.spent(name, 'budget', 'month')),
+    ['0.01', '0.06', '0.1'],
+  );
+});

@@ -2,7 +2,6 @@
 
 import { groupBy } from '../../../core/collections.js';
 import { memoized } from '../../../core/memoized.js';
-import type { Token } from '../../content/catalog.js';
 import { chainText, coinOf } from '../../content/ethereum/assets.js';
 import type { RiskFlag } from '../../content/risk-flags.js';
 import { seenAs } from '../../lists.js';
@@ -52,13 +51,19 @@ function* recipientWarnings({ to, assets }: Budget, policy: ApprovalPolicy): Gen
     yield `does not count ${joinedAbridged(missed.map(titled))}, which looks like its payee: spell the names alike`;
 }
 
-/** A token that is listed by hand does not get into the budgets by itself. */
-function* chainWarnings({ assets }: Budget, policy: ApprovalPolicy): Generator<string> {
-  const isCounted = ({ chain, symbol }: Token): boolean =>
-    policy.budgets.some((each) => each.assets.some((one) => one.chain === chain && one.asset === symbol));
-  for (const token of policy.tokens)
-    if (assets.some(({ asset }) => asset === token.symbol) && !isCounted(token))
-      yield `does not count ${word(token.symbol)} on ${chainText(token.chain, policy)}, and no other budget does: add it to assets`;
+/** A token, or a rule for a coin, that is written by hand does not get into the budgets by itself. */
+function* chainWarnings({ assets, to, key }: Budget, policy: ApprovalPolicy): Generator<string> {
+  const alike = policy.budgets.filter((each) => String([each.to, each.key]) === String([to, key]));
+  const payable = [...policy.tokens.map(({ chain, symbol }) => ({ chain, asset: symbol })), ...policy.rules];
+  const missed = payable.flatMap(({ chain, asset }) =>
+    chain !== undefined &&
+    assets.some((each) => each.asset === asset) &&
+    !alike.some((each) => each.assets.some((one) => one.chain === chain && one.asset === asset))
+      ? `${word(asset!)} on ${chainText(chain, policy)}`
+      : [],
+  );
+  if (missed.length > 0)
+    yield `does not count ${joinedAbridged([...new Set(missed)])}: add that to its assets`;
 }
 
 type Asset = Budget['assets'][number];

@@ -20,22 +20,28 @@ export interface MeterScope {
   readonly keyNames: ReadonlyMap<string, string>;
   /** Returns the listed addresses whose payees have had this address before. */
   readonly successorsOf: (address: string) => readonly string[];
+  /** Returns the present addresses of the payee that began with this one. */
+  readonly movesOf: (first: string) => readonly string[];
 }
 
 /** Returns a function that says what a message adds to the budgets. An unknown amount adds nothing. */
-export function entriesUnder({ policy, keyNames, successorsOf }: MeterScope): (paid: Paid) => SpendEntry[] {
+export function entriesUnder(scope: MeterScope): (paid: Paid) => SpendEntry[] {
+  const { policy, keyNames, successorsOf, movesOf } = scope;
   // Most budgets are the cap of one payee, so few of them need to look at a payment.
   const covering = new Map<string, readonly Budget[]>();
   return ({ key, keyName, quorum, time, purses: signed }) => {
     const purses = signed.map((purse) =>
-      purse.map((each) => ({ ...each, to: each.to?.flatMap((one) => [one, ...successorsOf(one)]) })),
+      purse.map((each) => ({
+        ...each,
+        to: each.to?.concat(each.to.flatMap(successorsOf), each.payees?.flatMap(movesOf) ?? []),
+      })),
     );
     const outflows = purses.flat();
     const covers = (budget: Budget): boolean =>
       coversKey(budget, [key, keyName, keyNames.get(key)]) &&
       outflows.some((each) => coversRecipient(budget, each, policy));
     const budgets = covering.getOrInsertComputed(
-      JSON.stringify([key, keyName, outflows.map(({ to }) => to)]),
+      JSON.stringify([key, keyName, outflows.map(({ to, lists }) => [to, lists])]),
       () => policy.budgets.filter(covers),
     );
     return budgets.flatMap((budget) =>

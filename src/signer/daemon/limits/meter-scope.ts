@@ -19,11 +19,22 @@ export function meterScopeOf(
   for (const name of new Set(policy.budgets.flatMap(({ key = [] }) => key)))
     for (const { keyId, terms } of unlessFileFails(() => store.find(name)) ?? [])
       if (terms.name === name) keyNames.set(toHex(keyId), name);
-  const successors = once(() => {
-    const all = new Map<string, string[]>();
-    for (const [address, { first = [] }] of policy.names)
-      for (const old of lineageOf(address).slice(1).concat(first)) all.getOrInsert(old, []).push(address);
-    return all;
+  /** Inverts `formerOf`, when it is first needed. */
+  const byFormer = (formerOf: (address: string) => readonly string[]): MeterScope['movesOf'] => {
+    const all = once(() => {
+      const found = new Map<string, string[]>();
+      for (const address of policy.names.keys())
+        for (const old of formerOf(address)) found.getOrInsert(old, []).push(address);
+      return found;
+    });
+    return (old) => all().get(old) ?? [];
+  };
+  // A former address that is listed belongs to another payee, and so do those before it.
+  const successorsOf = byFormer((address) => {
+    const former = lineageOf(address).slice(1);
+    const listed = former.findIndex((each) => policy.names.has(each));
+    return listed < 0 ? former : former.slice(0, listed);
   });
-  return { policy, keyNames, successorsOf: (address) => successors().get(address) ?? [] };
+  const movesOf = byFormer((address) => [policy.names.get(address)!.first ?? []].flat());
+  return { policy, keyNames, successorsOf, movesOf };
 }

@@ -134,6 +134,8 @@ test('a policy that renames a limited rule is refused, unless it says whose tota
       assert.throws(() => approvals.install(next(rule, previous)), refusal);
   }
   for (const rule of [{ totals: 'daily' }, { totals: 'new' }, { chain: 10 }]) approvals.checkNext(next(rule));
+  const namesake = JSON.parse(policyWith({ ...daily, name: 'new' }, { ...daily, chain: 10 }, CHANGES));
+  assert.throws(() => approvals.checkNext(JSON.stringify({ ...namesake, previous: first.hash })), refusal);
   approvals.install(next({ totals: 'new' }));
   // Neither the earlier policy nor a later one of the other parties can be edited.
   approvals.install(first.text);

@@ -215,7 +215,10 @@ export const ownCapOf = (
   { caps }: PayeeView,
   { budgets }: PayeesView,
 ): PayeesView['budgets'][0] | undefined =>
-  budgets.find(({ exactName, fields }) => caps.includes(exactName) && fields.to?.length === 1);
+  budgets.find(
+    ({ exactName, fields }) =>
+      caps.includes(exactName) && fields.to?.length === 1 && fields.key === undefined,
+  );
 
 export function setCap(payee: PayeeView, pageContext: PageContext, view: PayeesView): Promise<void> {
   const cap = ownCapOf(payee, view);
