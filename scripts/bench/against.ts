@@ -21,7 +21,7 @@ import { Daemons, type Setting } from './daemons.js';
 import { LIMITED, prepareLimited, WORKLOADS } from './everyday.js';
 import { compareLibrary } from './library.js';
 import { QUICK, ROOT, rounded } from './measure.js';
-import { comparePayments } from './payments.js';
+import { comparePayees, comparePayments } from './payments.js';
 import { compareRefresh } from './refresh-all.js';
 import { type AtOnce, type Both, inTurns, Samples } from './samples.js';
 import { FAR, loadAt, policyOf, SINGLES, STEADY_MILLIS, TURNS, WALLET, warmUp } from './service.js';
@@ -295,6 +295,7 @@ const COMPARISONS: Comparisons = {
   everyday: compareEveryday,
   limits: compareLimited,
   payments: comparePayments,
+  payees: comparePayees,
 };
 
 const [ref, ...named] = process.argv.slice(2);

@@ -11,7 +11,7 @@ import { MAX_POOL_SIZE } from '#src/signer/daemon/presignatures/demand.js';
 import { CONSOLES, PEOPLE } from '#test/support/approvals/approvals.js';
 import { manyPayees, payeeAt } from '#test/support/approvals/many-payees.js';
 import { StandInNode } from '#test/support/network/stand-in-node.js';
-import { Daemons, type HttpsClient } from './daemons.js';
+import { Daemons, type HttpsClient, type Setting } from './daemons.js';
 import { LIMITED, PAYEE, unsignedPayment } from './everyday.js';
 import { measureKeptIds } from './kept-ids.js';
 import { bytesIn, duration, middle, printTable, QUICK, type Row, rounded } from './measure.js';
@@ -106,59 +106,73 @@ async function measureCpu(): Promise<void> {
   printTable('Payments', heading, rows);
 }
 
-/** Compares the CPU time of payments with that of an earlier version. The two take turns. */
-export async function comparePayments(roots: Both<string>): Promise<void> {
-  using earlierNode = await StandInNode.start();
-  using presentNode = await StandInNode.start();
-  const setting = { ...LIMITED, presignatures: MAX_POOL_SIZE.ot };
-  await using earlier = await Daemons.start({ ...setting, nodes: [earlierNode.address] }, roots[0]);
-  await using present = await Daemons.start({ ...setting, nodes: [presentNode.address] }, roots[1]);
-  const measurerOf = async (daemons: Daemons, node: StandInNode) => {
-    await daemons.keygen(WALLET.curve, ['ethereum']);
-    const way = waysOf(await daemons.clientOverHttps()).at(-1)!;
-    return async (atATime: number): Promise<number> => (await costOf(daemons, node, way, atATime)).cpu;
-  };
-  const both = [await measurerOf(earlier, earlierNode), await measurerOf(present, presentNode)] as const;
-  const samples = new Samples();
-  for (const atATime of [loadAt(), 1])
-    for (let turn = -1; turn < TURNS; turn += 1) {
-      const cpus = await inTurns(turn, (which) => both[which](atATime));
-      if (turn >= 0) samples.add(`1 ETH, ${atATime} at a time`, cpus);
-    }
-  samples.print('CPU of a payment, until it is paid: a ratio below 1 is a gain');
+/** A cluster, with the call that it is measured by. */
+interface Contestant {
+  readonly setting: Setting;
+  readonly root?: string;
+  readonly wayOf: (client: HttpsClient) => Way;
 }
 
-/** Starts a cluster whose rule pays a list of `count` payees, each with a hold that has ended. */
-function startWithPayees(count: number, { address }: StandInNode): Promise<Daemons> {
+const plainAt = (root: string): Contestant => ({
+  setting: LIMITED,
+  root,
+  wayOf: (client) => waysOf(client).at(-1)!,
+});
+
+/** A cluster whose rule pays a list of `count` payees, each with a hold that has ended. */
+function withPayees(count: number): Contestant {
   const policy = { ...JSON.parse(LIMITED.policy!), lists: { payees: manyPayees(count) } };
   policy.rules[1].to = '@payees';
-  const presignatures = MAX_POOL_SIZE.ot;
-  return Daemons.start({ ...LIMITED, policy: JSON.stringify(policy), presignatures, nodes: [address] });
+  // Each cluster pays 100 payees from all over its list, so that only the length of the list differs.
+  const names = Array.from({ length: 100 }, (_, at) => payeeAt((at * count) / 100).name);
+  let sent = 0;
+  return {
+    setting: { ...LIMITED, policy: JSON.stringify(policy) },
+    wayOf: ({ key }) => ({
+      name: 'by name',
+      send: () => key.pay({ id: randomUUID(), amount: '0.1', asset: 'ETH', to: names[sent++ % 100]! }),
+    }),
+  };
 }
 
-/** Compares the CPU time of a payment with 100 listed payees and with 5,000. The two clusters take turns. */
-export async function benchPayees(): Promise<void> {
-  using shortNode = await StandInNode.start();
-  using longNode = await StandInNode.start();
-  await using short = await startWithPayees(100, shortNode);
-  await using long = await startWithPayees(5_000, longNode);
-  const measurerOf = async (daemons: Daemons, node: StandInNode, count: number) => {
+/** Measures the CPU time of a payment in two clusters, which take turns. */
+async function contest(contestants: Both<Contestant>): Promise<Samples> {
+  await using running = new AsyncDisposableStack();
+  const costs: ((atATime: number) => Promise<Cost>)[] = [];
+  for (const { setting, root, wayOf } of contestants) {
+    const node = running.use(await StandInNode.start());
+    const presignatures = MAX_POOL_SIZE.ot;
+    const daemons = running.use(
+      await Daemons.start({ ...setting, presignatures, nodes: [node.address] }, root),
+    );
     await daemons.keygen(WALLET.curve, ['ethereum']);
-    const { key } = await daemons.clientOverHttps();
-    // Each cluster pays 100 payees from all over its list, so that only the length of the list differs.
-    const names = Array.from({ length: 100 }, (_, at) => payeeAt((at * count) / 100).name);
-    let sent = 0;
-    const send = () => key.pay({ id: randomUUID(), amount: '0.1', asset: 'ETH', to: names[sent++ % 100]! });
-    return async (atATime: number): Promise<number> =>
-      (await costOf(daemons, node, { name: 'by name', send }, atATime)).cpu;
-  };
-  const both = [await measurerOf(short, shortNode, 100), await measurerOf(long, longNode, 5_000)] as const;
+    const way = wayOf(await daemons.clientOverHttps());
+    costs.push((atATime) => costOf(daemons, node, way, atATime));
+  }
   const samples = new Samples();
   for (const atATime of [loadAt(), 1])
     for (let turn = atATime === 1 ? -1 : -WARM_UP_TURNS; turn < TURNS; turn += 1) {
-      const cpus = await inTurns(turn, (which) => both[which](atATime));
-      if (turn >= 0) samples.add(`0.1 ETH, ${atATime} at a time`, cpus);
+      const cpus = await inTurns(turn, async (which) => (await costs[which]!(atATime)).cpu);
+      if (turn >= 0) samples.add(`${atATime} at a time`, cpus);
     }
+  return samples;
+}
+
+export async function comparePayments([earlier, present]: Both<string>): Promise<void> {
+  const samples = await contest([plainAt(earlier), plainAt(present)]);
+  samples.print('CPU of a payment of 1 ETH, until it is paid: a ratio below 1 is a gain');
+}
+
+export async function comparePayees([earlier, present]: Both<string>): Promise<void> {
+  const samples = await contest([
+    { ...withPayees(5_000), root: earlier },
+    { ...withPayees(5_000), root: present },
+  ]);
+  samples.print('CPU of a payment to one of 5,000 payees, until it is paid: a ratio below 1 is a gain');
+}
+
+export async function benchPayees(): Promise<void> {
+  const samples = await contest([withPayees(100), withPayees(5_000)]);
   samples.print('CPU of a payment by name, until it is paid', duration, ['100 payees', '5,000 payees']);
 }
 
