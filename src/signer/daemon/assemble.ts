@@ -229,7 +229,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     rowStates: new RowStates({ self, audit, rows, clock, journal: parts.journal }, (payment) =>
       daemon.extension.claims.store.get(nameOf(payment)),
     ),
-    keyUses: new KeyUses(parts.journal, clock),
+    keyUses: new KeyUses(parts.journal),
     compute: peers.compute,
     isUp,
     reconnectingMillis: peers.reconnectingMillis,

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { closingOf } from '#src/signer/daemon/extension/claim.js';
+import { KeyUses } from '#src/signer/daemon/history/key-uses.js';
 import { entryOf } from '#src/signer/daemon/requests/durable/catalogue.js';
 import { migrateJournal } from '#src/signer/migrations/migrate.js';
 import { growingFolderOnDisk } from '#src/signer/storage/files/growing-folder.js';
@@ -25,8 +26,10 @@ after(() => rmSync(scratch, { recursive: true, force: true }));
 /** No row of a fixture expires by this clock. */
 const clock = { now: () => new Date(0), millis: () => 0, after: () => ({ [Symbol.dispose]() {} }) };
 
-const countsOf = (journal: Journal): [string, number][] =>
-  Object.keys(JOURNAL_TABLES).map((name) => [name, rawTable(journal, name).keys().length]);
+const countsOf = (journal: Journal): Record<string, number> =>
+  Object.fromEntries(
+    Object.keys(JOURNAL_TABLES).map((name) => [name, rawTable(journal, name).keys().length]),
+  );
 
 async function converted(release: string, party: string, change?: (state: string) => void): Promise<Journal> {
   const state = mkdtempSync(join(scratch, 'state-'));
@@ -39,7 +42,7 @@ async function converted(release: string, party: string, change?: (state: string
   });
   const counts = countsOf(journal);
   await migrateJournal(store, journal);
-  assert.deepEqual(countsOf(journal), counts);
+  assert.deepEqual(countsOf(journal), { ...counts, 'key uses since': Math.min(counts.claims!, 1) });
   return journal;
 }
 
@@ -66,6 +69,7 @@ for (const release of releases.filter((name) => name.startsWith('payments-')))
       .keys()
       .map((name) => claims.get(name)!.claim)
       .find(({ order }) => order.id === 'rejected')!;
+    assert.ok(new KeyUses(journal).since > rejected.order.since);
     assert.equal(closingOf(rejected.accepted!.binding)!.cause, 'rejected');
     const jobs = journal.table('payment jobs', jobSchema);
     assert.deepEqual(

@@ -3,10 +3,8 @@
  * any other account, a nonce that no payment explains shows that payment ids are lost.
  */
 import { z } from 'zod';
-import type { Clock } from '../../../core/clock.js';
 import { printId, type Sharing } from '../../../mpc/protocol/key-share.js';
 import type { MessageTypeName } from '../../../policy/content/content.js';
-import { unlessFileFails } from '../../storage/files/files.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 import { plainPathsField } from '../extension/claim-messages.js';
 import type { ValidRequest } from '../validate-request.js';
@@ -27,18 +25,16 @@ type KeyUse = z.output<typeof keyUseSchema>;
 const UNKNOWN: KeyUse = { isFromStart: false, plainPaths: [] };
 
 export class KeyUses {
-  /** When the records begin. Nothing is known of what was signed before. */
+  /** Payments from before this time were made by a version without these records. */
   readonly since: number;
   readonly #table: JournalTable<KeyUse>;
   /** Every signing asks, and must not read the disk for that. */
   readonly #read = new Map<string, KeyUse>();
   readonly #newKeys = new Set<string>();
 
-  constructor(journal: Pick<Journal, 'table'>, clock: Clock) {
+  constructor(journal: Pick<Journal, 'table'>) {
     this.#table = journal.table('key uses', keyUseSchema);
-    const start = journal.table('key uses since', z.number());
-    this.since = start.getIfIntact('') ?? clock.now().getTime();
-    if (!start.has('')) unlessFileFails(() => start.put('', this.since));
+    this.since = journal.table('key uses since', z.number()).getIfIntact('') ?? 0;
   }
 
   of(key: string): KeyUse {

@@ -10,7 +10,7 @@ const text = z.string().optional();
 const explainedSchema = z.looseObject({ reason: text, cause: text });
 
 const claimSchema = z.looseObject({
-  order: orderSchema,
+  order: orderSchema.extend({ since: z.number().optional() }),
   accepted: z
     .looseObject({
       binding: z.looseObject({ closed: text, cause: text, approvers: z.array(z.string()).optional() }),
@@ -30,16 +30,22 @@ type Progress = z.output<typeof progressSchema>;
 export const claimRowSchema = z.looseObject({ claim: claimSchema, progress: progressSchema.optional() });
 
 export function convertClaims(context: OrderContext & Pick<JournalContext, 'journal'>): void {
+  let latest = 0;
   convertRows(
     context.journal.table('claims', claimRowSchema),
-    (row) => ({
-      ...row,
-      claim: convertClaim(context, row.claim, row.progress),
-      ...(row.progress && { progress: convertProgress(row.progress) }),
-    }),
+    (row) => {
+      latest = Math.max(latest, row.claim.order.since ?? 0);
+      return {
+        ...row,
+        claim: convertClaim(context, row.claim, row.progress),
+        ...(row.progress && { progress: convertProgress(row.progress) }),
+      };
+    },
     // The expiry is also the version of a claim. With a new one, the ledger's archive copies the claim again.
     (until) => until + 1,
   );
+  // Earlier versions have not recorded which other transactions followed these payments. See key-uses.ts.
+  if (latest > 0) context.journal.table('key uses since', z.number()).put('', latest + 1);
 }
 
 function convertClaim(context: OrderContext, claim: Claim, { mined }: Progress = {}): Claim {
