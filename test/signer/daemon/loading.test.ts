@@ -22,7 +22,7 @@ const X509 = words('@peculiar/asn1-csr @peculiar/asn1-schema @peculiar/asn1-x509
 const HTTP = words('hono @hono/node-server jose');
 const METRICS = words('prom-client @opentelemetry/api bintrees tdigest');
 
-const SETTINGS = { approval: 'auto', presignatures: 0 };
+const SETTINGS = { approval: 'auto', approveAlso: ['unlisted-accounts'], presignatures: 0 };
 const makeFolder = clusterFolders();
 let daemons: DaemonProcesses;
 let installed: string;
