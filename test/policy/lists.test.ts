@@ -52,7 +52,7 @@ test('reports an invalid list item with its position', () => {
   assert.throws(() => read([{ ...named, address: '@all' }]), /\[0\]\.address "@all" is no address/);
   assert.throws(() => read([{ ...named, address: PAYEE.replace('A0', 'a0') }]), /has a wrong checksum/);
   assert.throws(() => read([{ ...named, label: 'x' }]), {
-    hint: /the fields here are address, name, notBefore$/,
+    hint: /the fields here are address, first, name, notBefore$/,
   });
   assert.throws(() => read([7]), /lists\.payees\[0\] is 7/);
   assert.throws(() => read(['']), /lists\.payees\[0\] is empty/);

@@ -49,11 +49,13 @@ function assetOf(policy: ApprovalPolicy, facts: DecodedFields): string | undefin
 
 /** The addresses that payees have left. Whoever has such an address now is another payee. */
 const firstsIn = memoized(
-  ({ names }: ApprovalPolicy) => new Set(names.values().flatMap(({ first }) => (first ? [first] : []))),
+  (names: ApprovalPolicy['names']) => new Set(names.values().flatMap(({ first }) => (first ? [first] : []))),
 );
 
 /** Returns a condition for each list. They are kept, because `allows` caches by condition. */
-const listsIn = memoized(({ lists }: ApprovalPolicy) => Array.from(lists.keys(), (name) => [`@${name}`]));
+const listsIn = memoized((lists: ApprovalPolicy['lists']) =>
+  Array.from(lists.keys(), (name) => [`@${name}`]),
+);
 
 function outflowOf(policy: ApprovalPolicy, facts: DecodedFields): Outflow | undefined {
   const { chain, amount, value, contract } = facts;
@@ -61,9 +63,9 @@ function outflowOf(policy: ApprovalPolicy, facts: DecodedFields): Outflow | unde
   if (asset === undefined && !hasCoin(facts)) return undefined;
   const to = facts.to?.concat(contract ?? []).map((each) => normalizedAddress(each) ?? each);
   const payees = to?.flatMap(
-    (each) => policy.names.get(each)?.first ?? (firstsIn(policy).has(each) ? [] : each),
+    (each) => policy.names.get(each)?.first ?? (firstsIn(policy.names).has(each) ? [] : each),
   );
-  const lists = listsIn(policy).flatMap((list) =>
+  const lists = listsIn(policy.lists).flatMap((list) =>
     to?.some((each) => allows(list, each, policy.lists, asAddress)) ? list : [],
   );
   return { to, payees, lists, chain, asset, amount, value };

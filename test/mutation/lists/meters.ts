@@ -103,7 +103,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a payee is charged for another that has its first address',
     file: 'policy/spending/outflows',
-    edits: [['firstsIn(policy).has(each)', 'false']],
+    edits: [['firstsIn(policy.names).has(each)', 'false']],
     test: 'treasury/payments/budgets',
     named: 'stay apart',
   },
