@@ -7,12 +7,12 @@ import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import { isForCoin, type ReplacedTotals } from '../parts.js';
 import type { ApprovalPolicy, Budget } from '../policy.js';
 import { limitsOf, type Period } from '../spending/limits.js';
-import { type Outflow, outflowsOf, type Purses } from '../spending/outflows.js';
 import { assetIdOf, type SpendCount } from '../spending/spend-entries.js';
 import { titled, word } from '../wording.js';
 import { allows, asAddress } from './comparisons.js';
 import type { ConditionContext } from './condition.js';
 import { periodText } from './limit-conditions.js';
+import { type Outflow, outflowsOf, type Purses } from './outflows.js';
 import type { ConditionFailure } from './refusals.js';
 
 type Asset = Budget['assets'][number];

@@ -74,7 +74,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'an outflow lacks the first address of its payee',
-    file: 'policy/spending/outflows',
+    file: 'policy/rules/outflows',
     edits: [['policy.names.get(each)?.first ??', '']],
     test: 'treasury/payments/budgets',
     named: 'keeps its meter and its invoices',
@@ -102,7 +102,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a payee is charged for another that has its first address',
-    file: 'policy/spending/outflows',
+    file: 'policy/rules/outflows',
     edits: [['firstsIn(policy.names).has(each)', 'false']],
     test: 'treasury/payments/budgets',
     named: 'stay apart',

@@ -6,7 +6,7 @@
  * joined into pages.
  */
 import { z } from 'zod';
-import { pursesSchema } from '../../../policy/spending/outflows.js';
+import { pursesSchema } from '../../../policy/rules/outflows.js';
 import { PERIOD_MILLIS } from '../../../policy/spending/spend-entries.js';
 import { unlessFileFails } from '../../storage/files/files.js';
 import type { JournalTable } from '../../storage/journal/journal.js';

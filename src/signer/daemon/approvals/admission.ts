@@ -4,8 +4,8 @@
 import { createHash } from 'node:crypto';
 import { memoized } from '../../../core/memoized.js';
 import type { ApprovalPolicy } from '../../../policy/policy.js';
+import { outflowsOf } from '../../../policy/rules/outflows.js';
 import type { PolicyEvaluation } from '../../../policy/rules/rules.js';
-import { outflowsOf } from '../../../policy/spending/outflows.js';
 import type { Paid } from '../../approvals/spending/outflow-log.js';
 import type { RequestSpendCount } from '../../approvals/spending/spend-plan.js';
 import type { CountedSpend } from '../../approvals/spending/spending.js';
