@@ -9,8 +9,8 @@ import { coinOf } from '../content/ethereum/assets.js';
 import type { DecodedFields } from '../content/message-type.js';
 import { hasCoin, partsOf, type RuleMessage } from '../parts.js';
 import type { ApprovalPolicy } from '../policy.js';
-import { allows, asAddress } from './comparisons.js';
 import { assetIdOf } from '../spending/spend-entries.js';
+import { allows, asAddress } from './comparisons.js';
 
 const outflowSchema = z.strictObject({
   /** The normalised recipients. Missing if they are not decoded. */
