@@ -45,7 +45,8 @@ test('parties with different policies name the difference, although one waits fo
   ];
   for (const { ended } of parties) {
     const { code, message } = errorOf(await ended);
-    assert.equal(code, 'DISAGREEMENT', message);
+    // Alice or bob may hear of the difference from the other, before charlie has connected.
+    assert.match(`${code} ${message}`, /^(DISAGREEMENT|PEER_ABORTED .* reports DISAGREEMENT)/);
     assert.match(message, /policy: /);
   }
 });
