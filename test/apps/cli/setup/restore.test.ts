@@ -6,6 +6,7 @@ import { cpSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { connect } from '#src/apps/sdk/connect.js';
+import { MpcError } from '#src/core/errors.js';
 import { freePort, HOST } from '../../../signer/network/node.js';
 import { Operator } from '../../../support/programs/operators.js';
 import {
@@ -18,6 +19,7 @@ import {
 } from '../../../support/programs/setup-scripts.js';
 import { NO_TERMINAL } from '../../../support/programs/terminal.js';
 import { temporaryFolder } from '../../../support/storage/stored-keys.js';
+import { until } from '../../../support/until.js';
 
 const { folder: root, remove } = temporaryFolder();
 const team: Operator[] = [];
@@ -58,7 +60,17 @@ test("a lost machine of 2 of 2 comes back from its peer's folder, and signs", {
     const ca = readFileSync(join(bob.folder, 'certs/rootCA.pem'), 'utf8');
     const service = await connect({ url: `https://${api}`, secret: `${id}.${secret}`, ca });
     const signing = async (): Promise<void> => {
-      const { der } = await (await service.key('treasury')).sign({ kind: 'text', message });
+      const key = await service.key('treasury');
+      let der: Uint8Array | undefined;
+      // `setup` has just restarted alice for her API, so she may not be connected to bob yet.
+      await until(async () => {
+        try {
+          ({ der } = await key.sign({ kind: 'text', message }));
+        } catch (error) {
+          if (!(error instanceof MpcError && error.code === 'UNREACHABLE')) throw error;
+        }
+        return der !== undefined;
+      }, 'the text is signed');
       assert.ok(verify('sha256', Buffer.from(message), createPublicKey(pem), der!));
     };
     await approvingAt(team, signing());
