@@ -82,6 +82,13 @@ export function unitsPaid(
   return sum;
 }
 
+export const budgetCountOf = ({ name }: Budget, asset: string, units: bigint): SpendCount => ({
+  rule: name,
+  sum: 'budget',
+  asset,
+  amount: decimal(units, MAX_DECIMALS),
+});
+
 function chargesOf(budget: Budget, policy: ApprovalPolicy, request: Judged['request']): Charge[] {
   if (!coversKey(budget, [request.key, request.keyName])) return [];
   const outflows = outflowsOf(policy, request.messages);
@@ -149,12 +156,7 @@ export const budgetCounts = (policy: ApprovalPolicy, request: Judged['request'])
   policy.budgets.flatMap((budget) =>
     chargesOf(budget, policy, request).flatMap(({ message, asset, units = 0n }): SpendCount[] => {
       const { consumes, signedFee } = request.messages[message]!;
-      const count = {
-        rule: budget.name,
-        sum: 'budget',
-        asset,
-        amount: decimal(units, MAX_DECIMALS),
-      } as const;
+      const count = budgetCountOf(budget, asset, units);
       if (signedFee !== undefined) return [];
       return [consumes === undefined ? count : Object.assign({}, count, { message, consumes })];
     }),

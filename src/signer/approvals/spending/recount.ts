@@ -2,7 +2,7 @@
 import { DAY_MILLIS } from '../../../core/duration.js';
 import { decimal, larger, MAX_DECIMALS } from '../../../policy/content/amount.js';
 import type { ApprovalPolicy, Budget } from '../../../policy/policy.js';
-import { coversKey, coversRecipient, unitsPaid } from '../../../policy/rules/budgets.js';
+import { budgetCountOf, coversKey, coversRecipient, unitsPaid } from '../../../policy/rules/budgets.js';
 import {
   assetIdOf,
   entriesAt,
@@ -48,13 +48,7 @@ export function entriesUnder(scope: MeterScope): (paid: Paid) => SpendEntry[] {
       budget.assets.flatMap((each) => {
         const units = unitsPaid(policy, budget, each, purses);
         if (!units) return [];
-        const asset = assetIdOf(policy, each, 'budget');
-        const count = {
-          rule: budget.name,
-          sum: 'budget',
-          asset,
-          amount: decimal(units, MAX_DECIMALS),
-        } as const;
+        const count = budgetCountOf(budget, assetIdOf(policy, each, 'budget'), units);
         return entriesAt(policy, count, quorum, time);
       }),
     );
