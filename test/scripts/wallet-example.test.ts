@@ -25,6 +25,7 @@ import { type Hex, keccak256, serializeTransaction } from 'viem';
 import {
   createParty,
   createRecoveryKey,
+  isSettled,
   type RecoveryOptions,
   recoverShare,
   recoveryPublicKey,
@@ -34,6 +35,7 @@ import { violations } from '../support/programs/axe.js';
 import { NO_BROWSER, newBrowser, newPage } from '../support/programs/browser.js';
 import { bundle } from '../support/programs/bundle.js';
 import { REPOSITORY } from '../support/repository.js';
+import { until } from '../support/until.js';
 import { installPackages, press, startExample, statusOf } from './wallet-example.js';
 
 const LIBRARY = join(REPOSITORY, 'dist/mpc/library/protocol.js');
@@ -103,6 +105,12 @@ const crashAt = (save: 'first-save' | 'last-save'): Promise<void> =>
   blockAt(save).then((end) => end('crash'));
 
 const storedOf = (wallet: string): Buffer => readFileSync(join(example, `state/${wallet}.share`));
+
+/** A key generation can end in the browser before the server's last save. */
+async function settledShareOf(wallet: string): Promise<Buffer> {
+  await until(() => isSettled(storedOf(wallet)), "the server's last save");
+  return storedOf(wallet);
+}
 
 const PAYEE = '0x000000000000000000000000000000000000dEaD';
 const MISTYPED = '0x000000000000000000000000000000000000dEaE';
@@ -346,7 +354,7 @@ test('a second browser joins through the server, either pays, and a lost one is 
   await press(first, 'I have written it down');
   const wallet = walletOf(proofOf(readCode(code).recoveryKey));
 
-  const stored = storedOf(wallet);
+  const stored = await settledShareOf(wallet);
   for (const status of await admit(first, second, 'second', code, 'No'))
     assert.match(status, /^Failed: (the code was not confirmed|.* REJECTED)/);
   assert.deepEqual(storedOf(wallet), stored);
@@ -373,7 +381,7 @@ test('a second browser joins through the server, either pays, and a lost one is 
 
 test('a thief with a login and a share can neither add a browser nor replace the recovery key', async () => {
   const { client: thief, wallet, publicKey, recover } = await createWallet();
-  const stored = storedOf(wallet);
+  const stored = await settledShareOf(wallet);
   const ownKey = createRecoveryKey();
   const accomplice = await connect('second', wallet);
   for (const call of ['join', 'download'])
