@@ -302,10 +302,16 @@ function* fieldCombinationProblems(rule: Rule, field: string): Generator<ConfigP
   }
   if (rule.key !== undefined && !OPERATION_ROWS[operation].hasKey)
     yield { what: `${field}.key names a key, and ${operation} has none`, hint: 'remove the field' };
-  if (rule.feesPerFile !== undefined && typeof rule.chain !== 'number')
+  for (const name of ['perFile', 'feesPerFile'] as const)
+    if (rule[name] !== undefined && typeof rule.chain !== 'number')
+      yield {
+        what: `${field}.${name} requires an Ethereum chain`,
+        hint: 'add its chain, such as 1, or remove the field: Bitcoin and Solana have no payment files',
+      };
+  if (rule.perFile !== undefined && approvals === 0)
     yield {
-      what: `${field}.feesPerFile requires an Ethereum chain`,
-      hint: 'add its chain, such as 1, or remove the field: Bitcoin and Solana have no payment files',
+      what: `${field} has perFile, and approvals is 0`,
+      hint: 'remove perFile: a rule without approvers judges each row alone, and perDay limits their total',
     };
   const limited = rule.any?.find((name) => rule[name] !== undefined);
   if (limited !== undefined)
@@ -388,6 +394,7 @@ function* assetProblems(
     // chain.
     const sums = [
       'amount',
+      'perFile',
       'perDay',
       'perMonth',
       ...(chain === undefined ? (['fee', 'feesPerDay'] as const) : []),

@@ -25,7 +25,7 @@ import {
   without,
 } from './differences.js';
 import { holdDifferences, lateHoldWarnings, shortenedHoldWarnings } from './holds.js';
-import { loosenedBudgetWarnings, payeeWarnings, totalsWarnings } from './limit-changes.js';
+import { loosenedBudgetWarnings, payeeWarnings, perFileWarnings, totalsWarnings } from './limit-changes.js';
 import { phrasesOfBudget, phrasesOfRule, textOfBudget, textOfRule } from './sentences.js';
 import { rulesOf } from './summary.js';
 import { lostSeatWarnings } from './warnings/including-warnings.js';
@@ -401,6 +401,7 @@ export const changeWarnings = (
     ...payeeWarnings(before, after),
     ...wideningWarnings(before, after),
     ...loosenedBudgetWarnings(before, after),
+    ...perFileWarnings(before, after),
     ...totalsWarnings(before, after, known),
     ...untriedConsoleWarnings(before, after, known),
     ...lostSpareWarnings(before, after, known),

@@ -37,7 +37,7 @@ const SIGN_RULES = [
   {
     name: 'ether to known payees',
     ...{ ...PAYMENT, kind: 'ethereum', chain: 1, asset: 'ETH', function: 'transfer' },
-    ...{ amount: '1', perDay: '5', ...DEFAULT_FEES },
+    ...{ amount: '1', perFile: '5', perDay: '5', ...DEFAULT_FEES },
   },
   {
     name: 'bitcoin to known payees',

@@ -17,7 +17,7 @@ import {
 } from '../spending/spend-entries.js';
 import { joinedAbridged, titled, withThousandsSeparators } from '../wording.js';
 import { textOfAsset } from './sentences.js';
-import { addressesOf } from './warnings/overlaps.js';
+import { addressesOf, isLess, maximaOf } from './warnings/overlaps.js';
 import type { Surroundings } from './warnings/surroundings.js';
 
 const fieldOf = (sum: TotalKind, period: Period): string =>
@@ -70,6 +70,18 @@ export function* totalsWarnings(
     const text = (units: bigint): string => withThousandsSeparators(decimal(units, MAX_DECIMALS));
     if (used > limit)
       yield `${fieldOf(key.sum, key.period)} of ${ownerOf(key)} is ${text(limit)}, and ${text(used)} is used already: it allows nothing until enough of that has expired`;
+  }
+}
+
+/** Warns if `perDay` is raised and `perFile` stays behind, since a new policy gives both the same value. */
+export function* perFileWarnings(before: ApprovalPolicy, after: ApprovalPolicy): Generator<string> {
+  for (const rule of after.rules) {
+    const { name, totals = name, perFile } = rule;
+    if (perFile === undefined) continue;
+    const old = before.rules.find((each) => (each.totals ?? each.name) === totals);
+    const { file, day } = maximaOf(rule);
+    if (old?.perFile === perFile && old.perDay === perFile && isLess(file, day))
+      yield `${titled(name)} still allows only ${withThousandsSeparators(perFile)} in one payment file: to allow more, raise perFile too`;
   }
 }
 

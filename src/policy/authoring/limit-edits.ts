@@ -167,6 +167,8 @@ export const addPaymentRule: PolicyTextEdit<NewPaymentRule> = edit((policy, want
   const to = [...lists.filter((list) => list === main || like?.to?.includes(list)), OWN];
   const { fee, feesPerFile, feesPerDay } = onChain?.fee ? onChain : DEFAULT_FEES;
   const isSolana = chain === 'solana';
+  // Without `amount`, a file may use the whole `perDay` anyway, also after that has been raised.
+  const perFile = amount !== undefined && approvals > 0 && !isSolana ? perDay : undefined;
   const plain = `${asset} to known payees`;
   const isTaken = policy.rules.some(({ name }) => name === plain);
   const text =
@@ -182,7 +184,7 @@ export const addPaymentRule: PolicyTextEdit<NewPaymentRule> = edit((policy, want
       asset,
     },
     ...(isSolana ? { allow: ['durable-nonces'] } : { function: 'transfer', feesPerFile }),
-    ...{ amount, perDay, fee, feesPerDay, approvals },
+    ...{ amount, perFile, perDay, fee, feesPerDay, approvals },
     ...(approvals > 0 && {
       of: like?.of,
       including: like?.including?.slice(0, approvals),

@@ -160,6 +160,7 @@ const LEADING = {
   key: (keys) => `with the key ${either(keys)}`,
   to: (texts, context) => `to ${listed(texts, context, 'an address', payerOf(context))}`,
   amount: (limit, context) => `up to ${money(limit, context, 'amount')} at a time`,
+  perFile: (limit, context) => `up to ${money(limit, context, 'amount')} in one payment file`,
   perDay: (limit, context) => `up to ${money(limit, context, 'amount')} in 24 hours`,
   perMonth: (limit, context) =>
     `up to ${money(limit, context, 'amount')} in a calendar month (${word(context.rule.monthZone ?? 'UTC')})`,
@@ -288,8 +289,8 @@ export function wordsOfRule(rule: Rule, policy: ApprovalPolicy): RuleDescription
   const { operation, asset, key, to, amount, perDay, perMonth } = rule;
   const onlyIf = wordsIn(CLAUSES, context);
   const also = wordsIn(WIDENING, context);
-  const { amount: atATime, perDay: aDay, perMonth: aMonth, ...object } = LEADING;
-  const limits = joined(wordsIn({ amount: atATime, perDay: aDay, perMonth: aMonth }, context));
+  const { amount: atATime, perFile, perDay: aDay, perMonth: aMonth, ...object } = LEADING;
+  const limits = joined(wordsIn({ amount: atATime, perFile, perDay: aDay, perMonth: aMonth }, context));
   // Also state what the rule leaves unrestricted, because that matters as much as its conditions.
   const open = [
     operation === 'sign' && key === undefined && 'with any key',

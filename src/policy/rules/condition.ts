@@ -56,6 +56,8 @@ export interface RelatedRuleFields extends RuleViewFields {
   readonly function?: readonly string[] | undefined;
   readonly to?: readonly string[] | undefined;
   readonly codeHash?: readonly string[] | undefined;
+  readonly amount?: string | undefined;
+  readonly perFile?: string | undefined;
   readonly value?: string | undefined;
   readonly fee?: string | undefined;
   readonly feesPerDay?: string | undefined;

@@ -47,7 +47,15 @@ import { any } from './defaults.js';
 import { claimedHost, host } from './host-conditions.js';
 import { messageKind } from './kind-condition.js';
 import { days, minutes } from './lifetimes.js';
-import { attachedCoin, feesPerFile, maxAmount, maxFee, monthZone, periodSum } from './limit-conditions.js';
+import {
+  attachedCoin,
+  feesPerFile,
+  maxAmount,
+  maxFee,
+  monthZone,
+  perFile,
+  periodSum,
+} from './limit-conditions.js';
 import { isWildcard } from './name-patterns.js';
 import { isAtPath, pathPattern, pathText } from './paths.js';
 import { statuses } from './revocation-conditions.js';
@@ -106,6 +114,7 @@ export type ContentConditions = {
   | 'path'
   | 'allow'
   | 'any'
+  | 'perFile'
   | 'perDay'
   | 'perMonth'
   | 'monthZone'
@@ -202,6 +211,7 @@ export const CONTENT_CONDITIONS = {
     },
   },
   amount: maxAmount,
+  perFile,
   perDay: periodSum('amount', 'day', 'maximum amount under this rule in any 24 hours'),
   perMonth: periodSum('amount', 'month', 'maximum amount under this rule in each calendar month'),
   monthZone,

@@ -1,12 +1,13 @@
 /**
- * The conditions of an approval rule that set limits per request, day or month. They limit amounts, fees and
- * the *attached coin*, which is the native coin (such as ETH) that is sent along with a contract call.
+ * The conditions of an approval rule that set limits per request, file, day or month. They limit amounts,
+ * fees and the *attached coin*, which is the native coin (such as ETH) that is sent with a contract call.
  */
-import { decimal, MAX_DECIMALS, unitsOf } from '../content/amount.js';
+import { groupsOf } from '../../core/collections.js';
+import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import type { Catalog } from '../content/catalog.js';
 import { coinName } from '../content/ethereum/assets.js';
 import { amount, timeZone } from '../fields.js';
-import { feeOf, hasCoin, isForCoin, type RuleViewFields, type SummedField } from '../parts.js';
+import { feeOf, hasCoin, isForCoin, type RuleViewFields, type SummedField, totalsOf } from '../parts.js';
 import type { Period } from '../spending/limits.js';
 import { word } from '../wording.js';
 import { type ConditionContext, condition, ofEach, type TotalName } from './condition.js';
@@ -47,15 +48,56 @@ function* mustNotExceed(
     yield `the ${TITLES[fact]} ${withUnit(sum, fact, judged)} exceeds the limit of ${withUnit(unitsOf(limit), fact, judged)}`;
 }
 
+/** Returns the largest total of one row. It is unknown if that of any row is. */
+function largestRowOf(fact: SummedField, judged: ConditionContext): bigint | undefined {
+  if (judged.totals()[fact] === undefined) return undefined;
+  return groupsOf(judged.parts, ({ message }) => message)
+    .map((row) => totalsOf(row, judged.rule, judged)[fact]!)
+    .reduce(larger, 0n);
+}
+
+/**
+ * Returns the limit for the total of a payment request, unless `amount` judges that total. The default
+ * refuses the same files as `amount` would, but under the name of the field that can allow them.
+ */
+function perFileOf({ rule, request }: ConditionContext): string | undefined {
+  if (request.paymentRequest === undefined) return undefined;
+  return rule.perFile ?? (rule.approvals !== 0 && request.messages.length > 1 ? rule.amount : undefined);
+}
+
+/** `amount` judges the sum of a request. Where `perFile` does that, `amount` judges each row. */
 export const maxAmount = {
   fact: 'amount' as const,
   example: amount.optional(),
   ...condition({
     schema: amount.optional().describe('maximum amount per request, across all its messages'),
-    refusals: (limit, judged) => mustNotExceed('amount', limit, judged),
+    refusals: (limit, judged) =>
+      mustNotExceed('amount', limit, judged, () =>
+        perFileOf(judged) === undefined ? judged.totals().amount : largestRowOf('amount', judged),
+      ),
     covers: coversAmount,
   }),
 };
+
+export const perFile = condition({
+  schema: amount
+    .optional()
+    .describe(
+      'maximum total of one [payment file](#payment-files), in a rule with approvers. `amount` then limits each row and each signing. Default: `amount`',
+    ),
+  *refusals(_limit, judged) {
+    const limit = perFileOf(judged);
+    if (limit === undefined) return;
+    const { amount: sum } = judged.totals();
+    if (sum === undefined) yield 'the amount is not known';
+    else if (sum > unitsOf(limit))
+      yield `the total of ${withUnit(sum, 'amount', judged)} exceeds the limit of ${withUnit(unitsOf(limit), 'amount', judged)} for one file`;
+  },
+  covers: (wide, narrow, rules) =>
+    coversAmount(wide ?? rules.wide.amount, narrow ?? rules.narrow.amount) &&
+    // Without `perFile`, `value` limits the total of a file too.
+    (wide !== undefined || narrow === undefined || coversAmount(rules.wide.value, narrow)),
+});
 
 const hasFileLimit = ({ rule, request }: ConditionContext): boolean =>
   rule.feesPerFile !== undefined && request.paymentRequest !== undefined;
@@ -134,7 +176,12 @@ export const attachedCoin = {
       ),
     *refusals(limit, judged) {
       const { rule } = judged;
-      yield* mustNotExceed('value', limit, judged);
+      // The `perFile` of a token does not count the coin, so there `value` still judges the sum.
+      const isPerRow =
+        rule.perFile !== undefined && judged.request.paymentRequest !== undefined && isForCoin(rule, judged);
+      yield* mustNotExceed('value', limit, judged, () =>
+        isPerRow ? largestRowOf('value', judged) : judged.totals().value,
+      );
       if (
         limit === undefined &&
         rule.asset !== undefined &&

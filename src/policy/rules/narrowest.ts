@@ -9,7 +9,9 @@ import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
 const ROWS = [...REQUEST_ROWS, ...CONTENT_ROWS].filter(
   ({ field }) => field !== 'any' && !LIMIT_FIELDS.includes(field),
 );
-const SUBJECT_ROWS = ROWS.filter(({ field }) => !['amount', 'fee', 'feesPerFile', 'value'].includes(field));
+const SUBJECT_ROWS = ROWS.filter(
+  ({ field }) => !['amount', 'perFile', 'fee', 'feesPerFile', 'value'].includes(field),
+);
 
 const asText: ValueComparison = { ...asAddress, allowed: asAddress.forms };
 

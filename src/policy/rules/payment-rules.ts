@@ -3,6 +3,12 @@ import { unitsOf } from '../content/amount.js';
 import type { Rule } from '../policy.js';
 import { anyWith } from './defaults.js';
 
+const withinWholeLimits = (most: string | undefined, { perDay, perMonth }: Rule): string | undefined =>
+  [perDay, perMonth].reduce(
+    (least, each) => (each && (!least || unitsOf(each) < unitsOf(least)) ? each : least),
+    most,
+  );
+
 /**
  * A payment request is judged without hours, and without limits per day or month. Those judge each signing,
  * so an approved row waits for them. But a rule never allows a sum that exceeds its whole limit, because it
@@ -11,10 +17,8 @@ import { anyWith } from './defaults.js';
 export const withoutLimits = memoized(
   (rule: Rule): Rule => ({
     ...rule,
-    amount: [rule.perDay, rule.perMonth].reduce(
-      (least, each) => (each && (!least || unitsOf(each) < unitsOf(least)) ? each : least),
-      rule.amount,
-    ),
+    amount: withinWholeLimits(rule.amount, rule),
+    perFile: rule.perFile && withinWholeLimits(rule.perFile, rule),
     hours: undefined,
     perDay: undefined,
     perMonth: undefined,

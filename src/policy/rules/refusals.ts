@@ -131,6 +131,7 @@ const SUBJECT_FIELDS: ReadonlySet<ConditionFailure['field']> = new Set([
  */
 const LIMIT_FIELDS: ReadonlySet<ConditionFailure['field']> = new Set([
   'amount',
+  'perFile',
   'perDay',
   'perMonth',
   'fee',
@@ -168,6 +169,8 @@ function weightOf(
   // Clients must learn nothing about the rules for other keys.
   if (field === 'operation' || field === 'key') return Number.POSITIVE_INFINITY;
   if (TEMPORARY_FIELDS.has(field)) return 1 / 32;
+  // A rule that allows every row of a file is closer than one that refuses their amounts.
+  if (field === 'perFile') return 1 / 8;
   if (namesRecipient && LIMIT_FIELDS.has(field)) return 1 / 4;
   if (field === 'kind') return 2 * MAX_REASONS;
   // A rule that allows a certificate's names, but not its lifetime, was written for the request.
@@ -197,6 +200,8 @@ export function explain({ contract, to }: Rule, refusals: Iterable<ConditionFail
     const failure: ConditionFailure = isHold ? { field: 'notBefore', reason: refusal.reason } : refusal;
     const { field, reason } = failure;
     if (LIMIT_FIELDS.has(field) && (fields.has('asset') || fields.has('chain'))) continue;
+    // Splitting a file does not help a row that is too large.
+    if (field === 'perFile' && fields.has('amount')) continue;
     // The defaults of a rule for other requests explain nothing.
     // A rule in which only they fail was meant for this request, so they weigh little.
     if (failure.is !== 'default') fields.add(field);

@@ -179,8 +179,8 @@ function eligibleFor(rows: readonly Row[], policy: ApprovalPolicy, isForApprover
   const sum = unitsOf(decimal(earlierSumOf(rows), rows[0]!.order.decimals));
 
   return withOnly(policy, (rule) => {
-    const { amount, value, approvals } = withoutLimits(rule);
-    const caps = rows[0]!.order.token === undefined ? [amount, value] : [amount];
+    const { amount, value, perFile, approvals } = withoutLimits(rule);
+    const caps = perFile ? [perFile] : rows[0]!.order.token === undefined ? [amount, value] : [amount];
     return (
       caps.every((cap) => cap === undefined || unitsOf(cap) >= sum) && (approvals > 0 || !isForApprovers)
     );

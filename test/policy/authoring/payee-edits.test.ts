@@ -301,6 +301,14 @@ test('the rule for a new token pays only listed payees, with the approvers of th
   assert.throws(() => edited(before, token, { ...rule, approvals: 4 }), /could never be met/);
 });
 
+test('the rule for a new token lets a file use its whole perDay', () => {
+  const token = { edit: 'add-token', chain: 1, address: addressOf(9), symbol: 'DAI', decimals: 18 } as const;
+  const rule = { edit: 'add-payment-rule', chain: 1, asset: 'DAI', amount: '50', perDay: '900' } as const;
+  const perFileWith = (approvals: number): unknown =>
+    fileOf(edited(policyOf(), token, { ...rule, approvals })).rules.at(-1).perFile;
+  assert.deepEqual([perFileWith(2), perFileWith(0)], ['900', undefined]);
+});
+
 test('the rule for a new token opens no stricter list, and keeps whom the other rules require', () => {
   const token = { edit: 'add-token', chain: 1, address: addressOf(9), symbol: 'DAI', decimals: 18 } as const;
   const added = (approvals: number, ...more: object[]) => {

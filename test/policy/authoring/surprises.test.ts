@@ -150,6 +150,31 @@ test('warns about a rule that looks stricter and restricts nothing, but not abou
     assert.equal(beside(tier), '', JSON.stringify(tier));
 });
 
+test('a rule for larger files is a tier, and a proposal says what it allows', () => {
+  const weak = { ...PAY, amount: '1' };
+  const files = { ...weak, perFile: '50', approvals: 3 };
+  assert.equal(warned({ weak, files }), '');
+  assert.match(told(policyOf({ weak }), policyOf({ weak, files })), /up to 50 ETH in one payment file/);
+  assert.match(warned({ weak: { ...weak, perFile: '50' }, files }), /^"files" is redundant/);
+});
+
+test('warns about a perFile that has no effect, or is below what one sign request may pay', () => {
+  const own = (fields: object): string => warned({ rule: { ...daily, ...fields } });
+  assert.deepEqual([own({ perFile: '2' }), own({ perFile: '2', amount: undefined })], ['', '']);
+  for (const amount of ['1', undefined]) assert.match(own({ perFile: '0.5', amount }), /raise perFile/);
+  for (const other of [{ kind: 'ethereum-typed-data' }, { asset: 'USDC', function: 'approve' }])
+    assert.match(own({ perFile: '2', ...other }), /perFile has no effect/);
+});
+
+test('a proposal warns if perDay is raised without the perFile that was equal to it', () => {
+  const changed = (old: object, next: object): string =>
+    told(policyOf({ rule: { ...daily, ...old } }), policyOf({ rule: { ...daily, ...old, ...next } }));
+  assert.match(changed({ perFile: '2' }, { perDay: '9' }), /^"rule" still allows only 2 in one payment file/);
+  for (const next of [{ perDay: '9', perFile: '5' }, { perDay: '1.5' }, { fee: '0.02' }])
+    assert.equal(changed({ perFile: '2' }, next), '');
+  assert.equal(changed({ perFile: '1.5' }, { perDay: '9' }), '');
+});
+
 test('a proposal says what a new tier allows, once', () => {
   const large = { ...PAY, approvals: 3, amount: '10' };
   const [before, after] = [policyOf({ daily }), policyOf({ daily, large })];

@@ -15,7 +15,8 @@ const HOURS = { from: '08:00', to: '17:00', zone: 'UTC' };
 test('every condition refuses a request in which its decoded field is unknown', () => {
   const signing = { from: 'alice', operation: 'sign', messages: [{ kind: 'text', facts: {} }] };
   const decisionBy = (conditions: object): string | undefined => {
-    const request = 'feesPerFile' in conditions ? { ...signing, paymentRequest: {} } : signing;
+    const request =
+      'perFile' in conditions || 'feesPerFile' in conditions ? { ...signing, paymentRequest: {} } : signing;
     const { data: rule } = ruleSchema.safeParse({ ...OPEN, ...conditions });
     const circumstances = { now: undefined, spent: () => '0' };
     return rule && evaluatePolicy({ ...policy, rules: [rule] }, request, [], circumstances).decision;

@@ -37,6 +37,7 @@ export const RULE_VALUES = {
   function: ['transfer', 'approve'],
   to: ADDRESSES,
   amount: AMOUNTS,
+  perFile: AMOUNTS,
   perDay: AMOUNTS,
   perMonth: AMOUNTS,
   monthZone: ['Europe/Zurich', 'Asia/Tokyo'],

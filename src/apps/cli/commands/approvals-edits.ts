@@ -316,7 +316,7 @@ function tokenCommands(context: CommandContext): Command[] {
     )
     .requiredOption('--decimals <number>', 'number of decimal places', numberOption)
     .option('--per-day <amount>', 'add a rule that allows this much in any 24 hours', amountOption)
-    .option('--amount <amount>', "the rule's maximum for one request", amountOption)
+    .option('--amount <amount>', "the rule's maximum for one payment", amountOption)
     .option('--approvals <number>', 'the approvers that the rule needs (default: 2)', numberOption)
     .action(async (symbol: string, { chain, mint, address = mint, decimals, ...rule }, self: Command) => {
       if (rule.perDay === undefined && (rule.amount ?? rule.approvals) !== undefined)

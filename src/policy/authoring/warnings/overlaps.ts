@@ -44,15 +44,23 @@ const recipientsOf = (policy: ApprovalPolicy, to: readonly string[] | undefined)
 
 /** The most that can be paid. Undefined means any amount. */
 type Most = bigint | undefined;
-const isLess = (one: Most, other: Most): boolean => one !== undefined && (other === undefined || one < other);
+export const isLess = (one: Most, other: Most): boolean =>
+  one !== undefined && (other === undefined || one < other);
 const least = (one: Most, other: Most): Most => (isLess(one, other) ? one : other);
 
-function maximaOf(limits: Pick<Rule, 'amount' | 'perDay' | 'perMonth'>): Record<Period | 'request', Most> {
-  const [amount, perDay, perMonth] = [limits.amount, limits.perDay, limits.perMonth].map((limit) =>
-    limit === undefined ? undefined : unitsOf(limit),
+export function maximaOf(
+  limits: Pick<Rule, 'amount' | 'perFile' | 'perDay' | 'perMonth'>,
+): Record<Period | 'request' | 'file', Most> {
+  const [amount, perFile, perDay, perMonth] = (['amount', 'perFile', 'perDay', 'perMonth'] as const).map(
+    (field) => (limits[field] === undefined ? undefined : unitsOf(limits[field])),
   );
   const day = least(perDay, perMonth);
-  return { request: least(amount, day), day, month: least(perDay && 31n * perDay, perMonth) };
+  return {
+    request: least(amount, day),
+    file: least(perFile ?? amount, day),
+    day,
+    month: least(perDay && 31n * perDay, perMonth),
+  };
 }
 
 /** Whether a rule has a condition that no payment meets, such as the names of a certificate. */
@@ -203,6 +211,8 @@ const atATime = (scope: Scope): string =>
 function gainsOf(strict: Scope, weak: Scope): string[] {
   const gains = [];
   if (isLess(weak.most.request, strict.most.request)) gains.push(atATime(strict));
+  if (isLess(weak.most.file, strict.most.file) && isLess(strict.most.request, strict.most.file))
+    gains.push(`up to ${money(strict.most.file!, strict)} in one payment file`);
   if (!includes(weak.to, strict.to)) gains.push(strict.to === ALL ? 'any recipient' : 'other recipients');
   if (hasTotal(weak) && !hasTotal(strict)) gains.push('payments without a limit per day or month');
   return gains;
@@ -228,7 +238,7 @@ export function strictnessWarningOf(rule: Rule, policy: ApprovalPolicy): string 
   const rivals = rivalsOf(own, policy);
   const opensRecipients = own.to === ALL && rivals.every(({ to }) => to !== ALL);
   const weak = rivals.find((other) => {
-    const isLarger = isLess(other.most.request, own.most.request);
+    const isLarger = isLess(other.most.request, own.most.request) || isLess(other.most.file, own.most.file);
     const hasLowerLimit = isLess(own.most.day, other.most.day) && hasTotal(other);
     if (opensRecipients && hasLowerLimit && !isLess(own.most.request, other.most.request)) return true;
     // A rule that lifts all of another's limit gets the warning below, in the name of that other rule.
@@ -254,7 +264,7 @@ export function strictnessWarningOf(rule: Rule, policy: ApprovalPolicy): string 
 const looksStricter = (scope: Scope, other: Scope): boolean =>
   needsMore(scope, other) ||
   !reaches(scope, other) ||
-  (['request', 'day', 'month'] as const).some((each) => isLess(scope.most[each], other.most[each])) ||
+  (['request', 'file', 'day', 'month'] as const).some((each) => isLess(scope.most[each], other.most[each])) ||
   (scope.rule.perMonth !== undefined && other.rule.perMonth === undefined);
 
 /** Warns about each new rule that looks stricter than a rule that stays, and widens what is allowed. */

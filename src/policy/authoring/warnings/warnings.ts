@@ -14,6 +14,7 @@ import { CONTENT_ROWS, REQUEST_ROWS } from '../../rules/conditions.js';
 import { defaultText, functionsOf, hasDefault, narrowingFieldsOf } from '../../rules/defaults.js';
 import { freesOwnNames, mayShareKey } from '../../rules/key-names.js';
 import { hasLiteralAsterisk } from '../../rules/name-patterns.js';
+import { isForPayments } from '../../rules/payment-rules.js';
 import { usersOf } from '../../users.js';
 import { titled, word } from '../../wording.js';
 import { warningsOfHolds } from '../holds.js';
@@ -21,7 +22,7 @@ import { warningsOfAuthority } from './authority-warnings.js';
 import { warningsOfBudgets } from './budget-warnings.js';
 import { warningsOfCalls } from './call-warnings.js';
 import { coversSeats, warningsOfIncluding } from './including-warnings.js';
-import { addedLimitWarnings, isForOtherMessages, strictnessWarningOf } from './overlaps.js';
+import { addedLimitWarnings, isForOtherMessages, isLess, maximaOf, strictnessWarningOf } from './overlaps.js';
 import { warningsOfSenders } from './sender-warnings.js';
 import { startWarningsOf } from './start-warnings.js';
 import { clusterWarningsOf, type Surroundings, whyNeverMet } from './surroundings.js';
@@ -46,6 +47,7 @@ export function* warningsOf(policy: ApprovalPolicy, known: Surroundings = {}): G
       // yet. But always check a rule that needs no approvals.
       ...(hasApprovers || rule.approvals === 0 ? warningsOfUnmet(rule, policy, known) : []),
       ...warningsOfPayments(rule, policy),
+      ...warningsOfFiles(rule),
       ...warningsOfCalls(rule, policy),
       ...warningsOfSsh(rule),
       ...warningsOfPatterns(rule, policy),
@@ -160,6 +162,16 @@ function* warningsOfPayments(rule: Rule, policy: ApprovalPolicy): Generator<stri
     yield `also lets a spender withdraw ${rule.asset} later, through approve and permit: add function`;
   if (rule.chain === 'solana' && approvals > 0 && !rule.allow?.includes('durable-nonces'))
     yield 'needs human approval, but a Solana transaction expires within two minutes: add durable-nonces to allow';
+}
+
+function* warningsOfFiles(rule: Rule): Generator<string> {
+  if (rule.perFile === undefined) return;
+  const { file, request } = maximaOf(rule);
+  // `account` and `contract` can name the key's own address and the token, and then match payments.
+  if (!isForPayments({ ...rule, account: undefined, contract: undefined }))
+    yield 'allows no payment files, so its perFile has no effect: remove it';
+  else if (isLess(file, request))
+    yield 'allows more in one sign request than in a whole payment file: raise perFile, or set amount no higher';
 }
 
 const IMAGE_SIGNATURE = 'https://sigstore.dev/cosign/sign/v1';

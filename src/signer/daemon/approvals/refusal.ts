@@ -33,6 +33,7 @@ const REMEDIES: Readonly<Record<ConditionFailure['field'], string>> = {
   ...sameRemedyFor('check the recipient', 'to'),
   ...sameRemedyFor('ask again after the hold has ended', 'notBefore'),
   ...sameRemedyFor('ask for a smaller amount', 'amount', 'value'),
+  ...sameRemedyFor('split the file, or raise `perFile` in the rule', 'perFile'),
   ...sameRemedyFor('lower the fee', 'fee', 'feesPerFile'),
   ...sameRemedyFor('ask again when earlier requests have left the 24-hour limit', 'perDay', 'feesPerDay'),
   ...sameRemedyFor('ask again next month', 'perMonth', 'monthZone'),
@@ -240,6 +241,9 @@ function hintOf(
   if (replaces && failed?.field === 'to') return 'its recipient is no longer allowed: cancel the payment';
   if (failed === undefined) return proposeHint(from);
   if (failed.isTooLarge) return failed.field === 'feesPerDay' ? REMEDIES.fee : REMEDIES.amount;
+  const whole = failures.find(({ field, isTooLarge }) => isTooLarge && field !== 'feesPerDay');
+  if (failed.field === 'perFile' && whole)
+    return `split the file and pay the rest later, or raise \`perFile\` and \`${whole.field}\` in the rule`;
   // Suggest the command `add-payee` only for an address that this request really pays. Otherwise a peer could
   // make the hint recommend an address of the peer's own choice.
   const recipients = messages
