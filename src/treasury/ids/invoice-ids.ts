@@ -87,6 +87,34 @@ export function endingsOf(id: string): string[] {
   return [...new Set([id, stemOf(id), ...cut].map(lastWordOf))];
 }
 
+const wordsIn = (text: string): string[] =>
+  (text.toUpperCase().match(/[A-Z]+|\d+/g) ?? []).map((word) => word.replace(/^0+(?=\d)/, ''));
+
+/** Returns what follows the prefix in an id that Send has built for this payee, or else all of the id. */
+function numberPartOf(id: string, payee: string): string {
+  const prefix = id.includes(':') ? invoicePrefixOf(payee) : undefined;
+  return prefix && id.startsWith(prefix) ? id.slice(prefix.length) : id;
+}
+
+/** Whether `typed` is the id itself, or the invoice number from which Send has built it. */
+export const isTypedAs = (id: string, payee: string, typed: string): boolean =>
+  id === typed || id === invoicePrefixOf(payee) + invoiceSuffixOf(typed);
+
+/**
+ * Returns what all spellings of one invoice's id share. Case, punctuation and leading zeros do not count, nor
+ * does a leading name of the client or the payee, "invoice" or "inv". `1-23` and `12-3` stay apart.
+ */
+export function normalInvoiceOf(id: string, payee: string, client = ''): string {
+  // The hash in an id from Send stays if the words before it were cut, or if there are none.
+  const words = wordsIn(numberPartOf(id, payee).replace(/^(.{1,42})~[0-9a-f]{16}$/, '$1'));
+  for (const name of [client, payee, 'invoice', 'inv'])
+    for (const word of wordsIn(name)) {
+      if (words.length < 2 || words[0] !== word) break;
+      words.shift();
+    }
+  return words.join(' ').replace(/(?<=\D) | (?=\D)/g, '') || id;
+}
+
 export function invoiceIdOf(payee: string, invoice: string): string {
   if (numberIn(invoice) === '')
     throw new MpcError('USAGE', 'the invoice number is empty', {

@@ -27,9 +27,15 @@ export function attemptBefore(id: string): string | undefined {
 /** Returns the id of the first attempt, if `id` looks like that of a retry. */
 export const firstAttemptOf = (id: string): string | undefined => RETRY_ID.exec(id)?.[1];
 
-const isId = (text: string): boolean => paymentIdField.safeParse(text).success;
+/** Returns the id of the next attempt, if `id` looks like that of a retry. */
+export function attemptAfter(id: string): string | undefined {
+  const [, stem, number] = RETRY_ID.exec(id) ?? [];
+  return stem && `${stem}#${Number(number) + 1}`;
+}
 
-/** Runs the command `payment` for one account. */
+export const isId = (text: string): boolean => paymentIdField.safeParse(text).success;
+
+/** Runs the command `payment` for one account. It answers with the latest attempt of the id. */
 type Ask = (id: string) => Promise<{ readonly payment: Payment }>;
 
 export async function findPayment(ask: Ask, id: string): Promise<Payment | undefined> {
@@ -54,27 +60,18 @@ export async function attemptsOf(given: Payment, ask: Ask): Promise<Attempts> {
       hint: 'check in `ecdsa-mpc payments` that it is not paid, and pay it under a new id',
     });
   };
-  // An id such as `invoice#41` is a retry only if `invoice` is a payment, and it has no retries of its own.
-  const [, stem] = RETRY_ID.exec(given.id) ?? [];
-  const first = (stem && !(await find(`${given.id}#2`)) && (await find(stem))) || given;
-  const all = [first];
-  const nextId = (): string => `${first.id}#${all.length + 1}`;
-  while (all.at(-1)!.state === 'failed') {
-    const next = await find(nextId());
-    if (next === undefined) break;
-    all.push(next);
-  }
-  if (!all.some(({ id }) => id === given.id))
-    return {
-      latest: given,
-      retryId: () => refuse(`its id is that of a retry of ${quotedId(first.id)}, but no retry is due there`),
-    };
-  const latest = all.at(-1)!;
+  const latest = (await find(given.id)) ?? given;
+  // An id such as `invoice#41` is a retry only if `invoice` is a payment.
+  const stem = firstAttemptOf(latest.id);
+  const ofStem = stem === undefined ? undefined : await find(stem);
   const retryId = (): string => {
     if (latest.state !== 'failed') return latest.id;
-    return isId(nextId())
-      ? nextId()
-      : refuse(`with #${all.length + 1}, its id would have more than 128 characters`);
+    if (ofStem && ofStem.id !== latest.id)
+      refuse(`its id is that of a retry of ${quotedId(stem!)}, but no retry is due there`);
+    const next = ofStem ? attemptAfter(latest.id)! : `${latest.id}#2`;
+    return isId(next)
+      ? next
+      : refuse(`with ${next.slice(next.lastIndexOf('#'))}, its id would have more than 128 characters`);
   };
   return { latest, retryId };
 }

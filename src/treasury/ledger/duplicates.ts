@@ -24,6 +24,7 @@ import {
   invoicePrefixOf,
   invoicesIn,
   lastWordOf,
+  normalInvoiceOf,
   stemOf,
 } from '../ids/invoice-ids.js';
 import { firstAttemptOf } from '../ids/payment-attempts.js';
@@ -54,6 +55,10 @@ const sentText = (id: string): string => `sent ${stemOf(id)}`;
 
 /** What a payment to `to` has in common with an invoice number that its id may end in. */
 const endingText = (to: string, word: string): string => `ending ${to.toLowerCase()} ${word}`;
+
+/** What the payments of one invoice have in common, however its number is written. */
+const numberText = ({ id, to, payee = to, client }: Pick<Order, 'id' | 'to' | 'payee' | 'client'>): string =>
+  `number ${to} ${normalInvoiceOf(id, payee, client)}`;
 
 const rowOf = ({ from, id, chain, asset, units, decimals, to }: Order): Row => ({
   from,
@@ -144,6 +149,33 @@ export class Duplicates {
     }
   }
 
+  /** Returns the id of the first attempt. An id such as `order#42` is a retry only if `order` exists. */
+  firstIdOf(order: Order): string {
+    const id = firstAttemptOf(order.id);
+    return id !== undefined && this.#store.get(nameOf({ ...order, id })) ? id : order.id;
+  }
+
+  /**
+   * Yields each of the new `orders` with each other payment of its invoice, in any account: an earlier one of
+   * the `orders`, one of the `unclaimed` orders, or a stored payment that has not failed.
+   */
+  *rivalsOf(orders: readonly Order[], unclaimed: readonly Order[]): Generator<[Order, Order]> {
+    const textOf = (order: Order): string => numberText({ ...order, id: this.firstIdOf(order) });
+    const unstored = Map.groupBy(unclaimed, textOf);
+    for (const order of orders) {
+      const id = this.firstIdOf(order);
+      const addresses = this.#former.lineageOf(order.to);
+      const names = [order.payee, ...addresses.flatMap((each) => this.#former.namesOf(each))];
+      const texts = addresses.flatMap((to) => names.map((payee) => numberText({ ...order, id, to, payee })));
+      for (const text of new Set(texts)) {
+        for (const other of unstored.get(text) ?? []) yield [order, other];
+        for (const other of this.#ordersAt(text))
+          if (textOf(other) === text && this.#unlessFailed(nameOf(other))) yield [order, other];
+      }
+      unstored.getOrInsert(textOf(order), []).push(order);
+    }
+  }
+
   *#ordersAt(text: string): Generator<Order> {
     let read = 0;
     for (const [position] of this.#index.find(text)) {
@@ -220,6 +252,8 @@ export class Duplicates {
     const position = this.#names.push(name) - 1;
     this.#index.add(id, [position, check]);
     this.#index.add(invoiceOf(row), [position, 0]);
+    for (const each of new Set([order.id, firstAttemptOf(order.id) ?? order.id]))
+      this.#index.add(numberText({ ...order, id: each }), [position, 0]);
     for (const word of endingsOf(order.id)) this.#index.add(endingText(order.to, word), [position, 0]);
     if (order.id.includes(':')) this.#index.add(sentText(order.id), [position, 0]);
     // The window of a request that has waited for approvers begins earlier than today's.

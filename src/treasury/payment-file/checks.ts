@@ -93,7 +93,7 @@ export async function moveToRetries(
     using _turn = await turns.enter(commands.signal);
     const { id } = order;
     const given = failed ? failed.find((each) => each.id === id) : await findPayment(commands.payment, id);
-    if (given?.state !== 'failed') return [];
+    if (given === undefined || (given.id === id && given.state !== 'failed')) return [];
     const { latest, retryId } = await attemptsOf(given, commands.payment);
     const isSkipped = renew === 'uncancelled' && latest.state === 'failed' && latest.cause === 'cancelled';
     const mayBeNew = renew !== 'none' && !isSkipped;

@@ -273,7 +273,7 @@ export class Asking {
       // answer.
       job.isPlaced ||= !pieces.some(isDenied);
     }
-    submit(parts, request, owner);
+    void submit(parts, request, owner);
   }
 }
 
@@ -282,7 +282,7 @@ function denialOf({ pieces, signers }: PlannedRequest, isAlone: boolean): string
   const [{ verdict, lacksPeople, rows }] = pieces as [Piece<JobRow>];
   const { order } = rows[0]!;
   if (lacksPeople || signers === undefined) return `${NO_PEOPLE_TEXT}; ${NEW_ID_HINT}`;
-  // If the rules deny a new single payment, it still becomes a request, so that the audit log has the denial.
+  // A single payment that is denied after its submission becomes a request, so that the audit log has that.
   if (verdict?.is !== 'deny' || (isAlone && !order.asked && !isPartOfSum(order))) return undefined;
   const isOverLimit = verdict.judgement.nearest[0]?.failures[0]?.total !== undefined;
   return reasonOf(verdict.refusal) + (isOverLimit ? '' : sumText(order));

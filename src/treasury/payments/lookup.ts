@@ -10,13 +10,24 @@ import {
   type PaymentParams,
   type PaymentResult,
 } from '../../signer/api/payment-schemas.js';
-import { bindsOrder, boundOf, idSuffixOf, nameOf, type Order } from '../../signer/daemon/extension/claim.js';
+import {
+  bindsOrder,
+  boundOf,
+  chosenOf,
+  closingOf,
+  idSuffixOf,
+  nameOf,
+  type Order,
+  type PaymentRef,
+} from '../../signer/daemon/extension/claim.js';
 import { MAX_BATCH } from '../../signer/daemon/extension/claim-messages.js';
 import { type Explanation, hasEnded, type Payment } from '../../signer/public-types/payment.js';
 import { filterOf } from '../../signer/storage/history/filter.js';
 import { isWatched } from '../ethereum/transaction-store.js';
+import { attemptAfter, isId } from '../ids/payment-attempts.js';
 import { paymentTestOf } from '../ledger/filter.js';
 import { cursorOf, type LedgerEntry } from '../ledger/ledger-index.js';
+import { earlierAttemptsOf } from './asked.js';
 import {
   briefOf,
   describeFinal,
@@ -59,10 +70,52 @@ export class Lookup {
   }
 
   /**
-   * Returns the name of the payment that a caller means. Throws `USAGE` if a majority of the holders knows no
-   * such payment or the caller may not name it, and `UNREACHABLE` if no majority answers.
+   * Returns the name of the latest attempt of the payment that a caller means. Throws `USAGE` if a majority of
+   * the holders knows no such payment or the caller may not name it, and `UNREACHABLE` if no majority answers.
    */
   async find(params: PaymentParams<'cancel-payment'>, payer: Payer): Promise<string> {
+    return (await this.latestOf([await this.#findAttempt(params, payer)]))[0]!;
+  }
+
+  /**
+   * Replaces the name of each failed payment with that of its latest retry. The holders are asked, because a
+   * caller that is told of a failure may pay in another way.
+   */
+  async latestOf(names: readonly string[]): Promise<readonly string[]> {
+    const { claims } = this.#parts;
+    const hasFailed = (payment: PaymentRef): boolean =>
+      closingOf(chosenOf(claims.store.get(nameOf(payment)))) !== undefined ||
+      claims.store.progressOf(nameOf(payment))?.mined?.state === 'failed';
+    const retriesOf = ({ key, path, id }: Order): PaymentRef[] =>
+      [`${id}#2`, attemptAfter(id) ?? ''].filter(isId).map((each) => ({ key, path, id: each }));
+    const failed = names
+      .flatMap((name) => this.#orderOf(name) ?? [])
+      .filter((order) => hasFailed(order) && claims.copies.holdersOf(order.key).length > 0);
+    const unknown = failed
+      .flatMap((order) => [...earlierAttemptsOf(order), ...retriesOf(order)])
+      .filter((each) => !claims.store.get(nameOf(each))?.isChosen && !this.#jobs.get(nameOf(each)));
+    const { missing = [] } = unknown.length === 0 ? {} : await claims.read(unknown);
+    const later = new Map<string, string>();
+    for (const order of failed) {
+      // An id such as `order#42` may be a shop's order number, of which `order#43` is no retry.
+      const retry = retriesOf(order)
+        .slice(0, earlierAttemptsOf(order).every(hasFailed) ? 2 : 1)
+        .find((each) => this.#orderOf(nameOf(each)));
+      if (retry) later.set(nameOf(order), nameOf(retry));
+      else if (missing.length > 0)
+        throw new MpcError(
+          'UNREACHABLE',
+          `the search for a retry of ${idText(order.id)} ${waitsForText(missing)}`,
+          {
+            culprits: missing,
+            hint: 'ask again later, and do not pay in another way',
+          },
+        );
+    }
+    return later.size === 0 ? names : await this.latestOf(names.map((name) => later.get(name) ?? name));
+  }
+
+  async #findAttempt(params: PaymentParams<'cancel-payment'>, payer: Payer): Promise<string> {
     const { claims } = this.#parts;
     const { id, key, path = '' } = params;
     if (key === undefined) {

@@ -40,6 +40,8 @@ interface Watch {
   readonly told: Set<PaymentCause>;
   /** The monotonic time since which a cause that is not in `told` has held the request up. */
   heldSince?: number | undefined;
+  /** The monotonic time since which one of its signers has not been connected. */
+  awaySince?: number | undefined;
 }
 
 export class OpenRequests {
@@ -192,6 +194,15 @@ export class OpenRequests {
       );
       return;
     }
+    const away = signers.find((name) => name !== context.self && !context.isUp(name));
+    watched.awaySince = away === undefined ? undefined : (watched.awaySince ?? context.clock.millis());
+    if (
+      context.clock.millis() >= (watched.awaySince ?? Infinity) + TAKEOVER_MILLIS &&
+      this.#isFreeToMove(first, own)
+    ) {
+      this.askAgain(request, `${away} is not connected`);
+      return;
+    }
     const isApproved =
       own.quorumTracker.approvals.has(context.self) &&
       context.decisions.ofApprovers.approvalsOf(request).length > 0;
@@ -209,6 +220,16 @@ export class OpenRequests {
     watched.heldSince = undefined;
     watched.told.add(untold!.cause);
     this.held(request, untold!.reason, untold!.cause);
+  }
+
+  /** Whether other signers could take a payment request, and no person's approval would be lost by that. */
+  #isFreeToMove({ order, stored: { operators = [], refusedBy = [] } }: Job, own: OwnRequest): boolean {
+    const { ofApprovers } = this.#parts.service.context.decisions;
+    return (
+      ofApprovers.approvalsOf(own.request.id).length === 0 &&
+      !operators.some((name) => own.quorumTracker.approvals.has(name)) &&
+      signersOfRequest(this.#parts, order.key, refusedBy, operators.length > 0) !== undefined
+    );
   }
 
   /** Replaces a payment request with a new one for its unsigned rows. Any holder may be a signer again. */

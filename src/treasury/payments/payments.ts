@@ -19,7 +19,7 @@
 import { toHex } from '../../core/bytes.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import type { PaymentCommand, PaymentParams, PaymentResult } from '../../signer/api/payment-schemas.js';
-import { nameOf, noncesOf, type Order } from '../../signer/daemon/extension/claim.js';
+import { isSameOrder, nameOf, noncesOf, type Order } from '../../signer/daemon/extension/claim.js';
 import { storedName } from '../../signer/party/choose-key.js';
 import { hasEnded, isSettled, type Payment } from '../../signer/public-types/payment.js';
 import type { ClientsContext } from '../../signer/service/clients/session.js';
@@ -40,6 +40,7 @@ import { Jobs } from './jobs.js';
 import { ANSWER_MILLIS, Lookup } from './lookup.js';
 import { lossWarningsOf, prepareConfirmation } from './lost-ids.js';
 import type { OpenRequests } from './open-requests.js';
+import { otherOrderError } from './orders.js';
 import { Orphans } from './orphans.js';
 import type { ChainNodes, PaymentParts } from './parts.js';
 import { Payer } from './payer.js';
@@ -284,7 +285,7 @@ export class Payments {
   }
 
   async #submissionOf(params: PaymentParams<'pay'>, payer: Payer): Promise<Submission> {
-    return new Submission(this.#parts, this.#jobs, payer, await payer.account(params), params);
+    return new Submission(this.#parts, this.#jobs, this.#orphans, payer, await payer.account(params), params);
   }
 
   async #pay(submission: Submission, payer: Payer, { signal }: User): Promise<Payment[]> {
@@ -326,10 +327,13 @@ export class Payments {
       return rows;
     });
     await this.#lookup.news(() => jobs.every(({ isPlaced }) => isPlaced), ANSWER_MILLIS, signal);
-    const refused = jobs.find(({ error }) => error !== undefined);
-    if (refused !== undefined && submission.names.length === 1) throw refused.error;
-    const payments = await this.#lookup.describeAll(submission.names, signal);
-    for (const [at, name] of submission.names.entries()) {
+    const lost = jobs.find(({ error }) => error !== undefined)?.error;
+    if (lost !== undefined && submission.names.length === 1) throw lost;
+    const names = await this.#lookup.latestOf(submission.names);
+    const payments = await this.#lookup.describeAll(names, signal);
+    const refusal = lost ?? this.#correctionIn(submission.names, names, payments);
+    if (refusal !== undefined && names.length === 1) throw refusal;
+    for (const [at, name] of names.entries()) {
       const claim = claims.store.get(name);
       if (payments[at]!.state !== 'sent' || claim === undefined || jobs.some((job) => job.name === name))
         continue;
@@ -338,13 +342,30 @@ export class Payments {
       claims.store.setProgress(name, { owner: claims.store.progressOf(name)?.owner ?? payer.owner });
       await this.#tracker.send(claim, payer.owner);
     }
-    // Another call has taken this id for another order since the checks. The other payments go on.
-    if (refused !== undefined)
+    // Another call has taken this id for another order. The other payments go on.
+    if (refusal !== undefined)
       throw new MpcError(
         'DISAGREEMENT',
-        `the other payments of the call go on, but ${refused.error!.message}`,
-        refused.error,
+        `the other payments of the call go on, but ${refusal.message}`,
+        refusal,
       );
     return payments;
+  }
+
+  /** A retry with another amount or recipient must not pass for the payment that the caller has asked for. */
+  #correctionIn(
+    given: readonly string[],
+    latest: readonly string[],
+    payments: readonly Payment[],
+  ): MpcError | undefined {
+    const orderOf = (name: string): Order =>
+      this.#jobs.get(name)?.order ?? this.#parts.claims.store.get(name)!.order;
+    const corrected = latest.find(
+      (name, at) =>
+        name !== given[at] &&
+        payments[at]!.state !== 'failed' &&
+        !isSameOrder(orderOf(name), orderOf(given[at]!)),
+    );
+    return corrected === undefined ? undefined : otherOrderError(orderOf(corrected));
   }
 }

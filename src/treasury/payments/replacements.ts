@@ -220,7 +220,7 @@ export class Replacements {
       claims.store.setProgress(names[at]!, { replacement: { kind, state: 'waiting', request: request.id } });
     }
     try {
-      submit(this.#parts, request, owner, isCertain ? SIGNING_MILLIS : undefined);
+      void submit(this.#parts, request, owner, isCertain ? SIGNING_MILLIS : undefined);
     } finally {
       this.#follow(request.id);
     }

@@ -108,13 +108,14 @@ export const signingsOf = ({ id, messages }: ValidRequest): Signing[] =>
 /**
  * Opens a request for `owner`, who is a client or ''. A client's permissions were checked with its call, and
  * they never change. With a `timeout`, the request expires after that many milliseconds.
+ * Throws if it cannot be opened. The promise resolves at its end, and never rejects.
  */
 export function submit(
   { service }: PaymentParts,
   request: ValidRequest,
   owner: string,
   timeout?: number,
-): void {
+): Promise<unknown> {
   const { daemon, context } = service;
   const own = daemon.durable.open(
     request,
@@ -127,7 +128,7 @@ export function submit(
       ? undefined
       : context.clock.after(timeout, () => own.endAfterAttempt(byCaller(late)));
   // The journal stores the outcome, including an error.
-  void daemon
+  return daemon
     .run(own)
     .catch(() => {})
     .finally(() => timer?.[Symbol.dispose]());

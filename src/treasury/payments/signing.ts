@@ -431,7 +431,7 @@ export class Signer {
         jobs[at]!.isPlaced = true;
       }
       // A client knows its payment by the payment request, and is not shown the signings of its rows.
-      submit(this.#parts, request, asked ? '' : stored.owner);
+      void submit(this.#parts, request, asked ? '' : stored.owner);
     }
   }
 

@@ -1,6 +1,6 @@
 /**
  * Checks the payments of one call before anything is created. It tells known ids from new ones, and tries the
- * new ones against the account's balances, the node's estimate of their gas and, for several, the rules.
+ * new ones against the account's balances, the node's estimate of their gas and the rules.
  */
 import { createHash } from 'node:crypto';
 import { fromHex, toHex } from '../../core/bytes.js';
@@ -31,6 +31,7 @@ import type { DryRunAnswer } from '../../signer/service/dry-run/dry-run-answer.j
 import { outcomeOf } from '../../signer/service/dry-run/dry-run-answer.js';
 import type { User } from '../../signer/service/parts.js';
 import { unlessEmpty } from '../../signer/service/unless-empty.js';
+import { firstAttemptOf } from '../ids/payment-attempts.js';
 import { earlierAttemptsOf, NEW_ID_HINT, NO_PEOPLE_TEXT, withAsked, withInherited } from './asked.js';
 import type { FailedRow } from './call-ends.js';
 import { feeHintOf, feeWarningsOf, planCall, requestsFor, rulesLeftOut } from './call-plan.js';
@@ -38,12 +39,15 @@ import { describeOrder } from './describe.js';
 import { estimateGas, type FeeWishes, priceOf, wishesOf } from './fees.js';
 import { type CostedOrder, coinOfChain, type Funds, fundsFor, lackOf } from './funds.js';
 import type { Job, Jobs } from './jobs.js';
+import { ANSWER_MILLIS } from './lookup.js';
 import { foreignIdError, orderOf, otherOrderError, repeats } from './orders.js';
+import type { Orphans } from './orphans.js';
+import { overlapError, repeatedInvoiceIn } from './overlaps.js';
 import { type Account, idText, nodeOf, type PaymentParts, waitsForText } from './parts.js';
 import type { Payer } from './payer.js';
-import { isDenied, needsApprovers, type Piece, type Row, trialFor } from './plan.js';
-import { sentBy } from './requests.js';
-import { signsUnasked } from './signers.js';
+import { isDenied, needsApprovers, type Piece, type Row, trialFor, UNUSED_NONCE } from './plan.js';
+import { requestFor, sentBy, submit } from './requests.js';
+import { signerOf, signersFor, signsUnasked } from './signers.js';
 
 /** How many estimates of one call the node gets at a time. */
 const PARALLEL_ESTIMATES = 4;
@@ -60,6 +64,7 @@ interface OnChain extends Funds {
 export class Submission {
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
+  readonly #orphans: Orphans;
   readonly #payer: Payer;
   readonly #account: Account;
   readonly #params: readonly OrderParams[];
@@ -71,18 +76,19 @@ export class Submission {
   /** The orders that were submitted before, at any party. */
   known: readonly Order[] = [];
   #chains: readonly OnChain[] = [];
-  /** Set for a dry run, and for a call with several payments. */
   #pieces: readonly Piece<NewOrder>[] = [];
 
   constructor(
     parts: PaymentParts,
     jobs: Jobs,
+    orphans: Orphans,
     payer: Payer,
     account: Account,
     { payments: params, file }: PaymentParams<'pay'>,
   ) {
     this.#parts = parts;
     this.#jobs = jobs;
+    this.#orphans = orphans;
     this.#payer = payer;
     this.#account = account;
     this.#params = params;
@@ -93,7 +99,8 @@ export class Submission {
       .update(JSON.stringify([file, this.names]))
       .digest('hex')
       .slice(0, 32);
-    this.#call = id.slice(0, 16);
+    // The same rows are the same call, in any order and under any name.
+    this.#call = createHash('sha256').update(this.names.toSorted().join()).digest('hex').slice(0, 16);
     this.#file = file === undefined ? undefined : { id, name: file };
     const twice = new Set<string>();
     for (const { id } of params)
@@ -176,6 +183,7 @@ export class Submission {
   async check<T>(accept: () => T, isDryRun = false): Promise<T> {
     let hasAsked = this.#params.length > 1 || isDryRun || this.#openAttempts().length > 0;
     if (hasAsked) await this.#askHolders();
+    await this.#parts.indexes.scan.finish();
     for (;;) {
       const before = this.#knownOrders();
       const isOutdated = (): boolean =>
@@ -183,12 +191,14 @@ export class Submission {
       try {
         await this.#checkAgainst(before, isDryRun);
         if (isOutdated()) continue;
+        this.#checkInvoices(this.fresh.map(({ order }) => order));
         for (const onChain of this.#chains) this.#checkFunds(onChain);
       } catch (cause) {
         const error = asMpcError(cause);
         if (!hasAsked && error.code !== 'BUG' && error.code !== 'DISAGREEMENT') await this.#askHolders(error);
         hasAsked = true;
         if (isOutdated()) continue;
+        if (!isDryRun) await this.#recordDenial().catch(this.#parts.warn);
         throw cause;
       }
       return accept();
@@ -274,12 +284,14 @@ export class Submission {
   }
 
   #knownOrders(): (Order | undefined)[] {
-    return this.names.map((name) => {
-      const claim = this.#parts.claims.store.get(name);
-      return claim?.isChosen
-        ? claim.order
-        : (this.#jobs.get(name)?.order ?? (claim && bindsOrder(claim) ? claim.order : undefined));
-    });
+    return this.names.map((name) => this.#knownOrder(name));
+  }
+
+  #knownOrder(name: string): Order | undefined {
+    const claim = this.#parts.claims.store.get(name);
+    return claim?.isChosen
+      ? claim.order
+      : (this.#jobs.get(name)?.order ?? (claim && bindsOrder(claim) ? claim.order : undefined));
   }
 
   /** The previous attempts of new ids, of which the holders may know more than this party. */
@@ -309,6 +321,7 @@ export class Submission {
   async #checkAgainst(known: readonly (Order | undefined)[], isDryRun: boolean): Promise<void> {
     const { store, self, clock } = this.#parts.service.context;
     const given = [] as Order[];
+    [this.#chains, this.#pieces] = [[], []];
     const since = clock.now().getTime();
     const file = this.#file && {
       ...this.#file,
@@ -344,9 +357,11 @@ export class Submission {
         else if (!isSameOrder(earlier, order)) throw otherOrderError(earlier);
       });
     this.known = known.filter((order) => order !== undefined);
-    [this.#chains, this.#pieces] = [[], []];
+    // The dry run of one id is how a caller compares an order with a payment.
+    if (!isDryRun || this.#params.length > 1) this.#checkOverlap(given.length > 0);
     const fresh = withInherited(this.#parts, given, (name) => this.#jobs.get(name)?.order);
     if (fresh.length === 0) return;
+    this.#checkInvoices(fresh);
     const stored = store.key(fromHex(this.#account.key)!)!;
     if (!stored.terms.kinds.includes('ethereum'))
       throw new MpcError('USAGE', `the key does not sign ethereum, only ${stored.terms.kinds.join(', ')}`, {
@@ -358,18 +373,64 @@ export class Submission {
     this.#chains = await Promise.all(
       chains.map((chain) => this.#readChain(fresh.filter((order) => order.chain === chain))),
     );
-    // A single payment is not checked against the rules here. If they deny it, it still becomes a request, so
-    // that the audit log has the denial.
-    if (this.#params.length === 1 && !isDryRun) return;
+    // Without a quorum, the rules cannot be tried. A single payment then waits for its signers.
+    if (this.#params.length === 1 && !isDryRun && !signersFor(this.#parts, this.#account.key)) return;
     this.#pieces = await planCall(this.#parts, this.fresh, {
       client: this.#payer.client?.name,
       hadRequest: false,
       hasAskedRows: this.#rejected !== undefined || this.open.some(({ asked }) => asked),
     });
-    const denied = isDryRun ? undefined : this.#pieces.find(isDenied);
-    if (denied?.verdict?.is !== 'deny') return;
-    const error = deniedError(denied, denied.verdict.refusal);
-    await this.#about(denied.rows[0]!.order, () => Promise.reject(error));
+    const denied = this.#pieces.find(isDenied);
+    if (denied?.verdict?.is === 'deny' && !isDryRun)
+      throw this.#named(denied.rows[0]!.order, deniedError(denied, denied.verdict.refusal));
+    const { requests } = requestsFor(this.#pieces.filter(needsApprovers), true);
+    if (denied === undefined && requests.length > 1)
+      throw new MpcError('REJECTED', 'these payments need approvers, and no rule allows them together', {
+        hint: `nothing was submitted; ${this.warnings[0] ?? 'divide them into several files, or have a rule allow their total'}`,
+      });
+  }
+
+  /** A waiting row may only be repeated with all the waiting rows of its call, and with no others. */
+  #checkOverlap(hasNewRows: boolean): void {
+    const { store } = this.#parts.claims;
+    const { open } = this;
+    const other = open.find(({ call = this.#call }) => call !== this.#call);
+    if (other === undefined) return;
+    const isLeftOut = (name: string): boolean => {
+      const order = this.#knownOrder(name);
+      if (order === undefined || order.call !== other.call || store.get(name)?.isChosen) return false;
+      return !this.#byId.has(order.id) && !this.#byId.has(firstAttemptOf(order.id) ?? order.id);
+    };
+    const waiting = [...this.#orphans.waiting, ...this.#jobs.all.map(({ name }) => name)];
+    if (hasNewRows || open.some(({ call }) => call !== other.call) || waiting.some(isLeftOut))
+      throw overlapError(other);
+  }
+
+  #checkInvoices(fresh: readonly Order[]): void {
+    const repeated = repeatedInvoiceIn(this.#parts, fresh, this.#jobs.all, this.#payer);
+    if (repeated) throw this.#named(...repeated);
+  }
+
+  /** Makes a request for a denied row, so that the audit log has the denial. It has no job, and takes no id. */
+  async #recordDenial(): Promise<void> {
+    const parts = this.#parts;
+    const denied = this.#pieces.find(isDenied);
+    const signers = denied && signersFor(parts, this.#account.key);
+    if (denied === undefined || signers === undefined) return;
+    const drafts = Array.from(denied.ceilings, ([row, fees]) => ({
+      ...row,
+      fees,
+      nonce: UNUSED_NONCE,
+      tag: sentBy(row.order, row.order.by),
+    }));
+    const folders = signers.map((name) => signerOf(parts, name)!.folder);
+    const paymentRequest = { folders, without: rulesLeftOut(parts, [denied], false) };
+    const request = await requestFor(parts, drafts, {
+      client: this.#payer.client?.name,
+      signers,
+      paymentRequest,
+    });
+    await submit(parts, request, this.#payer.owner, ANSWER_MILLIS);
   }
 
   /** Returns the first calls of the open rows about which people were asked. */
@@ -454,15 +515,19 @@ export class Submission {
     return Array.from(open.values(), (order) => ({ order, gas, maxFee: gas * capOf(fees) }));
   }
 
-  /** Runs `act`. If the call has several payments, its error names the payment. */
-  async #about<T>({ id }: Pick<Order, 'id'>, act: () => Promise<T>): Promise<T> {
+  async #about<T>(payment: Pick<Order, 'id'>, act: () => Promise<T>): Promise<T> {
     try {
       return await act();
     } catch (cause) {
-      if (this.#params.length === 1 || !(cause instanceof MpcError) || cause.code === 'UNREACHABLE')
-        throw cause;
-      throw new MpcError(cause.code, `payment ${JSON.stringify(id)}: ${cause.message}`, { hint: cause.hint });
+      throw this.#named(payment, cause);
     }
+  }
+
+  /** If the call has several payments, an error about one of them names it. */
+  #named({ id }: Pick<Order, 'id'>, cause: unknown): unknown {
+    if (this.#params.length === 1 || !(cause instanceof MpcError) || cause.code === 'UNREACHABLE')
+      return cause;
+    return new MpcError(cause.code, `payment ${JSON.stringify(id)}: ${cause.message}`, { hint: cause.hint });
   }
 }
 
@@ -471,7 +536,7 @@ function deniedError(piece: Piece<Row>, refusal: Refusal): MpcError {
     ? [NO_PEOPLE_TEXT, NEW_ID_HINT]
     : [
         `${reasonOf(refusal)}${piece.ahead.length > 0 ? ', after the other payments' : ''}`,
-        feeHintOf(piece) ?? 'correct the payment, or leave it out',
+        feeHintOf(piece) ?? 'correct the payment, or have the rules changed',
       ];
   return new MpcError('REJECTED', message, { hint: `nothing was submitted; ${remedy}` });
 }

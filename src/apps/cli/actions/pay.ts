@@ -91,7 +91,7 @@ export const payOne = (
     show(payment);
     if (!options.detach) payments = await run.follow(payments, { payments: orders }, show);
     else if (!hasEnded(payment.state)) run.say([followHint(run, ` --id ${shellWord(payment.id)} --wait`)]);
-    await run.checkPaid(payments);
+    run.checkPaid(payments);
   });
 
 /** Up to this many payments that repeat those of one day get a warning each. */
@@ -162,7 +162,7 @@ export const payFile = (path: string, options: PayOptions, context: CommandConte
       });
     run.say([`${countOf(payments.length)}: ${tallyOf(payments)}`]);
     if (!payments.every(({ state }) => hasEnded(state))) run.say([followHint(run, '')]);
-    await run.checkPaid(payments);
+    run.checkPaid(payments);
   });
 
 /** Prints the problems of several rows, and returns an error with the code of the daemon's `refusal`. */

@@ -11,7 +11,6 @@ import {
   type Payment,
   type PaymentState,
 } from '../../../signer/public-types/payment.js';
-import { retriedText } from '../../../treasury/ids/payment-attempts.js';
 import { ledgerCsv } from '../../../treasury/ledger/csv.js';
 import { totalsOf } from '../../../treasury/ledger/totals.js';
 import { fileNameOf } from '../../../treasury/payment-file/checks.js';
@@ -101,32 +100,23 @@ export const list = (
 export const show = (id: string, options: PaymentsOptions, context: CommandContext): Promise<void> =>
   withPayments(options, context, async (run) => {
     const { payment } = await run.ask('payment', { id });
-    if (options.wait) return await run.checkPaid(await untilEnded(run, payment));
-    const retry = await run.latestRetryOf(payment);
-    if (options.json) printPayment(payment, retry);
-    run.say([...paymentLines(payment), ...(retry ? [retriedText(id, retry)] : [])]);
+    if (options.wait) return run.checkPaid(await untilEnded(run, payment));
+    if (options.json) printPayment(payment);
+    run.say(paymentLines(payment));
   });
 
 export const speedUp = (id: string, options: PaymentsOptions, context: CommandContext): Promise<void> =>
   withPayments(options, context, async (run) => {
-    const { payment } = await run
-      .ask('speed-up-payment', { id, ...feesOf(options) })
-      .catch(async (error: unknown) => {
-        const isRefused = error instanceof MpcError && error.code === 'USAGE';
-        const found = isRefused && (await run.ask('payment', { id }).catch(() => undefined));
-        if (found) await warnOfRetry(run, found.payment);
-        throw error;
-      });
+    const { payment } = await run.ask('speed-up-payment', { id, ...feesOf(options) });
     run.showState(payment);
     checkReplacement(payment, 'speed-up');
-    if (options.wait) await run.checkPaid(await run.follow([payment]));
+    if (options.wait) run.checkPaid(await run.follow([payment]));
   });
 
 export const cancel = (id: string, options: PaymentsOptions, context: CommandContext): Promise<void> =>
   withPayments(options, context, async (run) => {
     let { payment } = await run.ask('cancel-payment', { id });
     run.showState(payment);
-    await warnOfRetry(run, payment);
     checkReplacement(payment, 'cancellation');
     if (options.wait) payment = (await run.follow([payment]))[0]!;
     if (!hasEnded(payment.state)) run.say(['It is not cancelled yet, and may still be paid.']);
@@ -175,19 +165,6 @@ export const cancelFile = (file: string, options: PaymentsOptions, context: Comm
         hint: 'keep their ids in a corrected file, so that they are not paid again',
       });
   });
-
-/**
- * Warns if a failed payment has a retry that is open or paid. The command neither acts on the retry nor fails
- * for it, because the user has named another id, and `ID#2` may be an unrelated payment.
- */
-async function warnOfRetry(run: PaymentRun, payment: Payment): Promise<void> {
-  const latest = await run.latestRetryOf(payment);
-  if (latest === undefined || isCalledOff(latest)) return;
-  const advice = hasEnded(latest.state)
-    ? 'it is too late to change the retry'
-    : `the retry goes on: repeat this command with the id ${quotedId(latest.id)}`;
-  warn(`${retriedText(payment.id, latest)}; ${advice}`);
-}
 
 function untilEnded(run: PaymentRun, payment: Payment): Promise<Payment[]> {
   run.say([`Payment of ${contentOf(payment)}`]);

@@ -4,12 +4,11 @@ import { anyOf } from '../../../core/abort-signal.js';
 import { formatDuration } from '../../../core/duration.js';
 import { MpcError, type PartyName } from '../../../core/errors.js';
 import { folded, WIDTH } from '../../../core/untrusted.js';
-import { PaymentError, quotedId, stillOpenError, unpaidError } from '../../../signer/api/payment-error.js';
+import { quotedId, stillOpenError, unpaidError } from '../../../signer/api/payment-error.js';
 import { feesSchema, type PaymentCommand, type PaymentParams } from '../../../signer/api/payment-schemas.js';
 import type { CommandParams, CommandResult } from '../../../signer/api/schemas.js';
 import { isSettled, type Payment } from '../../../signer/public-types/payment.js';
 import { parse } from '../../../signer/service/parse.js';
-import { attemptsOf, retriedText } from '../../../treasury/ids/payment-attempts.js';
 import { runCommand } from '../../endpoints/control/client.js';
 import { followPayments, type Until } from '../../endpoints/follow-payments.js';
 import { isAway, MAX_UNREACHABLE_MILLIS, pollUntilEnded } from '../../endpoints/poll.js';
@@ -160,32 +159,10 @@ export class PaymentRun {
     }
   }
 
-  /** Returns the latest retry of a failed payment. A search that fails must not hide the payment's state. */
-  async latestRetryOf(payment: Payment): Promise<Payment | undefined> {
-    if (payment.state !== 'failed') return undefined;
-    try {
-      const { latest } = await attemptsOf(payment, (id) => this.ask('payment', { id, key: payment.key }));
-      return latest.id === payment.id ? undefined : latest;
-    } catch (error) {
-      if (!(error instanceof MpcError)) throw error;
-      warn(`it is unknown whether ${quotedId(payment.id)} has been retried: ${error.message}`);
-      return undefined;
-    }
-  }
-
-  /** Throws if a payment has failed or is undecided. The hint names its retry, which may have been paid. */
-  async checkPaid(payments: readonly Payment[]): Promise<void> {
+  /** Throws if a payment has failed or is undecided. */
+  checkPaid(payments: readonly Payment[]): void {
     const error = unpaidError(payments);
-    if (error === undefined) return;
-    const { code, message, payment } = error;
-    const retry = await this.latestRetryOf(payment);
-    if (retry === undefined) throw error;
-    const advice = retry.state === 'failed' ? error.hint : 'do not pay it in another way';
-    throw new PaymentError(code, message, {
-      hint: `${retriedText(payment.id, retry)}; ${advice}`,
-      payment,
-      payments,
-    });
+    if (error !== undefined) throw error;
   }
 
   /** Prints the state of a payment, unless that is what was printed last. */
@@ -229,8 +206,7 @@ export class PaymentRun {
   }
 }
 
-export const printPayment = (payment: Payment, latestRetry?: Payment): void =>
-  printJson({ event: 'payment', ...payment, latestRetry });
+export const printPayment = (payment: Payment): void => printJson({ event: 'payment', ...payment });
 
 /** Prints lines that contain users' text. A long line is folded, for the reason given at `printFolded`. */
 function printLines(lines: readonly string[]): void {
