@@ -254,8 +254,15 @@ test('--final waits until the block is final, also through a reorganisation', as
 
 /** Plays a daemon that knows these payments, and pays each new one. Returns the ids of the call `pay`. */
 async function runWith(states: Record<string, string>, line: string) {
+  const latestOf = (id: string): string => {
+    const [, stem = '', number] = /^(.*)#(\d+)$/.exec(id) ?? [];
+    const retries = [`${id}#2`, ...(states[stem] === 'failed' ? [`${stem}#${Number(number) + 1}`] : [])];
+    const retry = states[id] === 'failed' ? retries.find((each) => each in states) : undefined;
+    return retry === undefined ? id : latestOf(retry);
+  };
   const answer: Answer = (call, signal) => {
-    if (call.do === 'payment' && call.id in states) return found(states[call.id]!)(call, signal);
+    if (call.do === 'payment' && call.id in states)
+      return { event: 'payment', payment: paymentOf(latestOf(call.id), states[latestOf(call.id)]!) };
     if (call.do === 'payment') return unknown(call, signal);
     const all = call.payments.map(({ id }) => paymentOf(id, states[id] ?? 'paid'));
     if (call.do === 'pay') return { event: 'payments', payments: all };
@@ -311,43 +318,12 @@ test('the repeat of a file first gives the total of the rows that still wait', a
   }
 });
 
-test('a failed payment names its latest retry, and keeps its exit status', async () => {
+test('the commands show the latest attempt with which the daemon answers for an id', async () => {
   const states = { a: 'failed', 'a#2': 'failed', 'a#3': 'paid' };
-  for (const [line, expected] of [
-    ['payments a', 0],
-    ['payments a --wait', 4],
-    [PAY, 4],
-  ] as const) {
-    const { status, stdout, stderr } = await runWith(states, line);
-    assert.equal(status, expected);
-    assert.match(stdout + stderr, /its retry is "a#3" \(paid\)/);
+  for (const line of ['payments a --json', 'payments a --wait --json']) {
+    const { status, stdout } = await runWith(states, line);
+    assert.deepEqual([status, JSON.parse(stdout.trim().split('\n').at(-1)!).state], [0, 'paid']);
   }
-  assert.equal(JSON.parse((await runWith(states, 'payments a --json')).stdout).latestRetry.id, 'a#3');
-  const cutOff = await run(PAY, submitted('failed'), () =>
-    Promise.reject(new MpcError('UNREACHABLE', 'no majority')),
-  );
-  assert.equal(cutOff.status, 4);
-  assert.match(cutOff.stderr, /unknown whether "a" has been retried/);
-});
-
-test('`cancel` and `speed-up` of a failed payment name its open or paid retry', async () => {
-  const refused =
-    (code: MpcError['code']): Answer =>
-    () =>
-      Promise.reject(new MpcError(code, 'no'));
-  for (const [verb, ...given] of [
-    ['cancel', found('failed'), found('waiting')],
-    ['cancel', found('failed'), found('paid')],
-    ['speed-up', refused('USAGE'), found('failed'), found('sent')],
-  ] as const) {
-    const { status, stderr } = await run(`payments ${verb} a`, ...given);
-    assert.equal(status, verb === 'cancel' ? 0 : 2, 'as in version 0.5');
-    assert.match(stderr, /its retry is "a#2"/);
-  }
-  assert.equal((await run('payments cancel a', found('failed'), found('failed'))).stderr, '');
-  const unsure = await run('payments cancel a', found('failed'), refused('UNREACHABLE'));
-  assert.equal(unsure.status, 0);
-  assert.match(unsure.stderr, /unknown whether "a" has been retried/);
 });
 
 test('a single --retry submits nothing that another account has paid', async () => {

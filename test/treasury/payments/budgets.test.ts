@@ -38,11 +38,11 @@ test('a used-up budget denies new payments at every party, and an approved row w
   for (const [self, amount] of [
     ['bob', '0.6'],
     ['charlie', '2'],
-  ] as const) {
-    await cluster.pay(self, `denied at ${self}`, amount);
-    const { reason } = await cluster.reaches(self, `denied at ${self}`, 'failed');
-    assert.match(reason!, /^Over this month's budget "ether": 0\.5 ETH left/);
-  }
+  ] as const)
+    await assert.rejects(cluster.pay(self, `denied at ${self}`, amount), {
+      code: 'REJECTED',
+      message: /^Over this month's budget "ether": 0\.5 ETH left/,
+    });
   const payments = ['a', 'b'].map((id) => ({ id, amount: '0.3', asset: 'ETH', to: ACME }));
   await assert.rejects(cluster.run('alice', 'pay', { payments }), {
     code: 'REJECTED',

@@ -5,7 +5,7 @@ import { after, test } from 'node:test';
 import { fromHex } from '#src/core/bytes.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import type { OrderParams } from '#src/signer/api/payment-schemas.js';
-import { type Claim, MAX_CONTINUED, nameOf } from '#src/signer/daemon/extension/claim.js';
+import { type Claim, nameOf } from '#src/signer/daemon/extension/claim.js';
 import type { Payment, PaymentCause } from '#src/signer/public-types/payment.js';
 import { claimsOf } from '#src/treasury/claims/claims.js';
 import { assertAgreement, DaemonsWithKey } from '../../support/daemons/daemons.js';
@@ -89,33 +89,30 @@ async function upWithoutCopies(cluster: PayingDaemons): Promise<void> {
   await cluster.up('charlie');
 }
 
-/** No rule allows the first two together. */
-const FILE = [row('large', '9.5'), row('small', '0.8'), row('token', '5', 'USDC')];
+const FILE = [row('large', '9'), row('small', '0.8'), row('token', '5', 'USDC')];
 
-test('all rows of a call go before people, and a rejection of any request fails them all for good', async () => {
+test('all rows of a call go before people, and a rejection fails them all for good', async () => {
   const cluster = await start();
   const payments = await submit(cluster, 'alice', FILE);
   assert.equal(causesOf(payments), 'approval,approval,rest-of-file');
   cluster.reject(payments[1]!.request!, 'bob');
-  for (const { id } of FILE)
-    await has(cluster, 'charlie', id, id === 'small' ? 'rejected' : 'file-rejected', 'failed');
+  for (const { id } of FILE) await cluster.reaches('charlie', id, 'failed');
   for (const self of PARTIES) await submit(cluster, self, FILE);
   await cluster.pass(20_000);
   assert.deepEqual(cluster.ledger.offered, []);
-  const retries = await submit(
-    cluster,
-    'bob',
-    FILE.map((each) => ({ ...each, id: `${each.id}#2` })),
-  );
+  const retries = await cluster.retry('bob', FILE);
   assert.equal(causesOf(retries), 'approval,approval,rest-of-file');
-  for (const { request } of retries.slice(0, 2)) cluster.approve(request!);
-  for (const { id } of retries) await cluster.reaches('bob', id, 'paid');
+  cluster.approve(retries[0]!.request!);
+  for (const { id } of FILE) await cluster.reaches('bob', id, 'paid');
   await assertAgreement(cluster.daemons, true);
 });
 
 test('small rows take no room in a limit from those that need approvers', async () => {
   const cluster = await start([SMALL, { ...LARGE, perDay: '10' }]);
-  assert.equal(causesOf(await submit(cluster, 'alice', [FILE[1]!, FILE[0]!])), 'rest-of-file,approval');
+  assert.equal(
+    causesOf(await submit(cluster, 'alice', [FILE[1]!, row('large', '9.5')])),
+    'rest-of-file,approval',
+  );
 });
 
 test('a repeat at another party ends the rows that a lost leader has left, and pays no added row', async () => {
@@ -132,23 +129,11 @@ test('a repeat at another party ends the rows that a lost leader has left, and p
   );
   for (const _ of [1, 2]) {
     await submit(cluster, 'charlie', payments);
-    for (const id of ['small', 'token', 'added token'])
-      await has(cluster, 'charlie', id, 'file-rejected', 'failed');
+    for (const id of ['token', 'added token']) await has(cluster, 'charlie', id, 'file-rejected', 'failed');
     await cluster.pass(10_000);
     await has(cluster, 'charlie', 'added', 'approval');
   }
   assert.deepEqual(cluster.ledger.offered, []);
-});
-
-test('rows that are added to a waiting file share its fate, also after a restart', async () => {
-  const cluster = await start();
-  const [large] = await submit(cluster, 'alice', [FILE[0]!]);
-  assert.equal(causesOf(await submit(cluster, 'alice', FILE)), 'approval,approval,rest-of-file');
-  await cluster.kill('alice');
-  cluster.reject(large!.request!, 'bob');
-  await cluster.reaches('bob', 'large', 'failed');
-  await cluster.up('alice');
-  for (const { id } of FILE.slice(1)) await has(cluster, 'alice', id, 'file-rejected', 'failed');
 });
 
 test('a row that needs nobody fails when no approval is coming, and not when one of several rows is cancelled', async () => {
@@ -164,25 +149,15 @@ test('a row that needs nobody fails when no approval is coming, and not when one
 /** It needs nobody, and waits for lower fees until it is sped up. */
 const slow = (id: string): OrderParams => ({ ...row(id, '5', 'USDC'), maxFee: '0.00001' });
 
-test('a repeat ties rows of earlier calls together, and no others', async () => {
-  const cluster = await start();
-  await submit(cluster, 'alice', [slow('alone'), slow('tied')]);
-  const [large] = await submit(cluster, 'alice', [FILE[0]!]);
-  await submit(cluster, 'alice', [slow('tied'), FILE[0]!]);
-  await cluster.run('alice', 'speed-up-payment', { id: 'tied' });
-  await has(cluster, 'alice', 'tied', 'rest-of-file');
-  cluster.reject(large!.request!);
-  await has(cluster, 'alice', 'tied', 'file-rejected', 'failed');
-  await has(cluster, 'alice', 'alone', 'fees');
-});
-
 test("a client ends no other caller's payment by repeating it beside its own", async () => {
   const cluster = await start();
   await submit(cluster, 'alice', [slow('other')]);
   for (const self of ['alice', 'bob']) {
     cluster.daemons.at(self).clients.add({ name: 'shop', keys: ['treasury'], may: ['sign', 'read'] });
-    await cluster.run(self, 'pay', { payments: [slow('other'), row(self, '5')] }, { client: 'shop' });
-    await cluster.run(self, 'cancel-payment', { id: self }, { client: 'shop' });
+    const payments = [slow('other'), row(self, '5')];
+    await assert.rejects(cluster.run(self, 'pay', { payments }, { client: 'shop' }), {
+      code: 'DISAGREEMENT',
+    });
   }
   await cluster.pass(10_000);
   await has(cluster, 'alice', 'other', 'fees');
@@ -199,41 +174,6 @@ test('cancelling the last open row of an approved request ends no other row, nor
   await cluster.reaches('alice', 'token', 'paid');
 });
 
-for (const second of ['alice', 'bob'])
-  test(`rejecting a corrected file at ${second} does not release the row that it has replaced`, async () => {
-    const cluster = await start();
-    const [kept, wrong, right] = [row('kept', '3'), row('wrong', '2'), row('right', '2')];
-    const [first] = await submit(cluster, 'alice', [kept, wrong], 'june.csv');
-    await cluster.pass(5_000);
-    const [, corrected] = await submit(cluster, second, [kept, right], 'june.csv');
-    cluster.ledger.funds.coin = 4n * ETHER;
-    cluster.approve(first!.request!);
-    await has(cluster, 'alice', 'wrong', 'funds');
-    const { request = corrected!.request } = await has(cluster, second, 'right', 'approval');
-    cluster.reject(request!);
-    for (const id of ['kept', 'wrong']) await has(cluster, 'alice', id, 'file-rejected', 'failed');
-    assert.deepEqual(cluster.ledger.offered, []);
-  });
-
-for (const file of ['june.csv', 'june (2).csv', undefined])
-  test(`a rejected correction ends the first version although its party is down: ${file ?? 'no file'}`, async () => {
-    const cluster = await start();
-    const [kept, wrong, right] = [row('kept', '3'), row('wrong', '2'), row('right', '2')];
-    const [first] = await submit(cluster, 'alice', [kept, wrong], file && 'june.csv');
-    await submit(cluster, 'alice', [row('other', '2')]);
-    await cluster.pass(5_000);
-    await submit(cluster, 'charlie', [kept, right], file);
-    cluster.ledger.funds.coin = 4n * ETHER;
-    cluster.approve(first!.request!);
-    await has(cluster, 'alice', 'wrong', 'funds');
-    const { request } = await has(cluster, 'charlie', 'right', 'approval');
-    await cluster.kill('charlie');
-    cluster.reject(request!, 'bob');
-    for (const id of ['kept', 'wrong']) await has(cluster, 'alice', id, 'file-rejected', 'failed');
-    await has(cluster, 'alice', 'other', 'approval');
-    assert.deepEqual(cluster.ledger.offered, []);
-  });
-
 test('a repeat that completes a partly known call does not name that call as an earlier one', async () => {
   const cluster = await start();
   const payments = [row('known', '3'), row('missing', '2')];
@@ -246,29 +186,6 @@ test('a repeat that completes a partly known call does not name that call as an 
   const { order } = claimOf(cluster, 'bob', 'missing');
   assert.equal(order.call, claimOf(cluster, 'bob', 'known').order.call);
   assert.equal(order.repeats, undefined);
-});
-
-test('a rejected call spares the rest of an earlier one, if it has repeated no open asked row of it', async () => {
-  const cluster = await start();
-  await submit(cluster, 'alice', [slow('alone'), slow('tied')]);
-  await submit(cluster, 'alice', [row('cancelled', '2'), row('open', '2')]);
-  await cluster.run('alice', 'cancel-payment', { id: 'cancelled' });
-  const [large] = await submit(cluster, 'alice', [FILE[0]!, slow('tied'), row('cancelled', '2')]);
-  cluster.reject(large!.request!);
-  await has(cluster, 'alice', 'large', 'rejected', 'failed');
-  await cluster.pass(40_000);
-  await has(cluster, 'alice', 'alone', 'fees');
-  await has(cluster, 'alice', 'open', 'approval');
-});
-
-test('a rejected call ends the earlier ones at another party, also more calls than its order can name', async () => {
-  const cluster = await start();
-  const kept = rowsOf(MAX_CONTINUED + 1, '2');
-  await submit(cluster, 'alice', [kept[0]!, row('wrong', '2')]);
-  for (const each of kept.slice(1)) await submit(cluster, 'alice', [each]);
-  const [right] = await submit(cluster, 'bob', [row('right', '2'), ...kept]);
-  cluster.reject(right!.request!, 'bob');
-  await has(cluster, 'alice', 'wrong', 'file-rejected', 'failed');
 });
 
 /** Approves the request, and rejects it at `self` just after the first frame for which `isDue` holds. */
@@ -293,17 +210,6 @@ test('a rejection during the last signing of its request ends a row that needs n
   const isPartial = ({ from, frame }: Sent): boolean =>
     from === 'bob' && frame.kind === 'round' && frame.round === 'partial signature';
   rejectLate(cluster, large!.request!, 'bob', isPartial);
-  await has(cluster, 'alice', 'token', 'file-rejected', 'failed');
-});
-
-test('the rejection of a request ends a row that was added later, also while its last row is being claimed', async () => {
-  const cluster = await start();
-  const [large] = await submit(cluster, 'alice', [FILE[0]!]);
-  await submit(cluster, 'alice', [FILE[0]!, FILE[2]!]);
-  const { store } = claimsOf(cluster.daemons.at('alice').daemon);
-  const name = nameOf({ key: cluster.key, path: '', id: 'large' });
-  rejectLate(cluster, large!.request!, 'alice', () => store.get(name)?.accepted !== undefined);
-  await cluster.reaches('alice', 'large', 'paid');
   await has(cluster, 'alice', 'token', 'file-rejected', 'failed');
 });
 
@@ -347,32 +253,6 @@ test('a payment that only an absent operator can approve waits for that party', 
   await cluster.pass(20_000);
   await cluster.up('bob');
   await has(cluster, 'alice', 'rent', 'approval');
-});
-
-test('a file that was sent again with more rows is withdrawn with all of them, at any party', async () => {
-  const cluster = await start();
-  const send = async (rows: OrderParams[], file?: string): Promise<Payment[]> => {
-    const payments = await submit(cluster, 'alice', rows, file);
-    await cluster.pass(5_000);
-    return payments;
-  };
-  const withdrawn = async (self: string, file: string): Promise<string[]> => {
-    const { payments } = await cluster.run(self, 'cancel-file', { file });
-    assert.deepEqual(new Set(payments.map(({ cause }) => cause)), new Set(['withdrawn']));
-    return payments.map(({ id }) => id).sort();
-  };
-  // The second version has the same name, and lacks a row. The third has another name.
-  await send(rowsOf(2, '2'), 'run.csv');
-  await send(rowsOf(3, '2').slice(1), 'run.csv');
-  assert.deepEqual(await withdrawn('charlie', 'run.csv'), ['row-0', 'row-1', 'row-2']);
-  await send(rowsOf(2, '2', 'b'), 'b.csv');
-  const added = (await send(rowsOf(3, '2', 'b'), 'b2.csv'))[2]!;
-  assert.deepEqual(await withdrawn('charlie', added.file!.id), ['b-0', 'b-1', 'b-2']);
-
-  // A file that only shares a row with another does not take all of that one with it.
-  await send(rowsOf(2, '2', 'c'), 'c.csv');
-  await send(rowsOf(3, '2', 'c').slice(1), 'd.csv');
-  assert.deepEqual(await withdrawn('alice', 'd.csv'), ['c-1', 'c-2']);
 });
 
 test('sent rows end as withdrawn with their file, unless they were cancelled before, and one request cancels them', async () => {
@@ -420,8 +300,7 @@ test('a retry needs people at a party that was down, if it is corrected, and aft
   assert.equal(third.cause, 'approval');
   cluster.approve(third.request!);
   await cluster.reaches('bob', 'row-1#3', 'paid');
-  await cluster.pay('bob', 'row-1#4', '0.2');
-  await cluster.reaches('bob', 'row-1#4', 'paid');
+  await assert.rejects(cluster.pay('bob', 'row-1#4', '0.2'), { code: 'DISAGREEMENT' });
 });
 
 test('a retry keeps the approvers of its sum, unless a row of its call has changed', async () => {
@@ -491,7 +370,7 @@ test('no later automatic rule pays an asked row or its retry, and a new id is ad
   await assert.rejects(submit(cluster, 'bob', payments), { code: 'REJECTED', hint: /under a new id$/ });
   const { verdict } = (await cluster.run('bob', 'pay-dry-run', { payments })).requests[0]!;
   assert.match(`${verdict.decision} ${verdict.hint}`, /^rejected .*under a new id$/);
-  assert.equal(causesOf(await submit(cluster, 'bob', [payments[0]!])), 'denied');
+  await assert.rejects(submit(cluster, 'bob', [payments[0]!]), { code: 'REJECTED' });
   assert.deepEqual(cluster.ledger.offered, []);
 });
 
@@ -514,7 +393,9 @@ test('one command withdraws a file at any party, by its name or its id, and canc
   const cluster = await start();
   const { ledger } = cluster;
   ledger.isAutomatic = false;
-  const [large] = await submit(cluster, 'alice', FILE, 'run.csv');
+  // The fee limits of the last two rows keep them waiting.
+  const file = [FILE[0]!, { ...FILE[1]!, maxFee: '0.00001' }, slow('token')];
+  const [large] = await submit(cluster, 'alice', file, 'run.csv');
   cluster.approve(large!.request!);
   await cluster.reaches('alice', 'large', 'sent');
   const [later] = await submit(cluster, 'alice', rowsOf(2, '2'), 'run.csv');
@@ -532,21 +413,23 @@ test('one command withdraws a file at any party, by its name or its id, and canc
   await has(cluster, 'charlie', 'large', 'withdrawn', 'failed');
 });
 
-test('with feesPerFile, fees cut a call only if 125% of the base fee does not fit, and a cut names the field', async () => {
+test('with feesPerFile, fees refuse a call only if 125% of the base fee does not fit, and the hint names the field', async () => {
   const payments = rowsOf(6, '1');
   const rule = { ...LARGE, fee: '0.001', feesPerDay: '0.0018' };
   const cluster = await start([rule]);
-  const tried = async (): Promise<string[]> =>
-    (await cluster.run('alice', 'pay-dry-run', { payments })).requests.map(({ verdict }) =>
-      String(verdict.warnings),
-    );
-  assert.match((await tried())[1]!, /set `feesPerFile` in the rule "large"/);
+  const refusal = (hint: RegExp) =>
+    assert.rejects(submit(cluster, 'alice', payments), { code: 'REJECTED', hint });
+  await refusal(/set `feesPerFile` in the rule "large"/);
   install(cluster, [{ ...rule, feesPerDay: '1', feesPerFile: '0.0016' }]);
   await cluster.pass(5_000);
-  assert.match((await tried())[1]!, /raise `feesPerFile`/);
+  await refusal(/raise `feesPerFile`/);
   install(cluster, [{ ...rule, feesPerDay: '1', feesPerFile: '0.0018' }]);
   await cluster.pass(5_000);
-  assert.deepEqual(await tried(), ['undefined']);
+  const { requests } = await cluster.run('alice', 'pay-dry-run', { payments });
+  assert.deepEqual(
+    requests.map(({ verdict }) => [verdict.decision, verdict.warnings]),
+    [['waiting', undefined]],
+  );
   // The ceilings are now far above the day's limit, which the first rows must not use up.
   install(cluster, [{ ...rule, feesPerFile: '1' }]);
   await cluster.pass(5_000);
@@ -694,7 +577,7 @@ test('a payment that has expired unsigned says so, also if all daemons were down
       const { requests } = await cluster.run(self, 'history', {});
       assert.deepEqual(
         requests.map(({ state }) => state),
-        ['expired', 'expired', 'expired'],
+        ['expired', 'expired'],
       );
       assert.doesNotMatch(JSON.stringify(requests), /no connection|did not approve/);
     }

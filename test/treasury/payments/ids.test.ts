@@ -30,6 +30,7 @@ test('with `final`, the command `payment` waits for a final block', async () => 
 });
 
 const DAY = 86_400_000;
+const OTHER = `0x${'36'.repeat(20)}`;
 const row = (id: string, amount: string, asset = 'ETH') => ({ id, amount, asset, to: ACME });
 
 /** Returns the duplicates that a dry run finds, as `ID: SAME OTHER`. */
@@ -57,10 +58,10 @@ test('a payment is a likely duplicate by its content for 30 days, and by the cas
   await cluster.up('bob');
   const rows = [
     row('a', '0.50'),
-    row('INV-1', '0.1'),
+    { ...row('INV-1', '0.1'), to: OTHER },
     row('b', '0.2'),
     row('c', '0.2'),
-    row('B', '0.5', 'USDC'),
+    { ...row('B', '0.5', 'USDC'), to: OTHER },
   ];
   const lasting = ['B: id b', 'INV-1: id inv-1', 'c: content b'];
   cluster.clock.pass(29 * DAY);
@@ -80,7 +81,7 @@ test('a client is not told of a duplicate in an account that it may not see', as
   const { clients } = cluster.daemons.at('alice');
   clients.add({ name: 'all', keys: ['treasury'], may: ['sign', 'read'] });
   clients.add({ name: 'shop', keys: ['treasury'], may: ['sign', 'read'], path: ['0/*'] });
-  const params = { path: '0/1', payments: [row('secret', '0.5')] };
+  const params = { path: '0/1', payments: [row('order', '0.5')] };
   const seenBy = async (client: string) => [
     (await cluster.run('alice', 'pay-dry-run', params, { client })).requests[0]?.payments[0]?.duplicateOf?.id,
     (await cluster.run('alice', 'pay', params, { client })).payments[0]!.duplicateOf?.id,
@@ -143,10 +144,10 @@ test('a retry refuses an id that is open or paid in another account', async () =
   assert.doesNotMatch(await check('a,Acme Ltd,9', true), /duplicate/);
   await cluster.pay('alice', 'a#2', '2', { to: other });
   for (const to of [ACME, other])
-    assert.match(await check(`a,${to},9`, true), /^DISAGREEMENT.*"a#2" from 0x.*another account/);
-  assert.doesNotMatch(await check('a,Acme Ltd,9', false), /duplicate/);
+    assert.match(await check(`a,${to},9`, true), /^DISAGREEMENT.*"a#2" from 0x/);
+  assert.match(await check('a,Acme Ltd,9', false), /^a new/);
   await cluster.run('alice', 'pay', { path: '0/1', payments: [row('b', '3')] });
-  assert.match(await checkerOf(cluster)('b,Acme Ltd,9', true), /^DISAGREEMENT.*"b#2".*"b" from 0x/);
+  assert.match(await checkerOf(cluster)('b,Acme Ltd,9', true), /^DISAGREEMENT.*"b" from 0x/);
 });
 
 test('a retry may correct a failed row of a file, and never passes for another payment', async () => {
@@ -173,7 +174,7 @@ test('a retry may correct a failed row of a file, and never passes for another p
     assert.match(await check('a,Acme Ltd,2', retry), /^a#2 paid/);
     assert.match(await check('a,Acme Ltd,3', retry), /^DISAGREEMENT.*"a#2" \(paid\)/);
   }
-  assert.match(await check('a,Acme Ltd,9', false), /^a failed.*"a#2" \(paid\)/);
+  assert.match(await check('a,Acme Ltd,9', false), /"a#2" \(paid\)/);
   assert.match(await check('a,Acme Ltd,9', true), /^DISAGREEMENT/);
 
   for (const self of cluster.daemons.homes.parties)

@@ -88,7 +88,8 @@ test('all parties export the same rows before a block is final, also one that wa
   cluster.approve(request);
   const paid = await cluster.reaches('alice', 'rent', 'paid');
   await cluster.pay('bob', '007', '0.25', { to: OTHER });
-  await cluster.pay('bob', 'denied', '11');
+  await cluster.pay('bob', 'cancelled', '3');
+  await cluster.run('bob', 'cancel-payment', { id: 'cancelled' });
   await cluster.pay('alice', 'open', '4');
   await cluster.up('charlie');
   await cluster.pass(40_000);
@@ -101,7 +102,7 @@ test('all parties export the same rows before a block is final, also one that wa
       .sort(),
     [
       "'007,paid,operator,,bob",
-      'denied,failed,operator,,bob',
+      'cancelled,failed,operator,,bob',
       'open,waiting,operator,,alice',
       'rent,paid,ann,ann, bea,alice',
     ],
@@ -280,7 +281,7 @@ test('the chat hears at once of an undecided row, although its file goes on', as
   cluster.ledger.token = 'silent';
   const payments = [
     ...['t1', 't2'].map((id) => ({ id, amount: '5', asset: 'USDC', to: ACME })),
-    ...['9', '8'].map((amount) => ({ id: `e${amount}`, amount, asset: 'ETH', to: ACME })),
+    { id: 'e8', amount: '8', asset: 'ETH', to: ACME, maxFee: '0.00001' },
   ];
   await cluster.run('alice', 'pay', { payments, file: 'a.csv' });
   await cluster.pass(2_000);
@@ -299,9 +300,9 @@ test('the chat hears at once of an undecided row, although its file goes on', as
 test('a file with rows from before is not announced as paid', async () => {
   const consoles = await PaymentConsoles.start(shared);
   const { cluster } = consoles;
-  await cluster.pay('alice', 'denied', '11');
-  await cluster.reaches('alice', 'denied', 'failed');
-  const payments = [{ id: 'denied', amount: '11', asset: 'ETH', to: ACME }, ...rowsFor(1)];
+  await cluster.pay('alice', 'earlier', '0.1');
+  await cluster.reaches('alice', 'earlier', 'paid');
+  const payments = [{ id: 'earlier', amount: '0.1', asset: 'ETH', to: ACME }, ...rowsFor(1)];
   await cluster.run('alice', 'pay', { payments, file: 'a.csv' });
   await cluster.reaches('alice', 'row-1', 'paid');
   await cluster.pass(20_000);

@@ -253,7 +253,7 @@ test("an operator's freeze holds up only the payments at that party, and says so
 
 test("two parties that reach each other only through the third do not take each other's payments", async (t) => {
   const cluster = await PayingDaemons.start(three);
-  const { request } = await cluster.pay('bob', 'first', '5');
+  await cluster.pay('bob', 'first', '5');
   cluster.drops = ({ from, to }) => ![from, to].includes('charlie');
   for (const [self, peer] of [
     ['alice', 'bob'],
@@ -266,7 +266,8 @@ test("two parties that reach each other only through the third do not take each 
     );
   await cluster.pay('alice', 'first', '5');
   await cluster.pass(70_000);
-  assert.equal((await cluster.get('charlie', 'first')).request, request);
+  // The signer alice is out of reach, so bob may have asked again.
+  assert.equal((await cluster.get('charlie', 'first')).request, (await cluster.get('bob', 'first')).request);
   assert.equal(claimAt(cluster, 'charlie', 'first')!.promised.party, 'bob');
 });
 

@@ -99,7 +99,7 @@ test('a repeated id pays nothing at any party, and another order under it is ref
 });
 
 test('bad input is refused with its cause, and leaves the id free', async () => {
-  const cluster = await start();
+  const cluster = await start([{ ...RULES[0], amount: '100' }, RULES[1]!]);
   for (const [fields, message] of [
     [{ amount: '1,250' }, /"1,250" is not an amount/],
     [{ amount: '1e3' }, /is not an amount/],
@@ -153,7 +153,7 @@ test('a client pays only from its own accounts, and sees only their payments', a
   clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'], path: ['7/*'] });
   clients.add({ name: 'login', keys: ['treasury'], may: ['sign'], kinds: ['text'] });
   const [shop, payments] = [{ client: 'shop' }, [{ id: 'same', amount: '0.5', asset: 'ETH', to: ACME }]];
-  await cluster.pay('alice', 'same');
+  await cluster.pay('alice', 'same', '1', { to: `0x${'36'.repeat(20)}` });
   await assert.rejects(cluster.run('alice', 'pay', { payments }, shop), { code: 'FORBIDDEN' });
   await assert.rejects(cluster.run('alice', 'pay', { payments, key: 'treasury' }, { client: 'login' }), {
     code: 'FORBIDDEN',
@@ -217,7 +217,8 @@ test('a client follows and repeats the retry of its own failed payment, whoever 
   await fail('refund#2');
   await fail('salary');
   await cluster.pay('alice', 'order', '5', {}, shop);
-  for (const id of ['refund#3', 'salary#2', 'order#2']) await cluster.pay('alice', id, '5');
+  for (const id of ['refund#3', 'salary#2']) await cluster.pay('alice', id, '5');
+  await assert.rejects(cluster.pay('alice', 'order#2', '5'), { code: 'DISAGREEMENT' });
   assert.equal((await cluster.pay('alice', 'refund#3', '5', {}, shop)).state, 'waiting');
   const { payments } = await cluster.run('alice', 'payments', {}, shop);
   assert.deepEqual(payments.map(({ id }) => id).sort(), ['order', 'refund', 'refund#2', 'refund#3']);
@@ -285,17 +286,13 @@ test('a payment waits for its approvers, and may pay as much in fees as its rule
   assert.equal(recordsOf(cluster.daemons, 'charlie', 'requested').length, 1);
 });
 
-test('a denied or rejected payment has failed for good', async () => {
+test('a denied payment is refused, and a rejected one has failed for good', async () => {
   const cluster = await start();
-  assert.notEqual((await cluster.pay('alice', 'denied', '11')).reason, 'waits for approval');
-  assert.match((await cluster.reaches('bob', 'denied', 'failed')).reason!, /amount/);
+  await assert.rejects(cluster.pay('alice', 'denied', '11'), { code: 'REJECTED', message: /amount/ });
   cluster.reject((await cluster.pay('alice', 'rejected', '5')).request!);
   assert.match((await cluster.reaches('bob', 'rejected', 'failed')).reason!, /^rejected by ann/);
   for (const self of PARTIES) assert.equal((await cluster.pay(self, 'rejected', '5')).state, 'failed');
-  assert.deepEqual(
-    [cluster.ledger.offered, cluster.ends],
-    [[], ['alice denied failed', 'alice rejected failed']],
-  );
+  assert.deepEqual([cluster.ledger.offered, cluster.ends], [[], ['alice rejected failed']]);
 });
 
 test("a repeated payment that still waits is refused if its payee's address has changed", async () => {
@@ -383,10 +380,10 @@ test('several payments share requests, none is made if one is wrong, and a secon
   );
 });
 
-test('a call is divided where the rules would deny one request, and its parts count together against a limit', async () => {
+test('an automatic call is divided where the rules would deny one request, and its parts count together against a limit', async () => {
   const cluster = await start([
     { ...RULES[0], perDay: '2' },
-    { ...RULES[1], amount: '100', perDay: '250', approvals: 2 },
+    { ...RULES[1], amount: '100', perDay: '250' },
   ]);
   const coin = (id: string) => ({ id, amount: '0.4', asset: 'ETH', to: ACME });
   const payments = rows('40', '50', '60').flatMap((row) => [row, coin(`${row.id} in ETH`)]);
@@ -394,19 +391,16 @@ test('a call is divided where the rules would deny one request, and its parts co
     (await cluster.run('alice', 'pay-dry-run', { payments: [...payments, ...more] })).requests.map(
       (request) => `${request.payments.map(({ amount }) => amount).join('+')} ${request.verdict.decision}`,
     );
-  assert.deepEqual(await plan([]), ['40+50 waiting', '60 waiting', '0.4+0.4 approved', '0.4 approved']);
+  assert.deepEqual(await plan([]), ['40+50 approved', '60 approved', '0.4+0.4 approved', '0.4 approved']);
   const tooMuch = rows('0', '0', '0', '90', '20').slice(3);
-  assert.deepEqual((await plan(tooMuch)).slice(1, 4), ['60 waiting', '90 waiting', '20 rejected']);
+  assert.deepEqual((await plan(tooMuch)).slice(1, 4), ['60 approved', '90 approved', '20 rejected']);
   for (const [more, message] of [
     [tooMuch, /^payment "row-4": Over today's limit: 10 USDC left.*after the other payments/],
     [['a', 'b', 'c'].map(coin), /^payment "c": Over today's limit: 0 ETH left.*after the other payments/],
   ] as const)
     await assert.rejects(cluster.run('alice', 'pay', { payments: [...payments, ...more] }), { message });
 
-  const submitted = (await cluster.run('alice', 'pay', { payments })).payments;
-  const requests = new Set(submitted.flatMap(({ request }) => request ?? []));
-  assert.equal(requests.size, 2);
-  for (const id of requests) cluster.approve(id);
+  await cluster.run('alice', 'pay', { payments });
   for (const { id } of payments) await cluster.reaches('alice', id, 'paid');
 });
 

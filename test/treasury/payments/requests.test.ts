@@ -394,8 +394,7 @@ test("an approved row waits for its rule's hours, outside which a new payment is
   const cluster = await PayingDaemons.start(shared, { policy, paymentTimeoutMillis: 7 * 86_400_000 });
   const { request } = await cluster.pay('alice', 'large', '5');
   cluster.clock.pass(6 * 3_600_000);
-  await cluster.pay('alice', 'late', '5');
-  assert.match((await cluster.reaches('alice', 'late', 'failed')).reason!, /11:00 to 15:00/);
+  await assert.rejects(cluster.pay('alice', 'late', '5'), { code: 'REJECTED', message: /11:00 to 15:00/ });
   cluster.approve(request!);
   await waitsWith(cluster, 'large', /11:00 to 15:00/);
   cluster.clock.pass(18 * 3_600_000);
@@ -606,8 +605,7 @@ const MIXED = [...rows('1'), { id: 'row-1', amount: '4', asset: 'ETH', to: ACME 
 test("a row that waits for a peer's request is not shown as a problem", async () => {
   const cluster = await start();
   const payments = MIXED;
-  await cluster.run('alice', 'pay', { payments: [payments[1]] });
-  await cluster.run('bob', 'pay', { payments });
+  for (const self of ['alice', 'bob']) await cluster.run(self, 'pay', { payments });
   await cluster.pass(130_000);
   assert.equal((await cluster.get('bob', 'row-0')).reason, 'waits until the rest of its file is approved');
   assert.deepEqual([...transactionsOf(cluster.daemons.at('charlie').context).problems], []);
@@ -673,6 +671,7 @@ for (const cap of ['value', 'perDay'])
     const cluster = await start([routine, { ...RULES[2], including: 'cleo' }]);
     const payments = rows('0.5', '2').map((row) => ({ ...row, asset: 'ETH' }));
     await submit(cluster, payments);
+    await cluster.run('alice', 'cancel-payment', { id: 'row-1' });
     await cluster.kill('alice');
     await cluster.run('bob', 'pay', { payments: [payments[0]] });
     await cluster.pass(45_000);
@@ -681,21 +680,12 @@ for (const cap of ['value', 'perDay'])
     assert.equal(await waitingRequests(cluster, 'bob', 1), 1);
   });
 
-test('a file that is cut for its fees keeps the approvers of its sum', async () => {
-  const [petty, payroll] = [PETTY[0]!, { ...PETTY[1], of: ['ann', 'bea'] }];
-  const cluster = await start([petty, payroll]);
+test('a file whose fees no rule allows together is refused, and not left to an automatic rule', async () => {
+  const cluster = await start(PETTY);
   cluster.ledger.baseFee = 60n * GWEI;
-  await cluster.run('alice', 'pay', { payments: rows('1', '1') });
-  for (const change of [
-    () => {},
-    () => install(cluster, [{ ...petty, name: 'renamed' }, payroll]),
-    () => speedUp(cluster, 'row-0'),
-    () => cluster.daemons.at('bob').context.decisions.prohibitions.suspend('bea', true),
-  ]) {
-    await change();
-    await cluster.pass(5_000);
-    assert.equal(await waitingRequests(cluster, 'alice', 2), 2);
-  }
+  await assert.rejects(cluster.run('alice', 'pay', { payments: rows('1', '1') }), { code: 'REJECTED' });
+  await cluster.pass(5_000);
+  assert.deepEqual(cluster.ledger.offered, []);
 });
 
 test('the rest of a file keeps the tier of each asset in a speed-up, and at a party that gets only that rest', async () => {
@@ -732,26 +722,6 @@ test('a takeover asks again for a single payment that waits for a limit', async 
   assert.equal(await waitingRequests(cluster, 'bob', 1), 1);
 });
 
-for (const added of [[], ['1']])
-  test(`the parts of a file are not merged under a rule that has no room, with ${added.length} new rows`, async () => {
-    const rules = [
-      { ...PAYROLL, name: 'routine', amount: '4', fee: '0.01' },
-      { ...PAYROLL, perDay: '10' },
-    ];
-    const cluster = await start(rules);
-    cluster.approve((await cluster.pay('alice', 'earlier', '9', { asset: 'USDC' })).request!);
-    await cluster.reaches('alice', 'earlier', 'paid');
-    const payments = rows('2', '2', '2', '2');
-    await cluster.run('alice', 'pay', { payments });
-    await cluster.kill('alice');
-    const again = (await cluster.run('bob', 'pay', { payments: rows('2', '2', '2', '2', ...added) }))
-      .payments;
-    assert.equal(await waitingRequests(cluster, 'bob', 4), 2);
-    for (const request of new Set(again.map((each) => each.request!)))
-      cluster.approve(request, 'bob', 'charlie');
-    for (const { id } of payments) await cluster.reaches('bob', id, 'paid');
-  });
-
 test('the rest of a file keeps its sum under a rule with `value`, and if its claims had none', async () => {
   const cluster = await start([
     { ...RULES[0], amount: undefined, perDay: '9', value: '1', allow: [] },
@@ -768,6 +738,7 @@ test('the rest of a file keeps its sum under a rule with `value`, and if its cla
   }
   await speedUp(cluster, 'row-0');
   await cluster.pass(5_000);
+  await cluster.run('alice', 'cancel-payment', { id: 'row-1' });
   await cluster.kill('alice');
   await cluster.run('bob', 'pay', { payments: [payments[0]] });
   await cluster.pass(45_000);
@@ -793,26 +764,22 @@ test('a waiting file fails if no rule allows its sum any more', async () => {
   }
 });
 
-test('a party that takes over a file keeps the rows of each rule together', async () => {
+test('a file is refused if its rows of one asset need the approvers of two rules', async () => {
   const other = `0x${'36'.repeat(20)}`;
   const cluster = await start([
     ...PETTY,
     ...PETTY.map((rule) => ({ ...rule, name: `other ${rule.name}`, to: [other] })),
   ]);
   const payments = rows('1', '1', '1', '1').map((row, at) => (at % 2 === 0 ? row : { ...row, to: other }));
-  for (const self of ['alice', 'bob']) await cluster.run(self, 'pay', { payments });
-  await cluster.kill('alice');
-  await cluster.pass(45_000);
-  assert.equal(await waitingRequests(cluster, 'bob', 4), 2);
+  await assert.rejects(cluster.run('alice', 'pay', { payments }), { code: 'REJECTED' });
 });
 
-test('the rows of a file that two parties lead still need the approvers of the whole file', async () => {
+test('a file cannot take in a payment that waits at another party', async () => {
   const cluster = await start(PETTY);
   const payments = rows('1', '1');
   cluster.ledger.baseFee *= 100n;
   await cluster.run('alice', 'pay', { payments: [{ ...payments[0], maxFee: '0.0001' }] });
   cluster.ledger.baseFee /= 100n;
-  await cluster.run('bob', 'pay', { payments });
-  await cluster.pass(20_000);
-  assert.equal((await cluster.get('bob', 'row-1')).reason, 'waits for approval');
+  await assert.rejects(cluster.run('bob', 'pay', { payments }), { code: 'DISAGREEMENT' });
+  await assert.rejects(cluster.get('bob', 'row-1'), { code: 'USAGE' });
 });

@@ -128,24 +128,18 @@ test('a party that has missed the first sender learns of it from the holders', a
   assert.deepEqual(await awaited(cluster, 'charlie', 'a', ['bob', 'charlie']), ['cleo,dora']);
 });
 
-test('rows of several senders share no request that would leave too few approvers', async () => {
+test('rows of several senders cannot be joined in one call', async () => {
   const { cluster } = await start(OF_THREE);
-  const rows = [row('a'), row('b'), row('token', 'USDC')];
-  // The first two were asked for with equal sums, which would let them share a request.
-  for (const [at, by] of ['ann', 'bea', 'cleo'].entries())
-    await send(cluster, 'alice', by, rows[at]!, row(`other ${at}`));
+  const rows = [row('a'), row('b')];
+  for (const [at, by] of ['ann', 'bea'].entries()) await send(cluster, 'alice', by, rows[at]!);
   await cluster.kill('alice');
-  await send(cluster, 'bob', undefined, ...rows);
-  await cluster.pass(45_000);
-  const people = [];
-  for (const { id } of rows) people.push(...(await awaited(cluster, 'bob', id)));
-  assert.deepEqual(people, ['bea,cleo', 'ann,cleo', 'ann,bea']);
+  await assert.rejects(send(cluster, 'bob', undefined, ...rows), { code: 'DISAGREEMENT' });
 });
 
-test('a sender of one row is excluded from the signings of all rows of the request', async () => {
+test('the first sender stays excluded from the signings of a file that is taken over and loses a row', async () => {
   const consoles = await start(policyWith([{ ...ETHER, approvals: 1 }]));
   const { cluster } = consoles;
-  await send(cluster, 'alice', 'ann', row('a'));
+  await send(cluster, 'alice', 'ann', row('a'), row('b'));
   await cluster.kill('alice');
   await send(cluster, 'bob', undefined, row('a'), row('b'));
   await cluster.pass(45_000);

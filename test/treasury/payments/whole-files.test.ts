@@ -152,7 +152,7 @@ test("the headroom of a file leaves room in the day's fees for a cancellation an
   assert.match(payment.replacement!.reason!, /limit for fees/);
 });
 
-test('fees raise no tier while 125% of the base fee fits, and name their limits if they cut or refuse', async () => {
+test('fees raise no tier while 125% of the base fee fits, and name their limits if they refuse', async () => {
   const cluster = await start([
     TIGHT,
     { ...TIGHT, name: 'larger', feesPerFile: '1', feesPerDay: '0.002', approvals: 3 },
@@ -163,7 +163,10 @@ test('fees raise no tier while 125% of the base fee fits, and name their limits 
     (await tried(4)).rules.map(({ state }) => state),
     ['waits', 'waits'],
   );
-  assert.match(String((await tried(9)).warnings), /raise `feesPerDay` in the rule "larger"/);
+  await assert.rejects(submit(cluster, rowsOf(9)), {
+    code: 'REJECTED',
+    hint: /raise `feesPerDay` in the rule "larger"/,
+  });
   cluster.ledger.baseFee = 20n * GWEI;
   await assert.rejects(submit(cluster, rowsOf(9)), { hint: /raise `feesPerFile` and `feesPerDay`/ });
 });

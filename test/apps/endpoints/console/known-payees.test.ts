@@ -295,19 +295,16 @@ test('Send and Retry know an invoice under each id that a file is likely to give
     await assert.rejects(idOf({ id, retry: true }), new RegExp(`already submitted on .* as "${invoice}"`));
   assert.match(await idOf({ invoice: '88#2' }), /^Acme-Ltd:88-2~/);
 
-  // A command only warns of an invoice that Send has paid, but the retry of its payment is refused.
-  await send({ id: 'Acme-Ltd:9' });
+  // Send has paid the invoice since a payment of it has failed.
   await cluster.pay('alice', 'acme-9', '2');
   await cluster.run('alice', 'cancel-payment', { id: 'acme-9' });
-  await assert.rejects(idOf({ id: 'acme-9', retry: true }), /same payee and invoice number/);
+  await send({ id: 'Acme-Ltd:9' });
+  await assert.rejects(idOf({ id: 'acme-9', retry: true }), { code: 'DISAGREEMENT' });
 
   // A file has paid the invoice while the review was open.
   const reviewed = await idOf({ invoice: '700' });
   await cluster.pay('alice', 'acme-700');
-  await assert.rejects(
-    send({ id: reviewed }),
-    /"acme-700" .* same payee and invoice number; nothing was sent/,
-  );
+  await assert.rejects(send({ id: reviewed }), { code: 'DISAGREEMENT', message: /"acme-700"/ });
 });
 
 test('a file does not escape the rejection of an invoice from Send, which can be retried there', async () => {
@@ -344,7 +341,7 @@ test('Send refuses an invoice that another account has paid', async () => {
       path: '0',
       payments: [{ id, amount: '0.1', asset: 'ETH', to: ACME }],
     });
-    await assert.rejects(idOf({ invoice }), /from 0x.* same payee and invoice number; nothing was sent/);
+    await assert.rejects(idOf({ invoice }), { code: 'DISAGREEMENT', message: /from 0x/ });
   }
 });
 
@@ -385,8 +382,7 @@ test('a file is refused if Send has paid a row, however long ago, at whichever a
     });
     return 'problems' in checked ? checked.problems.map(({ message }) => message) : [];
   };
-  for (const to of ['Acme Ltd', MOVED])
-    assert.match(`${await problemsOf('inv-7', to)}`, /"Acme-Ltd:INV-7" .* same payee and invoice number/);
+  for (const to of ['Acme Ltd', MOVED]) assert.match(`${await problemsOf('inv-7', to)}`, /"Acme-Ltd:INV-7"/);
   for (const id of ['acme-inv-7', 'ACME-LTD-INV-7'])
     assert.match(`${await problemsOf(id)}`, /"Acme-Ltd:INV-7"/);
   assert.match(`${await problemsOf('#3')}`, /"Acme-Ltd:3"/);

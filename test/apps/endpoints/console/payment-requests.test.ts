@@ -335,11 +335,11 @@ test('a payment whose transaction does more than its row says is shown as the de
   assert.deepEqual([headingOf(service, valid)?.count, headingOf(service, other)], [1, undefined]);
 });
 
-test('a file that is sent again shows all that it can pay, and approvers see that it has more rows', async () => {
+test('a file that is sent again shows all that it can pay, and a retry shows its rejection', async () => {
   const { cluster } = await start();
   const { service } = cluster.at('alice').context;
   Object.assign(service.context.settings, { consoleSend: ['treasury'] });
-  const payments = Object.entries({ big: '9.9', small: '0.9', added: '0.01' }).map(([id, amount]) => ({
+  const payments = Object.entries({ big: '9', small: '0.9', added: '0.01' }).map(([id, amount]) => ({
     id,
     to: ACME,
     amount,
@@ -349,7 +349,7 @@ test('a file that is sent again shows all that it can pay, and approvers see tha
   await cluster.pass(5_000);
   const { request = '' } = await cluster.get('alice', first.payments[0]!.id);
   const { valid } = findRequest(service.daemon, 'alice', request)!;
-  assert.deepEqual(headingOf(service, valid)!.file, { name: 'a.csv', others: 1 });
+  assert.deepEqual(headingOf(service, valid)!.file, { name: 'a.csv', others: 0 });
   cluster.reject(request);
   await cluster.reaches('alice', 'small', 'failed');
   const csv = ['id,to,amount,asset', ...payments.map((row) => Object.values(row).join())].join('\n');
@@ -360,9 +360,9 @@ test('a file that is sent again shows all that it can pay, and approvers see tha
     [shown.rows.map(({ id }) => id).sort(), shown.totals[0]!.amount, shown.known.map(({ id }) => id)],
     [['added'], '0.01', ['big', 'small']],
   );
-  const { request: id } = await cluster.pay('alice', 'small#2', '2');
-  const retry = (await cluster.run('alice', 'request', { id })).request;
-  assert.match(String(retry.paymentWarnings), /retry of "small", after a rejection: .*"big".*ann/);
+  const [retried] = await cluster.retry('alice', payments.slice(0, 2), 'a.csv');
+  const retry = (await cluster.run('alice', 'request', { id: retried!.request })).request;
+  assert.equal(retry.earlierRejections?.[0]?.id, request);
 });
 
 test("the page gets a payee's name with its look-alike letters escaped", () => {
@@ -417,16 +417,16 @@ test('after a takeover the invoice is listed once, and the earlier request can s
   assert.deepEqual((await consoles.stateAt('bob')).takenOver, []);
 });
 
-test('a request stays listed while one of its rows is not taken over, with the sum of its fee ceilings', async () => {
+test('a request stays listed while its party is down, with the sum of its fee ceilings', async () => {
   const { consoles, cluster } = await start();
   const payments = ['2', '3'].map((amount) => ({ id: `row-${amount}`, amount, asset: 'ETH', to: ACME }));
   await cluster.run('alice', 'pay', { payments });
   await cluster.pass(10_000);
   await cluster.kill('alice');
-  await cluster.pay('bob', 'row-2', '2');
+  await assert.rejects(cluster.pay('bob', 'row-2', '2'), { code: 'DISAGREEMENT' });
   await cluster.pass(60_000);
   const { requests, takenOver } = await consoles.stateAt('charlie');
-  assert.deepEqual([requests.map(({ from }) => from), takenOver], [['alice', 'bob'], []]);
+  assert.deepEqual([requests.map(({ from }) => from), takenOver], [['alice'], []]);
   const { service } = cluster.at('charlie').context;
   const rows = (await rowsOfRequest(
     service,

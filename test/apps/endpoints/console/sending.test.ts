@@ -55,8 +55,10 @@ async function start(change: (file: PolicyFile) => unknown = () => {}) {
       commands.push({ name, params, by, client });
       if (chain.isDown) throw new MpcError('UNREACHABLE', 'the node is down');
       if (name === 'payment') {
-        const payment = chain.payments.find(
-          (each) => 'id' in each && each.id === (params as { id: string }).id,
+        // An id answers for its latest attempt.
+        const { id } = params as { id: string };
+        const payment = chain.payments.findLast(
+          (each) => 'id' in each && [id, `${id}#2`].includes(each.id as string),
         );
         if (payment === undefined) throw new MpcError('USAGE', 'there is no payment with that id');
         return { payment } as never;
