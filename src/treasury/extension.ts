@@ -8,10 +8,12 @@ import { confirmPaymentIds, paymentIdProblems } from './claims/id-problems.js';
 import { stopSending } from './ethereum/stop-sending.js';
 import { transactionsOf } from './ethereum/transaction-store.js';
 import { plannedBudgetWarnings } from './ledger/budget-warnings.js';
+import { indexesOf } from './ledger/indexes.js';
 import { paymentWarningsOf } from './ledger/warnings.js';
 
 export function treasuryExtension(context: DaemonContext, daemon: Daemon): Extension {
   const claims = new Claims(context);
+  claims.rows.complete = () => indexesOf(daemon, context).scan.finish();
   const view = { context, daemon };
   return {
     claims,

@@ -12,6 +12,7 @@ const content = { id: text, from: text, chain: z.int(), asset: text, amount: tex
 const payment = z.looseObject({
   ...content,
   state: z.enum(PAYMENT_STATES),
+  batch: text,
   key: text,
   party: text,
   since: text,

@@ -5,17 +5,10 @@ import { type Duplicate, hasEnded, type Payment } from '../public-types/payment.
 
 export const quotedId = (id: string): string => quoted(id, Number.POSITIVE_INFINITY);
 
-function commonText({ from, same, isInvoice, isRejected }: Duplicate): string {
-  if (isInvoice)
-    return `which has the same payee and invoice number${isRejected ? ', and was rejected' : ''}`;
-  if (same === 'content') return 'which has the same payee, asset and amount';
-  return from === undefined ? 'whose id differs only in case' : 'another account that has used this id';
-}
-
 export function duplicateText(id: string, duplicate: Duplicate): string {
   const { id: other, from, since } = duplicate;
   const account = from === undefined ? '' : ` from ${from}`;
-  return `the payment ${quotedId(id)} may be a duplicate of ${quotedId(other)}${account} (${since.slice(0, 10)}), ${commonText(duplicate)}`;
+  return `the payment ${quotedId(id)} may be a duplicate of ${quotedId(other)}${account} (${since.slice(0, 10)}), which has the same payee, asset and amount`;
 }
 
 /** Says that a payment has been accepted and is not paid: it has failed, is undecided, or is still open. */
@@ -52,13 +45,13 @@ const UNPAID = [
     state: 'failed',
     code: 'REJECTED',
     verb: 'has failed',
-    hint: 'a failed payment is never made: to try again, run `ecdsa-mpc pay` with --retry, which submits ID#2, then ID#3',
+    hint: 'nothing was paid: to try again, keep the id, and add --retry, or `retry` with its `batch`',
   },
 ] as const;
 
 /** The reason of a denial has its remedy. Without that, a retry would be denied again. */
 const DENIED_HINT =
-  'nothing was paid, and the same payment would be denied again: correct it or have the rules changed, and only then add --retry';
+  'nothing was paid, and the same payment would be denied again: correct it or have the rules changed, and only then retry it';
 
 /** Returns `UNDECIDED` if one of the payments is undecided, or else `REJECTED` if one has failed. */
 export function unpaidError(payments: readonly Payment[]): PaymentError | undefined {
@@ -105,6 +98,6 @@ export function laterStateOf(payment: Payment, later: Payment): Payment {
   throw new MpcError(
     'DISAGREEMENT',
     `the id ${quotedId(id)} belongs to a payment of ${amount} ${asset} to ${to} on chain ${chain}`,
-    { hint: 'look at that payment before you pay under a new id' },
+    { hint: 'look at that payment: an id is paid only once' },
   );
 }

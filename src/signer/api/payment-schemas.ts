@@ -1,6 +1,6 @@
 /** The schemas of the commands for payments. They are part of the table in `schemas.ts`. */
 import { z } from 'zod';
-import { paymentIdField as id } from '../party/payment-fields.js';
+import { batchField, paymentIdField as id, invoiceField } from '../party/payment-fields.js';
 import { fileNameField, noteField } from '../party/request-fields.js';
 import {
   type FileProgress,
@@ -49,6 +49,7 @@ export const feesSchema = z.strictObject({
 
 export const orderSchema = z.strictObject({
   id: id.describe('your own id, such as the number of an invoice; one id gives at most one payment'),
+  invoice: invoiceField.optional().describe("the payee's invoice number, if that is not the id"),
   amount: z
     .string('must be a string, such as "250.5", because a JSON number can lose digits')
     .max(160)
@@ -66,16 +67,28 @@ export const orderSchema = z.strictObject({
 });
 export type OrderParams = z.output<typeof orderSchema>;
 
+const retry = z.union([batchField, z.array(batchField).min(1).max(MAX_PAYMENTS)]);
+
+/** A call names the batches that it follows. With a flag, its own repeat would undo a later withdrawal. */
+export const succeedsSchema = z.strictObject({
+  retry: retry.optional().describe('`batch` of the failed payments that are to be tried again'),
+  replace: batchField.optional().describe('`batch` of the waiting payments that are withdrawn for these'),
+});
+
 const orders = z.strictObject({
   ...account,
   payments: z.array(orderSchema).min(1).max(MAX_PAYMENTS),
   file: fileNameField
     .optional()
     .describe('a name under which the console and the chat show the payments as one entry'),
+  ...succeedsSchema.shape,
 });
 
 export const paymentSchema = z.strictObject({
   id: z.string(),
+  invoice: text,
+  batch: z.string(),
+  retryOf: text,
   state: z.enum(PAYMENT_STATES),
   reason: text,
   cause,
@@ -110,10 +123,7 @@ export const paymentSchema = z.strictObject({
       id: z.string(),
       from: text,
       since: z.iso.datetime(),
-      same: z.enum(['content', 'id']),
-      isInvoice: z.literal(true).optional(),
-      isSent: z.literal(true).optional(),
-      isRejected: z.literal(true).optional(),
+      same: z.literal('content'),
     })
     .optional(),
   replacement: z
@@ -159,9 +169,9 @@ const named = z.strictObject({ id, ...account });
 
 export const PAYMENT_COMMANDS = {
   /**
-   * Submits payments, and returns them in the order of the call, without waiting for approvers. An id that
-   * is known gets its payment. If one of several payments is wrong, none is submitted, and the error's
-   * message begins with `payment "ID": `.
+   * Submits payments as one batch, and returns them in the order of the call, without waiting for approvers.
+   * A repeated batch gets its payments. If one of several payments is wrong, none is submitted, and the
+   * error's message begins with `payment "ID": `.
    */
   pay: {
     route: {
@@ -182,6 +192,8 @@ export const PAYMENT_COMMANDS = {
     },
     waitsFor: 'nothing',
     params: orders.extend({
+      retry: retry.or(z.literal(true)).optional().describe('as for `pay`; `true` looks the batches up'),
+      replace: batchField.or(z.literal(true)).optional().describe('as for `pay`; `true` looks the batch up'),
       sender: z
         .string()
         .max(100)
@@ -193,6 +205,11 @@ export const PAYMENT_COMMANDS = {
       party,
       /** The payments whose ids are known. `pay` would not make them again. */
       known: z.array(paymentSchema),
+      /** The failed attempts that new payments follow, and all waiting payments of the replaced batch. */
+      earlier: z.array(paymentSchema),
+      /** The values with which `pay` does what this result says. */
+      retry: z.array(z.string()).optional(),
+      replace: text,
       /** The signing requests that `pay` would create, each with the verdict of the rules. */
       requests: z.array(
         z.strictObject({
@@ -218,7 +235,8 @@ export const PAYMENT_COMMANDS = {
   },
   /**
    * Returns one payment. With `wait`, it first waits up to that many milliseconds for the payment to end, or
-   * to leave the state `while`. With `final`, a mined payment ends only once its block is final.
+   * to leave the state `while`. With `final`, a mined payment ends only once its block is final. The payment
+   * is the id's latest attempt, or the one in `batch`.
    */
   payment: {
     route: {
@@ -228,6 +246,7 @@ export const PAYMENT_COMMANDS = {
     },
     waitsFor: 'peers if asked',
     params: named.extend({
+      batch: batchField.optional(),
       wait: z
         .int()
         .min(0)
@@ -276,7 +295,7 @@ export const PAYMENT_COMMANDS = {
     params: named,
     result: one,
   },
-  /** Cancels all open payments of a file, and returns all its payments. */
+  /** Cancels all open payments of a batch, and returns all its payments. */
   'cancel-file': {
     route: {
       operationId: 'cancelFile',
@@ -286,7 +305,7 @@ export const PAYMENT_COMMANDS = {
     waitsFor: 'nothing',
     params: z.strictObject({
       ...account,
-      file: fileNameField.describe('`file.id` or `file.name` of its payments'),
+      file: fileNameField.describe('`batch` or `file.name` of its payments'),
     }),
     result: many,
   },

@@ -132,7 +132,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     ...{ self, store, clock, random, journal: parts.journal },
     approved: (id) => daemon.approved(id),
     wasJudged: (id) => audit.unfinished().get(id)?.by !== 'rule',
-    claims: () => daemon.extension.claims.store,
+    claims: () => daemon.extension.claims.known,
     modeOf: (party) =>
       party === self ? policyApprovals.mode : daemon.exchange.greetingOf(party)?.signer?.mode,
   });
@@ -227,7 +227,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     earlierRejections: new EarlierRejections(parts.journal),
     earlierRequests: new EarlierRequests(store.folder, audit.unfinished(), signal),
     rowStates: new RowStates({ self, audit, rows, clock, journal: parts.journal }, (payment) =>
-      daemon.extension.claims.store.get(nameOf(payment)),
+      daemon.extension.claims.known.get(nameOf(payment)),
     ),
     keyUses: new KeyUses(parts.journal),
     compute: peers.compute,

@@ -117,8 +117,9 @@ export function paymentTagsOf(content: OperationRequest): RecordedPaymentTag[] |
   if (content.operation !== 'sign' || content.items[0]?.payment === undefined) return undefined;
   return content.items
     .flatMap(({ payment }) => payment ?? [])
-    .map(({ id, by, alsoBy, note, replaces, request, terms, isAutomatic }) => ({
+    .map(({ id, batch, by, alsoBy, note, replaces, request, terms, isAutomatic }) => ({
       id,
+      batch,
       by,
       alsoBy,
       noteHash: note ? hashOfContent(note) : undefined,

@@ -170,6 +170,7 @@ export interface DecodedItem extends DecodedMessage {
 /** The payment that a transaction belongs to. `id`, `by` and `note` are the initiator's word. */
 export interface DecodedPayment {
   readonly id: string;
+  readonly batch?: string | undefined;
   readonly by?: string | undefined;
   readonly note?: string | undefined;
   /** The name that this party's approval policy gives the recipient. */

@@ -17,11 +17,22 @@ export const paymentIdField = z
     'cannot be used: take 1 to 128 printable ASCII characters, such as invoice-2041',
   );
 
+/** The number of a batch: the hash of its rows. */
+export const batchField = z.string().regex(/^[0-9a-f]{32}$/, 'is not the `batch` of a payment');
+
+/** An invoice number as it was typed. */
+export const invoiceField = z
+  .string()
+  .max(100)
+  .regex(/^[^\p{Cc}\p{Cs}]+$/u, 'must be one line of text');
+
 export const causeField = z.enum(PAYMENT_CAUSES);
 
 /** Marks a message as the transaction of a payment. Its id, senders and note are the initiator's word. */
 export const paymentTagSchema = z.strictObject({
   id: paymentIdField,
+  /** Tells the attempts of one id apart. Missing for a payment from before version 0.8. */
+  batch: batchField.exactOptional(),
   /** The person who has asked for the transaction on a console. */
   by: z
     .string()

@@ -7,7 +7,7 @@
  * - `waiting`: nothing has been sent. The payment waits for approval, or for whatever `reason` says.
  * - `sent`: the transaction is signed, and on its way to the chain.
  * - `paid`: the chain has made the payment.
- * - `failed`: the payment has not been made, and never will be.
+ * - `failed`: the payment has not been made, and only a retry can make it.
  * - `undecided`: the transaction has succeeded, but the token does not report the expected transfer.
  */
 export const PAYMENT_STATES = ['waiting', 'sent', 'paid', 'failed', 'undecided'] as const;
@@ -18,7 +18,6 @@ export const PAYMENT_CAUSES = [
   // The payment goes on.
   'in-progress',
   'approval',
-  'rest-of-file',
   'signer',
   'leader',
   'holders',
@@ -37,6 +36,7 @@ export const PAYMENT_CAUSES = [
   'denied',
   'cancelled',
   'withdrawn',
+  'overlap',
   'expired',
   'payee-removed',
   'client-removed',
@@ -75,17 +75,8 @@ export interface Duplicate {
   /** The address that pays it, if that is another account. */
   readonly from?: string | undefined;
   readonly since: string;
-  /**
-   * `content`: the same payee, asset and amount within 30 days. `id`: the ids differ only in case, or the
-   * account `from` has used this id for the same payee.
-   */
-  readonly same: 'content' | 'id';
-  /** Set beside `id` if both ids name one invoice of one payee, and one has the form that Send builds. */
-  readonly isInvoice?: true | undefined;
-  /** Set beside `isInvoice` if a person has sent that payment from a console, and not in a file. */
-  readonly isSent?: true | undefined;
-  /** Set beside `isInvoice` if that payment was rejected. No other failed payment is a duplicate. */
-  readonly isRejected?: true | undefined;
+  /** It has the same payee, asset and amount, and is at most 30 days away. */
+  readonly same: 'content';
 }
 
 export interface PaymentTotal {
@@ -97,7 +88,7 @@ export interface PaymentTotal {
 
 /** The file in which a payment was submitted. */
 interface PaymentFileRef {
-  /** The same for all its payments. */
+  /** The `batch` of its payments. */
   readonly id: string;
   readonly name: string;
   /** How many further rows it had, which had been submitted before and are not among its payments. */
@@ -117,6 +108,12 @@ export interface FileProgress extends PaymentFileRef {
 export interface Payment {
   /** The caller's own id, such as the number of an invoice. It belongs to the account `from`. */
   readonly id: string;
+  /** The invoice number as it was typed, if that is not the id. */
+  readonly invoice?: string | undefined;
+  /** The number of the batch in which it was submitted. A retry has the same id, in another batch. */
+  readonly batch: string;
+  /** The batch of the failed attempt that it follows. */
+  readonly retryOf?: string | undefined;
   readonly state: PaymentState;
   /** What the payment waits for, or why it has failed or is undecided. If it is paid, a warning. */
   readonly reason?: string | undefined;

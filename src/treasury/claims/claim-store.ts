@@ -11,6 +11,7 @@ import type { PartyName } from '../../core/errors.js';
 import {
   type Claim,
   claimSchema,
+  HEAD_SUFFIX,
   nameOf,
   noncesOf,
   type Order,
@@ -84,7 +85,7 @@ class CachedTable<T> {
 
 /** Every method that reads a claim throws `FILE` if it is damaged, so that it never passes for unknown. */
 export class ClaimStore {
-  /** Called after a claim has changed. */
+  /** Called after the claim of a row has changed. */
   readonly watchers = new Set<(name: string, claim: Claim) => void>();
   readonly #clock: Clock;
   readonly #claims: CachedTable<StoredClaim>;
@@ -143,9 +144,9 @@ export class ClaimStore {
     return Math.max(this.keepUntil, this.versionOf(name) + 1);
   }
 
-  /** The names of all claims, the least recently changed first. */
+  /** The names of all rows, the least recently changed first. */
   names(): string[] {
-    return this.#claims.table.keys();
+    return this.#claims.table.keys().filter((name) => !name.endsWith(HEAD_SUFFIX));
   }
 
   changeOf(name: string): number {
@@ -154,7 +155,7 @@ export class ClaimStore {
 
   /** The time of the latest change of any claim, or 0. */
   get lastChange(): number {
-    return this.#lastChange ?? this.changeOf(this.names().at(-1) ?? '');
+    return this.#lastChange ?? this.changeOf(this.#claims.table.keys().at(-1) ?? '');
   }
 
   /** Returns the index of the first of `names` that has changed after `time`. They must be in order. */
@@ -167,7 +168,10 @@ export class ClaimStore {
     const { earliest } = boundsOf(this.#clock);
     // If the clock was far ahead, the listing lacks claims that only seemed to have expired.
     if (this.#listing === undefined || earliest < this.#listing.at)
-      this.#listing = { order: new ChangeOrder(this.names(), (name) => this.changeOf(name)), at: earliest };
+      this.#listing = {
+        order: new ChangeOrder(this.#claims.table.keys(), (name) => this.changeOf(name)),
+        at: earliest,
+      };
     return this.#listing.order.after(key, time);
   }
 
@@ -212,7 +216,7 @@ export class ClaimStore {
       if (count.today++ % COUNT_STEP === 0)
         this.#storedCounts.put(`${author} ${count.day}`, count.today - 1 + COUNT_STEP, keepUntil);
     }
-    for (const watcher of this.watchers) watcher(name, claim);
+    if (!claim.order.isHead) for (const watcher of this.watchers) watcher(name, claim);
   }
 
   delete(claim: Claim): void {

@@ -1,14 +1,15 @@
 /**
- * This folder lets the holders of a key agree on what each payment id stands for, so that one id gives at
- * most one payment (docs/security/protocol.md §12). They use single-decree Paxos for each id:
+ * This folder lets the holders of a key agree on what becomes of each row of a batch, so that an id and an
+ * invoice are paid at most once (docs/security/protocol.md §12). They use single-decree Paxos for each row:
  *
  * 1. The party that gets a payment *leads* it: a majority promises to heed no earlier leader. With the same
- *    call, the leader learns what they have accepted, and reserves a nonce.
+ *    call, the leader learns what they have accepted and whether another batch overlaps (rows.ts), and
+ *    reserves a nonce.
  * 2. The leader has the transaction signed, or finds that it will not be signed.
  * 3. It asks a majority to accept the nonce with the transaction, or "closed". The binding is then *chosen*.
  *
- * A transaction is sent, and a failure is reported, only once that is chosen. A holder accepts at most one id
- * for each nonce, so one transaction never counts for two ids.
+ * A transaction is sent, and a failure is reported, only once that is chosen. A holder accepts at most one row
+ * for each nonce, so one transaction never counts for two rows.
  *
  * This file has both roles, that of a leader and that of a voter. src/treasury/payments decides what to
  * propose.
@@ -16,7 +17,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { fromHex } from '../../core/bytes.js';
-import { slicesOf } from '../../core/collections.js';
+import { groupsOf, slicesOf } from '../../core/collections.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import type { Sharing } from '../../mpc/protocol/key-share.js';
@@ -24,9 +25,10 @@ import type { Daemon } from '../../signer/daemon/daemon.js';
 import {
   type Ballot,
   type Binding,
-  bindsOrder,
+  batchOf,
   boundOf,
   type Claim,
+  chosenOf,
   compareBallots,
   isSameOrder,
   type KeyAccount,
@@ -35,6 +37,8 @@ import {
   nameOf,
   type Order,
   type PaymentRef,
+  refOf,
+  type Start,
   withDecisionsOf,
 } from '../../signer/daemon/extension/claim.js';
 import {
@@ -49,9 +53,11 @@ import { freezesOf } from '../../signer/party/freezes/freezes.js';
 import { type Call, Calls, type Votes } from './calls.js';
 import { ClaimStore } from './claim-store.js';
 import { type ClaimsContext, Copies } from './copies.js';
+import { closedWith, concernsBatch, headOf, isWellFormed } from './heads.js';
 import { OtherNonces } from './other-nonces.js';
 import { isCertain, type Report } from './progress.js';
 import { addressOf, type ProvenTransaction, proofOf } from './proof.js';
+import { Rows } from './rows.js';
 import { accept, bindingToAdopt, isSameValue, majorityOf, merge, outranks, promise } from './votes.js';
 
 /** `missing` names the holders that are waited for. It is empty if a majority has answered. */
@@ -64,15 +70,23 @@ export interface Proposal {
   readonly order: Order;
   /** The nonce to reserve. */
   readonly reserved?: number | undefined;
+  /** Set if the leader does not know yet that the row overlaps no other batch. */
+  readonly isNew?: boolean;
+}
+
+interface Wish<B = Binding> {
+  readonly order: Order;
+  readonly binding: B;
 }
 
 /**
  * - `leading`: this party is free to choose the binding.
  * - `bound`: a binding may have been chosen. {@link Claims.decide} settles that.
  * - `refused`: this party has no majority. The stored claims then show what the others have.
- * - An order: the id belongs to that other order.
+ * - `lost`: so many holders have an overlapping batch that a majority is impossible.
+ * - An order: a holder has that other order under the row's name.
  */
-export type Leadership = 'leading' | 'bound' | 'refused' | Order;
+export type Leadership = 'leading' | 'bound' | 'refused' | 'lost' | Order;
 
 /** For this long, a reservation keeps other payments from its nonce, unless its leader renews it. */
 export const RESERVATION_MILLIS = 30_000;
@@ -99,6 +113,15 @@ export function claimsOf({ extension: { claims } }: Pick<Daemon, 'extension'>): 
 
 export class Claims implements ClaimKeeper {
   readonly store: ClaimStore;
+  readonly rows: Rows;
+  readonly known: ClaimKeeper['known'] = {
+    get: (name) => this.store.get(name),
+    withId: (payment) =>
+      this.rows
+        .withId(payment)
+        .flatMap((row) => (row.key === payment.key && this.store.get(nameOf(row))) || []),
+    withNonce: (account, nonce) => this.store.withNonce(account, nonce),
+  };
   readonly copies: Copies;
   readonly calls: Calls;
   readonly otherNonces: OtherNonces;
@@ -121,7 +144,10 @@ export class Claims implements ClaimKeeper {
     Promise.reject(new MpcError('UNREACHABLE', 'this daemon makes no payments yet'));
   readonly #context: ClaimsContext;
   /** The ballots that a majority has promised, and under which this party has not proposed anything yet. */
-  readonly #unused = new Map<string, { readonly ballot: Ballot; readonly adopted: Binding | undefined }>();
+  readonly #unused = new Map<
+    string,
+    { readonly ballot: Ballot; readonly adopted: Binding | Start | undefined }
+  >();
 
   /**
    * For each leader that this party cannot reach, the monotonic time at which a peer last said that it can.
@@ -135,15 +161,44 @@ export class Claims implements ClaimKeeper {
   constructor(context: ClaimsContext) {
     this.#context = context;
     this.store = new ClaimStore(context.journal, context.clock);
+    this.rows = new Rows(this.store);
     this.calls = new Calls(context);
     this.copies = new Copies(context, this.store, (claim, from) => this.#take(claim, from));
     this.otherNonces = new OtherNonces(context, (key) => this.copies.holdersOf(key));
-    this.store.watchers.add((name, claim) => {
-      const { promised, isChosen } = claim;
-      this.#noteReservation(name, claim);
-      const ballot = this.#unused.get(name)?.ballot;
-      if (ballot && (isChosen || compareBallots(ballot, promised) !== 0)) this.#unused.delete(name);
-    });
+    this.store.watchers.add((name, claim) => this.#changed(name, claim));
+  }
+
+  #changed(name: string, claim: Claim): void {
+    const { promised, isChosen } = claim;
+    this.#noteReservation(name, claim);
+    const ballot = this.#unused.get(name)?.ballot;
+    if (ballot && (isChosen || compareBallots(ballot, promised) !== 0)) this.#unused.delete(name);
+  }
+
+  /** Stores a claim. No row of a closed head can get a transaction, so its rows need no votes to close. */
+  #put(claim: Claim, author: PartyName): void {
+    const { order } = claim;
+    this.store.put(claim.isChosen ? claim : closedWith(this.#headOf(order), claim), author);
+    if (!order.isHead) return;
+    this.#changed(nameOf(order), claim);
+    if (chosenOf(claim) === undefined) return;
+    for (const row of this.rows.inBatch(batchOf(order))) this.#put(this.store.get(nameOf(row))!, author);
+  }
+
+  #headOf(order: Order): Claim | undefined {
+    return order.rows === undefined ? undefined : this.store.get(nameOf(headOf(order)));
+  }
+
+  /** Whether this party knows that the row's batch cannot lose a race any more. See admission.ts. */
+  isAdmitted(order: Order): boolean {
+    const marked = order.rows === undefined ? this.store.get(nameOf(order)) : this.#headOf(order);
+    return order.batch === undefined || marked?.order.isAdmitted === true || this.hasStarted(order);
+  }
+
+  /** Whether the row's batch has several rows, and this party knows that they may get transactions. */
+  hasStarted(order: Order): boolean {
+    const head = this.#headOf(order);
+    return head?.isChosen === true && chosenOf(head) === undefined;
   }
 
   keyChanged(key: string): void {
@@ -158,6 +213,7 @@ export class Claims implements ClaimKeeper {
 
   lost(peer: PartyName): void {
     this.calls.lost(peer);
+    this.copies.lost();
     this.otherNonces.lost(peer);
   }
 
@@ -218,7 +274,7 @@ export class Claims implements ClaimKeeper {
    */
   read(payments: readonly PaymentRef[], ofAll = false): Promise<Outcomes<readonly PartyName[]>> {
     return this.#inBatches(payments, payments[0]?.key, [], async (batch, key, holders) => {
-      const refs = batch.map(({ key, path, id }) => ({ key, path, id }));
+      const refs = batch.map(refOf);
       const own = refs.map((each) => this.#read(each));
       const votes = await this.#call(
         { step: 'read', key, holders, payments: refs },
@@ -260,25 +316,54 @@ export class Claims implements ClaimKeeper {
         });
         const own = this.#votes('promise', claims, self, holders);
         const isFree = (votes: Votes, at: number): boolean =>
-          hasMajority(votes, at, holders) && votesOn(votes, at).every(({ claim }) => !claim?.accepted);
+          hasMajority(votes, at, holders) &&
+          votesOn(votes, at).every(({ claim, overlap }) => !claim?.accepted && !overlap);
         const votes = await this.#call({ step: 'promise', key, holders, claims }, own, (given) =>
           claims.every((_, at) => isFree(given, at)),
         );
-        return {
-          votes,
-          each: claims.map((claim, at) => this.#leadership(claim, votesOn(votes, at), holders)),
-        };
+        const each = claims.map((claim, at) =>
+          this.#leadership(claim, votesOn(votes, at), holders, batch[at]!.isNew),
+        );
+        // If the holders that have answered disagree about an overlap, the others decide.
+        const isDisputed = each.some(
+          (leadership, at) => leadership === 'refused' && votesOn(votes, at).some(({ overlap }) => overlap),
+        );
+        return { votes, each, needsAll: isDisputed };
       },
     );
   }
 
   /**
    * Tries to have a binding chosen for each of these payments of one key: the given one, unless another may
-   * have been chosen. The stored claims then show the result.
+   * have been chosen. The stored claims then show the result. A binding that concerns a whole batch is first
+   * proposed for its head. With `unlessStarted`, the rows of a batch that has started are left as they are.
    */
-  async decide(
-    wishes: readonly { readonly order: Order; readonly binding: Binding }[],
-  ): Promise<readonly PartyName[]> {
+  async decide(wishes: readonly Wish[], unlessStarted = false): Promise<readonly PartyName[]> {
+    const { self } = this.#context;
+    const needsHead = ({ order, binding }: Wish): boolean =>
+      order.rows !== undefined && concernsBatch(binding);
+    const heads = groupsOf(wishes.filter(needsHead), ({ order }) => order.batch!).map(
+      ([wish]): Wish<Binding | Start> => ({
+        order: headOf(wish!.order),
+        binding: 'nonce' in wish!.binding ? { isStarted: true } : wish!.binding,
+      }),
+    );
+    const missing = heads.length === 0 ? [] : await this.#decide(heads);
+    let hasGap = false;
+    const due = wishes.filter((wish) => {
+      const { order, binding } = wish;
+      const head = this.#headOf(order);
+      if (chosenOf(head))
+        this.#put(this.store.get(nameOf(order)) ?? { order, promised: head!.promised }, self);
+      const isDue = !needsHead(wish) || (!unlessStarted && this.hasStarted(order));
+      hasGap ||= !isDue && 'nonce' in binding;
+      return isDue && !(hasGap && 'nonce' in binding);
+    });
+    const others = await this.#decide(due);
+    return missing.length > 0 ? missing : others;
+  }
+
+  async #decide(wishes: readonly Wish<Binding | Start>[]): Promise<readonly PartyName[]> {
     const { self, post, isUp } = this.#context;
     const open = wishes.filter(({ order }) => !this.store.get(nameOf(order))?.isChosen);
     const hasLoss = (): boolean => open.length > 0 && this.copies.unconfirmedLoss(open[0]!.order.key) > 0;
@@ -293,9 +378,12 @@ export class Claims implements ClaimKeeper {
       const isLed = ballot !== undefined && stored !== undefined && isSameOrder(stored, order);
       hasGap ||= !isLed && 'nonce' in binding;
       if (hasGap && 'nonce' in binding) return [];
+      // The promises have shown whether a majority has marked the batch as admitted.
+      if (stored?.isAdmitted && adopted === undefined && 'closed' in binding && binding.cause === 'overlap')
+        return [];
       this.#unused.delete(name);
       const mayBePaid = 'closed' in binding && (hadLoss || hasLoss());
-      const wished: Binding = mayBePaid ? { ...binding, mayBePaid } : binding;
+      const wished = mayBePaid ? { ...binding, mayBePaid } : binding;
       return isLed
         ? [
             {
@@ -322,7 +410,7 @@ export class Claims implements ClaimKeeper {
         const chosen = claims
           .filter((_, at) => hasMajority(votes, at, holders))
           .map((claim) => merge(this.store.get(nameOf(claim.order)), { ...claim, isChosen: true }));
-        for (const claim of chosen) this.store.put(claim, self);
+        for (const claim of chosen) this.#put(claim, self);
         if (chosen.length > 0 && majorityOf(holders) > 2)
           for (const peer of holders)
             if (peer !== self && isUp(peer)) post(peer, 'claims', { claims: chosen });
@@ -330,13 +418,6 @@ export class Claims implements ClaimKeeper {
       },
     );
     return led.missing.length > 0 ? led.missing : missing;
-  }
-
-  /** Frees an id for which this party has never had a majority. */
-  abandon(order: Order): void {
-    const claim = this.store.get(nameOf(order));
-    if (claim?.promised.party === this.#context.self && !claim.accepted && isSameOrder(claim.order, order))
-      this.#publish({ order, promised: claim.promised, isAbandoned: true });
   }
 
   /** Replaces or stops the transaction of a chosen claim, and tells the other holders. */
@@ -360,7 +441,7 @@ export class Claims implements ClaimKeeper {
     question: Question,
     areEnough: (peers: PartyName[]) => boolean,
   ): Promise<PartyName[]> {
-    const payments = about.map(({ key, path, id }) => ({ key, path, id }));
+    const payments = about.map(refOf);
     const { key } = payments[0]!;
     const agreeing = (votes: Votes): PartyName[] =>
       [...votes].flatMap(([party, [vote]]) => (vote!.agrees ? party : []));
@@ -380,6 +461,7 @@ export class Claims implements ClaimKeeper {
       const mayVote = fits && holders.includes(peer) && !limits.ignored.includes(peer);
       return mayVote && this.copies.awaited(key).length === 0 ? holders : undefined;
     };
+    if (message.step === 'promise') await this.rows.complete();
     if ('claims' in message && votesAmong() !== undefined)
       for (const claim of message.claims) {
         const rival = this.#rivalOf(message.step, claim);
@@ -448,17 +530,24 @@ export class Claims implements ClaimKeeper {
     const ballot = step === 'promise' ? asked.promised : asked.accepted?.ballot;
     const rival = this.#rivalOf(step, asked);
     const isAllowed =
-      ballot?.party === from && !rival && (stored !== undefined || this.store.hasRoomFor(from));
+      ballot?.party === from &&
+      isWellFormed(asked) &&
+      !rival &&
+      (stored !== undefined || this.store.hasRoomFor(from));
     const next = isAllowed ? (step === 'promise' ? promise : accept)(stored, asked) : undefined;
     if (next === undefined) return { agrees: false, claim: stored, rival, isLeading };
     // The leader has accepted before it has called, so among three holders this vote completes a majority.
     const isChosen = step === 'accept' && from !== this.#context.self && majorityOf(holders) <= 2;
-    this.store.put(isChosen && !next.isChosen ? { ...next, isChosen } : next, from);
+    const closed = closedWith(this.#headOf(asked.order), next);
+    this.#put(isChosen && !closed.isChosen ? { ...next, isChosen } : closed, from);
+    if (closed !== next) return { agrees: false, claim: closed, isLeading };
     // A leader that comes second takes over the chosen claim, so that all holders describe the payment alike.
     const isNews = step === 'promise' ? next.accepted : stored?.isChosen;
     // A leader that was down may not know that people were asked. Some holder in each majority does.
     const knowsMore = withDecisionsOf(asked.order, next.order) !== asked.order;
-    return { agrees: true, claim: isNews || knowsMore ? next : undefined, isLeading };
+    const other = step === 'promise' ? this.rows.overlapOf(next.order) : undefined;
+    const overlap = other && this.store.copyOf(nameOf(other));
+    return { agrees: true, claim: isNews || knowsMore ? next : undefined, overlap, isLeading };
   }
 
   /** Returns the claim of another payment that stands in the way. Only a binding keeps a binding away. */
@@ -472,14 +561,19 @@ export class Claims implements ClaimKeeper {
         .find(
           (each) =>
             boundOf(each)?.nonce === nonce &&
-            each.order.id !== asked.order.id &&
+            nameOf(each.order) !== nameOf(asked.order) &&
             isSameOrder(each.order, asked.order),
         );
     const rival = nonce === undefined ? undefined : this.holderOf(asked.order, nonce, nameOf(asked.order));
     return step === 'promise' || boundOf(rival)?.nonce === nonce ? rival : undefined;
   }
 
-  #leadership(asked: Claim, votes: readonly Vote[], holders: readonly PartyName[]): Leadership {
+  #leadership(
+    asked: Claim,
+    votes: readonly Vote[],
+    holders: readonly PartyName[],
+    isNew = false,
+  ): Leadership {
     const name = nameOf(asked.order);
     const promises = votes.filter(({ agrees }) => agrees).map(({ claim }) => claim ?? asked);
     const stored = this.store.get(name);
@@ -488,14 +582,17 @@ export class Claims implements ClaimKeeper {
     // This party's own promise must be among them, because that keeps it from using a ballot twice.
     if (!isCurrent || !votes[0]!.agrees || promises.length < majorityOf(holders)) {
       const claims = votes.flatMap(({ claim }) => claim ?? []);
-      return (
-        claims.find((each) => bindsOrder(each) && !isSameOrder(each.order, asked.order))?.order ?? 'refused'
-      );
+      return claims.find((each) => !isSameOrder(each.order, asked.order))?.order ?? 'refused';
     }
     const adopted = bindingToAdopt(promises, holders.length, (claim) => {
       const rival = this.#rivalOf('accept', claim);
       return rival?.isChosen === true && !boundOf(rival)?.isContested && !boundOf(claim)?.isContested;
     });
+    if (isNew && adopted === undefined && !this.isAdmitted(asked.order)) {
+      const overlaps = votes.filter(({ overlap }) => overlap).length;
+      if (holders.length - overlaps < majorityOf(holders)) return 'lost';
+      if (promises.length - overlaps < majorityOf(holders)) return 'refused';
+    }
     // Two payments can each have been chosen for one nonce, as far as the holders can tell, and so keep each
     // other from being accepted. Neither may move, because its transaction may have been sent.
     const failedBallots = asked.promised.number - (stored.accepted?.ballot.number ?? Infinity);
@@ -514,14 +611,15 @@ export class Claims implements ClaimKeeper {
     const { self, isUp, clock } = this.#context;
     const votes = await this.calls.make(call, own, isEnough);
     for (const [party, all] of votes)
-      for (const { claim, rival, seesLeader } of party === self ? [] : all) {
+      for (const { claim, rival, overlap, seesLeader } of party === self ? [] : all) {
         // A holder names a reservation as a rival only if it is connected to the leader.
         for (const each of [seesLeader && claim, rival?.accepted ? undefined : rival]) {
           const leader = each?.promised.party;
           if (leader && leader !== self && call.holders.includes(leader) && !isUp(leader))
             this.#seenAt.set(leader, clock.millis());
         }
-        for (const copy of [claim, rival]) if (copy?.order.key === call.key) await this.#take(copy, party);
+        for (const copy of [claim, rival, overlap])
+          if (copy?.order.key === call.key) await this.#take(copy, party);
       }
     return votes;
   }
@@ -531,7 +629,11 @@ export class Claims implements ClaimKeeper {
     items: readonly I[],
     key: string | undefined,
     otherwise: T,
-    step: (batch: readonly I[], key: string, holders: PartyName[]) => Promise<{ votes: Votes; each: T[] }>,
+    step: (
+      batch: readonly I[],
+      key: string,
+      holders: PartyName[],
+    ) => Promise<{ votes: Votes; each: T[]; needsAll?: boolean }>,
   ): Promise<Outcomes<T>> {
     if (key === undefined) return { missing: [], each: [] };
     const holders = this.copies.holdersOf(key);
@@ -545,7 +647,9 @@ export class Claims implements ClaimKeeper {
       return { missing: awaited, each: items.map(() => otherwise) };
     }
     const results = await Promise.all(slicesOf(items, MAX_BATCH).map((batch) => step(batch, key, holders)));
-    const short = results.find(({ votes }) => votes.size < majorityOf(holders));
+    const short = results.find(
+      ({ votes, needsAll }) => votes.size < (needsAll ? holders.length : majorityOf(holders)),
+    );
     return {
       missing: short === undefined ? [] : holders.filter((party) => !short.votes.has(party)),
       each: results.flatMap(({ each }) => each),
@@ -558,7 +662,7 @@ export class Claims implements ClaimKeeper {
     const holders = this.copies.holdersOf(copy.order.key);
     // A party that is no holder any more is heard only while this party fetches the earlier holders' claims.
     if (!holders.includes(from) && !this.copies.isBehind(copy.order.key)) return true;
-    if (this.#context.limits.ignored.includes(from)) return true;
+    if (this.#context.limits.ignored.includes(from) || !isWellFormed(copy)) return true;
     const known = this.store.get(name);
     // A forged replacement would otherwise get a true claim deleted (see `prove`).
     const isReplacement =
@@ -576,7 +680,7 @@ export class Claims implements ClaimKeeper {
     const forms = merged.isChosen && stored && isSameValue(stored, copy) ? [stored, copy] : [];
     const lost = forms.flatMap((each) => boundOf(each)?.earlier ?? []);
     if (merged.isChosen && loser) lost.unshift(loser.hash);
-    this.store.put(lost.reduce(withEarlier, merged), from);
+    this.#put(lost.reduce(withEarlier, merged), from);
     if (outcome !== undefined && boundOf(merged) && isSameValue(merged, copy))
       this.#noteReport(name, from, outcome);
     return true;

@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { boundsOf } from '../../core/clock.js';
+import { Condition } from '../../core/condition.js';
 import { DAY_MILLIS } from '../../core/duration.js';
 import type { PartyName } from '../../core/errors.js';
 import type { Sharing } from '../../mpc/protocol/key-share.js';
@@ -35,6 +36,17 @@ import { majorityOf } from './votes.js';
 /** The first and the longest pause before a party asks its peers again. */
 const FIRST_PAUSE_MILLIS = 1_000;
 const MAX_PAUSE_MILLIS = 3_600_000;
+
+/** A caller waits this long for the next page of claims, and in all at most the second time. */
+const PAGE_MILLIS = 5_000;
+const CATCH_UP_MILLIS = 25_000;
+
+/** `round` is the number of catch-ups that had begun when the question was sent. */
+interface Question {
+  readonly round: number;
+  /** The state of each key at that time. */
+  readonly keys: ReadonlyMap<string, string>;
+}
 
 /**
  * `loss` is the time of the loss of a state folder that this party knew of when it wrote the entry, or 0. An
@@ -77,9 +89,12 @@ export class Copies implements Disposable {
   /** For each key with gaps, the peers that have been copied to the end since its `state` began. */
   readonly #copied = new Map<string, { readonly state: string; readonly peers: Map<PartyName, Standing> }>();
   /** The keys that a peer has been asked for, and has not answered yet. */
-  readonly #asked = new Map<PartyName, ReadonlyMap<string, string>>();
-  /** The monotonic time at which the claims of a peer were last copied to their end, by `PEER KEY`. */
-  readonly #endedAt = new Map<string, number>();
+  readonly #asked = new Map<PartyName, Question>();
+  /** By `PEER KEY`: the round of the peer's last answer, and whether this party then had all its votes. */
+  readonly #ended = new Map<string, { readonly round: number; readonly isComplete: boolean }>();
+  readonly #answers = new Condition();
+  #round = 0;
+  #answeredAt = 0;
   #timer: Disposable | undefined;
 
   constructor(
@@ -187,6 +202,11 @@ export class Copies implements Disposable {
     this.#asked.delete(peer);
     this.#announce([peer]);
     this.fillGaps();
+    this.#answers.changed();
+  }
+
+  lost(): void {
+    this.#answers.changed();
   }
 
   keyChanged(key: string): void {
@@ -211,19 +231,32 @@ export class Copies implements Disposable {
   }
 
   /**
-   * Asks the holders whose claims this party has not copied since the monotonic time `since`, and returns
-   * them. Returns none once it has copied a majority, because it then knows every earlier payment.
+   * Copies what the holders have stored by now. Resolves to an empty list once it has a majority's claims,
+   * and so every earlier payment. Otherwise it resolves to the holders that it lacks.
    */
-  uncopied(key: string, since: number): PartyName[] {
-    const { self, isUp } = this.#context;
-    if (this.isBehind(key) && this.awaited(key).length > 0) return this.awaited(key);
-    const holders = this.holdersOf(key);
-    const missing = holders.filter(
-      (peer) => peer !== self && (this.#endedAt.get(`${peer} ${key}`) ?? -Infinity) < since,
-    );
-    if (holders.length - missing.length >= majorityOf(holders)) return [];
-    for (const peer of missing.filter(isUp)) this.#ask(peer, [key]);
-    return missing;
+  async catchUp(key: string): Promise<PartyName[]> {
+    const { self, isUp, clock, signal } = this.#context;
+    const round = ++this.#round;
+    const began = clock.millis();
+    const answerOf = (peer: PartyName): boolean | undefined => {
+      const ended = this.#ended.get(`${peer} ${key}`);
+      return ended !== undefined && ended.round >= round ? ended.isComplete : undefined;
+    };
+    for (;;) {
+      const holders = this.holdersOf(key);
+      const awaited = this.awaited(key);
+      const missing = holders.filter((peer) => peer !== self && !answerOf(peer));
+      if (awaited.length === 0 && holders.length - missing.length >= majorityOf(holders)) return [];
+      const due = [...new Set([...awaited, ...missing])].filter(
+        (peer) => peer !== self && isUp(peer) && answerOf(peer) === undefined,
+      );
+      const end = Math.min(Math.max(began, this.#answeredAt) + PAGE_MILLIS, began + CATCH_UP_MILLIS);
+      if (due.length === 0 || clock.millis() >= end) return awaited.length > 0 ? awaited : missing;
+      for (const peer of due) this.#ask(peer, [key]);
+      using _timer = clock.after(Math.ceil(end - clock.millis()), () => this.#answers.changed());
+      await this.#answers.next();
+      signal.throwIfAborted();
+    }
   }
 
   held(peer: PartyName, { keys }: ClaimMessage<'claims-held'>): void {
@@ -260,12 +293,11 @@ export class Copies implements Disposable {
     // The answer says nothing about gaps that have opened since the question, and counts only if its claims
     // were stored.
     const current = keys.filter(
-      ({ key }) => isWhole && asked.get(key) === this.#stateOf(key) && this.#hears(peer, key),
+      ({ key }) => isWhole && asked.keys.get(key) === this.#stateOf(key) && this.#hears(peer, key),
     );
     for (const { key, upTo, standing } of current) {
       if (upTo > this.#cursorOf(peer, key)) this.#cursors.put(`${peer} ${key}`, { upTo, loss: this.#loss });
       if (standing === undefined) continue;
-      this.#endedAt.set(`${peer} ${key}`, this.#context.clock.millis());
       for (const path of standing.plainPaths ?? []) this.#context.keyUses.addPlain(key, path);
       // The time also identifies the loss, so it must stay as it is if the peer's clock is a little ahead.
       const lostBefore = Math.min(standing.lostBefore, this.#context.clock.now().getTime() + DAY_MILLIS);
@@ -274,15 +306,22 @@ export class Copies implements Disposable {
       this.#copiedOf(key).set(peer, standing);
       this.awaited(key);
     }
-    const finished = new Set(current.flatMap(({ key, standing }) => (standing ? key : [])));
-    if (claims.length === MAX_BATCH && current.length > 0)
-      this.#ask(
-        peer,
-        [...asked.keys()].filter((key) => !finished.has(key)),
-      );
+    const hasMore = claims.length === MAX_BATCH && current.length > 0;
+    const standings = new Map(current.map(({ key, standing }) => [key, standing]));
+    const open: string[] = [];
+    for (const key of asked.keys.keys()) {
+      const standing = standings.get(key);
+      const isVoter = standing?.holders.join() === this.holdersOf(key).join() && !isBehind(standing);
+      if (standing === undefined && hasMore) open.push(key);
+      else this.#ended.set(`${peer} ${key}`, { round: asked.round, isComplete: isVoter });
+    }
+    this.#ask(peer, open);
+    this.#answeredAt = this.#context.clock.millis();
+    this.#answers.changed();
   }
 
   [Symbol.dispose](): void {
+    this.#answers.changed();
     this.#timer?.[Symbol.dispose]();
   }
 
@@ -292,6 +331,7 @@ export class Copies implements Disposable {
       if (this.#context.signal.aborted) return;
       if (pause === MAX_PAUSE_MILLIS) this.#announce(connectedPeers(this.#context));
       this.#asked.clear();
+      this.#answers.changed();
       unlessFileFails(() =>
         this.fillGaps(Math.min(Math.max(2 * pause, FIRST_PAUSE_MILLIS), MAX_PAUSE_MILLIS)),
       );
@@ -313,7 +353,10 @@ export class Copies implements Disposable {
   #ask(peer: PartyName, keys: readonly string[]): void {
     if (keys.length === 0 || this.#asked.has(peer)) return;
     const page = keys.slice(0, MAX_KEYS);
-    this.#asked.set(peer, new Map(page.map((key) => [key, this.#stateOf(key)])));
+    this.#asked.set(peer, {
+      round: this.#round,
+      keys: new Map(page.map((key) => [key, this.#stateOf(key)])),
+    });
     this.#context.post(peer, 'claims-wanted', {
       keys: page.map((key) => ({ key, after: this.#cursorOf(peer, key) })),
     });

@@ -1,5 +1,5 @@
 /**
- * The rules of single-decree Paxos (Lamport, "Paxos Made Simple", §2.2) for one payment id, as pure
+ * The rules of single-decree Paxos (Lamport, "Paxos Made Simple", §2.2) for one claim, as pure
  * functions. The value on which the holders agree is the order together with its binding. A transaction may
  * be replaced by another with the same nonce, which does not change that value.
  *
@@ -8,13 +8,15 @@
 
 import { capOf, tipOf } from '../../policy/content/ethereum/transfer.js';
 import {
+  acceptedOf,
   type Ballot,
   type Binding,
-  bindsOrder,
   boundOf,
   type Claim,
+  closingOf,
   compareBallots,
   isSameOrder,
+  type Start,
   withDecisionsOf,
 } from '../../signer/daemon/extension/claim.js';
 import type { ProvenTransaction } from './proof.js';
@@ -24,7 +26,8 @@ export const majorityOf = (holders: readonly unknown[]): number => Math.floor(ho
 /** Whether two claims have accepted the same value. */
 export function isSameValue(a: Claim, b: Claim): boolean {
   if (a.accepted === undefined || b.accepted === undefined) return false;
-  return isSameOrder(a.order, b.order) && boundOf(a)?.nonce === boundOf(b)?.nonce;
+  const isAlike = 'isStarted' in a.accepted.binding === 'isStarted' in b.accepted.binding;
+  return isAlike && isSameOrder(a.order, b.order) && boundOf(a)?.nonce === boundOf(b)?.nonce;
 }
 
 const higher = (a: Ballot, b: Ballot): Ballot => (compareBallots(a, b) >= 0 ? a : b);
@@ -39,10 +42,9 @@ function keeping(claim: Claim, other: Claim): Claim {
 export function promise(stored: Claim | undefined, asked: Claim): Claim | undefined {
   const { order, promised, reserved } = asked;
   if (stored === undefined) return { order, promised, reserved };
-  // If two parties get a new id at once, the first to reach a majority thus keeps the lead.
+  // If two parties get a new batch at once, the first to reach a majority thus keeps the lead.
   if (promised.number === 1 || stored.isChosen || compareBallots(promised, stored.promised) <= 0)
     return undefined;
-  if (!bindsOrder(stored)) return keeping({ order, promised, reserved }, stored);
   if (!isSameOrder(stored.order, order)) return undefined;
   return { order: withDecisionsOf(stored.order, order), promised, reserved, accepted: stored.accepted };
 }
@@ -74,26 +76,22 @@ function mergeVotes(stored: Claim, copy: Claim, winsTie: boolean): Claim {
     return isReplaced ? { ...stored, accepted: copy.accepted } : stored;
   }
   if (copy.isChosen && copy.accepted !== undefined) return copy;
-  const order = compareBallots(copy.promised, stored.promised);
-  const leading = order > 0 || (order === 0 && copy.isAbandoned && !stored.isAbandoned) ? copy : stored;
+  const leading = compareBallots(copy.promised, stored.promised) > 0 ? copy : stored;
   const [latest] = byBallot([stored, copy]);
-  const other = leading === stored ? copy : stored;
-  // The order for which another was abandoned takes its place.
-  if (
-    latest === undefined &&
-    leading.isAbandoned &&
-    !other.isAbandoned &&
-    !isSameOrder(stored.order, copy.order)
-  )
-    return { order: other.order, promised: leading.promised };
   if (latest === undefined || (latest === stored && leading === stored)) return leading;
   const { accepted } = latest;
   const promised = higher(leading.promised, accepted!.ballot);
   return { order: latest.order, promised, reserved: leading.reserved, accepted };
 }
 
-/** Orders the forms of one binding: a stop comes after its transaction, and before any replacement. */
+const isCancelled = (claim: Claim): boolean => closingOf(acceptedOf(claim))?.cause === 'cancelled';
+
+/**
+ * Orders the forms of one binding: a stop comes after its transaction, and before any replacement. A holder
+ * that has missed a row's own cancellation closes it with its batch, whose retry must still leave it out.
+ */
 function isLater(one: Claim, other: Claim, winsTie: boolean): boolean {
+  if (isCancelled(one)) return !isCancelled(other) && !('mayBePaid' in other.accepted!.binding);
   const a = boundOf(one);
   const b = boundOf(other);
   return (
@@ -132,7 +130,7 @@ export function bindingToAdopt(
   promises: readonly Claim[],
   count: number,
   isRuledOut: (claim: Claim) => boolean,
-): Binding | undefined {
+): Binding | Start | undefined {
   const [latest] = byBallot(promises);
   if (latest === undefined || isRuledOut(latest)) return undefined;
   const possible = count - promises.filter((each) => !isSameValue(each, latest)).length;

@@ -11,6 +11,7 @@ import { isDevelopmentNode } from './chain-queries.js';
 import {
   accountOf,
   holdsNonce,
+  isOfRow,
   type TrackedTransaction,
   type TransactionHead,
   transactionsOf,
@@ -145,7 +146,7 @@ export class NonceTable {
     for (let nonce = lowest; ; nonce += 1) {
       const claim = this.paymentWith(account, nonce);
       if (claim === undefined) return;
-      const isTracked = this.#tracked(account, nonce).some(({ head }) => head.paymentId === claim.order.id);
+      const isTracked = this.#tracked(account, nonce).some(({ head }) => isOfRow(head, claim.order));
       if (boundOf(claim) !== undefined && !isTracked) await claimsOf(this.#service.daemon).prove(claim);
     }
   }

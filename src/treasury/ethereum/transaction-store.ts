@@ -52,6 +52,7 @@ const headSchema = z.strictObject({
    * came here, and its request may sign other transactions, too.
    */
   paymentId: z.string().optional(),
+  batch: z.string().optional(),
   /** The idempotency key under which the durable signing request can be found. */
   idempotencyKey: z.string(),
   /**
@@ -174,6 +175,12 @@ export class TrackedTransaction {
  * matches how long Ethereum nodes keep a transaction that waits for a lower nonce.
  */
 const KEPT_MILLIS = 3 * 3_600_000;
+
+/** Whether a transaction is that of this row. Another attempt of its id can have had the same nonce. */
+export const isOfRow = (
+  head: TransactionHead,
+  row: { readonly id: string; readonly batch?: string | undefined },
+): boolean => head.paymentId === row.id && head.batch === row.batch;
 
 /**
  * Returns the string that identifies an account in the indexes. It does not include the client, because all

@@ -69,7 +69,7 @@ export interface TransactionsOptions {
 /** What the outbox needs to know about the transaction of a payment. */
 export type PaymentTransaction = Pick<
   TransactionHead,
-  'owner' | 'chain' | 'from' | 'key' | 'path' | 'nonce' | 'request' | 'paymentId' | 'predecessors'
+  'owner' | 'chain' | 'from' | 'key' | 'path' | 'nonce' | 'request' | 'paymentId' | 'batch' | 'predecessors'
 >;
 
 /** A caller that waits for the result of a transaction. All calls of a JSON-RPC batch share one caller. */

@@ -10,7 +10,7 @@ import type { BudgetUse } from '../../policy/rules/budgets.js';
 import type { SpendCount } from '../../policy/spending/spend-entries.js';
 import { titled, withThousandsSeparators } from '../../policy/wording.js';
 import type { Daemon } from '../../signer/daemon/daemon.js';
-import { boundOf, nameOf } from '../../signer/daemon/extension/claim.js';
+import { boundOf, nameOf, rowOfMessage } from '../../signer/daemon/extension/claim.js';
 import { approvalRequest, paymentRequestOf } from '../../signer/daemon/validate-request.js';
 import type { DecodedItem } from '../../signer/party/operation.js';
 import { listRequests } from '../../signer/service/open-requests.js';
@@ -27,9 +27,7 @@ interface Demand {
 /** Kept only until the next `await`, so that a list of many requests adds them up once. */
 const DEMANDS = new WeakMap<Daemon, Demand>();
 
-const nameOfRow = memoized(({ path, payment }: DecodedItem, key: string): string =>
-  nameOf({ key, path: path.join('/'), id: payment!.id }),
-);
+const nameOfRow = memoized((row: DecodedItem, key: string): string => nameOf(rowOfMessage(key, row)));
 
 function demandOf({ context, daemon }: DaemonView, policy: ApprovalPolicy): Demand {
   const known = DEMANDS.get(daemon);

@@ -113,13 +113,12 @@ export class LedgerIndex {
     return this.#files.get(file) ?? [];
   }
 
-  /** Returns the rows of each file that has this id or name, the latest file first. */
-  filesCalled(wanted: string): (readonly LedgerEntry[])[] {
-    const named = [...this.#fileNames].filter(([, name]) => name.normalize() === wanted.normalize());
-    return (this.#files.has(wanted) ? [wanted] : named.map(([id]) => id))
-      .map((id) => this.rowsOf(id))
-      .filter(({ length }) => length > 0)
-      .sort(([a], [b]) => compare(a!, b!));
+  /** Returns the ids of the files with this name, the latest first. */
+  filesCalled(wanted: string): string[] {
+    return [...this.#fileNames]
+      .filter(([id, name]) => name.normalize() === wanted.normalize() && this.rowsOf(id).length > 0)
+      .map(([id]) => id)
+      .sort((a, b) => compare(this.rowsOf(a)[0]!, this.rowsOf(b)[0]!));
   }
 
   /** Returns the names of the latest paid payments to one address, in any asset. */

@@ -4,8 +4,6 @@ import type { PublicContext } from '../../signer/daemon/context.js';
 import type { DaemonView } from '../../signer/service/parts.js';
 import { unlessFileFails } from '../../signer/storage/files/files.js';
 import { claimsOf } from '../claims/claims.js';
-import { formerPrefixesOf } from '../ids/invoice-ids.js';
-import type { Duplicates } from './duplicates.js';
 import { indexesOf } from './indexes.js';
 
 export interface LastPayment {
@@ -27,9 +25,6 @@ export const formerNameOf = (context: PublicContext, address: string, time?: num
 export const formerAddressesOf = (context: PublicContext, address: string): string[] =>
   context.formerPayees.lineageOf(address).slice(1);
 
-export const formerInvoicePrefixesOf = (context: PublicContext, address: string): string[] =>
-  formerPrefixesOf(context.formerPayees, address);
-
 /** A reorganisation can undo a payment after the index has seen it paid, so its state is read again. */
 export function lastPaymentTo({ daemon, context }: DaemonView, address: string): LastPayment | undefined {
   const { store } = claimsOf(daemon);
@@ -43,14 +38,4 @@ export function lastPaymentTo({ daemon, context }: DaemonView, address: string):
     return { key, id, isDerived: path !== '', amount, asset, since: new Date(since).toISOString() };
   }
   return undefined;
-}
-
-/** Returns the ids under which any account was to pay the invoice that has this id from Send. */
-export async function idsOfInvoice(
-  { daemon, context }: DaemonView,
-  sent: Parameters<Duplicates['ofInvoice']>[0],
-): Promise<string[]> {
-  const { scan, duplicates } = indexesOf(daemon, context);
-  await scan.finish();
-  return Array.from(duplicates.ofInvoice(sent), ({ id }) => id);
 }

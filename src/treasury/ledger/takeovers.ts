@@ -6,7 +6,7 @@
  * They must still be able to open and reject such a request.
  */
 import { memoized } from '../../core/memoized.js';
-import { nameOf } from '../../signer/daemon/extension/claim.js';
+import { nameOf, rowOfMessage } from '../../signer/daemon/extension/claim.js';
 import { paymentRequestOf, type ValidRequest } from '../../signer/daemon/validate-request.js';
 import type { ListedRequest } from '../../signer/service/open-requests.js';
 import type { DaemonView } from '../../signer/service/parts.js';
@@ -19,9 +19,9 @@ interface Row {
 }
 
 const rowsIn = memoized(({ content, facts, messages }: ValidRequest): Row[] =>
-  (paymentRequestOf(content) ? messages : []).map(({ path, payment }) => ({
-    name: nameOf({ key: facts.key!, path: path.join('/'), id: payment!.id }),
-    content: payment!.terms?.content,
+  (paymentRequestOf(content) ? messages : []).map((message) => ({
+    name: nameOf(rowOfMessage(facts.key!, message)),
+    content: message.payment!.terms?.content,
   })),
 );
 

@@ -14,7 +14,6 @@ import { earlierRejectionsOf } from '../../signer/service/open-requests.js';
 import { unlessEmpty } from '../../signer/service/unless-empty.js';
 import { unlessFileFails } from '../../signer/storage/files/files.js';
 import { claimsOf } from '../claims/claims.js';
-import { attemptBefore } from '../ids/payment-attempts.js';
 import { addressWarningsOf } from './address-changes.js';
 import { budgetWarningsOf } from './budget-warnings.js';
 import { indexesOf } from './indexes.js';
@@ -22,9 +21,6 @@ import { compareWithEarlier } from './payroll.js';
 
 /** The maximum number of warnings of one kind that a request shows. */
 const MAX_SHOWN = 5;
-
-/** The requester chooses the number of an attempt, so only this many earlier ones are read. */
-const MAX_ATTEMPTS_READ = 10;
 
 const shown = (lines: readonly string[], what: string): string[] => [
   ...lines.slice(0, MAX_SHOWN),
@@ -67,15 +63,15 @@ interface RejectedAttempt {
 }
 
 /** Looks past other failures, because a cancelled retry must not hide the rejection before it. */
-function rejectedAttemptOf(daemon: Daemon, { key, path, id: retry }: PaymentRef): RejectedAttempt | [] {
-  let id = attemptBefore(retry);
-  for (let read = 0; id !== undefined && read < MAX_ATTEMPTS_READ; read += 1) {
-    const name = nameOf({ key, path, id });
-    const binding = chosenOf(unlessFileFails(() => claimsOf(daemon).store.get(name)));
-    if (binding === undefined || !('closed' in binding)) break;
-    const { cause, reason } = closingOf(binding)!;
-    if (cause === 'rejected' || cause === 'file-rejected') return { id, request: binding.request, reason };
-    id = attemptBefore(id);
+function rejectedAttemptOf(daemon: Daemon, payment: PaymentRef): RejectedAttempt | [] {
+  const { store, rows } = claimsOf(daemon);
+  const { order } = store.get(nameOf(payment)) ?? {};
+  const earlier = order?.after === undefined ? [] : rows.rivalsOf(order);
+  for (const attempt of earlier.sort((a, b) => b.since - a.since)) {
+    const binding = chosenOf(store.get(nameOf(attempt)));
+    const { cause, reason } = closingOf(binding) ?? {};
+    if ((cause === 'rejected' || cause === 'file-rejected') && order!.after!.includes(nameOf(attempt)))
+      return { id: attempt.id, request: binding!.request, reason: reason! };
   }
   return [];
 }
@@ -84,7 +80,9 @@ function rejectedAttemptOf(daemon: Daemon, { key, path, id: retry }: PaymentRef)
 function retryWarningsOf(daemon: Daemon, context: PublicContext, listed: ShownRequest): string[] {
   const { facts, content } = listed.request;
   const payments = paymentsOf({ ...facts, payments: paymentTagsOf(content) });
-  const rejected = payments.flatMap((payment) => rejectedAttemptOf(daemon, payment));
+  const rejected = payments.flatMap(
+    (payment) => unlessFileFails(() => rejectedAttemptOf(daemon, payment)) ?? [],
+  );
   if (rejected.length === 0) return [];
   const known = earlierRejectionsOf(context, listed) ?? [];
   const further = rejected.filter(({ request }) => !known.some(({ id }) => id === request));

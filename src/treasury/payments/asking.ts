@@ -1,27 +1,27 @@
-/** Plans the new jobs of a call, and makes its payment requests. */
+/** Plans the new jobs of a batch, and makes its payment request. */
 
 import { groupsOf } from '../../core/collections.js';
 import type { PartyName } from '../../core/errors.js';
 import { asMpcError } from '../../core/errors.js';
-import { decimal } from '../../policy/content/amount.js';
 import { capOf, contentOf } from '../../policy/content/ethereum/transfer.js';
 import type { ApprovalPolicy } from '../../policy/policy.js';
 import { AUTOMATIC_RULES } from '../../policy/rules/payment-rules.js';
 import { longestLifetimeOf } from '../../signer/config/settings.js';
-import { reasonOf } from '../../signer/daemon/approvals/refusal.js';
-import {
-  isPartOfSum,
-  judgedSumOf,
-  type Order,
-  withDecisionsOf,
-} from '../../signer/daemon/extension/claim.js';
+import { nameOf, withDecisionsOf } from '../../signer/daemon/extension/claim.js';
 import { unlessEmpty } from '../../signer/service/unless-empty.js';
-import { NEW_ID_HINT, NO_PEOPLE_TEXT } from './asked.js';
-import { type CallTerms, planCall, requestsFor, rulesLeftOut } from './call-plan.js';
+import {
+  type BatchPlan,
+  type BatchTerms,
+  denialOf,
+  NO_PEOPLE_TEXT,
+  planBatch,
+  recordDenial,
+  rulesLeftOut,
+} from './batch-plan.js';
 import { currentFees, estimateGas, ifFailing } from './fees.js';
-import { type Job, type Jobs, type Submitted, tagOf, unlessFailing } from './jobs.js';
+import { type Job, type Jobs, pause, tagOf, unlessFailing } from './jobs.js';
 import type { Leading } from './leading.js';
-import { nodeOf, type PaymentParts } from './parts.js';
+import { nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import { assetKeyOf, isDenied, needsApprovers, type Piece, type Row, UNUSED_NONCE } from './plan.js';
 import { recentQuoteOf } from './ready.js';
 import { clientOf, requestFor, submit } from './requests.js';
@@ -31,7 +31,6 @@ import {
   operatorsAmong,
   signerOf,
   signersOfRequest,
-  signsUnasked,
   tooFewSigners,
 } from './signers.js';
 import type { Grant } from './state.js';
@@ -39,37 +38,15 @@ import type { Grant } from './state.js';
 /** A guess for the ceiling of a row whose estimate fails. Its transaction gets the gas of a new estimate. */
 const UNKNOWN_GAS = 100_000n;
 
-type JobRow = Row & { readonly job: Job };
-
-/** Returns what a denial adds if the row was judged by the sum of its file, and not by its own amount. */
-const sumText = (order: Order): string =>
-  isPartOfSum(order)
-    ? `; a rule must allow the ${decimal(judgedSumOf(order), order.decimals)} ${order.asset} that were submitted together, or else it needs a new id`
-    : '';
-
-/** A payment request that is about to be made. */
-interface PlannedRequest {
-  readonly pieces: readonly Piece<JobRow>[];
-  /** Undefined if its rows need people, but no available quorum would ask a person. */
-  readonly signers: readonly PartyName[] | undefined;
-  readonly isForPeople: boolean;
-}
-
-const isNew = ({ job }: JobRow): boolean => job.state.is === 'new';
-
 const mustAsk = ({ state }: Job): boolean => state.is === 'new' && state.mustAsk === true;
 
-const grantsOf = ({ ceilings, ruleFee }: Piece<JobRow>): [Job, Grant][] =>
-  Array.from(ceilings, ([{ job, gas }, fees]) => [
-    job,
-    { ceiling: String(gas * capOf(fees)), ruleFee: ruleFee?.toString() },
-  ]);
+const isNew = ({ state }: Job): boolean => state.is === 'new';
 
 export class Asking {
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
   readonly #leading: Leading;
-  /** The calls that are being planned. The queues of several chains may have jobs of one call. */
+  /** The batches that are being planned. The queues of several chains may have jobs of one batch. */
   readonly #planning = new Set<string>();
 
   constructor(parts: PaymentParts, jobs: Jobs, leading: Leading) {
@@ -78,129 +55,231 @@ export class Asking {
     this.#leading = leading;
   }
 
-  /** Plans the new jobs of the call of `first`, once no peer is known to work on any of them. */
+  /** Plans the new jobs of the batch of `first`, once no peer is known to work on any of its rows. */
   async plan(first: Job): Promise<void> {
-    const all = this.#jobs.ofCall(first);
+    const all = this.#jobs.ofBatch(first);
     const { call } = first.stored;
-    const own = all.filter(({ state }) => state.is === 'new');
-    // If this call repeats a new row of an earlier call, that call is planned first. Only its plan shows
-    // whether the row needs people, and so whether this call does.
-    const isReady = own.every(({ isClear, stored }) => isClear && stored.call === call);
-    if (own.length === 0 || this.#planning.has(call) || !isReady) return;
-    // The rows that a peer leads are planned too. Without them the file's sum would be smaller, and might fit
-    // a rule with fewer approvers.
-    const rows = all.filter(({ state }) => state.is === 'new' || state.is === 'watching');
+    const own = all.filter(isNew);
+    if (own.length === 0 || this.#planning.has(call) || !own.every(({ isClear }) => isClear)) return;
+    if (!this.#hasWhole(all, own)) return;
     this.#planning.add(call);
-    await unlessFailing(this.#parts, this.#jobs, own, () => this.#plan(rows, own)).finally(() =>
+    await unlessFailing(this.#parts, this.#jobs, own, () => this.#plan(all, own)).finally(() =>
       this.#planning.delete(call),
     );
   }
 
+  /** A part of a batch has a smaller sum, and might fit a rule with fewer approvers. */
+  #hasWhole(all: readonly Job[], own: readonly Job[]): boolean {
+    const { claims, service } = this.#parts;
+    const { self, clock } = service.context;
+    const until = clock.millis() + TICK_MILLIS;
+    const [leader] = all.flatMap(({ state }) => (state.is === 'watching' ? state.leader : []));
+    if (leader !== undefined) {
+      // If two parties have each won some rows, the one whose name sorts first gets the others too.
+      for (const job of own) {
+        if (leader < self) claims.led.delete(job.name);
+        pause(
+          job,
+          { cause: 'leader', reason: `waits for ${leader}, which works on the rest of its batch` },
+          until,
+        );
+      }
+      return false;
+    }
+    const { batch, rows } = own[0]!.order;
+    if (rows === undefined || all.length >= rows) return true;
+    const names = new Set(all.map(({ name }) => name));
+    for (const row of claims.rows.inBatch(batch!))
+      if (claims.store.get(nameOf(row))!.isChosen) names.add(nameOf(row));
+    if (names.size >= rows) return true;
+    const reason = `waits, because ${self} has stored only a part of its batch: repeat the call`;
+    for (const job of own) pause(job, { cause: 'error', reason }, until);
+    return false;
+  }
+
   async #plan(all: readonly Job[], own: readonly Job[]): Promise<void> {
     const parts = this.#parts;
-    const { clock, settings, policyApprovals } = parts.service.context;
+    const { policy } = parts.service.context.policyApprovals.file;
     const [first] = own as [Job];
-    const chains = groupsOf(all, ({ order }) => order.chain);
-    const rows = (await Promise.all(chains.map((jobs) => this.#rowsOf(jobs)))).flat();
-    const { policy } = policyApprovals.file;
-    const hasAskedRows = this.#jobs.ofCall(first).some(({ order }) => order.asked);
-    const pieces = await this.#piecesOf(rows, {
-      client: clientOf(parts, first.stored.owner),
-      // A new retry inherits `asked`, but has not been in a request. It differs in that it has no claim yet.
-      hadRequest: all.some(({ order, name }) => order.asked && parts.claims.store.get(name)),
-      hasAskedRows,
-    });
-    // If an order has changed during the planning, the plan is outdated. The queue of another chain may have
-    // learnt that people were asked about it.
-    if (rows.some(({ job, order }) => job.order !== order)) return this.#jobs.wake(first);
+    // A peer that has got the same batch at the same time may have planned it first.
+    for (const job of own) this.#jobs.learn(job);
+    if (all.some(({ order }) => order.asked))
+      for (const job of own.filter(({ order }) => !order.asked))
+        this.#jobs.change(job, { order: { ...job.order, asked: true } });
+    const orders = own.map(({ order }) => order);
+    const plan = this.#checkedPlanOf(own, policy) ?? (await this.#newPlanOf(own));
+    // The queue of another chain may have learnt meanwhile that people were asked.
+    if (plan === undefined || own.some((job, at) => job.order !== orders[at] || !isNew(job)))
+      return this.#jobs.wake(first);
     for (const job of own) job.waitsSince = undefined;
-    const { requests, free } = requestsFor(
-      pieces,
-      signsUnasked(parts, first.order.key) && !own.some(mustAsk),
-    );
-    const planned = requests.map((each) => this.#withSigners(each));
-    for (const request of planned) this.#noteDecision(request);
-    // The holders' promises come before the request, because they store `asked` and `sum` with them. A party
-    // that takes the payment over then knows both.
-    const leading = requests.flat().flatMap((piece) => piece.rows.filter(isNew));
-    if (!(await this.#leading.lead(leading.map(({ job }) => job)))) return;
-    const until =
-      requests.length > 0 || hasAskedRows
-        ? { until: clock.now().getTime() + longestLifetimeOf(settings) }
-        : {};
-    for (const request of planned) {
-      const reason = denialOf(request, all.length === 1);
-      if (reason === undefined) await this.#ask(request, policy, until);
-      else
-        for (const { job } of request.pieces.flatMap((piece) => piece.rows.filter(isNew)))
-          this.#jobs.move(job, { is: 'failed', cause: 'denied', reason });
-    }
-    for (const [job, grant] of free.flatMap(grantsOf))
-      if (!job.order.asked) this.#jobs.move(job, { is: 'planned', grant }, '', until);
+    const denied = plan.pieces.find(isDenied);
+    if (denied !== undefined) return await this.#deny(own, denied);
+    if (!plan.isAutomatic) return await this.#ask(own, plan.pieces, policy);
+    // A single payment is admitted with the call that reserves its nonce.
+    const { claims } = parts;
+    const isDue = first.order.rows !== undefined && !claims.isAdmitted(first.order);
+    if (isDue && !(await this.#leading.leadBatch(own))) return;
+    for (const [job, grant] of this.#grantsOf(plan.pieces))
+      if (!job.order.asked) this.#jobs.move(job, { is: 'planned', grant });
   }
 
-  #withSigners(pieces: readonly Piece<JobRow>[]): PlannedRequest {
+  /** Returns the plan of the submission, if nothing has changed since. */
+  #checkedPlanOf(jobs: readonly Job[], policy: ApprovalPolicy | undefined): BatchPlan<Row> | undefined {
+    const [first] = jobs as [Job];
+    const { checked } = first;
+    for (const job of jobs) job.checked = undefined;
+    if (checked === undefined || checked.policy !== policy || !recentQuoteOf(this.#parts, first))
+      return undefined;
+    const rows = checked.plan.pieces.flatMap((piece) => piece.rows);
+    const isSame = rows.length === jobs.length && rows.every((row) => this.#jobOf(row)?.order === row.order);
+    return isSame ? checked.plan : undefined;
+  }
+
+  /** Returns undefined if some rows have failed, because their asset cannot be decoded any more. */
+  async #newPlanOf(jobs: readonly Job[]): Promise<BatchPlan<Row> | undefined> {
     const parts = this.#parts;
-    const jobs = pieces.flatMap(({ rows }) => rows.map(({ job }) => job));
-    const {
-      order,
-      refusedBy = [],
-      operators = [],
-    } = (jobs.find(({ state }) => state.is === 'new') ?? jobs[0]!).stored;
-    const isForApprovers = pieces.some(needsApprovers);
-    const isRefused = pieces.some(isDenied);
-    // If only the peers have rules, `mustAsk` means that one of them has refused to sign without approvers.
-    // This party has no other way to learn that people are needed.
-    const wasAsked = jobs.some(
-      (job) => job.order.asked || (mustAsk(job) && hasRulesOnlyAtPeers(parts, order.key)),
-    );
-    const signers = signersOfRequest(parts, order.key, refusedBy, wasAsked && !isForApprovers && !isRefused);
-    const isAway = (holder: PartyName): boolean => signerOf(parts, holder) === undefined;
-    if (
-      signers === undefined &&
-      (!wasAsked || isForApprovers || parts.claims.copies.holdersOf(order.key).some(isAway))
-    )
-      throw tooFewSigners();
-    // If no rule with approvers fits, but an operator who was asked before is disconnected, the rows wait
-    // instead of failing. That operator can be asked again later.
-    if (pieces.some(({ lacksPeople }) => lacksPeople) && operators.some(isAway)) throw tooFewSigners();
-    return { pieces, signers, isForPeople: wasAsked || isForApprovers || hasOperator(parts, signers ?? []) };
-  }
-
-  #noteDecision({ pieces, isForPeople }: PlannedRequest): void {
-    for (const { rows, sum } of pieces.filter((piece) => !isDenied(piece)))
-      for (const { job } of rows) {
-        const order = withDecisionsOf(job.order, {
-          ...job.order,
-          sum: String(sum),
-          asked: isForPeople || undefined,
-        });
-        if (order !== job.order) this.#jobs.change(job, { order });
-      }
-  }
-
-  /** Plans the rows. Those of an asset that cannot be decoded any more fail, and the others go on. */
-  async #piecesOf(rows: readonly JobRow[], terms: CallTerms): Promise<Piece<JobRow>[]> {
+    const chains = groupsOf(jobs, ({ order }) => order.chain);
+    const rows = (await Promise.all(chains.map((alike) => this.#rowsOf(alike)))).flat();
+    const terms: BatchTerms = {
+      client: clientOf(parts, jobs[0]!.stored.owner),
+      // A new retry inherits `asked`, but has not been in a request. It differs in that it has no claim yet.
+      hadRequest: jobs.some(({ order, name }) => order.asked && parts.claims.store.get(name)),
+      mustAsk: jobs.some(mustAsk),
+    };
     try {
-      return await planCall(this.#parts, rows, terms);
+      return await planBatch(parts, rows, terms);
     } catch (error) {
       if (asMpcError(error).code !== 'CONTENT') throw error;
       for (const alike of groupsOf(rows, assetKeyOf)) {
-        const own = alike.filter(isNew).map(({ job }) => job);
-        await unlessFailing(this.#parts, this.#jobs, own, () => planCall(this.#parts, alike, terms));
+        const failing = alike.flatMap((row) => this.#jobOf(row) ?? []);
+        await unlessFailing(parts, this.#jobs, failing, () => planBatch(parts, alike, terms));
       }
-      return [];
+      if (jobs.every(isNew)) throw error;
+      return undefined;
     }
   }
 
+  #jobOf({ order }: Row): Job | undefined {
+    return this.#jobs.get(nameOf(order));
+  }
+
+  #grantsOf(pieces: readonly Piece<Row>[]): Map<Job, Grant> {
+    const grants = new Map<Job, Grant>();
+    for (const { ceilings, ruleFee } of pieces)
+      for (const [row, fees] of ceilings) {
+        const job = this.#jobOf(row);
+        if (job) grants.set(job, { ceiling: String(row.gas * capOf(fees)), ruleFee: ruleFee?.toString() });
+      }
+    return grants;
+  }
+
+  async #deny(jobs: readonly Job[], piece: Piece<Row>): Promise<void> {
+    const { owner, operators = [], predecessors } = jobs[0]!.stored;
+    // If no rule with approvers fits, but an operator who was asked before is disconnected, the rows wait
+    // instead of failing. That operator can be asked again later.
+    if (piece.lacksPeople && operators.some((name) => signerOf(this.#parts, name) === undefined))
+      throw tooFewSigners();
+    const { reason } = denialOf(piece);
+    if (predecessors === undefined && !jobs[0]!.order.asked) await recordDenial(this.#parts, piece, owner);
+    for (const job of jobs) this.#jobs.move(job, { is: 'failed', cause: 'denied', reason });
+  }
+
+  /** Returns undefined if the rows need people, but no quorum would ask a person. */
+  #signersFor(
+    jobs: readonly Job[],
+    isForApprovers: boolean,
+    wasAsked: boolean,
+  ): readonly PartyName[] | undefined {
+    const parts = this.#parts;
+    const { order, refusedBy = [] } = jobs[0]!.stored;
+    const signers = signersOfRequest(parts, order.key, refusedBy, wasAsked && !isForApprovers);
+    const isAway = (holder: PartyName): boolean => signerOf(parts, holder) === undefined;
+    const mayComeLater = !wasAsked || isForApprovers || parts.claims.copies.holdersOf(order.key).some(isAway);
+    if (signers === undefined && mayComeLater) throw tooFewSigners();
+    return signers;
+  }
+
+  /** `policy` is the approval policy under which the request was planned. */
+  async #ask(
+    jobs: readonly Job[],
+    pieces: readonly Piece<Row>[],
+    policy: ApprovalPolicy | undefined,
+  ): Promise<void> {
+    const parts = this.#parts;
+    const { clock, settings } = parts.service.context;
+    const [first] = jobs as [Job];
+    const isForApprovers = pieces.some(needsApprovers);
+    // If only the peers have rules, `mustAsk` means that one of them has refused to sign without approvers.
+    // This party has no other way to learn that people are needed.
+    const isUpToPeers = jobs.some(mustAsk) && hasRulesOnlyAtPeers(parts, first.order.key);
+    const wasAsked = first.order.asked === true || isUpToPeers;
+    const signers = this.#signersFor(jobs, isForApprovers, wasAsked);
+    if (signers === undefined) {
+      for (const job of jobs) this.#jobs.move(job, { is: 'failed', cause: 'denied', reason: NO_PEOPLE_TEXT });
+      return;
+    }
+    const asked = wasAsked || isForApprovers || hasOperator(parts, signers) || undefined;
+    const rows = pieces.flatMap(({ ceilings, sum }) =>
+      Array.from(ceilings, ([row, fees]) => ({
+        job: this.#jobOf(row)!,
+        gas: row.gas,
+        fees,
+        sum: String(sum),
+      })),
+    );
+    if (!jobs.every((job) => this.#jobs.has(job))) return this.#jobs.wake(first);
+    for (const { job, sum } of rows) {
+      const order = withDecisionsOf(job.order, { ...job.order, sum, asked });
+      if (order !== job.order) this.#jobs.change(job, { order });
+    }
+    // The holders' promises come before the request, because they store `asked` and `sum` with them. A party
+    // that takes the payment over then knows both.
+    if (!(await this.#leading.leadBatch(jobs))) return;
+
+    const folders = signers.flatMap((name) => signerOf(parts, name)?.folder ?? []);
+    if (folders.length < signers.length) throw tooFewSigners();
+    const without = rulesLeftOut(parts, pieces, false);
+    if (asked && !isForApprovers && (isUpToPeers || !hasOperator(parts, signers)))
+      without.push(AUTOMATIC_RULES);
+    const { owner } = first.stored;
+    const drafts = rows.map(({ job, gas, fees }, at) => ({
+      order: job.order,
+      gas,
+      fees,
+      nonce: UNUSED_NONCE + at,
+      tag: tagOf(job),
+    }));
+    const request = await requestFor(parts, drafts, {
+      client: clientOf(parts, owner),
+      signers,
+      paymentRequest: { folders, without },
+      predecessors: jobs.flatMap(({ stored }) => stored.predecessors ?? []),
+    });
+    // Approvers must not be asked for a row that was cancelled or taken over meanwhile.
+    if (!jobs.every((job) => isNew(job) && parts.claims.hasBallot(job.name))) return this.#jobs.wake(first);
+    const named = {
+      request: request.id,
+      signers: [...signers],
+      policy: policy?.hash,
+      paymentHash: policy?.paymentHash,
+    };
+    const fields = {
+      until: clock.now().getTime() + longestLifetimeOf(settings),
+      operators: unlessEmpty(operatorsAmong(parts, signers)),
+    };
+    for (const [job, grant] of this.#grantsOf(pieces)) {
+      this.#jobs.move(job, { is: 'planned', grant: { ...grant, asked: named } }, '', fields);
+      job.isPlaced = true;
+    }
+    void submit(parts, request, owner);
+  }
+
   /** `jobs` are on one chain. */
-  async #rowsOf(jobs: readonly Job[]): Promise<JobRow[]> {
+  async #rowsOf(jobs: readonly Job[]): Promise<Row[]> {
     const node = nodeOf(this.#parts, jobs[0]!.order.chain);
     const usual = recentQuoteOf(this.#parts, jobs[0]!)?.fees ?? (await currentFees(node));
-    const rows: JobRow[] = [];
+    const rows: Row[] = [];
     for (const job of jobs) {
-      // A peer that has got the same file at the same time may have planned it first.
-      this.#jobs.learn(job);
       const { order, maxFee, tip, state } = job.stored;
       const earlierCeiling = state.is === 'new' ? state.earlierCeiling : undefined;
       // If the row's latest check found other gas, as after a hard fork, plan with that. A ceiling for the
@@ -212,78 +291,8 @@ export class Asking {
         this.#jobs.change(job, { gas: String(gas) });
       }
       const gas = BigInt(job.stored.gas ?? UNKNOWN_GAS);
-      // A row that a peer leads adds to the sum, but will be in no request of this party.
-      const sentBy = state.is === 'watching' ? {} : tagOf(job);
-      rows.push({ job, order, maxFee, tip, usual, gas, earlierCeiling, sentBy });
+      rows.push({ order, maxFee, tip, usual, gas, earlierCeiling, sentBy: tagOf(job) });
     }
     return rows;
   }
-
-  /** `policy` is the approval policy under which the request was planned. */
-  async #ask(
-    { pieces, signers = [], isForPeople }: PlannedRequest,
-    policy: ApprovalPolicy | undefined,
-    fields: Partial<Submitted>,
-  ): Promise<void> {
-    const parts = this.#parts;
-    const all = pieces.flatMap(({ ceilings }) => [...ceilings]);
-    const rows = all.filter(([{ job }]) => job.state.is === 'new' && parts.claims.hasBallot(job.name));
-    if (rows.length === 0) return;
-    const { owner } = rows[0]![0].job.stored;
-    const folders = signers.flatMap((name) => signerOf(parts, name)?.folder ?? []);
-    if (folders.length < signers.length) throw tooFewSigners();
-    const without = rulesLeftOut(parts, pieces, rows.length < all.length);
-    const isUpToPeers = isForPeople && !pieces.some(needsApprovers);
-    if (
-      isUpToPeers &&
-      (!hasOperator(parts, signers) ||
-        rows.some(([{ job }]) => mustAsk(job) && hasRulesOnlyAtPeers(parts, job.order.key)))
-    )
-      without.push(AUTOMATIC_RULES);
-    const drafts = rows.map(([{ job, order, gas }, fees], at) => ({
-      order,
-      gas,
-      fees,
-      nonce: UNUSED_NONCE + at,
-      tag: tagOf(job),
-    }));
-    const predecessors = rows.flatMap(([{ job }]) => job.stored.predecessors ?? []);
-    const request = await requestFor(parts, drafts, {
-      client: clientOf(parts, owner),
-      signers,
-      paymentRequest: { folders, without },
-      predecessors,
-    });
-    // Approvers must not be asked for a row that was cancelled meanwhile.
-    if (rows.some(([{ job }]) => job.state.is !== 'new')) return;
-    const asked = {
-      request: request.id,
-      signers: [...signers],
-      policy: policy?.hash,
-      paymentHash: policy?.paymentHash,
-    };
-    const operators = unlessEmpty(operatorsAmong(parts, signers));
-    const grants = new Map(pieces.flatMap(grantsOf));
-    for (const [{ job }] of rows) {
-      this.#jobs.move(job, { is: 'planned', grant: { ...grants.get(job), asked } }, '', {
-        ...fields,
-        operators,
-      });
-      // If the rules deny the request, `pay` does not answer yet. The failure follows at once, and is the
-      // answer.
-      job.isPlaced ||= !pieces.some(isDenied);
-    }
-    void submit(parts, request, owner);
-  }
-}
-
-/** Returns why the rows of a planned request fail without it, if they do. */
-function denialOf({ pieces, signers }: PlannedRequest, isAlone: boolean): string | undefined {
-  const [{ verdict, lacksPeople, rows }] = pieces as [Piece<JobRow>];
-  const { order } = rows[0]!;
-  if (lacksPeople || signers === undefined) return `${NO_PEOPLE_TEXT}; ${NEW_ID_HINT}`;
-  // A single payment that is denied after its submission becomes a request, so that the audit log has that.
-  if (verdict?.is !== 'deny' || (isAlone && !order.asked && !isPartOfSum(order))) return undefined;
-  const isOverLimit = verdict.judgement.nearest[0]?.failures[0]?.total !== undefined;
-  return reasonOf(verdict.refusal) + (isOverLimit ? '' : sumText(order));
 }

@@ -5,13 +5,16 @@ import type { PaymentParams } from '../../signer/api/payment-schemas.js';
 import { boundOf } from '../../signer/daemon/extension/claim.js';
 import { isCalledOff, type Payment } from '../../signer/public-types/payment.js';
 import type { User } from '../../signer/service/parts.js';
+import { admit } from '../claims/admission.js';
 import { isPending, transactionsOf } from '../ethereum/transaction-store.js';
+import type { Attempt, Attempts } from './attempts.js';
 import { type FeeWishes, wishesOf } from './fees.js';
 import type { Job, Jobs } from './jobs.js';
 import { ANSWER_MILLIS, type Lookup } from './lookup.js';
 import { idText, type PaymentParts, waitsForText } from './parts.js';
 import { Payer } from './payer.js';
 import type { Queues } from './queues.js';
+import { startedError } from './refusals.js';
 import type { ReplacementKind } from './replacement-drafts.js';
 import type { Replacements } from './replacements.js';
 import { grantOf, requestOf } from './state.js';
@@ -19,6 +22,9 @@ import { nameOfHead } from './tracker.js';
 
 /** How long a speed-up or a cancellation waits for its request, in case no approver is needed. */
 const SIGNING_MILLIS = 2_000;
+
+/** How often a replacement competes with the leader of the waiting batch, before the caller must repeat it. */
+const MAX_BALLOTS = 3;
 
 export class Changes {
   readonly #parts: PaymentParts;
@@ -36,14 +42,25 @@ export class Changes {
   }
 
   /** Speeds up or cancels a payment, and returns its new state. */
-  async change(
+  change(
     kind: ReplacementKind,
     params: PaymentParams<'speed-up-payment'>,
+    payer: Payer,
+    user: User,
+  ): Promise<Payment> {
+    return this.#lookup.withLatest(params, payer, ({ name }) =>
+      this.#change(kind, name, wishesOf(params), payer, user),
+    );
+  }
+
+  async #change(
+    kind: ReplacementKind,
+    name: string,
+    wishes: FeeWishes,
     payer: Payer,
     { signal }: User,
   ): Promise<Payment> {
     const { claims } = this.#parts;
-    const name = await this.#lookup.find(params, payer);
     let payment = await this.#lookup.current(name);
     payer.checkMayChange(payment);
     if (kind === 'cancel' && payment.state === 'waiting') {
@@ -53,7 +70,7 @@ export class Changes {
     if (kind === 'cancel' && isCalledOff(payment)) return payment;
     const job = this.#jobs.get(name);
     if (kind === 'speed-up' && job !== undefined && job.state.is !== 'watching')
-      return await this.#askAgain(job, wishesOf(params), signal);
+      return await this.#askAgain(job, wishes, signal);
     const claim = claims.store.get(name);
     if (payment.state !== 'sent' || payment.block !== undefined || boundOf(claim) === undefined) {
       const isEarly = payment.state === 'waiting';
@@ -67,7 +84,7 @@ export class Changes {
           : 'it is too late to change it',
       });
     }
-    await this.#replace(kind, name, payer, wishesOf(params));
+    await this.#replace(kind, name, payer, wishes);
     return await this.#lookup.until(
       name,
       ({ replacement }) => replacement?.state !== 'waiting',
@@ -112,7 +129,7 @@ export class Changes {
     else if (state.is === 'unsigned' && request === undefined)
       this.#jobs.move(job, { is: 'void' }, '', given);
     else if (state.is === 'unsigned') this.#queues.requests.askAgain(request!, 'it is being sped up', given);
-    for (const each of this.#jobs.ofCall(job).filter((other) => other.state.is === 'new')) {
+    for (const each of this.#jobs.ofBatch(job).filter((other) => other.state.is === 'new')) {
       this.#jobs.change(each, { refusedBy: undefined });
       [each.pausedUntil, each.isPlaced] = [0, false];
       this.#jobs.wake(each);
@@ -121,12 +138,12 @@ export class Changes {
     return await this.#lookup.current(name);
   }
 
-  /** Withdraws the waiting rows of a file, and cancels its sent ones. Returns all its rows. */
+  /** Withdraws the waiting rows of a batch, and cancels its sent ones. Returns all its rows. */
   async cancelFile(params: PaymentParams<'cancel-file'>, payer: Payer, { signal }: User): Promise<Payment[]> {
     const { claims } = this.#parts;
-    const rows = await this.#lookup.findFile(params, payer);
-    for (const row of rows.values()) payer.checkMayChange(row);
-    const names = [...rows.keys()];
+    const rows = await this.#lookup.findBatch(params, payer);
+    for (const { order } of rows) payer.checkMayChange(order);
+    const names = rows.map(({ name }) => name);
     await this.#close(
       names.filter((name) => !claims.store.get(name)?.isChosen),
       payer,
@@ -134,6 +151,10 @@ export class Changes {
       'its file',
     );
     const states = await this.#lookup.describeAll(names, signal);
+    if (states.some(({ cause }) => cause === 'overlap'))
+      throw new MpcError('USAGE', 'nothing is withdrawn, because the holders had not accepted that batch', {
+        hint: 'look at the list of payments: another batch may have its ids',
+      });
     const sent = names.filter((_, at) => states[at]!.state === 'sent' && states[at]!.block === undefined);
     const nonceOf = (name: string): number => boundOf(claims.store.get(name))?.nonce ?? 0;
     await Promise.all(sent.map((name) => this.#replacements.stop(name, true)));
@@ -147,6 +168,29 @@ export class Changes {
     return await this.#lookup.describeAll(names, signal);
   }
 
+  /** Ends all of a waiting batch, so that another can take its place. If it has started, it goes on whole. */
+  async endReplaced(rows: readonly Attempt[], payer: Payer, attempts: Attempts): Promise<void> {
+    const { claims } = this.#parts;
+    const binding = { closed: `${payer.title} has replaced its batch`, cause: 'withdrawn' } as const;
+    const wishes = rows.map(({ order }) => ({ order, binding }));
+    for (let tries = 0; tries < MAX_BALLOTS; tries += 1) {
+      const admission = await admit(claims, () => attempts.rowsBeside(rows[0]!.order));
+      const missing = admission.isAdmitted ? await claims.decide(wishes, true) : admission.missing;
+      const stored = rows.map(({ name }) => claims.store.get(name));
+      if (claims.hasStarted(rows[0]!.order) || stored.some((claim) => claim?.isChosen && boundOf(claim)))
+        throw startedError(rows);
+      if (stored.every((claim) => claim?.isChosen)) return;
+      if (missing.length > 0) break;
+    }
+    throw new MpcError(
+      'UNREACHABLE',
+      `the holders have not agreed yet that the batch ${rows[0]!.batch} is replaced`,
+      {
+        hint: 'repeat the call',
+      },
+    );
+  }
+
   /** Makes waiting payments fail, unless they turn out to be sent. Returns their new states. */
   async #close(
     names: readonly string[],
@@ -154,17 +198,14 @@ export class Changes {
     signal: AbortSignal,
     what: 'it' | 'its request' | 'its file',
   ): Promise<Payment[]> {
-    const { claims, service } = this.#parts;
-    const who =
-      payer.by ??
-      (payer.client ? `the client ${payer.client.name}` : `the operator of ${service.context.self}`);
+    const { claims } = this.#parts;
     for (const name of names) {
       const order = this.#jobs.get(name)?.order ?? claims.store.get(name)!.order;
-      const job = this.#queues.submit({ order }, payer, name);
+      const job = this.#queues.submit({ order }, payer);
       this.#jobs.move(job, {
         is: 'cancelled',
         cause: what === 'it' ? 'cancelled' : 'withdrawn',
-        reason: `${who} has cancelled ${what}`,
+        reason: `${payer.title} has cancelled ${what}`,
       });
     }
     await this.#lookup.news(

@@ -9,12 +9,14 @@ import type { ClusterConfig } from '../../signer/config/cluster.js';
 import type { FormerPayees } from '../../signer/daemon/approvals/former-payees.js';
 import {
   type Binding,
-  bindsOrder,
+  batchOf,
   type Claim,
   chosenOf,
+  hasLost,
   type NonceBinding,
   nameOf,
   type Order,
+  rowOfMessage,
 } from '../../signer/daemon/extension/claim.js';
 import { paymentRequestOf } from '../../signer/daemon/validate-request.js';
 import { storedName } from '../../signer/party/choose-key.js';
@@ -23,6 +25,7 @@ import { isCertain, type Mined, type Progress as StoredProgress } from '../claim
 import {
   accountOf,
   holdsNonce,
+  isOfRow,
   type TrackedTransaction,
   transactionsOf,
 } from '../ethereum/transaction-store.js';
@@ -70,7 +73,7 @@ export const trackedOf = (
 ): TrackedTransaction | undefined =>
   transactionsOf(service.context)
     .withNonce(accountOf(order), BigInt(nonce))
-    .findLast(({ head }) => head.paymentId === order.id);
+    .findLast(({ head }) => isOfRow(head, order));
 
 /**
  * The present names of keys, tokens and payees. A list looks each up once, which saves a fifth of its time.
@@ -103,6 +106,9 @@ function fieldsOf(names: Names, order: Order, from: string, to: string) {
   const decimals = order.token === undefined ? COIN_DECIMALS : (token?.decimals ?? order.decimals);
   return {
     id,
+    invoice: order.invoice,
+    batch: batchOf(order),
+    retryOf: order.retryOf,
     key,
     keyName: names.key(key),
     path: order.path || undefined,
@@ -161,7 +167,7 @@ export async function archive({ claims: { store }, indexes }: PaymentParts, name
   const version = store.versionOf(name);
   const binding = chosenOf(claim);
   const isComplete = isCertain(progress?.mined) && progress?.mined?.time !== undefined;
-  if (binding === undefined || !('closed' in binding || isComplete)) return;
+  if (binding === undefined || hasLost(claim) || !('closed' in binding || isComplete)) return;
   const { order } = claim!;
   const outcome = await endOf(binding, progress);
   const from = await checksumIn(order, order.from);
@@ -171,7 +177,7 @@ export async function archive({ claims: { store }, indexes }: PaymentParts, name
 
 /**
  * Describes a payment quickly, for a filter or a total. The addresses have no checksum, and an open payment
- * has neither a reason nor a hash. Returns undefined for an id that is free.
+ * has neither a reason nor a hash. Returns undefined for a row that has lost a race.
  */
 export function briefOf(parts: PaymentParts, name: string, job: Job | undefined): Payment | undefined {
   const { store } = parts.claims;
@@ -179,8 +185,8 @@ export function briefOf(parts: PaymentParts, name: string, job: Job | undefined)
   if (copy !== undefined) return describeFinal(parts, copy);
   const claim = store.get(name);
   const binding = chosenOf(claim);
-  const order = (binding ? undefined : job?.order) ?? (claim && bindsOrder(claim) ? claim.order : undefined);
-  if (order === undefined) return undefined;
+  const order = (binding ? undefined : job?.order) ?? claim?.order;
+  if (order === undefined || hasLost(claim)) return undefined;
   const fields = fieldsOf(namesOf(parts), order, order.from, order.to);
   if (binding === undefined) return { ...fields, state: 'waiting' };
   if ('closed' in binding) return { ...fields, ...closedOutcomeOf(binding) };
@@ -404,14 +410,14 @@ export function peerRequests({ service }: PaymentParts): Known['peerRequestOf'] 
       service.daemon.participant
         .list()
         .flatMap(({ request: { id, content, facts } }) =>
-          (content.operation === 'sign' ? content.items : []).flatMap(({ payment, path }) =>
-            payment === undefined || payment.request !== undefined
+          (content.operation === 'sign' ? content.items : []).flatMap((item) =>
+            item.payment === undefined || item.payment.request !== undefined
               ? []
-              : [[`${facts.key} ${path.join('/')} ${payment.id}`, id] as const],
+              : [[nameOf(rowOfMessage(facts.key!, item)), id] as const],
           ),
         ),
     );
-    return byName.get(`${order.key} ${order.path} ${order.id}`);
+    return byName.get(nameOf(order));
   };
 }
 

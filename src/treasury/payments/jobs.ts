@@ -7,19 +7,22 @@ import { z } from 'zod';
 import { backoff } from '../../core/backoff.js';
 import { Condition } from '../../core/condition.js';
 import { asMpcError, type ErrorCode, type MpcError } from '../../core/errors.js';
+import type { ApprovalPolicy } from '../../policy/policy.js';
 import {
   type Ballot,
   nameOf,
   type Order,
   orderSchema,
+  wasAsked,
   withDecisionsOf,
 } from '../../signer/daemon/extension/claim.js';
 import type { Explanation, Payment, PaymentCause } from '../../signer/public-types/payment.js';
 import { MAX_PREDECESSORS } from '../../signer/storage/audit/fields.js';
 import type { JournalTable } from '../../signer/storage/journal/journal.js';
-import { withAsked } from './asked.js';
+import type { BatchPlan } from './batch-plan.js';
 import type { Funds } from './funds.js';
 import { type PaymentParts, TICK_MILLIS } from './parts.js';
+import type { Row } from './plan.js';
 import { type Draft, sentBy, withdraw } from './requests.js';
 import { type Change, grantOf, next, requestOf, requestsOf, type State, stateSchema } from './state.js';
 
@@ -29,10 +32,8 @@ const submittedSchema = z.strictObject({
   owner: z.string(),
   by: z.string().optional(),
   since: z.int(),
-  /** Identifies the call. The payments of one call are judged together. */
+  /** The number of its batch, or the call of a job from before version 0.8. Its jobs are judged together. */
   call: z.string(),
-  /** The later calls that have repeated it together with other rows. */
-  repeatedIn: z.array(z.string()).optional(),
   /** The latest estimate of the gas, and the caller's highest fee and tip, in wei. */
   gas: z.string().optional(),
   maxFee: z.string().optional(),
@@ -64,6 +65,10 @@ export class Job {
   behind: Payment['behind'];
   /** What the node has said about the account when the payment was submitted. */
   quote: (Funds & { readonly at: number }) | undefined;
+  /** The plan with which its batch was checked, as recently as the quote. */
+  checked: { readonly plan: BatchPlan<Row>; readonly policy: ApprovalPolicy | undefined } | undefined;
+  /** Set once a majority has reported no overlap for any row of its batch. See claims/rows.ts. */
+  isAdmitted = false;
   /** Set if no peer is known to work on the payment, so that this party may try to lead it. */
   isClear = false;
   /** The time before which this party does not work on the payment again. */
@@ -86,7 +91,7 @@ export class Job {
   hasOusted = false;
   /** Set once `pay` can answer: the holders have recorded the payment, or it has a reason to wait. */
   isPlaced = false;
-  /** Set if the id has turned out to belong to another order. */
+  /** Set if a holder has another order under its name. */
   error: MpcError | undefined;
 
   constructor(public stored: StoredJob) {
@@ -107,10 +112,6 @@ export class Job {
    */
   get tried(): number | undefined {
     return this.state.is === 'unsigned' && this.state.grant.asked ? this.state.tried : undefined;
-  }
-
-  get calls(): string[] {
-    return [this.stored.call, ...(this.stored.repeatedIn ?? [])];
   }
 }
 
@@ -156,34 +157,9 @@ export class Jobs {
     return this.#jobs.get(job.name) === job;
   }
 
-  /** Returns the jobs of the same call, on all chains, with the earlier ones that it has repeated. */
-  ofCall({ stored }: Job): Job[] {
+  /** Returns the jobs of the same batch, on all chains. */
+  ofBatch({ stored }: Job): Job[] {
     return [...(this.#byCall.get(stored.call) ?? [])];
-  }
-
-  /** Like {@link ofCall}, but also for the calls that have repeated the job. */
-  ofAllCalls({ calls }: Job): Job[] {
-    return [...new Set(calls.flatMap((call) => [...(this.#byCall.get(call) ?? [])]))];
-  }
-
-  /**
-   * Records that `call` has repeated these jobs, so that they are decided on together. Does nothing if an
-   * earlier call has all of them already.
-   */
-  join(jobs: readonly Job[], call: string): void {
-    if (jobs[0]?.calls.some((other) => jobs.every(({ calls }) => calls.includes(other)))) return;
-    // An earlier repeat is forgotten if this call has all its rows. Otherwise `repeatedIn` would keep growing
-    // while a caller repeats a waiting payment for days.
-    const all = new Set(jobs);
-    const included = [...new Set(jobs.flatMap(({ stored }) => stored.repeatedIn ?? []))].filter((other) =>
-      [...this.#byCall.get(other)!].every((job) => all.has(job) && job.stored.call !== other),
-    );
-    for (const job of jobs.filter(({ calls }) => !calls.includes(call))) {
-      const kept = job.stored.repeatedIn?.filter((other) => !included.includes(other)) ?? [];
-      this.change(job, { repeatedIn: [...kept, call] });
-      for (const other of included) this.#byCall.remove(other, job);
-      this.#byCall.add(call, job);
-    }
   }
 
   ofRequest(id: string): Job[] {
@@ -210,7 +186,7 @@ export class Jobs {
   learn(job: Job): boolean {
     const claim = this.#parts.claims.store.get(job.name);
     const before = job.order;
-    const order = withDecisionsOf(before, claim && withAsked(this.#parts, claim.order));
+    const order = withDecisionsOf(before, claim && { ...claim.order, asked: wasAsked(claim) || undefined });
     if (order === before || claim!.isChosen) return false;
     const isDecided = order.asked !== before.asked || order.sum !== before.sum;
     if (!before.asked && isDecided) this.move(job, { is: 'void' }, 'another party has asked people about it');
@@ -259,7 +235,7 @@ export class Jobs {
     this.#table.delete(job.name);
     this.#jobs.delete(job.name);
     this.#parts.claims.led.delete(job.name);
-    for (const call of job.calls) this.#byCall.remove(call, job);
+    this.#byCall.remove(job.stored.call, job);
     job.isPlaced = true;
     this.#leave(job, job.state, [], why);
   }
@@ -279,7 +255,8 @@ export class Jobs {
 
   #index(job: Job): Job {
     this.#jobs.set(job.name, job);
-    for (const call of job.calls) this.#byCall.add(call, job);
+    this.#byCall.add(job.stored.call, job);
+    this.#parts.claims.rows.add(job.name, job.order);
     for (const id of requestsOf(job.state)) this.#byRequest.add(id, job);
     return job;
   }

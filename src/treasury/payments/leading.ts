@@ -4,19 +4,22 @@
  */
 
 import { bytesToBigint } from '../../core/bytes.js';
+import { groupsOf } from '../../core/collections.js';
 import type { PartyName } from '../../core/errors.js';
 import {
   type Binding,
-  bindsOrder,
+  batchOf,
   type Claim,
   compareBallots,
   isSameOrder,
   type Order,
   withDecisionsOf,
 } from '../../signer/daemon/extension/claim.js';
+import { type Admission, admit, LOST, markAdmitted } from '../claims/admission.js';
+import type { Attempts } from './attempts.js';
 import { type Job, type Jobs, pause } from './jobs.js';
-import { foreignIdError, otherOrderError } from './orders.js';
 import { type PaymentParts, TAKEOVER_MILLIS, TICK_MILLIS, waitForHolders } from './parts.js';
+import { foreignIdError, otherOrderError } from './refusals.js';
 import { requestOf } from './state.js';
 
 /** The longest random pause after a peer has won a nonce or a ballot. */
@@ -43,7 +46,7 @@ function roleOf(
   const isOwn =
     (job.signed !== undefined && !isOutranked) || (requestOf(state) !== undefined && last === self);
   const isFollowing = leader !== undefined && !isOwn && !(state.is === 'closing' && state.isCancelled);
-  const isOther = claim !== undefined && bindsOrder(claim) && !isSameOrder(claim.order, job.order);
+  const isOther = claim !== undefined && !isSameOrder(claim.order, job.order);
   // The other order keeps the id also if no peer works on it, because this party's own vote would refuse.
   if (isOther && (isFollowing || requestOf(state) === undefined))
     return { is: 'other order', order: claim.order };
@@ -58,8 +61,10 @@ function roleOf(
 export class Leading {
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
+  readonly #attempts: Attempts;
 
-  constructor(parts: PaymentParts, jobs: Jobs) {
+  constructor(parts: PaymentParts, jobs: Jobs, attempts: Attempts) {
+    this.#attempts = attempts;
     this.#parts = parts;
     this.#jobs = jobs;
   }
@@ -69,7 +74,7 @@ export class Leading {
     const { claims, service } = this.#parts;
     const { clock } = service.context;
     const known: Job[] = [];
-    // The watched rows of a call are read together, so that a file is taken over as a whole.
+    // The watched rows of a batch are read together, so that it is taken over as a whole.
     const watched = jobs.filter(({ state }) => state.is === 'watching');
     const due = new Set(watched.flatMap((job) => (job.pausedUntil <= clock.millis() ? job.stored.call : [])));
     for (const job of watched) if (due.has(job.stored.call)) job.pausedUntil = 0;
@@ -131,7 +136,7 @@ export class Leading {
   /**
    * Asks the holders for their promises, with the nonces that `nonceOf` gives. This party's own reservations
    * take effect before the first `await`. Resolves to whether it leads all the jobs, and their plan still
-   * holds.
+   * holds. Until a batch is admitted, all its open rows must be among them.
    */
   async lead(
     wanted: readonly Job[],
@@ -148,39 +153,63 @@ export class Leading {
     for (const job of wanted.filter(isContested)) this.#jobs.wake(job);
     for (const { name } of jobs) if (!claims.led.has(name)) claims.led.set(name, Infinity);
     const { missing, each } = await claims.lead(
-      jobs.map((job) => ({ order: job.order, reserved: nonceOf(job) })),
+      jobs.map((job) => ({ order: job.order, reserved: nonceOf(job), isNew: !job.isAdmitted })),
     );
     const outdated = jobs.filter((job) => this.#jobs.learn(job));
     for (const [at, job] of jobs.entries()) {
       const leadership = each[at]!;
-      if (leadership === 'leading' || leadership === 'bound') continue;
+      if (leadership === 'leading') job.isAdmitted ||= job.order.rows === undefined;
+      if (leadership === 'leading' || leadership === 'bound' || leadership === 'lost') continue;
       const hasRequest = requestOf(job.state) !== undefined;
       if (!hasRequest) claims.led.delete(job.name);
       if (leadership === 'refused' || hasRequest) this.retry(job, missing);
-      else {
-        claims.abandon(job.order);
-        this.disagree(job, leadership);
-      }
+      else this.disagree(job, leadership);
     }
+    await this.decide(new Map(jobs.filter((_, at) => each[at] === 'lost').map((job) => [job, LOST])), true);
     // If a holder has accepted a binding from an earlier leader, that binding may be chosen, and must be
     // proposed again. `decide` does so, and ignores the `closed` given here.
     const bound = jobs.filter((job, at) => each[at] === 'bound' && claims.hasBallot(job.name));
     await this.decide(
       new Map(bound.map((job) => [job, { closed: 'it has not been signed', cause: 'error' }])),
     );
-    return (
-      outdated.length === 0 && each.filter((leadership) => leadership === 'leading').length === wanted.length
-    );
+    const isLed = each.filter((leadership) => leadership === 'leading').length === wanted.length;
+    for (const job of jobs) job.isAdmitted ||= isLed;
+    return isLed && outdated.length === 0;
+  }
+
+  /** Like {@link lead} for all new jobs of a batch, which can then no longer lose a race. */
+  async leadBatch(jobs: readonly Job[]): Promise<boolean> {
+    if (!(await this.lead(jobs))) return false;
+    return this.#goesOn(jobs, await markAdmitted(this.#parts.claims, jobs[0]!.order));
+  }
+
+  /** Returns the jobs that may be closed, because their batches are admitted. */
+  async admitted(jobs: readonly Job[]): Promise<Job[]> {
+    const batches = groupsOf(jobs, ({ order }) => batchOf(order)).map(async (alike) => {
+      const [{ order, isAdmitted }] = alike as [Job];
+      if (isAdmitted && order.rows === undefined) return alike;
+      return this.#goesOn(alike, await admit(this.#parts.claims, () => this.#attempts.rowsBeside(order)))
+        ? alike
+        : [];
+    });
+    return (await Promise.all(batches)).flat();
+  }
+
+  #goesOn(jobs: readonly Job[], { isAdmitted, missing }: Admission): boolean {
+    if (!isAdmitted) for (const job of jobs) this.retry(job, missing);
+    return isAdmitted;
   }
 
   /** Tries to have these bindings chosen. */
-  async decide(wishes: ReadonlyMap<Job, Binding>): Promise<void> {
+  async decide(wishes: ReadonlyMap<Job, Binding>, unlessStarted = false): Promise<void> {
+    if (wishes.size === 0) return;
     const { claims } = this.#parts;
     // The person who submitted the payment here is added to its senders, so that `excludeSender` also applies
     // to them when it is replaced.
     const orderOf = ({ order, stored: { by } }: Job): Order => withDecisionsOf(order, { ...order, by });
     const missing = await claims.decide(
       Array.from(wishes, ([job, binding]) => ({ order: orderOf(job), binding })),
+      unlessStarted,
     );
     for (const job of wishes.keys()) if (!claims.store.get(job.name)?.isChosen) this.retry(job, missing);
   }
@@ -194,7 +223,7 @@ export class Leading {
     this.#jobs.wake(job);
   }
 
-  /** Ends a job whose id belongs to another `order`. */
+  /** Ends a job whose name has another `order`, as a dishonest holder or a race before version 0.8 can cause. */
   disagree(job: Job, order: Order): void {
     const { client } = job.order;
     job.error =

@@ -1,7 +1,6 @@
 /** Finds and lists payments for a caller, and lets it wait for them. A list asks no node. */
 
 import { anyOf } from '../../core/abort-signal.js';
-import { pause } from '../../core/clock.js';
 import { groupsOf } from '../../core/collections.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { quotedText } from '../../core/untrusted.js';
@@ -10,24 +9,14 @@ import {
   type PaymentParams,
   type PaymentResult,
 } from '../../signer/api/payment-schemas.js';
-import {
-  bindsOrder,
-  boundOf,
-  chosenOf,
-  closingOf,
-  idSuffixOf,
-  nameOf,
-  type Order,
-  type PaymentRef,
-} from '../../signer/daemon/extension/claim.js';
+import { acceptedOf, boundOf, hasLost, nameOf, type Order } from '../../signer/daemon/extension/claim.js';
 import { MAX_BATCH } from '../../signer/daemon/extension/claim-messages.js';
 import { type Explanation, hasEnded, type Payment } from '../../signer/public-types/payment.js';
 import { filterOf } from '../../signer/storage/history/filter.js';
 import { isWatched } from '../ethereum/transaction-store.js';
-import { attemptAfter, isId } from '../ids/payment-attempts.js';
 import { paymentTestOf } from '../ledger/filter.js';
 import { cursorOf, type LedgerEntry } from '../ledger/ledger-index.js';
-import { earlierAttemptsOf } from './asked.js';
+import { type Attempt, type Attempts, isLive, latestOf } from './attempts.js';
 import {
   briefOf,
   describeFinal,
@@ -54,153 +43,115 @@ const MAX_SCANNED = 2_000;
 /** How long a call waits for the first outcome of its work, such as the holders' promises. */
 export const ANSWER_MILLIS = 8_000;
 
-const COPY_POLL_MILLIS = 50;
-
 const MAX_FILES_IN_HINT = 10;
+
+type Wanted = Pick<PaymentParams<'payment'>, 'id' | 'key' | 'path' | 'batch'>;
 
 export class Lookup {
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
   readonly #tracker: Tracker;
+  readonly #attempts: Attempts;
 
-  constructor(parts: PaymentParts, jobs: Jobs, tracker: Tracker) {
+  constructor(parts: PaymentParts, jobs: Jobs, tracker: Tracker, attempts: Attempts) {
+    this.#attempts = attempts;
     this.#parts = parts;
     this.#jobs = jobs;
     this.#tracker = tracker;
   }
 
   /**
-   * Returns the name of the latest attempt of the payment that a caller means. Throws `USAGE` if a majority of
-   * the holders knows no such payment or the caller may not name it, and `UNREACHABLE` if no majority answers.
+   * Runs `act` for the latest attempt of the id that a caller means. If that turns out to have failed, and a
+   * majority of the holders knows a later one, `act` runs for that. Throws `USAGE` if a majority knows no such
+   * payment or the caller may not name it, and `UNREACHABLE` if no majority answers.
    */
-  async find(params: PaymentParams<'cancel-payment'>, payer: Payer): Promise<string> {
-    return (await this.latestOf([await this.#findAttempt(params, payer)]))[0]!;
+  async withLatest(
+    params: Wanted,
+    payer: Payer,
+    act: (attempt: Attempt) => Promise<Payment>,
+  ): Promise<Payment> {
+    await this.#parts.claims.rows.complete();
+    let attempt = await this.#find(params, payer);
+    if (attempt === undefined || !(isLive(attempt) || params.batch))
+      attempt = await this.#findAtHolders(params, payer, attempt);
+    for (;;) {
+      const payment = await act(attempt);
+      const isLatest = !isLive(attempt) || params.batch !== undefined;
+      if (payment.state !== 'failed' || (isLatest && payment.cause !== 'overlap')) return payment;
+      const next = await this.#findAtHolders(params, payer, attempt);
+      if (next.name === attempt.name) return payment;
+      attempt = next;
+    }
   }
 
-  /**
-   * Replaces the name of each failed payment with that of its latest retry. The holders are asked, because a
-   * caller that is told of a failure may pay in another way.
-   */
-  async latestOf(names: readonly string[]): Promise<readonly string[]> {
-    const { claims } = this.#parts;
-    const hasFailed = (payment: PaymentRef): boolean =>
-      closingOf(chosenOf(claims.store.get(nameOf(payment)))) !== undefined ||
-      claims.store.progressOf(nameOf(payment))?.mined?.state === 'failed';
-    const retriesOf = ({ key, path, id }: Order): PaymentRef[] =>
-      [`${id}#2`, attemptAfter(id) ?? ''].filter(isId).map((each) => ({ key, path, id: each }));
-    const failed = names
-      .flatMap((name) => this.#orderOf(name) ?? [])
-      .filter((order) => hasFailed(order) && claims.copies.holdersOf(order.key).length > 0);
-    const unknown = failed
-      .flatMap((order) => [...earlierAttemptsOf(order), ...retriesOf(order)])
-      .filter((each) => !claims.store.get(nameOf(each))?.isChosen && !this.#jobs.get(nameOf(each)));
-    const { missing = [] } = unknown.length === 0 ? {} : await claims.read(unknown);
-    const later = new Map<string, string>();
-    for (const order of failed) {
-      // An id such as `order#42` may be a shop's order number, of which `order#43` is no retry.
-      const retry = retriesOf(order)
-        .slice(0, earlierAttemptsOf(order).every(hasFailed) ? 2 : 1)
-        .find((each) => this.#orderOf(nameOf(each)));
-      if (retry) later.set(nameOf(order), nameOf(retry));
-      else if (missing.length > 0)
-        throw new MpcError(
-          'UNREACHABLE',
-          `the search for a retry of ${idText(order.id)} ${waitsForText(missing)}`,
-          {
-            culprits: missing,
-            hint: 'ask again later, and do not pay in another way',
-          },
-        );
-    }
-    return later.size === 0 ? names : await this.latestOf(names.map((name) => later.get(name) ?? name));
+  async #find({ id, key, path = '', batch }: Wanted, payer: Payer): Promise<Attempt | undefined> {
+    const isSelected = payer.accountFilter({ key, path });
+    const all = this.#attempts
+      .withId({ path, id })
+      .filter((each) => isSelected(each.order) && each.batch === (batch ?? each.batch));
+    // The attempt is chosen before the caller's permissions count. An earlier one must never answer for it.
+    const found = groupsOf(all, ({ order }) => order.key)
+      .flatMap((attempts) => latestOf(attempts) ?? [])
+      .filter((attempt) => this.#isKnownTo(payer, attempt));
+    const [only, another] = found;
+    if (another === undefined) return only;
+    throw new MpcError('USAGE', `${found.length} keys have a payment ${idText(id)}`, {
+      hint: 'name one with --key or `key`',
+    });
   }
 
-  async #findAttempt(params: PaymentParams<'cancel-payment'>, payer: Payer): Promise<string> {
-    const { claims } = this.#parts;
-    const { id, key, path = '' } = params;
-    if (key === undefined) {
-      const suffix = idSuffixOf(id);
-      const isSelected = payer.accountFilter({ path });
-      const names = this.#names().filter((name) => name.endsWith(suffix));
-      const orders = names
-        .flatMap((name) => this.#orderOf(name) ?? [])
-        .filter((each) => each.id === id && isSelected(each) && this.#isKnownTo(payer, nameOf(each)));
-      if (orders.length > 1)
-        throw new MpcError('USAGE', `${orders.length} keys have a payment ${idText(id)}`, {
-          hint: 'name one with --key or `key`',
-        });
-      if (orders.length === 1) return nameOf(orders[0]!);
-    }
-    const payment = { ...(await payer.account(params)), id };
-    const name = nameOf(payment);
-    if (this.#isKnownTo(payer, name)) return name;
-    const { missing } = await claims.read([payment]);
-    if (this.#isKnownTo(payer, name)) return name;
+  async #findAtHolders(params: Wanted, payer: Payer, known: Attempt | undefined): Promise<Attempt> {
+    const { key } = known?.order ?? (await payer.account(params));
+    const missing = await this.#parts.claims.copies.catchUp(key);
+    const found = await this.#find({ ...params, key: known === undefined ? params.key : key }, payer);
+    if (found !== undefined && (isLive(found) || missing.length === 0)) return found;
+    const id = idText(params.id);
     if (missing.length > 0)
-      throw new MpcError('UNREACHABLE', `the search for the payment ${idText(id)} ${waitsForText(missing)}`, {
+      throw new MpcError('UNREACHABLE', `the search for the payment ${id} ${waitsForText(missing)}`, {
         culprits: missing,
         hint: 'ask again later',
       });
-    throw new MpcError('USAGE', `there is no payment ${idText(id)}`, {
+    throw new MpcError('USAGE', `there is no payment ${id}`, {
       hint: 'check the id in the list of payments',
     });
   }
 
   /**
-   * Returns the payments of the file that a caller means, by their names. Several files may have one name,
-   * such as each month's payroll. The name then means the file with open rows, or else the latest.
+   * Returns the rows of the batch that a caller means by its number, or by the name of its file. Several files
+   * may have one name, such as each month's payroll. The name then means the one with open rows, or else the
+   * latest.
    */
-  async findFile(params: PaymentParams<'cancel-file'>, payer: Payer): Promise<Map<string, Payment>> {
+  async findBatch(params: PaymentParams<'cancel-file'>, payer: Payer): Promise<Attempt[]> {
     const isSelected = payer.accountFilter(params);
     const title = quotedText(params.file, 200);
     // If this party cannot catch up with the holders, it can still stop the rows that it knows. So that error
-    // is thrown only if no open file is found.
+    // is thrown only if no open batch is found.
     const gap = await this.#catchUp(payer.keys(params)).catch(asMpcError);
     await this.#tracker.files.indexAll();
-    const files = this.#parts.indexes.ledger.filesCalled(params.file).flatMap((entries) => {
-      const own = entries.map(({ name }) => name);
-      const repeated = this.#repeatedBy(own).filter((name) => {
-        const order = this.#orderOf(name);
-        return order !== undefined && payer.mayChange(order);
-      });
-      const names = new Set([...own, ...repeated]);
-      const rows = [...names].flatMap((name): [string, Payment][] => {
-        const row = briefOf(this.#parts, name, this.#jobs.get(name));
-        return row && isSelected({ ...row, path: row.path ?? '' }) && payer.mayName(row) ? [[name, row]] : [];
-      });
-      return rows.length > 0 ? [rows] : [];
-    });
-    const seen = new Set<string>();
-    const open = files.filter((rows) => {
-      const further = rows.filter(([name, { state }]) => !hasEnded(state) && !seen.has(name));
-      for (const [name] of further) seen.add(name);
-      return further.length > 0;
-    });
+    const batches = [params.file, ...this.#parts.indexes.ledger.filesCalled(params.file)]
+      .map((batch) =>
+        this.#attempts
+          .inBatch(batch)
+          .filter(({ order, state }) => state !== 'lost' && isSelected(order) && payer.mayName(order))
+          .sort((a, b) => (a.order.file?.row ?? 0) - (b.order.file?.row ?? 0)),
+      )
+      .filter(({ length }) => length > 0);
+    const isOpen = ({ name }: Attempt): boolean =>
+      !hasEnded(briefOf(this.#parts, name, this.#jobs.get(name))!.state);
+    const open = batches.filter((rows) => rows.some(isOpen));
     if (open.length > 1) {
-      const ids = open.map((rows) => `${rows[0]![1].file!.id} (${rows[0]![1].since.slice(0, 16)}Z)`);
+      const numbers = open.map(
+        ([row]) => `${row!.batch} (${new Date(row!.order.since).toISOString().slice(0, 16)}Z)`,
+      );
       throw new MpcError('USAGE', `${open.length} files with the name ${title} have open payments`, {
-        hint: `give the id of one in place of its name: ${ids.slice(0, MAX_FILES_IN_HINT).join(', ')}`,
+        hint: `give the batch of one in place of its name: ${numbers.slice(0, MAX_FILES_IN_HINT).join(', ')}`,
       });
     }
     if (open.length === 0 && gap) throw gap;
-    if (files.length > 0) return new Map(open[0] ?? files[0]);
+    if (batches.length > 0) return open[0] ?? batches[0]!;
     throw new MpcError('USAGE', `no payments were submitted in a file ${title}`, {
       hint: '`ecdsa-mpc payments ID` names the file of a payment',
     });
-  }
-
-  /**
-   * Returns the rows that a file repeats from earlier submissions. Those still name their first file. Every
-   * holder can find the rows of the file's earlier versions. Other repeated rows are known only from the jobs
-   * of the party that got the call.
-   */
-  #repeatedBy(rows: readonly string[]): string[] {
-    const { earlier, continues = [] } = this.#orderOf(rows[0]!)?.file ?? {};
-    const jobs = earlier ? rows.flatMap((name) => this.#jobs.get(name) ?? []) : [];
-    return [
-      ...continues.flatMap((file) => this.#parts.indexes.ledger.rowsOf(file)),
-      ...groupsOf(jobs, ({ stored }) => stored.call).flatMap(([job]) => this.#jobs.ofCall(job!)),
-    ].map(({ name }) => name);
   }
 
   /**
@@ -340,11 +291,9 @@ export class Lookup {
    * is cut off would otherwise leave payments out silently.
    */
   async #catchUp(keys: readonly string[]): Promise<void> {
-    const { clock, signal, isUp } = this.#parts.service.context;
-    for (const since = clock.millis(); ; await pause(clock, COPY_POLL_MILLIS, signal)) {
-      const missing = [...new Set(keys.flatMap((key) => this.#parts.claims.copies.uncopied(key, since)))];
-      if (missing.length === 0) return;
-      if (missing.some(isUp) && clock.millis() < since + ANSWER_MILLIS) continue;
+    const { copies } = this.#parts.claims;
+    const missing = [...new Set((await Promise.all(keys.map((key) => copies.catchUp(key)))).flat())];
+    if (missing.length > 0)
       throw new MpcError(
         'UNREACHABLE',
         `the ledger may lack payments that only ${missing.join(', ')} can know`,
@@ -353,7 +302,6 @@ export class Lookup {
           hint: "try again when more than half of the key's holders are connected, and have had time to catch up",
         },
       );
-    }
   }
 
   /**
@@ -375,35 +323,27 @@ export class Lookup {
     );
   }
 
-  #names(): string[] {
-    const { store } = this.#parts.claims;
-    return [
-      ...store.names(),
-      ...this.#jobs.all.map(({ name }) => name).filter((name) => store.get(name) === undefined),
-    ];
-  }
-
   /** If two callers have submitted one payment at once, it names one of them, and both must follow it. */
-  #isKnownTo(payer: Payer, name: string): boolean {
-    const order = this.#orderOf(name);
+  #isKnownTo(payer: Payer, { name, order }: Attempt): boolean {
     const owner = this.#jobs.get(name)?.stored.owner ?? this.#parts.claims.store.progressOf(name)?.owner;
-    return order !== undefined && (payer.mayName(order) || owner === payer.owner);
+    return payer.mayName(order) || owner === payer.owner;
   }
 
   /** Leaves out the id of the payment that this one waits behind, unless the caller may see that. */
   shownTo(payer: Payer, payment: Payment): Payment {
     const { key, path = '', behind, cause, reason } = payment;
     if (behind?.payment === undefined) return payment;
-    const ahead = { key, path, id: behind.payment };
-    if (payer.maySee(this.#orderOf(nameOf(ahead)) ?? ahead)) return payment;
+    const ahead = this.#attempts
+      .withId({ path, id: behind.payment })
+      .filter(({ order }) => order.key === key);
+    if (payer.maySee(latestOf(ahead)?.order ?? {})) return payment;
     const { nonce } = behind;
     const text = `waits behind another caller's payment, which has the nonce ${nonce}`;
     return { ...payment, behind: { nonce }, reason: cause === 'nonce' ? text : reason };
   }
 
   #orderOf(name: string): Order | undefined {
-    const claim = this.#parts.claims.store.get(name);
-    return this.#jobs.get(name)?.order ?? (claim && bindsOrder(claim) ? claim.order : undefined);
+    return hasLost(this.#parts.claims.store.get(name)) ? undefined : this.#attempts.orderOf(name);
   }
 
   /** Whether a job or the outbox of this party follows the payment. */
@@ -429,7 +369,7 @@ export class Lookup {
       // If a binding is accepted, but no party leads it, its leader has failed before counting the votes.
       // This party proposes the same binding, so that it is chosen.
       const accepted = orphans.flatMap((order) => {
-        const binding = claims.store.get(nameOf(order))?.accepted?.binding;
+        const binding = acceptedOf(claims.store.get(nameOf(order)));
         return binding === undefined ? [] : { order, binding };
       });
       await claims.decide(accepted);

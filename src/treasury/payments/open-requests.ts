@@ -7,7 +7,6 @@ import type { OwnRequest } from '../../signer/daemon/requests/own-request.js';
 import { paymentRequestOf } from '../../signer/daemon/validate-request.js';
 import type { Explanation, PaymentCause } from '../../signer/public-types/payment.js';
 import { unlessFileFails } from '../../signer/storage/files/files.js';
-import { endWith } from './call-ends.js';
 import type { FeeWishes } from './fees.js';
 import type { Job, Jobs } from './jobs.js';
 import { type PaymentParts, TAKEOVER_MILLIS } from './parts.js';
@@ -40,7 +39,7 @@ interface Watch {
   readonly told: Set<PaymentCause>;
   /** The monotonic time since which a cause that is not in `told` has held the request up. */
   heldSince?: number | undefined;
-  /** The monotonic time since which one of its signers has not been connected. */
+  /** The monotonic time since which a named signer is not connected. */
   awaySince?: number | undefined;
 }
 
@@ -77,13 +76,6 @@ export class OpenRequests {
       unlessFileFails(() => this.applyPolicy(jobs.all));
       for (const job of jobs.all) if (job.waitsSince !== undefined) jobs.tryAgain(job);
     });
-  }
-
-  /** Whether a job that needs nobody must wait for the rest of its call. */
-  waitsForCall(job: Job): boolean {
-    return this.#jobs
-      .ofAllCalls(job)
-      .some((other) => other.state.is === 'new' || (other.order.asked && !this.isApproved(other)));
   }
 
   /** Whether a payment has a payment request that all its signers approve at the moment. */
@@ -175,8 +167,6 @@ export class OpenRequests {
     const { daemon, context } = this.#parts.service;
     const [first] = jobs as [Job];
     const asked = grantOf(first.state)?.asked;
-    // The rows have no request any more if another request of their call has ended them earlier in this
-    // round.
     if (asked === undefined) return;
     const { request, signers } = asked;
     const own = daemon.durable.isOpen(request) ? daemon.initiator.find(request) : undefined;
@@ -194,13 +184,8 @@ export class OpenRequests {
       );
       return;
     }
-    const away = signers.find((name) => name !== context.self && !context.isUp(name));
-    watched.awaySince = away === undefined ? undefined : (watched.awaySince ?? context.clock.millis());
-    if (
-      context.clock.millis() >= (watched.awaySince ?? Infinity) + TAKEOVER_MILLIS &&
-      this.#isFreeToMove(first, own)
-    ) {
-      this.askAgain(request, `${away} is not connected`);
+    if (this.#needsOtherSigners(own, watched, first)) {
+      this.askAgain(request, 'one of its signers is not connected');
       return;
     }
     const isApproved =
@@ -222,13 +207,20 @@ export class OpenRequests {
     this.held(request, untold!.reason, untold!.cause);
   }
 
-  /** Whether other signers could take a payment request, and no person's approval would be lost by that. */
-  #isFreeToMove({ order, stored: { operators = [], refusedBy = [] } }: Job, own: OwnRequest): boolean {
-    const { ofApprovers } = this.#parts.service.context.decisions;
+  /** While nobody has approved a request, another one with signers that are running costs no approval. */
+  #needsOtherSigners(own: OwnRequest, watched: Watch, { order, state, stored }: Job): boolean {
+    const parts = this.#parts;
+    const { clock, decisions } = parts.service.context;
+    const { request, signers } = grantOf(state)!.asked!;
+    const isAway = signers.some((name) => signerOf(parts, name) === undefined);
+    watched.awaySince = isAway ? (watched.awaySince ?? clock.millis()) : undefined;
+    if (clock.millis() < (watched.awaySince ?? Infinity) + TAKEOVER_MILLIS) return false;
+    // An operator may have decided just before the connection was lost.
+    const isDecided = decisions.ofApprovers.approvalsOf(request).length > 0 || stored.operators !== undefined;
     return (
-      ofApprovers.approvalsOf(own.request.id).length === 0 &&
-      !operators.some((name) => own.quorumTracker.approvals.has(name)) &&
-      signersOfRequest(this.#parts, order.key, refusedBy, operators.length > 0) !== undefined
+      !isDecided &&
+      !own.isApproved &&
+      signersOfRequest(parts, order.key, stored.refusedBy ?? [], false) !== undefined
     );
   }
 
@@ -258,7 +250,7 @@ export class OpenRequests {
       while (!own.signal.aborted) {
         await own.condition.next();
         const [first] = this.#jobs.ofRequest(own.request.id);
-        for (const job of first ? this.#jobs.ofAllCalls(first) : []) this.#jobs.wake(job);
+        for (const job of first ? this.#jobs.ofBatch(first) : []) this.#jobs.wake(job);
       }
     };
     void wakeOnChange();
@@ -289,8 +281,6 @@ export class OpenRequests {
         this.#jobs.move(job, { is: 'cancelled', cause, reason }, reason, {
           order: { ...job.order, asked: true },
         });
-    if (cause === 'rejected')
-      endWith(this.#jobs, { order: first.order, cause, reason }, this.#jobs.ofAllCalls(first));
   }
 
   /**

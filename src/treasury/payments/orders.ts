@@ -4,7 +4,7 @@ import { groupBy } from '../../core/collections.js';
 import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { didYouMean, looseName, nearestNames } from '../../core/similar.js';
-import { legible, quoted, quotedText } from '../../core/untrusted.js';
+import { quoted, quotedText } from '../../core/untrusted.js';
 import { decimal } from '../../policy/content/amount.js';
 import type { Catalog } from '../../policy/content/catalog.js';
 import {
@@ -18,9 +18,9 @@ import { addTokenHint } from '../../policy/content/names.js';
 import { loadEthSigner } from '../../policy/content/packages.js';
 import type { ApprovalPolicy } from '../../policy/policy.js';
 import type { OrderParams } from '../../signer/api/payment-schemas.js';
-import type { Order } from '../../signer/daemon/extension/claim.js';
+import { MAX_FORMER, type Order } from '../../signer/daemon/extension/claim.js';
 import { unitsOfAmount } from '../../signer/service/dry-run/sample-payment.js';
-import { type Account, ADD_NODE_HINT, idText, nodeOf, type PaymentParts } from './parts.js';
+import { type Account, ADD_NODE_HINT, nodeOf, type PaymentParts } from './parts.js';
 import type { Payer } from './payer.js';
 
 export type Asset = Pick<Order, 'chain' | 'token' | 'asset' | 'decimals'>;
@@ -179,10 +179,34 @@ export async function orderOf(
       `what is sent to ${recipient.to} is lost: it is ${BigInt(recipient.to) === 0n ? 'the zero address' : "the token's own contract"}`,
       "give the payee's address",
     );
-  const { id, note } = params;
+  const { id, note, invoice } = params;
   const origin = { party: self, client: payer.client?.name, by: payer.by, since: clock.now().getTime() };
   const listed = policyApprovals.file.policy?.names.has(recipient.to) || undefined;
-  return Object.assign({ id, units, note: note || undefined, listed }, account, asset, recipient, origin);
+  const readsAll = payer.client?.may.includes('read') || undefined;
+  const fields = {
+    id,
+    invoice,
+    units,
+    note: note || undefined,
+    listed,
+    readsAll,
+    former: formerOf(parts, recipient),
+  };
+  return Object.assign(fields, account, asset, recipient, origin);
+}
+
+/** A party that has joined since an address was replaced knows only the first one, from the policy. */
+function formerOf({ service }: PaymentParts, { to, payee }: Pick<Order, 'to' | 'payee'>): Order['former'] {
+  const { formerPayees, policyApprovals } = service.context;
+  const first = policyApprovals.file.policy?.names.get(to)?.first;
+  const all = [...new Set([to, first ?? to, ...formerPayees.lineageOf(to)])].filter((each) =>
+    /^0x[0-9a-f]{40}$/.test(each),
+  );
+  const names = [...new Set(all.flatMap((each) => formerPayees.namesOf(each)))].filter(
+    (each) => each !== payee,
+  );
+  if (all.length + names.length === 1) return undefined;
+  return { names: names.slice(0, MAX_FORMER), addresses: all.slice(1, MAX_FORMER + 1) };
 }
 
 export const amountOf = ({ units, decimals }: Order): string => decimal(BigInt(units), decimals);
@@ -204,18 +228,3 @@ export function repeats(params: OrderParams, order: Order): boolean {
     (params.chain ?? order.chain) === order.chain
   );
 }
-
-/** The error for an id whose payment the caller may not see. It is the same whatever that payment is. */
-export const foreignIdError = ({ id }: Order): MpcError =>
-  new MpcError('DISAGREEMENT', `the id ${idText(id)} belongs to another caller's payment`, {
-    hint: 'ask the operator whether that is the same payment; only a client with the permission read can see it',
-  });
-
-export const otherOrderError = (order: Order): MpcError =>
-  new MpcError(
-    'DISAGREEMENT',
-    `the id ${idText(order.id)} belongs to a payment of ${amountOf(order)} ${legible(order.asset, 64)} to ${order.to} on chain ${order.chain}`,
-    {
-      hint: 'repeat that payment unchanged, and use a new id only to pay both; if it has failed, --retry can correct its amount or its recipient',
-    },
-  );

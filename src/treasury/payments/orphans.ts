@@ -1,13 +1,17 @@
 /**
  * Looks after waiting payments on which no party works, as after the loss of a state folder. `status` names
- * them, because they need a person.
+ * them, because they need a person. Any holder ends them once they have expired.
  */
 
+import { boundsOf } from '../../core/clock.js';
 import { groupsOf } from '../../core/collections.js';
-import { bindsOrder, type Claim, nameOf, type Order } from '../../signer/daemon/extension/claim.js';
+import { longestLifetimeOf } from '../../signer/config/settings.js';
+import { type Claim, nameOf, type Order } from '../../signer/daemon/extension/claim.js';
+import type { Explanation } from '../../signer/public-types/payment.js';
 import { transactionsOf } from '../ethereum/transaction-store.js';
 import { ORPHAN_TEXT } from './describe.js';
 import type { Jobs } from './jobs.js';
+import { whyPaymentsWait } from './lost-ids.js';
 import { idText, type PaymentParts } from './parts.js';
 
 const PERIOD_MILLIS = 60_000;
@@ -18,17 +22,15 @@ const RESUMED_CLAIMS = 1_000;
 export class Orphans {
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
+  /** The names of the payments whose binding is not chosen. */
   readonly #waiting = new Set<string>();
+  readonly #end: (order: Order, closing: Explanation) => void;
   #isScheduled = false;
 
-  constructor(parts: PaymentParts, jobs: Jobs) {
+  constructor(parts: PaymentParts, jobs: Jobs, end: (order: Order, closing: Explanation) => void) {
+    this.#end = end;
     this.#jobs = jobs;
     this.#parts = parts;
-  }
-
-  /** The names of the payments whose binding is not chosen. */
-  get waiting(): ReadonlySet<string> {
-    return this.#waiting;
   }
 
   resume(): void {
@@ -72,7 +74,7 @@ export class Orphans {
     const open: Order[] = [];
     for (const name of this.#waiting) {
       const claim = claims.store.get(name);
-      const isOpen = claim !== undefined && !claim.isChosen && bindsOrder(claim);
+      const isOpen = claim !== undefined && !claim.isChosen;
       const holders = isOpen ? claims.copies.holdersOf(claim.order.key) : [];
       if (holders.length === 0) this.#waiting.delete(name);
       if (holders.length === 0 || this.#jobs.get(name) !== undefined) continue;
@@ -80,14 +82,27 @@ export class Orphans {
         order,
         promised: { party },
       } = claim!;
-      // A holder that is down continues its payments when it is back.
-      if (party !== self && !isUp(party) && holders.includes(party)) continue;
-      open.push(order);
+      // A holder that is down continues its payments when it is back in time.
+      if (party === self || isUp(party) || !holders.includes(party) || this.#hasExpired(order))
+        open.push(order);
     }
     const orphans = await Promise.all(
       groupsOf(open, ({ key }) => key).map((orders) => this.#orphansOf(orders)),
     );
-    showProblem(this.#parts, 'orphaned payments', orphans.flat()[0], ORPHAN_TEXT);
+    const { expired = [], waiting = [] } = Object.groupBy(orphans.flat(), (order) =>
+      this.#hasExpired(order) ? 'expired' : 'waiting',
+    );
+    for (const order of expired)
+      this.#end(order, { cause: 'expired', reason: 'it has expired: no party has worked on it' });
+    showProblem(this.#parts, 'orphaned payments', waiting[0], ORPHAN_TEXT);
+  }
+
+  /** Its leader has changed the claim at the latest when it last asked for approval. */
+  #hasExpired(order: Order): boolean {
+    const { claims, service } = this.#parts;
+    const { clock, settings } = service.context;
+    const deadline = claims.store.changeOf(nameOf(order)) + longestLifetimeOf(settings);
+    return boundsOf(clock).settled > deadline && whyPaymentsWait(this.#parts, order.key) === undefined;
   }
 
   /** Returns those of these payments of one key on which no peer works. */

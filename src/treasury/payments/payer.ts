@@ -5,12 +5,7 @@ import { parsePath } from '../../mpc/crypto/curve/derivation.js';
 import { printId } from '../../mpc/protocol/key-share.js';
 import { nameOf } from '../../policy/key-attributes.js';
 import { checkSender, mayChangePayment } from '../../policy/users.js';
-import {
-  chosenOf,
-  closingOf,
-  type Order,
-  nameOf as paymentNameOf,
-} from '../../signer/daemon/extension/claim.js';
+import type { Order } from '../../signer/daemon/extension/claim.js';
 import { checkComplete, chooseKey } from '../../signer/party/choose-key.js';
 import type { Payment } from '../../signer/public-types/payment.js';
 import {
@@ -25,9 +20,7 @@ import { ClientView } from '../../signer/service/clients/view.js';
 import type { User } from '../../signer/service/parts.js';
 import type { Service } from '../../signer/service/service.js';
 import type { ListedKey, StoredKey } from '../../signer/storage/keystore/keystore.js';
-import { claimsOf } from '../claims/claims.js';
 import { addressOf } from '../claims/proof.js';
-import { attemptBefore } from '../ids/payment-attempts.js';
 import type { Account } from './parts.js';
 
 const MAX_KEYS_IN_HINT = 20;
@@ -37,7 +30,7 @@ export interface AccountParams {
   readonly path?: string | undefined;
 }
 
-type Shown = Pick<Payment, 'key' | 'path' | 'id' | 'client'>;
+type Shown = Pick<Order, 'client' | 'shownTo'>;
 
 const signsEthereum = ({ terms: attributes }: ListedKey): boolean => attributes.kinds.includes('ethereum');
 
@@ -63,6 +56,11 @@ export class Payer {
     if (this.client !== undefined) throw forbidden(this.client, 'name a sender');
     checkSender(this.#service.context.policyApprovals.file.policy, by);
     return new Payer(this.#service, { by });
+  }
+
+  get title(): string {
+    const { client, by } = this;
+    return by ?? (client ? `the client ${client.name}` : `the operator of ${this.#service.context.self}`);
   }
 
   /** The access key id of the client, or '' for the operator and the console. */
@@ -95,19 +93,7 @@ export class Payer {
   maySee(payment: Shown): boolean {
     const { client } = this;
     if (client === undefined || client.name === payment.client || client.may.includes('read')) return true;
-    // A client that could not see an operator's retry of its payment would pay again under a new id.
-    const failed = this.#failedBefore(payment);
-    return failed !== undefined && this.maySee(failed);
-  }
-
-  #failedBefore({ key, path = '', id: retry }: Shown): Order | undefined {
-    const id = attemptBefore(retry);
-    if (id === undefined) return undefined;
-    const { store } = claimsOf(this.#service.daemon);
-    const name = paymentNameOf({ key, path, id });
-    const claim = store.get(name);
-    const hasFailed = closingOf(chosenOf(claim)) || store.progressOf(name)?.mined?.state === 'failed';
-    return hasFailed ? claim?.order : undefined;
+    return payment.shownTo?.includes(client.name) === true;
   }
 
   /** Whether this caller may name the payment by its id: to read it, repeat it, or change it. */
@@ -163,7 +149,7 @@ export class Payer {
   }
 
   /** Returns a test for the payments that this caller may see, and that `params` selects. */
-  filter(params: AccountParams): (payment: Pick<Order, 'key' | 'path' | 'id' | 'client'>) => boolean {
+  filter(params: AccountParams): (payment: Shown & Pick<Order, 'key' | 'path'>) => boolean {
     const isOfAccounts = this.accountFilter(params);
     return (payment) => this.maySee(payment) && isOfAccounts(payment);
   }

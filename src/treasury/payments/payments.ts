@@ -1,25 +1,25 @@
 /**
- * This folder makes payments on Ethereum and its chains: each id is paid at most once, at whichever parties
- * it is submitted (docs/develop/payments.md). A payment is checked, approved without a nonce, and signed by
+ * This folder makes payments on Ethereum and its chains: each id and each invoice is paid at most once, at
+ * whichever parties it is submitted (docs/develop/payments.md). A payment is checked, approved without a nonce, and signed by
  * an ordinary durable request. The holders of the key then record its transaction (treasury/claims), the
  * outbox sends it (treasury/ethereum), and every holder follows it to a final block.
  *
  * Terms of this folder and of treasury/claims:
  *
  * - An *order* is what a caller has asked to pay: id, account, chain, asset, recipient and amount.
- * - A *row* is one payment of a call or request. A *piece* has the rows of one asset that one rule allows.
+ * - A *batch* has the new payments of one call, which are its *rows*. The rows with one id or invoice are its
+ *   *attempts*.
  * - *Leader*, *ballot* and *chosen* are as in Paxos: the party that proposes a binding, the number of its
  *   attempt, and accepted by a majority.
  * - A nonce is *contested* if two ids may be bound to it, so that the chain decides. They are *twins* if
  *   their content is equal.
  * - *Job*, *turn* and *orphan* are defined in jobs.ts, signing.ts and orphans.ts; *claim*, *binding*,
- *   *standing* and *handover* in claim.ts and standing.ts of treasury/claims.
+ *   *head*, *admitted*, *standing* and *handover* in claim.ts and treasury/claims.
  */
 
-import { toHex } from '../../core/bytes.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import type { PaymentCommand, PaymentParams, PaymentResult } from '../../signer/api/payment-schemas.js';
-import { isSameOrder, nameOf, noncesOf, type Order } from '../../signer/daemon/extension/claim.js';
+import { chosenOf, closingOf, nameOf, noncesOf } from '../../signer/daemon/extension/claim.js';
 import { storedName } from '../../signer/party/choose-key.js';
 import { hasEnded, isSettled, type Payment } from '../../signer/public-types/payment.js';
 import type { ClientsContext } from '../../signer/service/clients/session.js';
@@ -32,24 +32,25 @@ import { Transactions } from '../ethereum/transactions.js';
 import { addressWarningsOf } from '../ledger/address-changes.js';
 import { budgetWarningsOf } from '../ledger/budget-warnings.js';
 import { indexesOf } from '../ledger/indexes.js';
-import { endRepeated } from './call-ends.js';
+import { Attempts } from './attempts.js';
 import { Changes } from './changes.js';
 import { checksummed } from './describe.js';
+import { describePlan } from './dry-run.js';
+import type { Call } from './entry.js';
 import { balancesOf } from './funds.js';
-import { Jobs } from './jobs.js';
+import { type Job, Jobs } from './jobs.js';
 import { ANSWER_MILLIS, Lookup } from './lookup.js';
 import { lossWarningsOf, prepareConfirmation } from './lost-ids.js';
 import type { OpenRequests } from './open-requests.js';
-import { otherOrderError } from './orders.js';
 import { Orphans } from './orphans.js';
 import type { ChainNodes, PaymentParts } from './parts.js';
 import { Payer } from './payer.js';
 import { Queues } from './queues.js';
-import { Rejections } from './rejections.js';
+import { endForPeer, rejected } from './rejections.js';
 import { Replacements } from './replacements.js';
 import { withdraw } from './requests.js';
 import { Statements } from './statements.js';
-import { Submission } from './submission.js';
+import { type Checked, Submission } from './submission.js';
 import { type EndListener, Tracker } from './tracker.js';
 import { AccountWatch, type Finding, type NodeChecks } from './watch.js';
 
@@ -57,6 +58,9 @@ export type { ChainNodes };
 
 /** The maximum number of payments of one client, or of the operator, that have not been sent. */
 export const MAX_WAITING = 5_000;
+
+/** How often a call is checked again because it has lost a race. */
+const MAX_RACES = 3;
 
 export interface PaymentsOptions {
   readonly context: ClientsContext;
@@ -78,6 +82,7 @@ export class Payments {
   readonly transactions: Transactions;
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
+  readonly #attempts: Attempts;
   readonly #tracker: Tracker;
   readonly #replacements: Replacements;
   readonly #lookup: Lookup;
@@ -110,15 +115,18 @@ export class Payments {
       remarks: new Map(),
     };
     this.#jobs = new Jobs(this.#parts);
+    this.#attempts = new Attempts(this.#parts, this.#jobs);
     this.#tracker = new Tracker(this.#parts, this.#jobs);
     this.#replacements = new Replacements(this.#parts, this.#tracker, this.#jobs.news);
-    this.#lookup = new Lookup(this.#parts, this.#jobs, this.#tracker);
-    this.#queues = new Queues(this.#parts, this.#jobs, this.#tracker);
+    this.#lookup = new Lookup(this.#parts, this.#jobs, this.#tracker, this.#attempts);
+    this.#queues = new Queues(this.#parts, this.#jobs, this.#tracker, this.#attempts);
     this.#changes = new Changes(this.#parts, this.#jobs, this.#queues, this.#lookup, this.#replacements);
     this.#statements = new Statements(this.#parts, this.#lookup);
-    this.#orphans = new Orphans(this.#parts, this.#jobs);
-    const rejections = new Rejections(this.#parts, this.#jobs, this.#queues, this.#orphans);
-    claims.rejected = (payments, from, reason) => rejections.rejected(payments.map(nameOf), from, reason);
+    const shared = { parts: this.#parts, jobs: this.#jobs, attempts: this.#attempts, queues: this.#queues };
+    this.#orphans = new Orphans(this.#parts, this.#jobs, (order, closing) =>
+      endForPeer(shared, order, closing),
+    );
+    claims.rejected = (payments, from, reason) => rejected(shared, payments, from, reason);
     claims.confirming = (keys) => prepareConfirmation(this.#parts, this.#jobs, keys);
     service.usePayments({
       run: async (name, params, user) => {
@@ -195,7 +203,6 @@ export class Payments {
             payments.filter(({ state }) => !hasEnded(state)),
             user,
           ),
-          ...submission.warnings,
           ...budgetWarningsOf(service, requests),
           ...lossWarningsOf(this.#parts, payments),
         ]),
@@ -204,9 +211,17 @@ export class Payments {
     'pay-dry-run': async ({ sender, ...params }, caller, user) => {
       const payer = sender === undefined ? caller : caller.asSender(sender);
       const submission = await this.#submissionOf(params, payer);
-      await submission.check(() => {}, true);
-      const known = await this.#lookup.describeAll(submission.known.map(nameOf), user.signal);
-      const requests = await submission.describeRequests(user);
+      const checked = await submission.check((each) => each, { isDryRun: true });
+      const { retried, replaced } = checked;
+      const [known, earlier] = await Promise.all(
+        [checked.known, [...retried, ...replaced]].map((attempts) =>
+          this.#lookup.describeAll(
+            attempts.map(({ name }) => name),
+            user.signal,
+          ),
+        ),
+      );
+      const requests = await describePlan(this.#parts, checked, user);
       const planned = this.#parts.indexes.duplicates.mark(
         requests.flatMap(({ payments }) => payments),
         payer.filter({}),
@@ -219,13 +234,21 @@ export class Payments {
           ...(verdict.warnings ?? []),
         ]);
       }
-      return { ...this.#head('pay-dry-run'), known, requests };
+      // A cancelled row is left out only of a retry.
+      const leftOut = checked.known.filter(({ state }) => state === 'failed' && checked.fresh.length > 0);
+      const retry = unlessEmpty([...new Set([...retried, ...leftOut].map(({ batch }) => batch))]);
+      const replace = replaced[0]?.batch;
+      return { ...this.#head('pay-dry-run'), known: known!, earlier: earlier!, retry, replace, requests };
     },
     payment: async ({ wait = 0, while: state, final, ...params }, payer, { signal }) => {
-      const name = await this.#lookup.find(params, payer);
+      const { clock } = this.#parts.service.context;
+      const end = clock.millis() + wait;
       const isAwaited = (payment: Payment): boolean =>
         state === undefined ? isSettled(payment, final) : payment.state !== state;
-      return { ...this.#head('payment'), payment: await this.#lookup.until(name, isAwaited, wait, signal) };
+      const payment = await this.#lookup.withLatest(params, payer, ({ name }) =>
+        this.#lookup.until(name, isAwaited, Math.max(0, end - clock.millis()), signal),
+      );
+      return { ...this.#head('payment'), payment };
     },
     payments: async (params, payer) => ({
       ...this.#head('payments'),
@@ -271,7 +294,8 @@ export class Payments {
     const any: PaymentResult<PaymentCommand> = result;
     if (any.event === 'payment') any.payment = shown(any.payment);
     if (any.event === 'payments') any.payments = any.payments.map(shown);
-    if (any.event === 'pay-dry-run') any.known = any.known.map(shown);
+    if (any.event === 'pay-dry-run')
+      [any.known, any.earlier] = [any.known.map(shown), any.earlier.map(shown)];
     return result;
   }
 
@@ -284,88 +308,79 @@ export class Payments {
     return { event, party: this.#parts.service.context.self };
   }
 
-  async #submissionOf(params: PaymentParams<'pay'>, payer: Payer): Promise<Submission> {
-    return new Submission(this.#parts, this.#jobs, this.#orphans, payer, await payer.account(params), params);
+  async #submissionOf(call: Call, payer: Payer): Promise<Submission> {
+    const { follower } = this.#tracker;
+    const shared = { parts: this.#parts, jobs: this.#jobs, attempts: this.#attempts, follower };
+    return new Submission(shared, payer, await payer.account(call), call);
   }
 
   async #pay(submission: Submission, payer: Payer, { signal }: User): Promise<Payment[]> {
-    const { claims, service } = this.#parts;
-    const call = toHex(service.context.random(8));
-    const jobs = await submission.check(() => {
-      const fresh = submission.toSubmit();
-      const { open, failed } = submission;
-      if (
-        fresh.length > 0 &&
-        this.#jobs.all.filter(({ stored }) => stored.owner === payer.owner).length + fresh.length >
-          MAX_WAITING
-      )
-        throw new MpcError(
-          'UNREACHABLE',
-          `the caller would have more than ${MAX_WAITING} payments that wait`,
-          {
-            hint: 'repeat the call when some have been sent, or cancel some',
-          },
-        );
-      // If the call repeats a row that this caller may not change, that row gets a separate call. Otherwise
-      // it would wait for this caller's rows, and end when those are cancelled.
-      const callFor = (order: Order): string => (payer.mayChange(order) ? call : `${call} others`);
-      const rows = [
-        ...fresh.map((each) => this.#queues.submit(each, payer, call)),
-        ...open.map((order) =>
-          this.#queues.submit({ order, ...submission.wishesFor(order) }, payer, callFor(order)),
-        ),
-      ];
-      const own = rows.filter(({ order }) => order.asked || payer.mayChange(order));
-      this.#jobs.join(own, call);
-      endRepeated(this.#jobs, failed, own);
-      if (own.length < rows.length)
-        endRepeated(
-          this.#jobs,
-          failed.filter(({ order }) => !payer.mayChange(order)),
-          rows,
-        );
-      return rows;
-    });
-    await this.#lookup.news(() => jobs.every(({ isPlaced }) => isPlaced), ANSWER_MILLIS, signal);
-    const lost = jobs.find(({ error }) => error !== undefined)?.error;
-    if (lost !== undefined && submission.names.length === 1) throw lost;
-    const names = await this.#lookup.latestOf(submission.names);
-    const payments = await this.#lookup.describeAll(names, signal);
-    const refusal = lost ?? this.#correctionIn(submission.names, names, payments);
-    if (refusal !== undefined && names.length === 1) throw refusal;
-    for (const [at, name] of names.entries()) {
-      const claim = claims.store.get(name);
-      if (payments[at]!.state !== 'sent' || claim === undefined || jobs.some((job) => job.name === name))
-        continue;
-      // If the call repeats a payment that is already sent, this party sends it too, because the first sender
-      // may be gone. The owner is stored so that this caller is told when it ends.
-      claims.store.setProgress(name, { owner: claims.store.progressOf(name)?.owner ?? payer.owner });
-      await this.#tracker.send(claim, payer.owner);
-    }
-    // Another call has taken this id for another order. The other payments go on.
-    if (refusal !== undefined)
-      throw new MpcError(
-        'DISAGREEMENT',
-        `the other payments of the call go on, but ${refusal.message}`,
-        refusal,
+    const { store } = this.#parts.claims;
+    for (let races = 0, isUnsure = false; races < MAX_RACES; isUnsure = true) {
+      const { orders, replaced, jobs } = await submission.check(
+        (checked) => ({ ...checked, jobs: this.#queue(checked, submission, payer) }),
+        { isUnsure },
       );
-    return payments;
+      if (replaced.length > 0) {
+        await this.#changes.endReplaced(replaced, payer, this.#attempts);
+        continue;
+      }
+      await this.#lookup.news(() => jobs.every(({ isPlaced }) => isPlaced), ANSWER_MILLIS, signal);
+      const refused = jobs.find(({ error }) => error !== undefined);
+      if (refused !== undefined) throw refused.error;
+      // A batch that has lost a race gets its answer from the winner. One that a peer has closed may have a retry.
+      const claims = jobs.map(({ name }) => store.get(name));
+      if (!isUnsure && claims.some((claim) => closingOf(chosenOf(claim)))) continue;
+      const payments = await this.#answer(
+        orders.map((order) => nameOf(order)),
+        jobs,
+        payer,
+        signal,
+      );
+      if (payments.every(({ cause }) => cause !== 'overlap')) return payments;
+      races += 1;
+    }
+    throw new MpcError('UNREACHABLE', 'other calls with these ids or invoices keep getting in the way', {
+      hint: 'nothing was submitted: repeat the call',
+    });
   }
 
-  /** A retry with another amount or recipient must not pass for the payment that the caller has asked for. */
-  #correctionIn(
-    given: readonly string[],
-    latest: readonly string[],
-    payments: readonly Payment[],
-  ): MpcError | undefined {
-    const orderOf = (name: string): Order =>
-      this.#jobs.get(name)?.order ?? this.#parts.claims.store.get(name)!.order;
-    const corrected = latest.find(
-      (name, at) =>
-        name !== given[at] &&
-        payments[at]!.state !== 'failed' &&
-        !isSameOrder(orderOf(name), orderOf(given[at]!)),
+  /** Queues the new and the waiting rows of a call, unless it must first replace a batch. */
+  #queue({ rows, known, replaced, plan }: Checked, submission: Submission, payer: Payer): Job[] {
+    const waiting = this.#jobs.all.filter(({ stored }) => stored.owner === payer.owner).length;
+    if (rows.length > 0 && waiting + rows.length - replaced.length > MAX_WAITING)
+      throw new MpcError('UNREACHABLE', `the caller would have more than ${MAX_WAITING} payments that wait`, {
+        hint: 'repeat the call when some have been sent, or cancel some',
+      });
+    if (replaced.length > 0) return [];
+    const { policy } = this.#parts.service.context.policyApprovals.file;
+    const added = rows.map((row) =>
+      Object.assign(this.#queues.submit(row, payer), { checked: plan && { plan, policy } }),
     );
-    return corrected === undefined ? undefined : otherOrderError(orderOf(corrected));
+    const open = known.filter(({ name }) => !this.#parts.claims.store.get(name)?.isChosen);
+    return [
+      ...added,
+      ...open.map(({ order }) => this.#queues.submit({ order, ...submission.wishesFor(order) }, payer)),
+    ];
+  }
+
+  async #answer(
+    names: readonly string[],
+    jobs: readonly Job[],
+    payer: Payer,
+    signal: AbortSignal,
+  ): Promise<Payment[]> {
+    const { store } = this.#parts.claims;
+    const payments = await this.#lookup.describeAll(names, signal);
+    const queued = new Set(jobs.map(({ name }) => name));
+    for (const [at, name] of names.entries()) {
+      const claim = store.get(name);
+      if (payments[at]!.state !== 'sent' || claim === undefined || queued.has(name)) continue;
+      // If the call repeats a payment that is already sent, this party sends it too, because the first sender
+      // may be gone. The owner is stored so that this caller is told when it ends.
+      store.setProgress(name, { owner: store.progressOf(name)?.owner ?? payer.owner });
+      await this.#tracker.send(claim, payer.owner);
+    }
+    return payments;
   }
 }

@@ -1,13 +1,9 @@
 /**
- * Divides the payments of one call into pieces, each of which one rule allows with its sum. The rows of one
- * chain and asset are one piece, unless no rule allows that. No piece is made smaller to avoid approvers.
- *
- * The amounts alone decide which rules may allow a row. Fees can divide the rows further, but only under
- * those rules, so the gas price never lowers the number of approvers. A row that is planned again may be
- * the small rest of a file, so only the rules that allow the `sum` of its order judge it.
+ * Judges groups of rows, and finds their fee ceilings. A *piece* is a group of one asset that one rule must
+ * allow with its sum. A row that is planned again may be the small rest of a batch, so only the rules that
+ * allow the `sum` of its order judge it.
  */
 
-import { groupsOf } from '../../core/collections.js';
 import { memoized } from '../../core/memoized.js';
 import { decimal, larger, unitsOf } from '../../policy/content/amount.js';
 import { COIN_DECIMALS, coinName } from '../../policy/content/ethereum/assets.js';
@@ -20,10 +16,9 @@ import { withoutLimits } from '../../policy/rules/payment-rules.js';
 import { expectedRuleOf } from '../../policy/rules/rules.js';
 import { type SentBy, sendersOf } from '../../policy/rules/senders.js';
 import type { SpendCount } from '../../policy/spending/spend-entries.js';
-import type { ApprovalRequest } from '../../signer/daemon/approvals/approval-request.js';
 import type { Verdict } from '../../signer/daemon/approvals/verdict.js';
 import { judgedSumOf, type Order } from '../../signer/daemon/extension/claim.js';
-import { approvalRequest } from '../../signer/daemon/validate-request.js';
+import { approvalRequest, type ValidRequest } from '../../signer/daemon/validate-request.js';
 import {
   type FeeWishes,
   feeOfRule,
@@ -37,7 +32,7 @@ import {
   within,
 } from './fees.js';
 import type { PaymentParts } from './parts.js';
-import { type Draft, isAllowed, largestFitting, requestFor, verdictOn } from './requests.js';
+import { type Draft, isAllowed, requestFor, verdictOn } from './requests.js';
 import { hasRulesOnlyAtPeers, signerOf, signersFor, tooFewSigners } from './signers.js';
 
 /** Without a `fee` in its rule, a payment may pay this many times the present estimate. */
@@ -49,8 +44,6 @@ const DEFAULT_CEILING = 10n;
  * allow a row whose signing is denied.
  */
 export const UNUSED_NONCE = 2 ** 48;
-
-const FEE_LIMITS: readonly string[] = ['fee', 'feesPerFile', 'feesPerDay'];
 
 /** A payment, with the present estimates of its gas and of the chain's fees. */
 export interface Row extends FeeWishes {
@@ -65,7 +58,7 @@ export interface Row extends FeeWishes {
 
 export interface Piece<R extends Row> {
   readonly rows: readonly R[];
-  /** Undefined unless this party applies rules. A piece that they deny has one row. */
+  /** Undefined unless this party applies rules. */
   readonly verdict: Verdict | undefined;
   /** The rule that is expected to allow it. */
   readonly rule: Rule | undefined;
@@ -73,6 +66,8 @@ export interface Piece<R extends Row> {
   readonly ruleFee: bigint | undefined;
   /** What the earlier pieces add to the spend totals. The verdict includes it. */
   readonly ahead: readonly SpendCount[];
+  /** The same, with this piece. */
+  readonly after: readonly SpendCount[];
   /** The fees with which each row reaches its ceiling. */
   readonly ceilings: ReadonlyMap<R, Fees>;
   /** The sum for which its rules were chosen, in the asset's smallest unit. */
@@ -84,9 +79,7 @@ export interface Piece<R extends Row> {
   readonly isPart: boolean;
   /** Whether a limit, a budget or the present fee would deny it in a new call. */
   readonly mustWait: boolean;
-  /** The fee limits of its rule that have cut it off from other rows, as names of the rule's fields. */
-  readonly cutBy: readonly string[];
-  /** Whether it is denied only because people were asked about it, so that automatic rules do not count. */
+  /** Whether it is denied only because its batch needs approvers, so that automatic rules do not count. */
   readonly lacksPeople?: boolean;
 }
 
@@ -97,13 +90,11 @@ export interface PlanTerms {
    * present fee denies them now, because in that request they would have waited and not failed.
    */
   readonly hadRequest: boolean;
-  /** Whether only the rules with approvers count. */
-  readonly isForApprovers?: boolean;
 }
 
 export const assetKeyOf = ({ order }: { readonly order: Order }): string => `${order.chain} ${order.token}`;
 
-export const sendersOfRows = (rows: readonly Row[]): string[] =>
+const sendersOfRows = (rows: readonly Row[]): string[] =>
   sendersOf(...rows.map(({ sentBy, order }) => sentBy ?? order));
 
 export const isDenied = ({ verdict }: Piece<Row>): boolean => verdict?.is === 'deny';
@@ -114,7 +105,7 @@ export const needsApprovers = ({ verdict }: Piece<Row>): boolean =>
 type Judge<R> = (
   rows: readonly R[],
   ahead: readonly SpendCount[],
-  policy?: ApprovalPolicy,
+  policy: ApprovalPolicy | undefined,
 ) => ReturnType<typeof verdictOn>;
 
 /** Returns the fees with which the rules judge a row. */
@@ -163,19 +154,11 @@ const earlierSumOf = (rows: readonly Row[]): bigint =>
   rows.reduce((most, { order }) => larger(most, judgedSumOf(order)), 0n);
 
 /**
- * Groups the rows of one asset by the sum that they were judged with before. If any row has no sum yet, all
- * rows form one group.
- */
-const earlierGroupsOf = <R extends Row>(rows: R[]): R[][] =>
-  haveSums(rows) ? groupsOf(rows, ({ order }) => order.sum!) : [rows];
-
-const haveSums = (rows: readonly Row[]): boolean => rows.every(({ order }) => order.sum !== undefined);
-
-/**
  * Keeps only the rules whose caps allow the sum that these rows of one asset were submitted with, and with
  * `isForApprovers` only those with approvers.
  */
 function eligibleFor(rows: readonly Row[], policy: ApprovalPolicy, isForApprovers: boolean): ApprovalPolicy {
+  if (earlierSumOf(rows) === 0n && !isForApprovers) return policy;
   const sum = unitsOf(decimal(earlierSumOf(rows), rows[0]!.order.decimals));
 
   return withOnly(policy, (rule) => {
@@ -187,108 +170,86 @@ function eligibleFor(rows: readonly Row[], policy: ApprovalPolicy, isForApprover
   });
 }
 
-/** Throws the errors that a signing call would get before any rule is applied. */
-export async function planPieces<R extends Row>(
-  parts: PaymentParts,
-  rows: readonly R[],
-  terms: PlanTerms,
-): Promise<Piece<R>[]> {
-  const { hadRequest } = terms;
-  const { policy } = parts.service.context.policyApprovals.file;
-  const isBlind = hasRulesOnlyAtPeers(parts, rows[0]!.order.key);
-  const judges = new Map<Pricing, Promise<Judge<R>>>();
-  const judgeAt = (pricing: Pricing): Promise<Judge<R>> =>
-    judges.getOrInsertComputed(pricing, () => judgeFor(parts, rows, terms, pricing));
-  const judge = await judgeAt(usualFees);
-  const pieces: Piece<R>[] = [];
-  let counted: readonly SpendCount[] = [];
-
-  /** Adds the pieces of the first attempt with the fewest denied rows, and then the fewest approvals. */
-  const addBest = async (group: readonly R[], attempts: readonly Attempt[]): Promise<void> => {
-    const sum = larger(totalOf(group), earlierSumOf(group));
-    const coin = coinName(group[0]!.order.chain, parts.service.context.cluster);
-    let best: { made: Piece<R>[]; denied: number; asked: number; ahead: readonly SpendCount[] } | undefined;
-    for (const { pricing, under, mustWait } of attempts) {
-      // If an attempt denies no row, only the one with low fees is still tried, and only if it could save
-      // approvals. The later attempts make rows wait for lower fees, which is worse than a further request.
-      if (best?.denied === 0 && (pricing !== lowFees || best.asked <= fewestApprovalsFor(group, under!)))
-        break;
-      const priced = await judgeAt(pricing);
-      const made: Piece<R>[] = [];
-      let uncut: Verdict['judgement']['nearest'] | undefined;
-      let ahead = counted;
-      for (const [some, verdict] of cut(group, (each) => priced(each, ahead, under))) {
-        const rule = verdict && expectedRuleOf(policy!, verdict.judgement);
-        const ruleFee = feeOfRule(parts, rule, some[0]!.order.chain);
-        const gas = some.reduce((all, each) => all + each.gas, 0n);
-        const ceilings = some.map((row) => {
-          // If only the peers have rules, the ceiling is just the usual fee, because their rules may allow no
-          // more.
-          const isTight = verdict ? verdict.is === 'deny' : isBlind && row.maxFee === undefined;
-          return [
-            row,
-            isTight ? pricing(row) : ceilingOf(row, pricing(row), { rule, ruleFee }, gas, coin),
-          ] as const;
-        });
-        if (some.length < group.length) uncut ??= priced(group, counted, under)?.judgement.nearest;
-        const cutBy =
-          uncut
-            ?.find((each) => each.rule === rule?.name)
-            ?.failures.map(({ field }) => field)
-            .filter((field) => FEE_LIMITS.includes(field)) ?? [];
-        const isPart = totalOf(some) < sum;
-        made.push({
-          rows: some,
-          verdict,
-          rule,
-          ruleFee,
-          ahead,
-          ceilings: new Map(ceilings),
-          sum,
-          isPart,
-          mustWait,
-          cutBy,
-        });
-        ahead = verdict?.after() ?? ahead;
-      }
-      const denied = made.filter(isDenied).length;
-      const asked = approvalsOf(made);
-      if (best === undefined || (denied - best.denied || asked - best.asked) < 0)
-        best = { made, denied, asked, ahead };
-    }
-    pieces.push(...best!.made);
-    counted = best!.ahead;
-  };
-
-  const fitAsNew = (alike: readonly R[]): boolean => {
-    let ahead = counted;
-    for (const [, verdict] of cut(alike, (some) => judge(some, ahead, policy && withoutFees(policy)))) {
-      if (verdict === undefined || verdict.is === 'deny') return false;
-      ahead = verdict.after();
-    }
-    return true;
-  };
-
-  for (const alike of groupsOf(rows, assetKeyOf).flatMap(earlierGroupsOf)) {
-    // If the rows were judged before, no group may exceed their earlier sum. Merged parts of a file could
-    // fall under another rule, whose limit may be used up.
-    const most = haveSums(alike) ? earlierSumOf(alike) : undefined;
-    // If only some rows were judged before, no earlier sum bounds them all. They are then divided by the
-    // limits as in a new call, provided that this denies none.
-    const isMixed = most === undefined && earlierSumOf(alike) > 0n;
-    const ignoresLimits = hadRequest && !(isMixed && fitAsNew(alike));
-    const widest = policy && withoutFees(ignoresLimits ? withRoom(policy) : policy);
-    for (const [group, verdict] of cut(alike, (some) => judge(some, counted, widest), most)) {
-      const byAmounts = (under: ApprovalPolicy): Verdict =>
-        withoutFees(under) === widest ? verdict! : judge(group, counted, withoutFees(under))!;
-      await addBest(group, verdict ? attemptsFor(group, policy!, hadRequest, byAmounts) : [AS_NEW]);
-    }
-  }
-  return pieces;
+interface PlanOptions<R extends Row> {
+  /** Whether only the rules with approvers count. */
+  readonly isForApprovers?: boolean;
+  /** The planning ends with the first piece for which this holds. */
+  readonly until?: (piece: Piece<R>) => boolean;
 }
 
-const approvalsOf = (pieces: readonly Piece<Row>[]): number =>
-  pieces.filter(needsApprovers).reduce((sum, { rule }) => sum + (rule?.approvals ?? 1), 0);
+/** Decodes the rows of a batch once for each pricing, because that costs more than judging them. */
+export class Planner<R extends Row> {
+  readonly #judges = new Map<Pricing, Promise<Judge<R>>>();
+
+  constructor(
+    private readonly parts: PaymentParts,
+    private readonly rows: readonly R[],
+    private readonly terms: PlanTerms,
+  ) {}
+
+  /** Returns a piece for each group. Throws the errors that a signing call gets before any rule is applied. */
+  async plan(groups: readonly (readonly R[])[], options: PlanOptions<R> = {}): Promise<Piece<R>[]> {
+    const pieces: Piece<R>[] = [];
+    for (const group of groups) {
+      const ahead = pieces.at(-1)?.after ?? [];
+      pieces.push(await this.#best(group, ahead, options.isForApprovers === true));
+      if (options.until?.(pieces.at(-1)!)) break;
+    }
+    return pieces;
+  }
+
+  /** Returns the first way that is not denied, unless lower fees would save approvals. */
+  async #best(group: readonly R[], ahead: readonly SpendCount[], isForApprovers: boolean): Promise<Piece<R>> {
+    const { isInForce, file } = this.parts.service.context.policyApprovals;
+    const policy = isInForce ? file.policy && eligibleFor(group, file.policy, isForApprovers) : undefined;
+    let best: Piece<R> | undefined;
+    for (const way of waysFor(group, policy, this.terms.hadRequest)) {
+      const isAllowed = best !== undefined && !isDenied(best);
+      if (
+        isAllowed &&
+        (way.pricing !== lowFees || approvalsOf(best!) <= fewestApprovalsFor(group, way.under!))
+      )
+        break;
+      const judge = await this.#judges.getOrInsertComputed(way.pricing, (pricing) =>
+        judgeFor(this.parts, this.rows, this.terms, pricing),
+      );
+      const piece = this.#pieceOf(group, way, judge(group, ahead, way.under), ahead);
+      const isBetter = !isDenied(piece) && (!isAllowed || approvalsOf(piece) < approvalsOf(best!));
+      if (best === undefined || isBetter) best = piece;
+    }
+    return best!;
+  }
+
+  #pieceOf(
+    rows: readonly R[],
+    { pricing, mustWait }: Way,
+    verdict: ReturnType<Judge<R>>,
+    ahead: readonly SpendCount[],
+  ): Piece<R> {
+    const { parts } = this;
+    const { policyApprovals, cluster } = parts.service.context;
+    const { key, chain } = rows[0]!.order;
+    const rule = verdict && expectedRuleOf(policyApprovals.file.policy!, verdict.judgement);
+    const ruleFee = feeOfRule(parts, rule, chain);
+    const gas = rows.reduce((all, each) => all + each.gas, 0n);
+    const coin = coinName(chain, cluster);
+    const isBlind = verdict === undefined && hasRulesOnlyAtPeers(parts, key);
+    const ceilings = rows.map((row) => {
+      // If only the peers have rules, the ceiling is just the usual fee, because their rules may allow no more.
+      const isTight = verdict?.is === 'deny' || (isBlind && row.maxFee === undefined);
+      return [
+        row,
+        isTight ? pricing(row) : ceilingOf(row, pricing(row), { rule, ruleFee }, gas, coin),
+      ] as const;
+    });
+    const sum = larger(totalOf(rows), earlierSumOf(rows));
+    const after = verdict === undefined || verdict.is === 'deny' ? ahead : verdict.after();
+    const isPart = totalOf(rows) < sum;
+    return { rows, verdict, rule, ruleFee, ahead, after, ceilings: new Map(ceilings), sum, isPart, mustWait };
+  }
+}
+
+const approvalsOf = (piece: Piece<Row>): number => (needsApprovers(piece) ? (piece.rule?.approvals ?? 1) : 0);
 
 /** Returns the approvals of the easiest rule with approvers that may be for the asset of these rows. */
 const fewestApprovalsFor = ([row]: readonly Row[], { rules }: ApprovalPolicy): number =>
@@ -301,35 +262,26 @@ const fewestApprovalsFor = ([row]: readonly Row[], { rules }: ApprovalPolicy): n
       .map(({ approvals }) => approvals),
   );
 
-/** One way to plan rows. Without `under`, the policy in force judges them. */
-interface Attempt {
+/** One way to plan rows. `under` is undefined unless this party applies rules. */
+interface Way {
   readonly pricing: Pricing;
-  readonly under?: ApprovalPolicy;
+  readonly under: ApprovalPolicy | undefined;
   readonly mustWait: boolean;
 }
 
-const AS_NEW: Attempt = { pricing: usualFees, mustWait: false };
-
-/** Returns the ways to plan rows under the rules that allow their sum, the best first. */
-function attemptsFor(
+/** Yields the ways to plan rows, the best first. The later ones make the rows wait for limits or lower fees. */
+function* waysFor(
   rows: readonly Row[],
-  policy: ApprovalPolicy,
+  policy: ApprovalPolicy | undefined,
   hadRequest: boolean,
-  byAmounts: (under: ApprovalPolicy) => Verdict,
-): Attempt[] {
+): Generator<Way> {
+  if (policy === undefined) return yield { pricing: usualFees, under: policy, mustWait: false };
   for (const mustWait of hadRequest ? [false, true] : [false]) {
-    const all = mustWait ? withRoom(policy) : policy;
-    const verdict = byAmounts(all);
-    if (verdict.is === 'deny') continue;
-    const fitting = rows.length > 1 ? fittingRules(verdict) : undefined;
-    const under = fitting ? withOnly(all, ({ name }) => fitting.includes(name)) : all;
-    const attempts = [usualFees, lowFees].map((pricing) => ({ pricing, under, mustWait }));
-    if (rows.some((row) => row.earlierCeiling))
-      attempts.push({ pricing: earlierFees, under, mustWait: true });
-    if (hadRequest) attempts.push({ pricing: usualFees, under: withoutFees(under), mustWait: true });
-    return attempts;
+    const under = mustWait ? withRoom(policy) : policy;
+    for (const pricing of [usualFees, lowFees]) yield { pricing, under, mustWait };
+    if (rows.some((row) => row.earlierCeiling)) yield { pricing: earlierFees, under, mustWait: true };
+    if (hadRequest) yield { pricing: usualFees, under: withoutFees(under), mustWait: true };
   }
-  return [AS_NEW];
 }
 
 /** Builds a payment request only to try the rules on it. */
@@ -338,63 +290,34 @@ export async function trialFor(
   drafts: readonly Draft[],
   client: string | undefined,
   without: string[],
-): Promise<ApprovalRequest> {
+): Promise<ValidRequest> {
   const signers = signersFor(parts, drafts[0]!.order.key);
   if (signers === undefined) throw tooFewSigners();
   const folders = signers.map((name) => signerOf(parts, name)!.folder);
-  return approvalRequest(
-    await requestFor(parts, drafts, { client, signers, paymentRequest: { folders, without } }),
-  );
+  return await requestFor(parts, drafts, { client, signers, paymentRequest: { folders, without } });
 }
 
 async function judgeFor<R extends Row>(
   parts: PaymentParts,
   rows: readonly R[],
-  { client, isForApprovers = false }: PlanTerms,
+  { client }: PlanTerms,
   pricing: Pricing,
 ): Promise<Judge<R>> {
   const drafts = rows.map((row, at) => ({ ...row, nonce: UNUSED_NONCE + at, fees: pricing(row), tag: {} }));
-  const whole = await trialFor(parts, drafts, client, []);
+  const whole = approvalRequest(await trialFor(parts, drafts, client, []));
   // Without their tags, the rules judge the messages like any others, with all limits.
   const messages = new Map(rows.map((row, at) => [row, { ...whole.messages[at]!, payment: undefined }]));
-  return (some, ahead, policy = parts.service.context.policyApprovals.file.policy) =>
+  return (some, ahead, policy) =>
     verdictOn(
       parts,
       { ...whole, messages: some.map((row) => messages.get(row)!), senders: sendersOfRows(some) },
       ahead,
-      policy && eligibleFor(some, policy, isForApprovers),
+      policy,
     );
-}
-
-/**
- * Divides rows into the longest runs that `judge` does not deny and whose sum is at most `most`. A row that
- * fits no run is yielded alone.
- */
-function* cut<R extends Row, V extends Verdict | undefined>(
-  rows: readonly R[],
-  judge: (some: readonly R[]) => V,
-  most = totalOf(rows),
-): Generator<[readonly R[], V]> {
-  const verdict = judge(rows);
-  const isWhole = verdict === undefined || (verdict.is !== 'deny' && totalOf(rows) <= most);
-  if (isWhole || rows.length === 1) return yield [rows, verdict];
-  for (const alike of groupsOf(rows, (row) => rulesOf(judge([row])!)))
-    for (let start = 0, size = alike.length; start < alike.length; start += size) {
-      const fits = (count: number): boolean => {
-        const some = alike.slice(start, start + count);
-        return totalOf(some) <= most && judge(some)!.is !== 'deny';
-      };
-      size = Math.max(1, largestFitting(alike.length - start, fits, size));
-      const some = alike.slice(start, start + size);
-      yield [some, judge(some)];
-    }
 }
 
 export const fittingRules = ({ judgement }: Verdict): string[] =>
   judgement.verdicts.flatMap(({ rule, state }) => (state === 'refuses' ? [] : rule));
-
-const rulesOf = ({ judgement }: Verdict): string =>
-  judgement.verdicts.flatMap(({ rule, state }) => (state === 'refuses' ? [] : `${state} ${rule}`)).join();
 
 /**
  * Returns the fees at a row's ceiling. The rows of a piece share the rule's `feesPerFile`, or else its `fee`,

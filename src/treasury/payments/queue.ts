@@ -14,15 +14,14 @@ import {
   boundOf,
   chosenOf,
   closingOf,
+  hasLost,
   isSameOrder,
-  withDecisionsOf,
 } from '../../signer/daemon/extension/claim.js';
 import type { Explanation } from '../../signer/public-types/payment.js';
 import { frozenHolders } from '../../signer/service/describe-frozen.js';
+import { BATCH_CAUSES } from '../claims/heads.js';
 import { accountOf } from '../ethereum/transaction-store.js';
-import { withAsked } from './asked.js';
 import type { Asking } from './asking.js';
-import { distinct, endWith } from './call-ends.js';
 import { obstacleOf, peerRequests } from './describe.js';
 import { deadlineOf, type Job, type Jobs, unlessFailing } from './jobs.js';
 import type { Leading } from './leading.js';
@@ -136,6 +135,7 @@ export class Queue {
   async #round(): Promise<void> {
     const { parts, jobs, leading, asking, requests } = this.#with;
     const { claims } = parts;
+    await claims.rows.complete();
     if (claims.copies.holdersOf(this.#account.key).length === 0) {
       // If this party no longer holds the key, its jobs are dropped without an outcome. The new holders may
       // still pay them.
@@ -153,9 +153,9 @@ export class Queue {
     await this.#finishChosen();
     if (held === undefined) this.#review();
     await leading.clear(this.#open());
-    // `clear` may just have learnt of a rejection. The rest of that call must end before this round signs any
+    // `clear` may just have learnt of a rejection. The rest of that batch must end before this round signs any
     // of it.
-    this.#endCalls();
+    this.#endBatches();
     const clear = (...states: State['is'][]): Job[] =>
       this.#open().filter(({ isClear, state }) => isClear && states.includes(state.is));
     if (held !== undefined) {
@@ -253,39 +253,36 @@ export class Queue {
     for (const alike of groupsOf(asked, ({ state }) => requestOf(state)!)) requests.follow(alike);
   }
 
-  /** Passes the failure of a row on to the other rows of its calls, before its job is removed. */
-  #endCalls(): void {
+  /** Passes the failure of a row on to the rest of its batch, before its job is removed. */
+  #endBatches(): void {
     const { parts, jobs } = this.#with;
-    const failed = this.#open().flatMap((job) => {
-      const claim = parts.claims.store.get(job.name);
-      const closing = closingOf(chosenOf(claim));
-      if (closing === undefined) return [];
-      const isBesideSigned = parts.service.context.rows.isUsed(chosenOf(claim)!.request ?? '');
-      return {
-        ...closing,
-        job,
-        isBesideSigned,
-        order: withAsked(parts, withDecisionsOf(job.order, claim!.order)),
-      };
+    const { store } = parts.claims;
+    const closed = this.#open().flatMap((job) => {
+      const closing = closingOf(chosenOf(store.get(job.name)));
+      return closing ? { job, closing } : [];
     });
-    for (const alike of groupsOf(failed, ({ job }) => job.calls.join()))
-      for (const each of distinct(alike)) {
-        const open = jobs.ofAllCalls(each.job).filter(({ name }) => !parts.claims.store.get(name)?.isChosen);
-        endWith(jobs, each, open);
-      }
+    for (const alike of groupsOf(closed, ({ job }) => job.stored.call)) {
+      const { closing } = alike.find((each) => BATCH_CAUSES.includes(each.closing.cause)) ?? {};
+      for (const job of jobs.ofBatch(alike[0]!.job).filter(({ name }) => !store.get(name)?.isChosen))
+        if (closing !== undefined) jobs.move(job, { is: 'cancelled', ...closing });
+        // A row that goes on is tried again at once, because its batch now needs less of the funds and limits.
+        else if (job.waitsSince !== undefined) jobs.tryAgain(job);
+    }
   }
 
   /** Ends the jobs whose binding is chosen, and hands their transactions to the outbox. */
   async #finishChosen(): Promise<void> {
     const { parts, jobs, tracker, leading } = this.#with;
     const { claims } = parts;
-    this.#endCalls();
+    this.#endBatches();
     for (const job of this.#open().filter(({ name }) => claims.store.get(name)?.isChosen)) {
       const claim = claims.store.get(job.name);
       if (!claim?.isChosen) continue;
       const binding = boundOf(claim);
       const isOwn = binding !== undefined && binding.transaction === job.signed;
-      const { owner, predecessors, isForPeer, maxFee } = job.stored;
+      const { owner, predecessors, maxFee } = job.stored;
+      // The loser of a race is not announced, because its id may be that of the winner.
+      const isForPeer = job.stored.isForPeer || hasLost(claim);
       if (!isSameOrder(claim.order, job.order)) {
         leading.disagree(job, claim.order);
         continue;
@@ -301,8 +298,7 @@ export class Queue {
           ...(BigInt(maxFee ?? 0) > nodeCapOf(job.order.chain) && { maxFee }),
         });
       await tracker.report(job.name);
-      // If a peer has finished this row, another round is due: rows of its call that need nobody may have
-      // waited for it.
+      // If a peer has finished this row, the rest of its batch may have waited for that.
       if (job.state.is === 'watching') this.wake();
       jobs.remove(
         job,
@@ -311,7 +307,9 @@ export class Queue {
     }
   }
 
-  async #close(jobs: readonly Job[]): Promise<void> {
+  async #close(closing: readonly Job[]): Promise<void> {
+    if (closing.length === 0) return;
+    const jobs = await this.#with.leading.admitted(closing);
     const peerRequestOf = peerRequests(this.#with.parts);
     const wishes = jobs.flatMap(({ state, order, stored }, at): [Job, Binding][] => {
       if (state.is !== 'closing') return [];
@@ -333,8 +331,7 @@ export class Queue {
     for (const job of jobs) {
       const isOld = context.clock.now().getTime() >= job.stored.since + PROBLEM_MILLIS;
       const obstacle = isOld && job.state.is !== 'watching' ? obstacleOf(parts, job) : undefined;
-      if (obstacle !== undefined && obstacle.cause !== 'rest-of-file')
-        return void showProblem(parts, name, job.order, obstacle.reason);
+      if (obstacle !== undefined) return void showProblem(parts, name, job.order, obstacle.reason);
     }
     showProblem(parts, name, undefined, '');
   }

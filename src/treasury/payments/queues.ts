@@ -1,15 +1,16 @@
 /** Keeps a queue for each account and chain that has jobs, and wakes it when something concerns it. */
 
-import { type KeyAccount, nameOf } from '../../signer/daemon/extension/claim.js';
+import { batchOf, type KeyAccount, nameOf } from '../../signer/daemon/extension/claim.js';
 import { accountOf } from '../ethereum/transaction-store.js';
 import { Asking } from './asking.js';
+import type { Attempts } from './attempts.js';
 import type { Job, Jobs } from './jobs.js';
 import { Leading } from './leading.js';
 import { OpenRequests } from './open-requests.js';
 import type { PaymentParts } from './parts.js';
 import type { Payer } from './payer.js';
 import { Queue, type QueueParts } from './queue.js';
-import { requestOf } from './state.js';
+import { grantOf, requestOf } from './state.js';
 import type { NewOrder } from './submission.js';
 import type { Tracker } from './tracker.js';
 
@@ -20,8 +21,8 @@ export class Queues {
   readonly #with: QueueParts;
   readonly #queues = new Map<string, Queue>();
 
-  constructor(parts: PaymentParts, jobs: Jobs, tracker: Tracker) {
-    const leading = new Leading(parts, jobs);
+  constructor(parts: PaymentParts, jobs: Jobs, tracker: Tracker, attempts: Attempts) {
+    const leading = new Leading(parts, jobs, attempts);
     const asking = new Asking(parts, jobs, leading);
     this.requests = new OpenRequests(parts, jobs);
     this.#with = { parts, jobs, tracker, leading, asking, requests: this.requests };
@@ -34,6 +35,7 @@ export class Queues {
     const { service, claims } = parts;
     for (const job of jobs.all) {
       job.isPlaced = true;
+      job.isAdmitted = grantOf(job.state) !== undefined && requestOf(job.state) !== undefined;
       if (requestOf(job.state) !== undefined) claims.led.set(job.name, Infinity);
       this.add(job);
     }
@@ -50,13 +52,12 @@ export class Queues {
   submit(
     { order, gas, quote, maxFee, tip }: Partial<NewOrder> & Pick<NewOrder, 'order'>,
     { owner, by }: Payer,
-    call: string,
   ): Job {
     const { parts, jobs } = this.#with;
     const since = parts.service.context.clock.now().getTime();
     const job =
       jobs.get(nameOf(order)) ??
-      jobs.add({ order, owner, by, since, call, gas: gas?.toString(), maxFee, tip });
+      jobs.add({ order, owner, by, since, call: batchOf(order), gas: gas?.toString(), maxFee, tip });
     if (job.stored.isForPeer) jobs.change(job, { owner, isForPeer: undefined });
     // If this party takes the payment over, it does so for this caller.
     if (by !== undefined && job.state.is === 'watching') jobs.change(job, { by });

@@ -20,7 +20,7 @@ import { approvalRequest, type ValidRequest } from '../../signer/daemon/validate
 import type { Explanation } from '../../signer/public-types/payment.js';
 import type { ChainNode } from '../ethereum/chain-node.js';
 import { accountOf, holdsNonce, transactionsOf } from '../ethereum/transaction-store.js';
-import { planCall } from './call-plan.js';
+import { planBatch } from './batch-plan.js';
 import { estimateGas, feesAt, ifFailing, LOW_CAP, priceOf, smaller, USUAL_CAP, within } from './fees.js';
 import { type CostedOrder, type Funds, feeText, fundsFor, lackOf } from './funds.js';
 import { type Job, type Jobs, pause, tagOf, unlessFailing } from './jobs.js';
@@ -317,11 +317,10 @@ export class Readiness {
           return { job: each, order, tip, usual, gas: each.latestGas ?? BigInt(units) };
         });
       if (rows.length === 0) return '';
-      const pieces = await planCall(parts, rows, {
-        client: clientOf(parts, job.stored.owner),
-        hadRequest: asked !== undefined,
-        hasAskedRows: false,
-      }).catch((cause: unknown) => (asMpcError(cause).code === 'BUG' ? Promise.reject(cause) : []));
+      const terms = { client: clientOf(parts, job.stored.owner), hadRequest: asked !== undefined };
+      const { pieces } = await planBatch(parts, rows, terms).catch((cause: unknown) =>
+        asMpcError(cause).code === 'BUG' ? Promise.reject(cause) : { pieces: [] },
+      );
       // The plan is kept until each of its rows has had a try, because planning decodes all rows of the
       // request.
       const until = now + rows.length * SLOT_MILLIS;

@@ -83,7 +83,7 @@ export async function requestFor(
     const message = await unsignedTransaction({ ...content, ...rest, nonce: BigInt(nonce), gas, fees });
     items.push({ kind: 'ethereum', message, path: order.path || undefined } as const);
     const terms = termsOf(order, content, gas * capOf(fees), paymentRequest ? undefined : nonce);
-    const fields = Object.entries({ id: order.id, ...tag, note: notes[at], terms });
+    const fields = Object.entries({ id: order.id, batch: order.batch, ...tag, note: notes[at], terms });
     payments.push(Object.fromEntries(fields.filter(([, value]) => value !== undefined)) as PaymentTag);
   }
   return await service.decodePayments(
@@ -107,8 +107,8 @@ export const signingsOf = ({ id, messages }: ValidRequest): Signing[] =>
 
 /**
  * Opens a request for `owner`, who is a client or ''. A client's permissions were checked with its call, and
- * they never change. With a `timeout`, the request expires after that many milliseconds.
- * Throws if it cannot be opened. The promise resolves at its end, and never rejects.
+ * they never change. With a `timeout`, the request expires after that many milliseconds. The result
+ * resolves when the request has ended, and never rejects.
  */
 export function submit(
   { service }: PaymentParts,

@@ -10,7 +10,7 @@ import type { Listing } from '../../policy/content/message-type.js';
 import { listingText } from '../../policy/content/names.js';
 import { riskFlagWords } from '../../policy/content/risk-flag-words.js';
 import { withThousandsSeparators } from '../../policy/wording.js';
-import { nameOf } from '../../signer/daemon/extension/claim.js';
+import { nameOf, rowOfMessage } from '../../signer/daemon/extension/claim.js';
 import type { ValidRequest } from '../../signer/daemon/validate-request.js';
 import type { DecodedItem } from '../../signer/party/operation.js';
 import { termsOf } from '../../signer/party/payment-fields.js';
@@ -140,8 +140,8 @@ const listingOf = ({ context: { policyApprovals, clock } }: Service, to: string)
 export function headingOf(service: Service, valid: ValidRequest | undefined): PaymentHeading | undefined {
   const transfers = transfersOf(service, valid);
   if (transfers === undefined) return undefined;
-  const [{ amount, asset, to, id, path }] = transfers as [Transfer];
-  const name = nameOf({ key: valid!.facts.key!, path, id });
+  const [{ amount, asset, to }] = transfers as [Transfer];
+  const name = nameOf(rowOfMessage(valid!.facts.key!, valid!.messages[0]!));
   const { file } = unlessFileFails(() => claimsOf(service.daemon).store.get(name))?.order ?? {};
   const senders = new Set(valid!.messages.map(({ payment }) => payment!.by));
   return {

@@ -4,7 +4,7 @@
  */
 import { memoized } from '../../core/memoized.js';
 import type { ApprovalRequest } from '../../signer/daemon/approvals/approval-request.js';
-import { nameOf, noncesOf, type Order } from '../../signer/daemon/extension/claim.js';
+import { nameOf, noncesOf, type Order, rowOfMessage } from '../../signer/daemon/extension/claim.js';
 import {
   approvalRequest,
   paymentRequestOf,
@@ -42,7 +42,7 @@ export const openRowOf = ({ order, state, stored: { gas = '1', tip } }: Job): Op
 });
 
 const namesIn = memoized(({ messages, facts }: ValidRequest): string[] =>
-  messages.map(({ path, payment }) => nameOf({ key: facts.key!, path: path.join('/'), id: payment!.id })),
+  messages.map((message) => nameOf(rowOfMessage(facts.key!, message))),
 );
 
 /** Returns the running files on the account and chain of `job`, other than its own. */

@@ -50,11 +50,6 @@ const FULL_MILLIS = 1_000;
 /** The errors of a signing that another one would get, too. */
 const LASTING_ERRORS: readonly ErrorCode[] = ['PROTOCOL', 'EQUIVOCATION', 'CONTENT'];
 
-const REST_OF_FILE: Explanation = {
-  cause: 'rest-of-file',
-  reason: 'waits until the rest of its file is approved',
-};
-
 const TOO_LATE: Explanation = { cause: 'expired', reason: 'was not signed in time' };
 
 type SigningJob = Job & { readonly state: Extract<State, { is: 'signing' }> };
@@ -151,7 +146,7 @@ export class Signer {
     const due = isBusy() ? [] : this.#due(jobs);
     if (jobs.length === 0 || !this.#needsNode(jobs, due, isPollDue)) return;
     const node = await this.#askNode(jobs);
-    const doubt = unexplainedNoncesOf(this.#parts).check(this.#account, this.#pending!);
+    const doubt = await unexplainedNoncesOf(this.#parts).check(this.#account, this.#pending!);
     // After a loss, the next round holds all payments, and gives them their reason.
     if (doubt === 'lost') return this.#jobs.wake(jobs[0]!);
     if (doubt !== undefined) {
@@ -219,18 +214,13 @@ export class Signer {
   /** Returns the jobs that may be signed, in the order of their turns. */
   #due(jobs: readonly Job[]): Job[] {
     const unsigned = jobs.filter(({ state, isClear }) => state.is === 'unsigned' && isClear);
-    const due = groupsOf(
-      unsigned,
-      ({ state, calls }) => `${grantOf(state)!.asked?.request} ${calls}`,
-    ).flatMap((alike) => {
+    const due = groupsOf(unsigned, ({ state }) => requestOf(state) ?? '').flatMap((alike) => {
       const [first] = alike as [Job];
       const { asked } = grantOf(first.state)!;
-      const isApproved = !asked || (this.#requests.isApproved(first) && !absenceOf(this.#parts, asked));
-      const isDue = isApproved && (first.order.asked || !this.#requests.waitsForCall(first));
-      if (!isDue)
-        for (const job of alike)
-          [job.obstacle, job.behind] = [isApproved ? REST_OF_FILE : undefined, undefined];
-      return isDue ? alike.filter((job) => asked || this.#isInTime(job)) : [];
+      if (asked === undefined) return alike.filter((job) => this.#isInTime(job));
+      if (this.#requests.isApproved(first) && !absenceOf(this.#parts, asked)) return alike;
+      for (const job of alike) [job.obstacle, job.behind] = [undefined, undefined];
+      return [];
     });
     for (const job of due) if (!this.#served.has(job)) this.#served.set(job, this.#turns);
     return due.sort((a, b) => this.#served.get(a)! - this.#served.get(b)!);

@@ -60,7 +60,7 @@ export class StatementRecords {
       for (const payment of page.payments) {
         const { id, hash, note, to, payee } = payment;
         if (payment.chain !== chain || hash === undefined) continue;
-        const transaction = isForeign(payment) ? undefined : settledOf(payment, this.#orderOf(id));
+        const transaction = isForeign(payment) ? undefined : settledOf(payment, this.#orderOf(payment));
         if (transaction === undefined) hashes.add(hash);
         else settled.push(transaction);
         if (!isForeign(payment)) this.#byHash.set(hash, { payment: id, note, to: to.toLowerCase(), payee });
@@ -107,10 +107,12 @@ export class StatementRecords {
     return (movement) => byHash.get(movement.hash ?? '') ?? signedFor(movement);
   }
 
-  #orderOf(id: string): Order | undefined {
+  /** A payment from before version 0.8 has no batch in its name. */
+  #orderOf({ key, path = '', id, batch }: Payment): Order | undefined {
     const { indexes, claims } = this.parts;
-    const name = nameOf({ key: this.account.key, path: this.account.path, id });
-    return (indexes.archive.get(name) ?? claims.store.get(name))?.order;
+    const find = (name: string): Order | undefined =>
+      (indexes.archive.get(name) ?? claims.store.get(name))?.order;
+    return find(nameOf({ key, path, id, batch })) ?? find(nameOf({ key, path, id }));
   }
 
   async *#history(filter: ValidatedHistoryFilter): AsyncGenerator<StoredHistoryEntry> {

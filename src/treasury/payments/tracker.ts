@@ -12,15 +12,18 @@ import {
   boundOf,
   type Claim,
   chosenOf,
+  hasLost,
   type KeyAccount,
   nameOf,
   type Order,
+  type PaymentRef,
 } from '../../signer/daemon/extension/claim.js';
 import { type FileProgress, hasEnded, type Payment } from '../../signer/public-types/payment.js';
 import { recordable } from '../../signer/storage/audit/fields.js';
 import { paymentRecord } from '../../signer/storage/audit/payment-record.js';
 import {
   accountOf,
+  isOfRow,
   isPending,
   isWatched,
   type TrackedTransaction,
@@ -60,8 +63,14 @@ export type EndListener = (
   file: FileProgress | undefined,
 ) => void;
 
-export const nameOfHead = ({ key, path = '', paymentId }: TransactionHead): string =>
-  nameOf({ key, path, id: paymentId! });
+const rowOfHead = ({ key, path = '', paymentId, batch }: TransactionHead): PaymentRef => ({
+  key,
+  path,
+  id: paymentId!,
+  batch,
+});
+
+export const nameOfHead = (head: TransactionHead): string => nameOf(rowOfHead(head));
 
 export class Tracker {
   readonly listeners: EndListener[] = [];
@@ -144,7 +153,7 @@ export class Tracker {
    */
   async send(claim: Claim, owner: string, isOwn = false, predecessors?: string[]): Promise<void> {
     const { claims, transactions } = this.#parts;
-    const { id: paymentId, chain, from, key, path } = claim.order;
+    const { id: paymentId, batch, chain, from, key, path } = claim.order;
     const { nonce, transaction, request, stops } = boundOf(claim)!;
     const tracked = trackedOf(this.#parts, claim.order, nonce)?.head;
     const isKnown = isOwn || tracked?.hash === (await transactionHash(transaction));
@@ -160,6 +169,7 @@ export class Tracker {
         nonce: String(nonce),
         request,
         paymentId,
+        batch,
         predecessors,
       },
       transaction,
@@ -207,8 +217,7 @@ export class Tracker {
     const { head, arrived } = tracked;
     const { claims, service } = this.#parts;
     const isNew = service.context.clock.millis() < arrived + NEW_MILLIS;
-    const payment = { key: head.key, path: head.path ?? '', id: head.paymentId! };
-    const { missing = [] } = isNew ? {} : await claims.read([payment]);
+    const { missing = [] } = isNew ? {} : await claims.read([rowOfHead(head)]);
     const claim = claims.store.get(nameOfHead(head));
     this.#stopInOutbox(claim);
     if (missing.length > 0) return waitsForText(missing);
@@ -224,7 +233,7 @@ export class Tracker {
     if (!binding?.stops) return;
     const store = transactionsOf(this.#parts.service.context);
     for (const each of store.withNonce(accountOf(claim!.order), BigInt(binding.nonce)))
-      if (each.head.paymentId === claim!.order.id && isPending(each) && !each.head.stopped) store.stop(each);
+      if (isOfRow(each.head, claim!.order) && isPending(each) && !each.head.stopped) store.stop(each);
   }
 
   /** The outbox stops the transactions of a removed client. The other holders must not send them either. */
@@ -265,7 +274,7 @@ export class Tracker {
     const progress = claims.store.progressOf(name);
     const { owner, mined, reported, isRecorded, announced = [] } = progress ?? {};
     const binding = chosenOf(claim);
-    if (binding === undefined) return;
+    if (binding === undefined || hasLost(claim)) return;
     const state = 'closed' in binding ? closedOutcomeOf(binding).state : (mined?.state ?? 'sent');
     if (owner === undefined ? isRecorded || (boundOf(claim) && !mined?.final) : reported === state) return;
     const payment = await describePayment(this.#parts, {
@@ -296,7 +305,7 @@ export class Tracker {
     if (mined?.state === 'paid') this.#parts.indexes.ledger.add(name, claim!.order, true);
     if (isOver && mined !== undefined)
       for (const each of store.withNonce(accountOf(claim!.order), BigInt(boundOf(claim)!.nonce))) {
-        if (each.head.paymentId !== claim!.order.id || !isWatched(each)) continue;
+        if (!isOfRow(each.head, claim!.order) || !isWatched(each)) continue;
         const replacedBy = each.head.hash === mined.hash ? undefined : mined.hash;
         store.advance(each, replacedBy ? 'replaced' : 'mined', {
           block: mined.block,

@@ -12,12 +12,6 @@ import { type ChainAccount, type PaymentParts, waitForHolders } from './parts.js
 /** The count for an account that was used before this party knew it. Any of its nonces may be foreign. */
 const ANY_COUNT = Number.MAX_SAFE_INTEGER;
 
-/** An account's first transaction count since the start, and the monotonic time at which it was read. */
-interface Reading {
-  readonly count: number;
-  readonly since: number;
-}
-
 /**
  * Judges an account that is older than this party's records. Returns whether known payments have its first
  * nonces, none follows the first unexplained one, and the last is from after `since`. Otherwise that nonce may
@@ -38,7 +32,8 @@ class UnexplainedNonces {
   readonly #parts: PaymentParts;
   /** By account: a transaction count that has been checked, or that the operator has confirmed. */
   readonly #explained;
-  readonly #readings = new Map<string, Reading | 'checked'>();
+  /** By account: the first count that the node has given since the start. */
+  readonly #readings = new Map<string, number | 'checked'>();
 
   constructor(parts: PaymentParts) {
     this.#parts = parts;
@@ -49,35 +44,30 @@ class UnexplainedNonces {
    * Takes the account's transaction count with the unmined ones. Returns what the check waits for, or `lost`
    * if it has just recorded a loss of ids.
    */
-  check(account: ChainAccount, pending: number): Explanation | 'lost' | undefined {
+  async check(account: ChainAccount, pending: number): Promise<Explanation | 'lost' | undefined> {
     const { claims, service } = this.#parts;
-    const { clock, keyUses } = service.context;
+    const { keyUses } = service.context;
     const name = nonceNameOf(account, '');
-    const reading = this.#readings.getOrInsertComputed(name, () => ({
-      count: pending,
-      since: clock.millis(),
-    }));
-    if (reading === 'checked') return undefined;
-    const { count, since } = reading;
+    const count = this.#readings.getOrInsert(name, pending);
+    if (count === 'checked') return undefined;
     const paymentAt = (nonce: number): Order | undefined => {
       const claim = claims.holderOf(account, nonce);
       return boundOf(claim)?.nonce === nonce ? claim!.order : undefined;
     };
     const known = this.#explainedOf(account);
-    const hasGap = count > (known ?? 0) && !paymentAt(count - 1);
-    const isLost =
-      hasGap &&
+    const hasGap = (): boolean => count > (known ?? 0) && !paymentAt(count - 1);
+    const seemsLost = (): boolean =>
+      hasGap() &&
       !keyUses.isNew(account.key) &&
       !keyUses.isPlain(account.key, account.path) &&
       (known !== undefined || beganWithPayments(paymentAt, count, keyUses.since));
-    if (isLost) {
-      // Claims that are copied after the count was read include every payment that it counts.
-      const missing = claims.copies.uncopied(account.key, since);
-      if (missing.length > 0) return waitForHolders(missing);
-      claims.copies.noteLoss(account.key);
-    }
+    // Claims that are copied after the count was read include every payment that it counts.
+    const missing = seemsLost() ? await claims.copies.catchUp(account.key) : [];
+    if (missing.length > 0) return waitForHolders(missing);
+    const isLost = seemsLost();
+    if (isLost) claims.copies.noteLoss(account.key);
     if (count > (known ?? 0))
-      this.#explained.put(name, hasGap && !isLost && known === undefined ? ANY_COUNT : count);
+      this.#explained.put(name, hasGap() && !isLost && known === undefined ? ANY_COUNT : count);
     this.#readings.set(name, 'checked');
     return isLost ? 'lost' : undefined;
   }

@@ -7,22 +7,23 @@ import { quotedText, terminalSafe } from '../../../core/untrusted.js';
 import { decimal, MAX_DECIMALS, roundedUp, unitsOf } from '../../../policy/content/amount.js';
 import { evmChainNamed } from '../../../policy/content/ethereum/assets.js';
 import { duplicateText, quotedId } from '../../../signer/api/payment-error.js';
-import { MAX_PAYMENT_FILE_BYTES, MAX_PAYMENTS, orderSchema } from '../../../signer/api/payment-schemas.js';
+import {
+  MAX_PAYMENT_FILE_BYTES,
+  MAX_PAYMENTS,
+  type OrderParams,
+  orderSchema,
+} from '../../../signer/api/payment-schemas.js';
 import { hasEnded, type Payment } from '../../../signer/public-types/payment.js';
 import { displayPath, READ_HINT, readBytes } from '../../../signer/storage/files/files.js';
 import { tallyOf, totalsOf } from '../../../treasury/ledger/totals.js';
 import {
-  type AccountCommands,
   checkFile,
-  checkNotPaidElsewhere,
   checkVerdicts,
   type DryRun,
   fileNameOf,
   isDenied,
-  moveToRetries,
   problemOf,
   type Refusal,
-  type Retry,
 } from '../../../treasury/payment-file/checks.js';
 import type { RowProblem } from '../../../treasury/payment-file/reader.js';
 import { warn } from '../backup-warnings.js';
@@ -46,16 +47,16 @@ export interface PayOptions extends AccountOptions {
   readonly file?: string;
   readonly dryRun?: boolean;
   readonly sender?: string;
-  readonly retry?: boolean;
+  readonly retry?: true;
+  readonly replace?: true;
 }
 
-const commandsOf = (run: PaymentRun, { sender }: PayOptions): AccountCommands => ({
-  dryRun: (payments) => run.ask('pay-dry-run', { payments, sender }),
-  payment: (id) => run.ask('payment', { id }),
-  signal: run.signal,
-});
-
-const retryLines = (retries: readonly Retry[]): string[] => retries.map(([, , text]) => text);
+/** The dry run also finds the batches that `--retry` and `--replace` mean. */
+const dryRunOf = (
+  run: PaymentRun,
+  { sender, retry, replace }: PayOptions,
+  payments: OrderParams[],
+): Promise<DryRun> => run.ask('pay-dry-run', { payments, sender, retry, replace });
 
 const chainOf = async (run: PaymentRun, { chain }: PayOptions): Promise<number | undefined> =>
   chain === undefined ? undefined : evmChainNamed(chain, isChainName(chain) ? await run.chains() : {});
@@ -72,15 +73,11 @@ export const payOne = (
     const orders = [
       parseFlags(orderSchema, { id, amount, asset, to, chain, note: note || undefined, maxFee, tip }),
     ];
-    const commands = commandsOf(run, options);
-    if (options.retry) {
-      const retries = await moveToRetries(commands, orders, 'all');
-      checkNotPaidElsewhere(await commands.dryRun(orders));
-      run.say(retryLines(retries));
-    }
-    if (options.dryRun) return showDryRun(run, await commands.dryRun(orders));
+    if (options.dryRun) return showDryRun(run, await dryRunOf(run, options, orders));
+    const { retry, replace } = (options.retry ?? options.replace) ? await dryRunOf(run, options, orders) : {};
+    const call = { payments: orders, retry, replace };
     const began = Date.now();
-    let payments = await run.submit({ payments: orders });
+    let payments = await run.submit(call);
     const payment = payments[0]!;
     const earlier = `Already submitted at ${payment.party}, ${payment.since}: it is not paid twice`;
     run.say([`Payment of ${contentOf(payment)}`, ...(Date.parse(payment.since) < began ? [earlier] : [])]);
@@ -89,7 +86,7 @@ export const payOne = (
     const show = (each: Payment): void =>
       run.showState(each.state === 'failed' && !options.json ? { ...each, reason: undefined } : each);
     show(payment);
-    if (!options.detach) payments = await run.follow(payments, { payments: orders }, show);
+    if (!options.detach) payments = await run.follow(payments, call, show);
     else if (!hasEnded(payment.state)) run.say([followHint(run, ` --id ${shellWord(payment.id)} --wait`)]);
     run.checkPaid(payments);
   });
@@ -102,7 +99,7 @@ function warnOfDuplicates(payments: readonly Pick<Payment, 'id' | 'duplicateOf'>
   const own = new Set(payments.map(({ id }) => id));
   const marked = payments.flatMap(({ id, duplicateOf: other }) => (other ? { id, other } : []));
   const groups = groupBy(marked, ({ id, other }) =>
-    other.same === 'content' && !own.has(other.id) ? `day ${other.since.slice(0, 10)}` : `row ${id}`,
+    !own.has(other.id) ? `day ${other.since.slice(0, 10)}` : `row ${id}`,
   );
   for (const group of groups.values()) {
     const texts = group.map(({ id, other }) => duplicateText(id, other));
@@ -133,16 +130,20 @@ export const payFile = (path: string, options: PayOptions, context: CommandConte
     if (file.encodingWarning !== undefined) warn(file.encodingWarning);
     if (file.ignored.length > 0)
       run.say([`Ignored columns: ${file.ignored.map((title) => quotedText(title, 40)).join(', ')}`]);
-    const checked = await checkFile(commandsOf(run, options), file, options.retry);
+    const checked = await checkFile((payments) => dryRunOf(run, options, payments), file);
     if ('problems' in checked) throw wrongRows(run, name, checked.problems, checked.refusal);
-    const { dryRun, retries } = checked;
-    run.say(retryLines(retries));
+    const { dryRun } = checked;
     if (options.dryRun) return showDryRun(run, dryRun);
     checkVerdicts(dryRun);
     run.say(planLines(dryRun));
     warnOfDuplicates(dryRun.requests.flatMap(({ payments }) => payments));
 
-    const call = { payments: orders, file: fileNameOf(basename(path)) };
+    const call = {
+      payments: orders,
+      file: fileNameOf(basename(path)),
+      retry: dryRun.retry,
+      replace: dryRun.replace,
+    };
     let payments = await run.submit(call).catch((error: unknown) => {
       const problem = problemOf(error, file.rows);
       throw problem === undefined ? error : wrongRows(run, name, [problem], error as MpcError);

@@ -67,7 +67,11 @@ export function payCommand(context: CommandContext): Command {
     )
     .option('--note <text>', 'comment shown to approvers, at most 500 characters', once);
   withAccount(withFees(command))
-    .option('--retry', 'if a payment has failed, submit it as ID#2, then as ID#3, and so on; safe to repeat')
+    .option('--retry', 'try failed payments again, under the same ids')
+    .option(
+      '--replace',
+      'withdraw the waiting batch that has some of these ids, and submit these in its place',
+    )
     .option(
       '--dry-run',
       'show the transaction, its fee, the rule that would decide and the budgets that it would use, and send nothing',

@@ -3,7 +3,15 @@
 import { toHex } from '../../../core/bytes.js';
 import type { DecodedItem } from '../../party/operation.js';
 import type { KnownClaims } from '../extension/claim.js';
-import { bindsOrder, boundOf, type Claim, nameOf, type Order } from '../extension/claim.js';
+import {
+  boundOf,
+  type Claim,
+  hasLost,
+  nameOf,
+  type Order,
+  rowOfMessage,
+  wasAsked,
+} from '../extension/claim.js';
 
 export interface KnownBinding {
   readonly isClosed: boolean;
@@ -20,22 +28,17 @@ export interface KnownBinding {
 const mayPay = (hex: string, { to, units }: Order): boolean =>
   hex.includes(to.slice(2)) && hex.includes(BigInt(units).toString(16));
 
-/** People can also approve a payment whose plan has not foreseen that, and so has not set `asked`. */
-export const wasAsked = (claim: Claim | undefined): boolean =>
-  (claim?.order.asked ?? boundOf(claim)?.approvers) !== undefined;
-
 /** Returns what the holders have stored about the payment that a message names. */
 export function bindingOf(claims: KnownClaims, key: string, item: DecodedItem): KnownBinding {
-  const { path, payment, message } = item;
-  const claim = claims.get(nameOf({ key, path: path.join('/'), id: payment!.id }));
+  const row = rowOfMessage(key, item);
+  const claim = claims.get(nameOf(row));
   const binding = claim?.isChosen ? boundOf(claim) : undefined;
-  // An order that has lost the race for its id leaves the id to any other order.
-  const isOfOtherOrder = claim !== undefined && !bindsOrder(claim) && !mayPay(toHex(message), claim.order);
   return {
     isClosed: claim?.isChosen === true && !binding,
     nonce: binding?.nonce,
     isStopped: binding !== undefined && (!!binding.stops || !mayPay(binding.transaction, claim!.order)),
-    isAsked: wasAsked(claim) && !isOfOtherOrder,
+    // The requester chooses the batch, so it must not escape the approvers with another one.
+    isAsked: wasAsked(claim) || claims.withId(row).some((each) => wasAsked(each) && !hasLost(each)),
   };
 }
 

@@ -22,9 +22,9 @@ import { refused } from '../../party/request-fields.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
-import { boundOf, type Claim, type KnownClaims, originOf } from '../extension/claim.js';
+import { boundOf, type Claim, type KnownClaims, originOf, wasAsked } from '../extension/claim.js';
 import { type ApprovalRequest, type Decision, rejectionDecision } from './approval-request.js';
-import { bindingOf, type KnownBinding, replacedClaims, wasAsked } from './known-bindings.js';
+import { bindingOf, type KnownBinding, replacedClaims } from './known-bindings.js';
 import { type Refusal, reasonOf } from './refusal.js';
 
 /** A row is kept for longer than any request stays open, and than a stuck transaction stays in a node. */
@@ -34,6 +34,8 @@ export const storedRowSchema = z.strictObject({
   /** The chain, the account and the nonce, as in `DecodedMessage.consumes`. */
   consumes: z.string(),
   content: z.string(),
+  /** With another batch, a replacement would escape what the row's claim says, such as a stop. */
+  batch: z.string().optional(),
   /** The most that its transactions may pay in fees, in wei. Missing if nobody has approved that here. */
   ceiling: z.string().optional(),
   signers: z.array(z.string()),
@@ -211,7 +213,7 @@ export class PaymentRows {
       const of = basis.is === 'rows' ? basis.of : undefined;
       const judged = of && this.#context.wasJudged(of.id) ? of : undefined;
       for (const { payment, consumes } of request.messages) {
-        const { id, terms } = payment!;
+        const { id, batch, terms } = payment!;
         const key = rowKeyOf((of ?? request).id, id);
         if (rows.has(key)) throw refused(`the session has the payment ${quoted(id, 128)} twice`);
         const ceiling = judged && rowsById(judged.messages).get(id)!.payment!.terms!.fee;
@@ -220,6 +222,7 @@ export class PaymentRows {
           of: of?.id,
           consumes: consumes![0]!,
           content: terms!.content!,
+          batch,
           ceiling,
           isByPeople: needsOperator && judged !== undefined,
           signers: [...request.quorum!],
@@ -251,7 +254,8 @@ export class PaymentRows {
       const row = rowsById(of.messages).get(payment!.id);
       const { content, fee } = payment!.terms!;
       const what = `the payment ${quoted(payment!.id, 128)}`;
-      if (row === undefined || row.payment!.terms!.content !== content || row.path.join() !== path.join())
+      const isSame = row?.payment?.terms?.content === content && row?.payment?.batch === payment!.batch;
+      if (row === undefined || !isSame || row.path.join() !== path.join())
         return refusing(`${what} is not a row of its payment request`);
       if (BigInt(fee) > BigInt(row.payment!.terms!.fee)) return refusing(`${what} exceeds its fee ceiling`);
       const stored = this.#rows.get(rowKeyOf(id, payment!.id));
@@ -299,6 +303,7 @@ export class PaymentRows {
     const row = this.#rowOf(message);
     const terms = message.payment?.terms;
     if (row === undefined || terms === undefined || row.consumes !== message.consumes![0]) return undefined;
+    if (row.batch !== message.payment!.batch) return undefined;
     const { isClosed, nonce = terms.nonce, isStopped } = this.#bindingOf(request, message);
     const isSpeedUp = terms.content === row.content && message.signedFee !== undefined && !isStopped;
     if (isClosed || nonce !== terms.nonce || !(cancels(message) || isSpeedUp)) return undefined;

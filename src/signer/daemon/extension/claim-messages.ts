@@ -48,6 +48,8 @@ const voteSchema = z.strictObject({
   claim: copySchema.optional(),
   /** The claim of another payment that has the nonce. */
   rival: claimSchema.optional(),
+  /** With a promise: the claim of another batch that keeps the row from its id or its invoice. */
+  overlap: copySchema.optional(),
   /** Whether the sender is working on the payment. */
   isLeading: z.boolean(),
   /** In the answer to `read`: set if the sender is connected to the leader of its claim. */

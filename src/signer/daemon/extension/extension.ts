@@ -23,7 +23,7 @@ export interface Extension {
 /** Agrees with the other holders of a key on what each payment id stands for. */
 export interface ClaimKeeper extends Disposable {
   /** The gate checks a payment's transaction against these. */
-  readonly store: KnownClaims;
+  readonly known: KnownClaims;
   readonly handlers: {
     readonly [S in ClaimSubject]: (from: PartyName, body: ClaimMessage<S>) => void | Promise<void>;
   };

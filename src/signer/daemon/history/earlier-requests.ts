@@ -21,6 +21,7 @@ const BLOCKS_AT_ONCE = 32;
 
 interface Tag {
   readonly id: string;
+  readonly batch?: string | undefined;
   readonly replaces?: unknown;
   readonly request?: unknown;
   readonly terms?: { readonly content?: string | undefined } | undefined;
@@ -39,7 +40,7 @@ export const asksToPay = (tag: Tag | undefined): tag is Tag =>
 
 export const paymentsOf = ({ key = '', items, payments = [] }: LoggedPayments): PaymentRef[] =>
   payments.flatMap((tag, at) =>
-    asksToPay(tag) ? { key, path: items?.[at]?.split(' ')[3] ?? '', id: tag.id } : [],
+    asksToPay(tag) ? { key, path: items?.[at]?.split(' ')[3] ?? '', id: tag.id, batch: tag.batch } : [],
   );
 
 const textOf = ({ key, path, id }: PaymentRef): string => nameOfPayment(key, path, id);

@@ -42,7 +42,7 @@ export const decidedRequests = (
     const payments = (content?.operation === 'sign' ? content.items : []).flatMap(({ payment, path }) =>
       payment === undefined || payment.replaces !== undefined
         ? []
-        : { key: facts!.key!, path: path.join('/'), id: payment.id },
+        : { key: facts!.key!, path: path.join('/'), id: payment.id, batch: payment.batch },
     );
     if (payments.length > 0) extension.claims.rejected(payments, from!, rejectionReason(rejection));
     participant.dormant.fail(id, new MpcError('REJECTED', rejectionReason(rejection)), 'rejected');

@@ -66,7 +66,7 @@ export async function checkTerms(message: Uint8Array, from: string, terms: Payme
 /** `isSpeedUp` says that `read` differs from `replaced` only in its fees. */
 export function asPayment(
   read: DecodedMessage,
-  { id, by, note, request, terms, isAutomatic }: PaymentTag,
+  { id, batch, by, note, request, terms, isAutomatic }: PaymentTag,
   replaced: ReplacedTransaction | undefined,
   isSpeedUp: boolean,
   context: DecoderContext,
@@ -103,6 +103,7 @@ export function asPayment(
     ],
     payment: {
       id,
+      batch,
       by,
       note: note || undefined,
       payee: listed?.name && listingText(listed),

@@ -49,6 +49,7 @@ export const id = z.string().regex(/^(?:[0-9a-f]{2}){4,32}$/, 'not an id');
 export const key = hex(16);
 export const epoch = z.int().min(0).max(0xffffffff);
 export const digest = hex(32);
+export const batchNumber = hex(16);
 /** A DER or Schnorr signature, in hex. Only the parties that receive the finished signature record it. */
 export const signature = z.string().regex(/^(?:sha256:)?(?:[0-9a-f]{2}){8,72}$/, 'not a signature');
 
@@ -184,6 +185,7 @@ export const otherSendersField = z.array(senderField).min(1).max(MAX_OTHER_SENDE
  */
 const paymentTag = z.strictObject({
   id: callersId,
+  batch: batchNumber.optional(),
   by: callersId.optional(),
   alsoBy: otherSendersField.optional(),
   noteHash: digest.optional(),

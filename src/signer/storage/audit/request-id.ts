@@ -59,9 +59,9 @@ export function signingDetailsOf(
 ): string | undefined {
   if (predecessors === undefined && payments === undefined && paymentRequest === undefined) return undefined;
   const lines = (payments ?? []).map((tag) => {
-    const { id, by = '', noteHash = '', replaces = '', request, terms, isAutomatic, alsoBy } = tag;
+    const { id, by = '', noteHash = '', replaces = '', request, terms, isAutomatic, alsoBy, batch } = tag;
     const more = predatesPaymentRequests(tag) ? [] : [request, terms?.content, terms?.fee, terms?.nonce];
-    const marks = [...(isAutomatic ? [true] : []), ...(alsoBy ? [alsoBy] : [])];
+    const marks = [...(isAutomatic ? [true] : []), ...(alsoBy ? [alsoBy] : []), ...(batch ? [batch] : [])];
     return JSON.stringify([id, by, noteHash, replaces, ...more, ...marks]);
   });
   if (paymentRequest) lines.push(JSON.stringify([paymentRequest.folders, paymentRequest.without]));

@@ -1,34 +1,21 @@
 /** Serves the Send form: the payees to choose from, and the review, which finds the id of the payment. */
 
 import { z } from 'zod';
-import { MpcError } from '../../../../core/errors.js';
 import { memoized } from '../../../../core/memoized.js';
 import { listingsAt } from '../../../../policy/authoring/holds.js';
 import { payeeLists } from '../../../../policy/authoring/lookups.js';
 import { decimal, MAX_DECIMALS, roundedUp, unitsOf } from '../../../../policy/content/amount.js';
 import { listingText } from '../../../../policy/content/names.js';
 import type { ApprovalPolicy } from '../../../../policy/policy.js';
-import { duplicateText, quotedId } from '../../../../signer/api/payment-error.js';
+import { duplicateText } from '../../../../signer/api/payment-error.js';
 import type { PaymentResult } from '../../../../signer/api/payment-schemas.js';
 import type { PublicContext } from '../../../../signer/daemon/context.js';
 import type { Payment } from '../../../../signer/public-types/payment.js';
 import type { ConsoleCall } from '../../../../signer/service/approvers/call.js';
 import { senderOf } from '../../../../signer/service/approvers/sender.js';
 import { parse } from '../../../../signer/service/parse.js';
-import { invoiceIdOf, invoicePrefixOf } from '../../../../treasury/ids/invoice-ids.js';
-import {
-  type Attempts,
-  attemptsOf,
-  findPayment,
-  firstAttemptOf,
-} from '../../../../treasury/ids/payment-attempts.js';
-import {
-  formerAddressesOf,
-  formerInvoicePrefixesOf,
-  formerNameOf,
-  idsOfInvoice,
-} from '../../../../treasury/ledger/payee-past.js';
-import { checkInvoicesUnpaid, checkNotPaidElsewhere } from '../../../../treasury/payment-file/checks.js';
+import { invoiceIdOf } from '../../../../treasury/ids/invoices.js';
+import { formerAddressesOf, formerNameOf } from '../../../../treasury/ledger/payee-past.js';
 import { payeesIn } from '../../../../treasury/payments/orders.js';
 import { BY_NAME } from './keys.js';
 import { orderSchema } from './sending.js';
@@ -90,76 +77,16 @@ function payeeOf(context: PublicContext, to: string): { readonly address: string
   return { address, name: policy?.names.get(address)?.name ?? formerNameOf(context, address) ?? address };
 }
 
-/** Returns the id with which a payment goes on. Throws `USAGE` unless all its attempts have failed. */
-function retryOf({ latest, retryId }: Attempts): { readonly id: string; readonly failed: Payment } {
-  if (latest.state === 'failed') return { id: retryId(), failed: latest };
-  const { id, state, amount, asset, since } = latest;
-  throw new MpcError(
-    'USAGE',
-    `this payment was already submitted on ${since.slice(0, 10)} as ${quotedId(id)}, for ${amount} ${asset}, and its state is “${state}”`,
-    { hint: 'only to pay more, such as an instalment, send it with another invoice number' },
-  );
-}
-
-async function idFor(
-  { service, user }: ConsoleCall,
-  { key, to, id, invoice, retry }: z.output<typeof reviewSchema>,
-): Promise<{ readonly id: string; readonly failed?: Payment }> {
-  const ask = (id: string) => service.run('payment', { key, id }, user);
-  const attemptsAt = async (first: string): Promise<Attempts | undefined> => {
-    const payment = await findPayment(ask, first);
-    return payment && (await attemptsOf(payment, ask));
-  };
-  const { name, address } = payeeOf(service.context, to);
-  const addresses = [address, ...formerAddressesOf(service.context, address)];
-  /** Any of the `others` that has gone to this payee is the same invoice as `first`. */
-  const nextFor = async (first: string, others: readonly string[] = []): ReturnType<typeof idFor> => {
-    const [own, ...more] = await Promise.all([...new Set([first, ...others])].map(attemptsAt));
-    const found = [own, ...more.filter((each) => each && addresses.includes(each.latest.to.toLowerCase()))];
-    // Each of them must have failed, and not only the one that goes on.
-    return found.flatMap((each) => (each ? retryOf(each) : []))[0] ?? { id: first };
-  };
-  const prefixesOf = (payee: ReturnType<typeof payeeOf>): string[] => [
-    invoicePrefixOf(payee.name),
-    ...formerInvoicePrefixesOf(service.context, payee.address),
-  ];
-  // The invoice may have been sent before the payee got its present name.
-  const prefixes = prefixesOf({ name, address });
-  // This party may have missed a payment, so the holders are asked for each id that Send may have built.
-  const idsOf = async (suffix: string): Promise<string[]> => [
-    ...prefixes.map((each) => each + suffix),
-    ...(await idsOfInvoice(service, { id: prefixes[0] + suffix, to: address, payee: name })),
-  ];
-  if (id === undefined) {
-    const first = invoiceIdOf(name, invoice!);
-    return await nextFor(first, await idsOf(first.slice(prefixes[0]!.length)));
-  }
-  if (!retry) return { id };
-  const { payment } = await ask(id);
-  const next = retryOf(await attemptsOf(payment, ask));
-  if (next.failed.id !== id)
-    throw new MpcError('USAGE', `its retry ${quotedId(next.failed.id)} has failed too`, {
-      hint: 'tap Retry on that payment',
-    });
-  const old = prefixesOf(payeeOf(service.context, payment.to)).find((each) => id.startsWith(each));
-  if (old === undefined) return next;
-  // The invoice may have been paid under another id since. With another payee, it is that payee's invoice.
-  const first = firstAttemptOf(id) ?? id;
-  const ids = await idsOf(first.slice(old.length));
-  return await nextFor(prefixes.includes(old) ? first : ids[0]!, ids);
-}
-
 /** Says what sending would do, and under which id. Creates nothing. */
 export async function review(call: ConsoleCall): Promise<Review> {
   const { service, user } = call;
   const input = parse(reviewSchema, call.input);
   const { key, retry: _, invoice: __, ...order } = input;
   const { person } = senderOf(call, key);
-  const { id, failed } = await idFor(call, input);
-  const payments = [{ ...order, id }];
-  const result = await service.run('pay-dry-run', { key, payments }, { ...user, by: person });
-  if (failed) checkNotPaidElsewhere(result);
-  checkInvoicesUnpaid(result);
+  const id = input.id ?? invoiceIdOf(payeeOf(service.context, order.to).name, input.invoice!);
+  const payments = [{ ...order, id, invoice: input.invoice }];
+  const result = await service.run('pay-dry-run', { key, payments, retry: true }, { ...user, by: person });
+  const [failed] = result.earlier;
   const requests = result.requests.map(({ payments, verdict }) => ({
     payments: payments.map((payment) => ({
       ...payment,

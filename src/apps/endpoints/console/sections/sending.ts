@@ -17,7 +17,6 @@ import {
 } from '../../../../signer/service/approvers/nonces.js';
 import { checkConfirmation, type Sender, senderOf } from '../../../../signer/service/approvers/sender.js';
 import { parse } from '../../../../signer/service/parse.js';
-import { checkInvoicesUnpaid, checkVerdicts } from '../../../../treasury/payment-file/checks.js';
 import { checkedFile, fullKeyField as key } from './uploads.js';
 
 /** The console offers no choice of fees, and its challenge does not cover one. */
@@ -92,10 +91,6 @@ export async function perform(call: ConsoleCall): Promise<ActionResult> {
   checkConfirmation(service, sender, signed, challengeOf(service.context.self, sender, signed.nonce, action));
   const user = { ...call.user, by: sender.person };
   const pay = async (params: PaymentParams<'pay'>): Promise<Payment> => {
-    // A denial would use up the ids, and a hold or another payment may have come since the review.
-    const dryRun = await service.run('pay-dry-run', params, user);
-    checkInvoicesUnpaid(dryRun, action.kind === 'send-file');
-    checkVerdicts(dryRun);
     return (await service.run('pay', params, user)).payments[0]!;
   };
   if (action.kind === 'send-file')

@@ -25,7 +25,6 @@ import {
   checkVerdicts,
   type DryRun,
   fileNameOf,
-  type Retry,
 } from '../../../../treasury/payment-file/checks.js';
 import type { RowProblem } from '../../../../treasury/payment-file/reader.js';
 import { type PaymentRow, rowsOf } from '../../../../treasury/payments/review.js';
@@ -40,7 +39,8 @@ const uploadSchema = z.strictObject({
   name: z.string().max(255),
   content: z.string(),
   chain: orderSchema.shape.chain,
-  retry: z.boolean().optional(),
+  retry: z.literal(true).optional(),
+  replace: z.literal(true).optional(),
 });
 
 export type UploadPreview = {
@@ -58,7 +58,7 @@ export type UploadPreview = {
       readonly continued: number;
       readonly totals: readonly PaymentTotal[];
       readonly known: readonly Pick<Payment, 'id' | 'state' | 'since'>[];
-      readonly retries: readonly Retry[];
+      readonly earlier: readonly Payment[];
       readonly verdicts: readonly DryRun['requests'][number]['verdict'][];
     }
 );
@@ -71,7 +71,7 @@ const digestOf = (call: PaymentParams<'pay'>): string => toHex(hash('console fil
 /** Says what sending the file would do. Creates nothing. */
 export async function preview(call: ConsoleCall): Promise<UploadPreview> {
   const { service } = call;
-  const { key, content, chain, retry, ...given } = parse(uploadSchema, call.input);
+  const { key, content, chain, retry, replace, ...given } = parse(uploadSchema, call.input);
   const { person } = senderOf(call, key);
   const name = fileNameOf(given.name);
   const user = { ...call.user, by: person };
@@ -84,16 +84,11 @@ export async function preview(call: ConsoleCall): Promise<UploadPreview> {
     encodingWarning: file.encodingWarning,
   };
   const checked = await checkFile(
-    {
-      dryRun: (payments) => service.run('pay-dry-run', { key, payments }, user),
-      payment: (id) => service.run('payment', { key, id }, user),
-      signal: user.signal,
-    },
+    (payments) => service.run('pay-dry-run', { key, payments, retry, replace }, user),
     file,
-    retry,
   );
   if ('problems' in checked) return { ...head, problems: checked.problems, hint: checked.refusal?.hint };
-  const { dryRun, retries } = checked;
+  const { dryRun } = checked;
   checkVerdicts(dryRun);
   const planned = dryRun.requests.flatMap(({ payments }) => payments);
   const shown = new Map([...dryRun.known, ...planned].map((each) => [each.id, each]));
@@ -102,7 +97,7 @@ export async function preview(call: ConsoleCall): Promise<UploadPreview> {
     const { to, chain, asset } = shown.get(order.id)!;
     return { ...order, to, chain, asset };
   });
-  const submitted = { key, file: name, payments };
+  const submitted = { key, file: name, payments, retry: dryRun.retry, replace: dryRun.replace };
   checkedFilesOf(service).set(person, submitted);
   const skipped = dryRun.known.filter(({ state }) => state !== 'waiting');
   for (const { id } of skipped) shown.delete(id);
@@ -127,7 +122,7 @@ export async function preview(call: ConsoleCall): Promise<UploadPreview> {
     continued: transfers.length - planned.length,
     totals: totalsOf(transfers),
     known: skipped.map(({ id, state, since }) => ({ id, state, since })),
-    retries,
+    earlier: dryRun.earlier,
     verdicts: dryRun.requests.map(({ verdict }) => ({ ...verdict, messages: [] })),
   };
 }

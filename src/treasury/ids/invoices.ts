@@ -1,0 +1,86 @@
+/**
+ * An invoice is a payee and a number. This file says when two payments are for one invoice, and builds the id
+ * under which the console pays one, as in `Acme-Ltd:INV-2041`.
+ */
+import { createHash } from 'node:crypto';
+import { normalName } from '../../core/display-name.js';
+import { MpcError } from '../../core/errors.js';
+import { memoized } from '../../core/memoized.js';
+import { searchForm } from '../../core/search.js';
+import type { Order } from '../../signer/daemon/extension/claim.js';
+
+const MAX_PART = 60;
+const HASH_DIGITS = 16;
+
+/** A part has no colon. One that cannot be written without loss ends in `~` and a hash, so no two are equal. */
+function partOf(text: string, plain: RegExp): string {
+  if (plain.test(text) && text.length <= MAX_PART) return text.replaceAll(' ', '-');
+  const words = text.replace(/[\u0300-\u036f]/g, '').match(/[A-Za-z0-9]+/g) ?? [];
+  const hash = createHash('sha256').update(text).digest('hex').slice(0, HASH_DIGITS);
+  return `${words.join('-').slice(0, MAX_PART - HASH_DIGITS - 1)}~${hash}`;
+}
+
+const prefixOf = (payee: string): string => `${partOf(normalName(payee), /^[A-Za-z0-9]+( [A-Za-z0-9]+)*$/)}:`;
+
+/**
+ * Returns the id for an invoice, because two payees may use one number. `payee` is the name in the approval
+ * policy, or else the address in lower case.
+ */
+export function invoiceIdOf(payee: string, invoice: string): string {
+  const number = normalName(normalName(invoice).toUpperCase())
+    .replace(/[\u00ad\u200b-\u200f\u202a-\u202e\u2060-\u2069\ufeff]/g, '')
+    .replace(/[\u2010-\u2015\u2212]/g, '-')
+    .replace(/\s+/g, ' ')
+    .replace(/^[ #]+| $/g, '');
+  if (number === '')
+    throw new MpcError('USAGE', 'the invoice number is empty', {
+      hint: 'without an invoice, say what the payment is for, such as rent-2027-01',
+    });
+  return prefixOf(payee) + partOf(number, /^[A-Z0-9][A-Z0-9./_-]*$/);
+}
+
+/** Returns the runs of letters and of digits, without case, accents and leading zeros. */
+const wordsOf = (text: string): string[] =>
+  (
+    searchForm(text)
+      .normalize('NFD')
+      .replace(/\p{M}|\p{Cf}/gu, '')
+      .match(/\p{L}+|\p{N}+/gu) ?? []
+  ).map((word) => word.replace(/^0+(?=\d)/, ''));
+
+/** Drops the leading words that begin one of the names, in any order. The last word stays. */
+function after(words: readonly string[], names: readonly (readonly string[])[]): readonly string[] {
+  const lengths = names.map((name) => {
+    const at = words.findIndex((word, index) => word !== name[index]);
+    return Math.min(at < 0 ? words.length : at, words.length - 1);
+  });
+  const longest = Math.max(...lengths);
+  return longest > 0 ? after(words.slice(longest), names) : words;
+}
+
+/** No id ends in a space, so `Invoice #12` is no such name. */
+const OLD_RETRY = /^(.*[^ ])#([2-9]|[1-9]\d+)$/;
+
+/** Before version 0.8, the retries of `ID` were `ID#2`, `ID#3` and so on. Reads an id of that form. */
+export function asOldRetry(id: string): { readonly first: string; readonly previous: string } | undefined {
+  const [, first, number] = OLD_RETRY.exec(id) ?? [];
+  if (first === undefined) return undefined;
+  return { first, previous: number === '2' ? first : `${first}#${Number(number) - 1}` };
+}
+
+/** Returns a text for each address and spelling of an order's invoice. `id` is that of its first attempt. */
+export const invoicesOf: (order: Order, id: string) => readonly string[] = memoized(
+  ({ invoice, to, payee, former, client }: Order, id: string) => {
+    const addresses = [to, ...(former?.addresses ?? [])];
+    const payees = [payee ?? [], former?.names ?? []].flat();
+    const prefixes = invoice === undefined && id.includes(':') ? [...payees, ...addresses].map(prefixOf) : [];
+    const prefix = prefixes.find((each) => id.startsWith(each));
+    const text = invoice ?? (prefix ? id.slice(prefix.length).replace(/~[0-9a-f]{16}$/, '') : id);
+    const words = wordsOf(text);
+    const names = [...payees.map(wordsOf), ['INVOICE'], ['INV']];
+    // An operator may type an application's id with its prefix, or only the number.
+    const forms = [names, ...(client === undefined ? [] : [[...names, wordsOf(client)]])];
+    const numbers = new Set(forms.map((each) => after(words, each).join(' ') || id));
+    return addresses.flatMap((address) => Array.from(numbers, (number) => `${address} ${number}`));
+  },
+);

@@ -1,0 +1,163 @@
+/**
+ * Decides how a batch is paid: automatically, if automatic rules allow every row, and otherwise by one request,
+ * in which one rule allows the total of each asset (plan.ts).
+ */
+import { groupsOf } from '../../core/collections.js';
+import { decimal } from '../../policy/content/amount.js';
+import { AUTOMATIC_RULES, aliasesOf } from '../../policy/rules/payment-rules.js';
+import { hasLimit } from '../../policy/spending/limits.js';
+import { titled } from '../../policy/wording.js';
+import { reasonOf } from '../../signer/daemon/approvals/refusal.js';
+import { isPartOfSum, judgedSumOf } from '../../signer/daemon/extension/claim.js';
+import type { PaymentParts } from './parts.js';
+import {
+  assetKeyOf,
+  fittingRules,
+  isDenied,
+  needsApprovers,
+  type Piece,
+  Planner,
+  type PlanTerms,
+  type Row,
+  trialFor,
+  UNUSED_NONCE,
+} from './plan.js';
+import { clientOf, sentBy, submit } from './requests.js';
+import { hasPeerIn, signsUnasked } from './signers.js';
+
+/** The request of a denial signs nothing. If a change of the policy lets it pass, it ends after this time. */
+const DENIAL_MILLIS = 5_000;
+
+export const NO_PEOPLE_TEXT =
+  'it or its earlier attempt was sent for approval, so it needs approval, and no rule with approvers allows it';
+
+export interface BatchPlan<R extends Row> {
+  /** If any is denied, all are: each row that is denied by itself, or else the totals that are. */
+  readonly pieces: readonly Piece<R>[];
+  /** Whether the rows are signed without a payment request. */
+  readonly isAutomatic: boolean;
+}
+
+export interface BatchTerms extends PlanTerms {
+  /** Whether the rows get a payment request even if this party's rules need nobody. */
+  readonly mustAsk?: boolean;
+}
+
+const needsNobody = (piece: Piece<Row>): boolean => !isDenied(piece) && !needsApprovers(piece);
+
+/** Throws the errors that a signing call would get before any rule is applied. */
+export async function planBatch<R extends Row>(
+  parts: PaymentParts,
+  rows: readonly R[],
+  terms: BatchTerms,
+): Promise<BatchPlan<R>> {
+  const { key } = rows[0]!.order;
+  const planner = new Planner(parts, rows, terms);
+  const assets = groupsOf(rows, assetKeyOf);
+  const isAsked = rows.some(({ order }) => order.asked);
+  const mayBeAutomatic = !isAsked && !terms.mustAsk && signsUnasked(parts, key);
+  const byAsset = await planner.plan(assets);
+  if (byAsset.every(needsNobody) && (!isAsked || byAsset[0]!.verdict === undefined))
+    return { pieces: byAsset, isAutomatic: mayBeAutomatic };
+  if (mayBeAutomatic && rows.length > assets.length) {
+    const byRow = await planner.plan(singly(rows), { until: (piece) => !needsNobody(piece) });
+    if (byRow.every(needsNobody)) return { pieces: byRow, isAutomatic: true };
+  }
+
+  // If one row needs approvers, no automatic rule counts for the others.
+  const isForApprovers = byAsset.some(needsNobody) && !byAsset.some(isDenied);
+  const pieces = isForApprovers ? await planner.plan(assets, { isForApprovers }) : byAsset;
+  if (!pieces.some(isDenied)) return { pieces, isAutomatic: false };
+  if (byAsset.every(needsNobody) && hasPeerIn(parts, key, 'manual'))
+    return { pieces: byAsset, isAutomatic: false };
+
+  const totals = pieces.filter(isDenied);
+  const alone: Piece<R>[] = [];
+  for (const row of totals.flatMap((piece) => (piece.rows.length > 1 ? piece.rows : [])))
+    alone.push(...(await planner.plan([[row]], { isForApprovers })).filter(isDenied));
+  const denied = alone.length > 0 ? [...alone, ...totals.filter((piece) => piece.rows.length === 1)] : totals;
+  return { pieces: denied.map((piece) => ({ ...piece, lacksPeople: isForApprovers })), isAutomatic: false };
+}
+
+const singly = <R>(rows: readonly R[]): R[][] => rows.map((row) => [row]);
+
+/** Says why a piece is denied, and what to do. */
+export function denialOf({ verdict, rows, ahead, lacksPeople }: Piece<Row>): {
+  readonly reason: string;
+  readonly hint: string;
+} {
+  const { order } = rows[0]!;
+  if (verdict?.is !== 'deny' || (lacksPeople && order.asked))
+    return { reason: NO_PEOPLE_TEXT, hint: 'have a rule with approvers added for it' };
+  if (lacksPeople)
+    return {
+      reason: 'other payments of its batch need approval, and no rule with approvers allows it',
+      hint: 'submit the payments that need no approval separately',
+    };
+  const [nearest] = verdict.judgement.nearest;
+  const [failure] = nearest?.failures ?? [];
+  const why = `${reasonOf(verdict.refusal)}${ahead.length > 0 ? ', after the other payments' : ''}`;
+  if (rows.length === 1) {
+    const sum = `${decimal(judgedSumOf(order), order.decimals)} ${order.asset}`;
+    const isPart = isPartOfSum(order) && failure?.total === undefined;
+    return {
+      reason: isPart ? `${why}; a rule must allow the ${sum} that were submitted together` : why,
+      hint: 'correct the payment, or have the rules changed',
+    };
+  }
+  const fields = nearest?.failures.flatMap(({ field }) => TOTAL_FIELDS[field] ?? []) ?? [];
+  const raise =
+    fields.length > 0
+      ? `raise ${[...new Set(fields)].join(' and ')} in the rule ${titled(nearest!.rule)}`
+      : 'have the rules changed';
+  return {
+    reason: `no rule allows the ${rows.length} payments of ${order.asset} together: ${why}`,
+    hint: `submit them in several batches, or ${raise}`,
+  };
+}
+
+/** By the field that a total has failed: the field that would allow it. */
+const TOTAL_FIELDS: Readonly<Record<string, string>> = {
+  amount: '`perFile`',
+  value: '`perFile`',
+  perFile: '`perFile`',
+  fee: '`feesPerFile`',
+  feesPerFile: '`feesPerFile`',
+  feesPerDay: '`feesPerDay`',
+};
+
+/** Makes the request that the rules deny, so that the audit log has the denial. */
+export async function recordDenial(parts: PaymentParts, piece: Piece<Row>, owner: string): Promise<void> {
+  const drafts = Array.from(piece.ceilings, ([{ order, gas }, fees], at) => ({
+    order,
+    gas,
+    fees,
+    nonce: UNUSED_NONCE + at,
+    tag: sentBy(order, order.by),
+  }));
+  const request = await trialFor(parts, drafts, clientOf(parts, owner), rulesLeftOut(parts, [piece], false));
+  await submit(parts, request, owner, DENIAL_MILLIS);
+}
+
+/**
+ * Returns the rules that a payment request must leave out. A request is judged without limits, budgets and
+ * hours, so a rule that has refused all its pieces could still allow it. If the request has only some of the
+ * rows (`isPart`), a rule could also allow that smaller sum. A request for approvers also leaves out all
+ * automatic rules, including those that are added later.
+ */
+export function rulesLeftOut(
+  { service }: PaymentParts,
+  pieces: readonly Piece<Row>[],
+  isPart: boolean,
+): string[] {
+  const { isInForce, file } = service.context.policyApprovals;
+  const isLimited = isPart || pieces.some(isDenied) || pieces.some((piece) => piece.isPart);
+  const fitting = new Set(pieces.flatMap(({ verdict }) => (verdict ? fittingRules(verdict) : [])));
+  const refusing = ((isInForce && file.policy?.rules) || [])
+    .filter(
+      (rule) =>
+        rule.operation === 'sign' && !fitting.has(rule.name) && (isLimited || hasLimit(rule) || rule.hours),
+    )
+    .flatMap((rule) => aliasesOf(rule, file.policy!.rules));
+  return pieces.some(needsApprovers) ? [...refusing, AUTOMATIC_RULES] : refusing;
+}

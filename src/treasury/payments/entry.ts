@@ -1,0 +1,277 @@
+/**
+ * Turns a call into a batch, by the rules of docs/reference/payments.md#batches: it tells a repeat from a new
+ * batch, skips what is paid, and refuses what belongs to another batch. It goes by what this party knows. The
+ * holders settle races (claims/rows.ts).
+ */
+import { createHash } from 'node:crypto';
+import { groupBy } from '../../core/collections.js';
+import { MpcError } from '../../core/errors.js';
+import type { OrderParams, PaymentParams } from '../../signer/api/payment-schemas.js';
+import { isSameOrder, MAX_ATTEMPTS, MAX_SHOWN_TO, type Order } from '../../signer/daemon/extension/claim.js';
+import { unlessEmpty } from '../../signer/service/unless-empty.js';
+import { asOldRetry, invoicesOf } from '../ids/invoices.js';
+import { type Attempt, type Attempts, isLive, latestOf } from './attempts.js';
+import { orderOf, repeats } from './orders.js';
+import { type Account, idText, type PaymentParts } from './parts.js';
+import type { Payer } from './payer.js';
+import { aboutRow, conflictWith, foreignIdError, inRow, Overlap, startedError } from './refusals.js';
+
+/** Only a dry run may have `true` for `retry` or `replace`. */
+export type Call = Omit<PaymentParams<'pay-dry-run'>, 'sender'>;
+
+export interface Entry {
+  /** The row that answers for each payment of the call. */
+  readonly orders: readonly Order[];
+  /** Those that were submitted before. */
+  readonly known: readonly Attempt[];
+  /** Those that form a new batch, or complete one of which this party has only a part. */
+  readonly fresh: readonly Order[];
+  /** The failed attempts that the fresh rows retry. */
+  readonly retried: readonly Attempt[];
+  /** The waiting rows of the batch that must be withdrawn first. */
+  readonly replaced: readonly Attempt[];
+}
+
+/** A payment of the call: a known attempt, or a new order with the attempt that it follows. */
+type Row = { readonly known: Attempt } | { readonly order: Order; readonly follows: Attempt | undefined };
+
+/** The order of the rows does not count, and neither does the name of their file. */
+function numberOf(orders: readonly Order[]): string {
+  const rows = orders.map(({ key, path, id, chain, token, to, units, after }) =>
+    JSON.stringify([key, path, id, chain, token, to, units, after]),
+  );
+  return createHash('sha256').update(rows.sort().join('\n')).digest('hex').slice(0, 32);
+}
+
+/** A row that is sent meanwhile changes nothing, or the repeat of a running batch would be checked for ever. */
+const statesOf = (attempts: readonly Attempt[]): string =>
+  attempts.map((each) => `${each.name} ${isLive(each)}`).join();
+
+export class EntryCheck {
+  readonly #seen: { readonly find: () => Attempt[]; readonly found: string }[] = [];
+
+  constructor(
+    private readonly parts: PaymentParts,
+    private readonly attempts: Attempts,
+    private readonly payer: Payer,
+    private readonly account: Account,
+    private readonly call: Call,
+  ) {}
+
+  /** Throws `DISAGREEMENT` if an id or an invoice belongs to another batch. */
+  async run(): Promise<Entry> {
+    this.#seen.length = 0;
+    const { replace } = this.call;
+    if (replace !== true) return await this.#entry(replace);
+    // A call that was accepted before replaces nothing, so that the same command can be run again.
+    const entry = await this.#entry(undefined).catch((error: unknown) => {
+      if (!(error instanceof Overlap)) throw error;
+      return this.#entry(error.batch);
+    });
+    if (entry.fresh.length > 0 && entry.replaced.length + entry.retried.length === 0)
+      throw new MpcError('USAGE', 'nothing is replaced, because no waiting payment has one of these ids', {
+        hint: 'withdraw the wrong payments, and submit these as new ones',
+      });
+    return entry;
+  }
+
+  /** Whether this party has since learnt something that could change the result of {@link run}. */
+  get isOutdated(): boolean {
+    return this.#seen.some(({ find, found }) => statesOf(find()) !== found);
+  }
+
+  #look(find: () => Attempt[]): Attempt[] {
+    const attempts = find();
+    this.#seen.push({ find, found: statesOf(attempts) });
+    return attempts;
+  }
+
+  async #entry(replace: string | undefined): Promise<Entry> {
+    const { payments, file } = this.call;
+    const old = replace === undefined ? [] : this.#rowsToReplace(replace);
+    const rows: Row[] = [];
+    for (const params of payments)
+      rows.push(await aboutRow(params, payments.length, () => this.#rowOf(params, replace)));
+    const known = rows.flatMap((row) => ('known' in row ? row.known : []));
+    const added = rows.flatMap((row) => ('order' in row ? row : []));
+    const orders = added.map(({ order }) => order);
+    this.#checkDistinct(orders);
+    const continued = this.#continued(known, orders);
+    if (orders.length > 0) this.#checkNoneFailed(known, continued);
+    const replaced = orders.length === 0 ? [] : old.filter(({ state }) => state === 'waiting');
+    if (orders.length > 0 && old.some(({ state }) => state === 'left')) throw startedError(old);
+
+    const batch = continued?.batch ?? numberOf(orders);
+    const common: Partial<Order> = {
+      batch,
+      since: continued?.order.since ?? this.parts.service.context.clock.now().getTime(),
+      rows: continued?.order.rows ?? (orders.length > 1 ? orders.length : undefined),
+      replaces: replace,
+      ...(old.some(({ isAsked }) => isAsked) && { asked: true }),
+    };
+    const named =
+      continued?.order.file ??
+      (file === undefined ? undefined : { id: batch, name: file, rows: rows.length, earlier: known.length });
+    // A correction may have changed the total, so only an unchanged retry is judged by the earlier sum.
+    const isUnchanged = added.every(({ order, follows }) => !follows || isSameOrder(order, follows.order));
+    const all = rows.map((row, at): Order => {
+      if ('known' in row) return row.known.order;
+      const sum =
+        isUnchanged && replace === undefined && row.follows?.isAsked ? row.follows.order.sum : undefined;
+      return { ...row.order, ...common, sum, file: named && { ...named, row: at } };
+    });
+    return {
+      orders: all,
+      known,
+      fresh: all.filter((_, at) => 'order' in rows[at]!),
+      retried: added.flatMap(({ follows }) => (follows?.state === 'failed' ? follows : [])),
+      replaced,
+    };
+  }
+
+  #rowsToReplace(batch: string): Attempt[] {
+    const { key, path } = this.account;
+    const rows = this.#look(() => this.attempts.inBatch(batch)).filter(
+      ({ order }) => order.key === key && order.path === path && this.payer.mayName(order),
+    );
+    if (rows.length === 0)
+      throw new MpcError('USAGE', `the account has no batch ${batch} that could be replaced`, {
+        hint: 'give the `batch` of a waiting payment',
+      });
+    for (const { order } of rows) this.payer.checkMayChange(order);
+    return rows;
+  }
+
+  /** Whether the call asks to follow a waiting or failed attempt. */
+  #follows({ state, cause, batch }: Attempt, replace: string | undefined): boolean {
+    const { retry, payments } = this.call;
+    if (state !== 'failed') return state === 'waiting' && batch === replace;
+    if (cause === 'cancelled' && payments.length > 1) return false;
+    return (
+      batch === replace || [retry, this.call.replace].flat().some((each) => each === true || each === batch)
+    );
+  }
+
+  async #rowOf(params: OrderParams, replace: string | undefined): Promise<Row> {
+    const { parts, account, payer } = this;
+    const own = this.#attemptsAt(params.id);
+    const latest = latestOf(own);
+    if (latest !== undefined && !payer.mayName(latest.order)) throw foreignIdError(params);
+    const newOrder = (): Promise<Order> =>
+      orderOf(parts, account, { ...params, chain: params.chain ?? latest?.order.chain }, payer);
+    if (latest === undefined) this.#checkNoOldRetry(params.id);
+    if (latest === undefined || this.#follows(latest, replace))
+      return this.#newRow(await newOrder(), replace);
+    // If a waiting payment is repeated with a payee's name, the name is resolved again. Its address may have
+    // been corrected, and the caller must learn that the payment still has the old one.
+    const isRepeated = repeats(params, latest.order);
+    if (isRepeated && (params.to.startsWith('0x') || latest.state !== 'waiting')) return { known: latest };
+    const order = await newOrder().catch(() => (isRepeated ? latest.order : undefined));
+    if (order === undefined || !isSameOrder(order, latest.order)) throw conflictWith(latest, 'content');
+    return { known: latest };
+  }
+
+  #attemptsAt(id: string): Attempt[] {
+    const { key, path } = this.account;
+    return this.#look(() => this.attempts.withId({ path, id })).filter(
+      ({ order, state }) => order.key === key && state !== 'lost',
+    );
+  }
+
+  /** A program for version 0.7 would otherwise pay beside the id's own retry. */
+  #checkNoOldRetry(id: string): void {
+    const first = asOldRetry(id)?.first;
+    if (first === undefined || !this.#attemptsAt(first).some(({ order }) => this.payer.mayName(order)))
+      return;
+    throw new MpcError('USAGE', `the id ${idText(id)} looks like a retry of ${idText(first)}`, {
+      hint: 'a retry keeps its id, and has `retry`: see docs/operate/upgrading.md',
+    });
+  }
+
+  #newRow(order: Order, replace: string | undefined): Row {
+    const { payer } = this;
+    const isVisible = payer.filter({});
+    const refusal = (other: Attempt): MpcError =>
+      isVisible(other.order) ? conflictWith(other, 'invoice', order) : foreignIdError(order);
+    const all = this.#look(() => this.attempts.rivalsOf(order));
+    // Keys have no common majority, so only this party's knowledge keeps an invoice from a second key.
+    const elsewhere = all.find(
+      (each) => each.order.key !== order.key && isLive(each) && isVisible(each.order),
+    );
+    if (elsewhere !== undefined) throw refusal(elsewhere);
+    const rivals = all.filter((each) => each.order.key === order.key);
+    const follows = latestOf(rivals);
+    const superseded = new Set(rivals.flatMap(({ state, order }) => (state !== 'lost' && order.after) || []));
+    const blocking = [...rivals.filter((each) => isLive(each) && !superseded.has(each.name)), follows].find(
+      (each) => each !== undefined && !this.#follows(each, replace),
+    );
+    if (blocking !== undefined) throw refusal(blocking);
+    const after = rivals.map(({ name }) => name).sort();
+    if (after.length > MAX_ATTEMPTS)
+      throw new MpcError('USAGE', `the payment ${idText(order.id)} has failed ${after.length} times`, {
+        hint: 'it cannot be retried any more',
+      });
+    const clients = new Set(follows && [...(follows.order.shownTo ?? []), follows.order.client ?? []].flat());
+    clients.delete(order.client ?? '');
+    return {
+      follows,
+      order: {
+        ...order,
+        after: unlessEmpty(after),
+        retryOf: follows?.batch,
+        shownTo: unlessEmpty([...clients].slice(0, MAX_SHOWN_TO)),
+        asked: rivals.some(({ isAsked }) => isAsked) || undefined,
+      },
+    };
+  }
+
+  #checkDistinct(orders: readonly Order[]): void {
+    const seen = new Map<string, Order>();
+    for (const order of orders)
+      for (const invoice of invoicesOf(order, order.id)) {
+        const other = seen.getOrInsert(invoice, order);
+        if (other !== order)
+          throw new MpcError(
+            'USAGE',
+            `payment ${JSON.stringify(order.id)}: it is the same invoice as ${idText(other.id)} in this call`,
+            { hint: 'leave one of the two out' },
+          );
+      }
+  }
+
+  /**
+   * Throws unless the call has all the waiting rows of each batch that it touches, and no new one. Returns a
+   * row of the batch that the new orders complete, as after a crash during its first submission.
+   */
+  #continued(known: readonly Attempt[], orders: readonly Order[]): Attempt | undefined {
+    const batches = groupBy(known, ({ batch }) => batch);
+    const waiting = [...batches.values()].flatMap(
+      (rows) => rows.find(({ state }) => state === 'waiting') ?? [],
+    );
+    for (const row of waiting) {
+      const given = batches.get(row.batch)!;
+      if (numberOf([...given.map(({ order }) => order), ...orders]) === row.batch) continue;
+      const names = new Set(given.map(({ name }) => name));
+      const all = this.attempts.inBatch(row.batch);
+      const isWhole = all.length >= (row.order.rows ?? 0);
+      if (
+        orders.length > 0 ||
+        !isWhole ||
+        all.some(({ name, state }) => state === 'waiting' && !names.has(name))
+      )
+        throw inRow(row.order, this.call.payments.length, conflictWith(row, 'batch'));
+    }
+    return orders.length > 0 ? waiting[0] : undefined;
+  }
+
+  /** Only a retry or a replacement may leave out the rows that were cancelled by their own id. */
+  #checkNoneFailed(known: readonly Attempt[], continued: Attempt | undefined): void {
+    const isLeftOut = ({ cause }: Attempt): boolean =>
+      cause === 'cancelled' && (this.call.retry ?? this.call.replace) !== undefined;
+    const failed = known.find(
+      (each) => each.state === 'failed' && each.batch !== continued?.batch && !isLeftOut(each),
+    );
+    if (failed !== undefined)
+      throw inRow(failed.order, this.call.payments.length, conflictWith(failed, 'batch'));
+  }
+}

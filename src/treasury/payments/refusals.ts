@@ -1,0 +1,96 @@
+/** The errors of a call whose id or invoice belongs to another batch. Each says what to do, and none advises a new id. */
+import { MpcError } from '../../core/errors.js';
+import { legible, quotedText } from '../../core/untrusted.js';
+import type { Order } from '../../signer/daemon/extension/claim.js';
+import type { Attempt } from './attempts.js';
+import { amountOf } from './orders.js';
+import { idText } from './parts.js';
+
+const MAX_NAMED = 5;
+
+/** The call overlaps a waiting batch, which it could replace. */
+export class Overlap extends MpcError {
+  constructor(
+    readonly batch: string,
+    message: string,
+  ) {
+    super('DISAGREEMENT', message, {
+      hint: 'repeat that batch unchanged, or replace it with --replace or `replace`, which asks the approvers again',
+    });
+  }
+}
+
+export const inRow = <E extends MpcError>({ id }: Pick<Order, 'id'>, count: number, error: E): E =>
+  count === 1 ? error : Object.assign(error, { message: `payment ${JSON.stringify(id)}: ${error.message}` });
+
+/** Runs `act`. If the call has several payments, its error names the payment. */
+export async function aboutRow<T>(row: Pick<Order, 'id'>, count: number, act: () => Promise<T>): Promise<T> {
+  try {
+    return await act();
+  } catch (cause) {
+    if (!(cause instanceof MpcError) || cause.code === 'UNREACHABLE') throw cause;
+    // A node's error may be shared with other callers.
+    const { code, message, hint } = cause;
+    throw inRow(
+      row,
+      count,
+      cause instanceof Overlap || count === 1 ? cause : new MpcError(code, message, { hint }),
+    );
+  }
+}
+
+const transferText = (order: Order): string =>
+  `${amountOf(order)} ${legible(order.asset, 64)} to ${order.to} on chain ${order.chain}`;
+
+const batchText = ({ order: { file, since }, batch }: Attempt): string =>
+  `the batch ${batch} (${file === undefined ? '' : `${quotedText(file.name, 120)}, `}${new Date(since).toISOString().slice(0, 10)})`;
+
+const STATES = { left: 'is sent or paid', waiting: 'is waiting', failed: 'has failed', lost: 'has failed' };
+
+/**
+ * Refuses a row for the `other` attempt, which has its id with other content, its invoice, or the same row in
+ * another batch.
+ */
+export function conflictWith(other: Attempt, shares: 'content' | 'invoice' | 'batch', row?: Order): MpcError {
+  const { order, state, cause, batch } = other;
+  const account = row === undefined || row.from === order.from ? '' : ` from ${order.from}`;
+  const subject = {
+    content: `the id ${idText(order.id)} belongs to a payment of ${transferText(order)}, which`,
+    invoice: `it is the same invoice as ${idText(order.id)}${account}, which`,
+    batch: `the payment ${idText(order.id)}`,
+  }[shares];
+  const message = `${subject} ${STATES[state]} in ${batchText(other)}`;
+  if (state === 'waiting' && account === '') return new Overlap(batch, message);
+  const retry =
+    cause === 'cancelled'
+      ? 'it was cancelled by its id: leave it out, or retry it by itself with --retry or `retry`'
+      : 'to try it again, add --retry, or `retry` with that batch';
+  return new MpcError('DISAGREEMENT', message, {
+    hint: state === 'failed' ? retry : 'an id and an invoice are paid only once: leave this payment out',
+  });
+}
+
+/** The error for a payment that the caller may not see. It is the same whatever that payment is. */
+export const foreignIdError = ({ id }: Pick<Order, 'id'>): MpcError =>
+  new MpcError('DISAGREEMENT', `the id ${idText(id)} belongs to another caller's payment`, {
+    hint: 'ask the operator whether that is the same payment; only a client with the permission read can see it',
+  });
+
+/** The error for a row whose name a holder has with other content. */
+export const otherOrderError = (order: Order): MpcError =>
+  new MpcError('DISAGREEMENT', `the id ${idText(order.id)} belongs to a payment of ${transferText(order)}`, {
+    hint: 'look at that payment: an id is paid only once',
+  });
+
+export function startedError(rows: readonly Attempt[]): MpcError {
+  const left = rows.filter(({ state }) => state === 'left').map(({ order }) => idText(order.id));
+  const more = left.length > MAX_NAMED ? ` and ${left.length - MAX_NAMED} more` : '';
+  const named = left.length === 0 ? '' : `, with ${left.slice(0, MAX_NAMED).join(', ')}${more}`;
+  return new MpcError(
+    'DISAGREEMENT',
+    `${batchText(rows[0]!)} cannot be replaced, because it has started${named}`,
+    {
+      hint: 'withdraw it to stop its unsigned payments, and then retry those',
+    },
+  );
+}
