@@ -232,7 +232,7 @@ export class EntryCheck {
         const other = seen.getOrInsert(invoice, order);
         if (other !== order)
           throw new MpcError(
-            'USAGE',
+            'DISAGREEMENT',
             `payment ${JSON.stringify(order.id)}: it is the same invoice as ${idText(other.id)} in this call`,
             { hint: 'leave one of the two out' },
           );

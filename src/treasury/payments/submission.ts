@@ -20,7 +20,7 @@ import { type CostedOrder, type Funds, fundsFor, lackOf } from './funds.js';
 import type { Job, Jobs } from './jobs.js';
 import { type Account, nodeOf, type PaymentParts, waitsForText } from './parts.js';
 import type { Payer } from './payer.js';
-import { isDenied, type Row } from './plan.js';
+import { isDenied, type Piece, type Row } from './plan.js';
 import { aboutRow, inRow } from './refusals.js';
 
 /** How many estimates of one call the node gets at a time. */
@@ -81,34 +81,34 @@ export class Submission {
     const isPlain = !isDryRun && payments.length === 1 && (retry ?? replace) === undefined;
     let isCurrent = isUnsure || !isPlain;
     if (isCurrent) await this.#catchUp();
+    /** Resolves to whether the holders' claims call for another check. */
+    const hasNews = async (refusal?: MpcError): Promise<boolean> => {
+      if (isCurrent) return this.#entry.isOutdated;
+      isCurrent = true;
+      await this.#catchUp(refusal);
+      return this.#entry.isOutdated;
+    };
     for (;;) {
       let checked: Checked;
       try {
         checked = await this.#planned(await this.#entry.run(), isPlain);
+        const denied = isDryRun ? undefined : checked.plan?.pieces.find(isDenied);
+        const refusal = denied && this.#refusalOf(denied);
+        if ((refusal || checked.known[0]?.state === 'failed') && (await hasNews(refusal))) continue;
         if (this.#entry.isOutdated) continue;
         this.#checkFunds(checked);
+        if (denied) await recordDenial(this.#with.parts, denied, this.#payer.owner);
+        if (refusal) throw refusal;
       } catch (cause) {
         const error = asMpcError(cause);
-        if (error.code === 'BUG' || (isCurrent && !this.#entry.isOutdated)) throw cause;
-        if (!isCurrent) await this.#catchUp(error);
-        isCurrent = true;
+        if (error.code === 'BUG' || !(await hasNews(error))) throw cause;
         continue;
       }
-      const denied = isDryRun ? undefined : checked.plan?.pieces.find(isDenied);
-      const refusal = denied && this.#refusalOf(checked.plan!);
-      if (!isCurrent && (refusal !== undefined || checked.known[0]?.state === 'failed')) {
-        await this.#catchUp(refusal);
-        isCurrent = true;
-      } else if (refusal === undefined) return accept(checked);
-      else {
-        await recordDenial(this.#with.parts, denied!, this.#payer.owner);
-        throw refusal;
-      }
+      return accept(checked);
     }
   }
 
-  #refusalOf({ pieces }: BatchPlan<NewOrder>): MpcError {
-    const piece = pieces.find(isDenied)!;
+  #refusalOf(piece: Piece<Row>): MpcError {
     const { reason, hint } = denialOf(piece);
     const error = new MpcError('REJECTED', reason, { hint: `nothing was submitted; ${hint}` });
     return piece.rows.length > 1 ? error : inRow(piece.rows[0]!.order, this.#call.payments.length, error);

@@ -12,7 +12,6 @@ import { ClientSession, type ClientsContext } from '#src/signer/service/clients/
 import type { User } from '#src/signer/service/parts.js';
 import type { TransactionParams } from '#src/treasury/ethereum/fill.js';
 import { transactionsOf } from '#src/treasury/ethereum/transaction-store.js';
-import { type AccountCommands, moveToRetries } from '#src/treasury/payment-file/checks.js';
 import type { Payments } from '#src/treasury/payments/payments.js';
 import { policyFile } from '../approvals/approvals.js';
 import { decisionAt } from '../approvals/people.js';
@@ -205,15 +204,9 @@ export class PayingDaemons {
   }
 
   /** Submits the rows again, and retries those that have failed, as `pay --retry` does. */
-  async retry(self: PartyName, rows: readonly OrderParams[], file?: string): Promise<Payment[]> {
-    const payments = rows.map((row) => ({ ...row }));
-    const commands: AccountCommands = {
-      dryRun: (orders) => this.run(self, 'pay-dry-run', { payments: orders }),
-      payment: (id) => this.run(self, 'payment', { id }),
-      signal: nobody().signal,
-    };
-    await moveToRetries(commands, payments, 'all');
-    return (await this.run(self, 'pay', { payments, file })).payments;
+  async retry(self: PartyName, payments: readonly OrderParams[], file?: string): Promise<Payment[]> {
+    const { retry } = await this.run(self, 'pay-dry-run', { payments, retry: true });
+    return (await this.run(self, 'pay', { payments, file, retry })).payments;
   }
 
   /** Returns a function with which a new client of that party calls `eth_sendTransaction`. */

@@ -5,7 +5,7 @@ import { after, test } from 'node:test';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import type { OrderParams } from '#src/signer/api/payment-schemas.js';
 import type { Payment } from '#src/signer/public-types/payment.js';
-import { invoiceIdOf } from '#src/treasury/ids/invoice-ids.js';
+import { invoiceIdOf } from '#src/treasury/ids/invoices.js';
 import { decisionAt } from '../../support/approvals/people.js';
 import { assertAgreement, DaemonsWithKey } from '../../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';

@@ -73,8 +73,8 @@ function skipped({ known }: Checked): DomContent {
       );
 }
 
-const retryLines = ({ retries }: Checked): DomContent =>
-  retries.map(([, , text]) => element('p', { class: 'small' }, readable(text)));
+const retryLines = ({ earlier }: Checked): DomContent =>
+  earlier.map(({ id }) => element('p', { class: 'small' }, readable(`Tried again: ${id}`)));
 
 function confirmFile(key: string, preview: Checked, pageContext: PageContext): Promise<boolean> {
   const { name, digest, rows, continued, totals, verdicts } = preview;
