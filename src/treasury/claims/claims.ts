@@ -20,6 +20,7 @@ import { fromHex } from '../../core/bytes.js';
 import { groupsOf, slicesOf } from '../../core/collections.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
+import { legible } from '../../core/untrusted.js';
 import type { Sharing } from '../../mpc/protocol/key-share.js';
 import type { Daemon } from '../../signer/daemon/daemon.js';
 import {
@@ -33,6 +34,7 @@ import {
   isSameOrder,
   type KeyAccount,
   MAX_EARLIER,
+  MAX_REASON,
   type NonceBinding,
   nameOf,
   type Order,
@@ -50,6 +52,7 @@ import {
 } from '../../signer/daemon/extension/claim-messages.js';
 import type { ClaimKeeper } from '../../signer/daemon/extension/extension.js';
 import { freezesOf } from '../../signer/party/freezes/freezes.js';
+import type { Explanation } from '../../signer/public-types/payment.js';
 import { type Call, Calls, type Votes } from './calls.js';
 import { ClaimStore } from './claim-store.js';
 import { type ClaimsContext, Copies } from './copies.js';
@@ -64,6 +67,13 @@ import { accept, bindingToAdopt, isSameValue, majorityOf, merge, outranks, promi
 export interface Outcomes<T> {
   readonly missing: readonly PartyName[];
   readonly each: readonly T[];
+}
+
+/** What the peers say about a waiting payment. */
+export interface Work {
+  /** Those that are working on it. */
+  readonly leaders: readonly PartyName[];
+  readonly obstacle?: (Explanation & { readonly party: PartyName }) | undefined;
 }
 
 export interface Proposal {
@@ -136,6 +146,8 @@ export class Claims implements ClaimKeeper {
     nonces: (from, body) => this.otherNonces.received(from, body),
   };
   rejected: ClaimKeeper['rejected'] = () => {};
+  /** Says what keeps this party from making a payment that was submitted here. */
+  obstacleTo: (name: string) => Explanation | undefined = () => undefined;
   /** Answers the question of another holder. It never rejects. */
   asked: (from: PartyName, payments: readonly PaymentRef[], question: Question) => Promise<boolean> = () =>
     Promise.resolve(false);
@@ -269,34 +281,46 @@ export class Claims implements ClaimKeeper {
   }
 
   /**
-   * Fetches the claims of a majority for payments of one key. Returns for each payment the peers that are
-   * working on it. With `ofAll`, it waits for every connected holder.
+   * Fetches the claims of a majority for payments of one key. With `ofAll`, it waits for every connected
+   * holder.
    */
-  read(payments: readonly PaymentRef[], ofAll = false): Promise<Outcomes<readonly PartyName[]>> {
-    return this.#inBatches(payments, payments[0]?.key, [], async (batch, key, holders) => {
-      const refs = batch.map(refOf);
-      const own = refs.map((each) => this.#read(each));
-      const votes = await this.#call(
-        { step: 'read', key, holders, payments: refs },
-        own,
-        (given, awaited) =>
-          !ofAll &&
-          given.size >= majorityOf(holders) &&
-          [...given.values()]
-            .flat()
-            .every(({ claim }) => !claim || claim.isChosen || !awaited.has(claim.promised.party)),
-      );
-      const peers = [...votes].filter(([party]) => this.#canGoOn(party, key));
-      const leadersOf = (at: number): PartyName[] => {
-        const { self, isUp } = this.#context;
-        const { party = self } = this.store.get(nameOf(refs[at]!))?.promised ?? {};
-        // A leader that only peers can reach cannot be asked, so it is taken to be working.
-        const isRemote = party !== self && !isUp(party) && votesOn(votes, at).some((each) => each.seesLeader);
-        const asked = peers.flatMap(([peer, all]) => (all[at]!.isLeading ? peer : []));
-        return isRemote ? [...asked, party] : asked;
-      };
-      return { votes, each: refs.map((_, at) => leadersOf(at)) };
-    });
+  read(payments: readonly PaymentRef[], ofAll = false): Promise<Outcomes<Work>> {
+    return this.#inBatches<PaymentRef, Work>(
+      payments,
+      payments[0]?.key,
+      { leaders: [] },
+      async (batch, key, holders) => {
+        const refs = batch.map(refOf);
+        const own = refs.map((each) => this.#read(each));
+        const votes = await this.#call(
+          { step: 'read', key, holders, payments: refs },
+          own,
+          (given, awaited) =>
+            !ofAll &&
+            given.size >= majorityOf(holders) &&
+            [...given.values()]
+              .flat()
+              .every(({ claim }) => !claim || claim.isChosen || !awaited.has(claim.promised.party)),
+        );
+        const peers = [...votes].filter(([party]) => this.#canGoOn(party, key));
+        const leadersOf = (at: number): PartyName[] => {
+          const { self, isUp } = this.#context;
+          const { party = self } = this.store.get(nameOf(refs[at]!))?.promised ?? {};
+          // A leader that only peers can reach cannot be asked, so it is taken to be working.
+          const isRemote =
+            party !== self && !isUp(party) && votesOn(votes, at).some((each) => each.seesLeader);
+          const asked = peers.flatMap(([peer, all]) => (all[at]!.isLeading ? peer : []));
+          return isRemote ? [...asked, party] : asked;
+        };
+        const obstacleAt = (at: number): Work['obstacle'] => {
+          const [party, all] =
+            [...votes].find(([each, all]) => each !== this.#context.self && all[at]!.obstacle) ?? [];
+          const { cause, reason } = all?.[at]?.obstacle ?? {};
+          return cause && { party: party!, cause, reason: legible(reason!, MAX_REASON) };
+        };
+        return { votes, each: refs.map((_, at) => ({ leaders: leadersOf(at), obstacle: obstacleAt(at) })) };
+      },
+    );
   }
 
   /**
@@ -500,7 +524,9 @@ export class Claims implements ClaimKeeper {
     const name = nameOf(payment);
     const claim = this.store.copyOf(name);
     const seesLeader = (claim && !claim.isChosen && this.#context.isUp(claim.promised.party)) || undefined;
-    return { agrees: true, claim, isLeading: this.#isLeading(name), seesLeader };
+    const held = claim?.isChosen ? undefined : this.obstacleTo(name);
+    const obstacle = held && { cause: held.cause, reason: held.reason.slice(0, MAX_REASON).toWellFormed() };
+    return { agrees: true, claim, isLeading: this.#isLeading(name), seesLeader, obstacle };
   }
 
   /**

@@ -2,7 +2,7 @@
 
 import { asMpcError, MpcError } from '../../core/errors.js';
 import type { PaymentParams } from '../../signer/api/payment-schemas.js';
-import { boundOf } from '../../signer/daemon/extension/claim.js';
+import { boundOf, nameOf } from '../../signer/daemon/extension/claim.js';
 import { isCalledOff, type Payment } from '../../signer/public-types/payment.js';
 import type { User } from '../../signer/service/parts.js';
 import { admit } from '../claims/admission.js';
@@ -32,8 +32,17 @@ export class Changes {
   readonly #queues: Queues;
   readonly #lookup: Lookup;
   readonly #replacements: Replacements;
+  readonly #attempts: Attempts;
 
-  constructor(parts: PaymentParts, jobs: Jobs, queues: Queues, lookup: Lookup, replacements: Replacements) {
+  constructor(
+    parts: PaymentParts,
+    jobs: Jobs,
+    queues: Queues,
+    lookup: Lookup,
+    replacements: Replacements,
+    attempts: Attempts,
+  ) {
+    this.#attempts = attempts;
     this.#parts = parts;
     this.#jobs = jobs;
     this.#queues = queues;
@@ -71,6 +80,8 @@ export class Changes {
     const job = this.#jobs.get(name);
     if (kind === 'speed-up' && job !== undefined && job.state.is !== 'watching')
       return await this.#askAgain(job, wishes, signal);
+    if (kind === 'speed-up' && payment.cause === 'leader' && payment.state === 'waiting')
+      return await this.#takeOver(name, wishes, payer, signal);
     const claim = claims.store.get(name);
     if (payment.state !== 'sent' || payment.block !== undefined || boundOf(claim) === undefined) {
       const isEarly = payment.state === 'waiting';
@@ -80,7 +91,7 @@ export class Changes {
       if (kind === 'cancel' && payment.state === 'sent') return payment;
       throw new MpcError('USAGE', `the payment ${idText(payment.id)} ${state}`, {
         hint: isEarly
-          ? `speed it up at ${claim?.promised.party ?? payment.party}, or repeat it here if that party is down`
+          ? `speed it up at ${claim?.promised.party ?? payment.party}, which works on it`
           : 'it is too late to change it',
       });
     }
@@ -119,12 +130,30 @@ export class Changes {
     });
   }
 
+  /** Continues the waiting rows of a batch at this party, as a repeat of its call would. */
+  async #takeOver(name: string, wishes: FeeWishes, payer: Payer, signal: AbortSignal): Promise<Payment> {
+    const { store, copies } = this.#parts.claims;
+    const order = this.#attempts.orderOf(name)!;
+    await copies.catchUp(order.key);
+    const jobs = this.#attempts
+      .rowsBeside(order)
+      .filter((row) => !store.get(nameOf(row))?.isChosen)
+      .map((row) => this.#queues.submit({ order: row, ...(row === order && wishes) }, payer));
+    await this.#lookup.news(() => jobs.every(({ isPlaced }) => isPlaced), ANSWER_MILLIS, signal);
+    return await this.#lookup.current(name);
+  }
+
   /** Asks again for the unsigned rows of a job's payment request, with the present fees and signers. */
   async #askAgain(job: Job, wishes: FeeWishes, signal: AbortSignal): Promise<Payment> {
     const { name, state } = job;
     // A speed-up without `maxFee` clears the earlier one, which may be what holds the payment up.
     const given = { maxFee: wishes.maxFee, ...(wishes.tip && { tip: wishes.tip }) };
     const request = grantOf(state)?.asked?.request;
+    const isInVain = job.obstacle?.cause === 'fees' && !job.gainsByAsking && wishes.maxFee === undefined;
+    if (isInVain && request !== undefined && this.#queues.requests.isApproved(job))
+      throw new MpcError('USAGE', `the payment ${idText(job.order.id)} ${job.obstacle!.reason}`, {
+        hint: 'it keeps its approvals, because a new request could not offer more',
+      });
     if (state.is === 'new') this.#jobs.change(job, given);
     else if (state.is === 'unsigned' && request === undefined)
       this.#jobs.move(job, { is: 'void' }, '', given);
@@ -169,12 +198,12 @@ export class Changes {
   }
 
   /** Ends all of a waiting batch, so that another can take its place. If it has started, it goes on whole. */
-  async endReplaced(rows: readonly Attempt[], payer: Payer, attempts: Attempts): Promise<void> {
+  async endReplaced(rows: readonly Attempt[], payer: Payer): Promise<void> {
     const { claims } = this.#parts;
     const binding = { closed: `${payer.title} has replaced its batch`, cause: 'withdrawn' } as const;
     const wishes = rows.map(({ order }) => ({ order, binding }));
     for (let tries = 0; tries < MAX_BALLOTS; tries += 1) {
-      const admission = await admit(claims, () => attempts.rowsBeside(rows[0]!.order));
+      const admission = await admit(claims, () => this.#attempts.rowsBeside(rows[0]!.order));
       const missing = admission.isAdmitted ? await claims.decide(wishes, true) : admission.missing;
       const stored = rows.map(({ name }) => claims.store.get(name));
       if (claims.hasStarted(rows[0]!.order) || stored.some((claim) => claim?.isChosen && boundOf(claim)))

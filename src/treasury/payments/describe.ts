@@ -21,6 +21,7 @@ import {
 import { paymentRequestOf } from '../../signer/daemon/validate-request.js';
 import { storedName } from '../../signer/party/choose-key.js';
 import { type Explanation, hasEnded, type Payment } from '../../signer/public-types/payment.js';
+import type { Work } from '../claims/claims.js';
 import { isCertain, type Mined, type Progress as StoredProgress } from '../claims/progress.js';
 import {
   accountOf,
@@ -56,7 +57,27 @@ function behindText(
     : `waits behind a transaction of JSON-RPC at ${peer}, which has the nonce ${nonce}: if that is stuck, send it again there with that nonce and higher fees, or cancel its request if it is not signed`;
 }
 
-export const ORPHAN_TEXT = 'waits, and no connected party works on it: repeat the payment, or cancel it';
+const TAKE_OVER = 'speed it up here, so that this party takes it over, or cancel it';
+
+export const ORPHAN_TEXT = `waits, and no connected party works on it: ${TAKE_OVER}`;
+
+/** Returns what a peer says holds a payment up. That peer stops leading it if its node stays down. */
+export function peersObstacleOf({ leaders, obstacle }: Work): Explanation | undefined {
+  if (obstacle === undefined) return undefined;
+  const { party, cause, reason } = obstacle;
+  if (leaders.length === 0)
+    return { cause: 'leader', reason: `is held up at ${party}, where it ${reason}. To go on, ${TAKE_OVER}` };
+  return { cause, reason: `${reason} (according to ${party})` };
+}
+
+/** Returns what this party tells peers of a job. Their callers may not see the payment that it waits behind. */
+export function obstacleForPeers(job: Job | undefined): Explanation | undefined {
+  if (job === undefined || job.state.is === 'watching') return undefined;
+  return (
+    job.obstacle ??
+    (job.behind && { cause: 'nonce', reason: `waits until the nonce ${job.behind.nonce} is used` })
+  );
+}
 
 export const STOPPED_TEXT =
   'is stopped: no party sends its transaction, but a node may have it. Cancel it on the chain, or speed it up to pay after all';
@@ -278,16 +299,12 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
     if (leader !== self && !isUp(leader))
       return {
         cause,
-        reason: `waits for ${leader}, which is not connected: repeat the payment here to continue it, or cancel it`,
+        reason: `waits for ${leader}, which is not connected: ${TAKE_OVER}`,
       };
     const absence = signers && absenceOf(parts, { request: request!, signers: [...signers] }, leader);
     const isUndecided = request !== undefined && !daemon.participant.find(request)?.isApproved;
     if (absence || isUndecided) return absence || APPROVAL;
-    const reason = `waits until ${leader} has had it signed`;
-    // Only the leader knows what holds up a payment that has no nonce yet.
-    return claim?.reserved === undefined
-      ? { cause, reason: `${reason}: ask there for the cause` }
-      : inProgress(reason);
+    return inProgress(`waits until ${leader} has had it signed`);
   };
   const here = ({ state }: Job): Explanation => {
     if (state.is === 'closing') return { cause: state.cause, reason: `is about to end: ${state.reason}` };

@@ -75,6 +75,8 @@ export class Job {
   pausedUntil = 0;
   /** When the payment was first found not to be payable. */
   waitsSince: number | undefined;
+  /** Whether a new request would let it be paid, as of its latest wait for fees or a limit. */
+  gainsByAsking = false;
   /** The gas with which it was last checked. The stored gas is that for which its ceiling was planned. */
   latestGas: bigint | undefined;
   /** The monotonic times of the first of its tries that have failed in a row, and of the next try. */

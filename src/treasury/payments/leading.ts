@@ -16,7 +16,9 @@ import {
   withDecisionsOf,
 } from '../../signer/daemon/extension/claim.js';
 import { type Admission, admit, LOST, markAdmitted } from '../claims/admission.js';
+import type { Work } from '../claims/claims.js';
 import type { Attempts } from './attempts.js';
+import { peersObstacleOf } from './describe.js';
 import { type Job, type Jobs, pause } from './jobs.js';
 import { type PaymentParts, TAKEOVER_MILLIS, TICK_MILLIS, waitForHolders } from './parts.js';
 import { foreignIdError, otherOrderError } from './refusals.js';
@@ -89,7 +91,7 @@ export class Leading {
     const ofAll = known.some(
       ({ state, name }) => state.is === 'watching' && state.leader !== claims.store.get(name)!.promised.party,
     );
-    const { missing, each: leaders } = await claims.read(
+    const { missing, each: work } = await claims.read(
       known.map(({ order }) => order),
       ofAll,
     );
@@ -98,11 +100,11 @@ export class Leading {
       if (claim?.isChosen) continue;
       this.#jobs.learn(job);
       if (missing.length > 0) this.retry(job, missing);
-      else this.#take(job, claim, roleOf(job, claim, leaders[at]![0], service.context));
+      else this.#take(job, claim, roleOf(job, claim, work[at]!.leaders[0], service.context), work[at]!);
     }
   }
 
-  #take(job: Job, claim: Claim | undefined, role: Role): void {
+  #take(job: Job, claim: Claim | undefined, role: Role, work: Work): void {
     const { claims, service } = this.#parts;
     const now = service.context.clock.millis();
     switch (role.is) {
@@ -117,7 +119,7 @@ export class Leading {
         );
         job.followedAt = now;
         claims.led.delete(job.name);
-        pause(job, undefined, now + TICK_MILLIS);
+        pause(job, peersObstacleOf(work), now + TICK_MILLIS);
         break;
       case 'wait':
         pause(

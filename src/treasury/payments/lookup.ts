@@ -24,6 +24,7 @@ import {
   namesOf,
   ORPHAN_TEXT,
   peerRequests,
+  peersObstacleOf,
   trackedOf,
 } from './describe.js';
 import type { Jobs } from './jobs.js';
@@ -364,8 +365,8 @@ export class Lookup {
     for (const key of new Set(open.map(({ order }) => order.key))) {
       if (claims.copies.holdersOf(key).length === 0) continue;
       const orders = open.map(({ order }) => order).filter((order) => order.key === key);
-      const { missing, each: leaders } = await claims.read(orders);
-      const orphans = missing.length > 0 ? [] : orders.filter((_, at) => leaders[at]!.length === 0);
+      const { missing, each: work } = await claims.read(orders);
+      const orphans = missing.length > 0 ? [] : orders.filter((_, at) => work[at]!.leaders.length === 0);
       // If a binding is accepted, but no party leads it, its leader has failed before counting the votes.
       // This party proposes the same binding, so that it is chosen.
       const accepted = orphans.flatMap((order) => {
@@ -378,6 +379,10 @@ export class Lookup {
       for (const order of orphans)
         if (!claims.store.get(nameOf(order))?.isChosen)
           remarks.set(nameOf(order), { cause: 'leader', reason: ORPHAN_TEXT });
+      for (const [at, order] of missing.length > 0 ? [] : orders.entries()) {
+        const obstacle = peersObstacleOf(work[at]!);
+        if (obstacle && !claims.store.get(nameOf(order))?.isChosen) remarks.set(nameOf(order), obstacle);
+      }
     }
     return remarks;
   }

@@ -110,7 +110,9 @@ export class Orphans {
     const { claims } = this.#parts;
     const { missing, each } = await claims.read(orders);
     const isOrphan = (order: Order, at: number): boolean =>
-      each[at]!.length === 0 && !claims.store.get(nameOf(order))?.accepted && !this.#jobs.get(nameOf(order));
+      each[at]!.leaders.length === 0 &&
+      !claims.store.get(nameOf(order))?.accepted &&
+      !this.#jobs.get(nameOf(order));
     return missing.length > 0 ? [] : orders.filter(isOrphan);
   }
 }

@@ -34,7 +34,7 @@ import { budgetWarningsOf } from '../ledger/budget-warnings.js';
 import { indexesOf } from '../ledger/indexes.js';
 import { Attempts } from './attempts.js';
 import { Changes } from './changes.js';
-import { checksummed } from './describe.js';
+import { checksummed, obstacleForPeers } from './describe.js';
 import { describePlan } from './dry-run.js';
 import type { Call } from './entry.js';
 import { balancesOf } from './funds.js';
@@ -120,13 +120,21 @@ export class Payments {
     this.#replacements = new Replacements(this.#parts, this.#tracker, this.#jobs.news);
     this.#lookup = new Lookup(this.#parts, this.#jobs, this.#tracker, this.#attempts);
     this.#queues = new Queues(this.#parts, this.#jobs, this.#tracker, this.#attempts);
-    this.#changes = new Changes(this.#parts, this.#jobs, this.#queues, this.#lookup, this.#replacements);
+    this.#changes = new Changes(
+      this.#parts,
+      this.#jobs,
+      this.#queues,
+      this.#lookup,
+      this.#replacements,
+      this.#attempts,
+    );
     this.#statements = new Statements(this.#parts, this.#lookup);
     const shared = { parts: this.#parts, jobs: this.#jobs, attempts: this.#attempts, queues: this.#queues };
     this.#orphans = new Orphans(this.#parts, this.#jobs, (order, closing) =>
       endForPeer(shared, order, closing),
     );
     claims.rejected = (payments, from, reason) => rejected(shared, payments, from, reason);
+    claims.obstacleTo = (name) => obstacleForPeers(this.#jobs.get(name));
     claims.confirming = (keys) => prepareConfirmation(this.#parts, this.#jobs, keys);
     service.usePayments({
       run: async (name, params, user) => {
@@ -322,7 +330,7 @@ export class Payments {
         { isUnsure },
       );
       if (replaced.length > 0) {
-        await this.#changes.endReplaced(replaced, payer, this.#attempts);
+        await this.#changes.endReplaced(replaced, payer);
         continue;
       }
       await this.#lookup.news(() => jobs.every(({ isPlaced }) => isPlaced), ANSWER_MILLIS, signal);

@@ -42,6 +42,8 @@ const QUOTE_MILLIS = 5_000;
  */
 const SLOT_MILLIS = 250;
 
+const HIGHER_FEE = ". To pay more, the rule's `fee` must be raised";
+
 export const recentQuoteOf = ({ service }: PaymentParts, { quote, state }: Job): Funds | undefined =>
   quote && !grantOf(state)?.asked && service.context.clock.millis() < quote.at + QUOTE_MILLIS
     ? quote
@@ -218,9 +220,12 @@ export class Readiness {
     const job = dear ?? jobs[0]!;
     const advice =
       obstacle.cause === 'funds' ? '' : await this.#adviceFor({ job, gas: openRowOf(job).gas, usual });
+    for (const each of jobs) each.gainsByAsking = job.gainsByAsking;
     this.#wait(
       jobs.filter(({ state }) => state.is === 'unsigned'),
-      { ...obstacle, reason: obstacle.reason + advice },
+      dear
+        ? this.#highFees(dear, lowestFeeOf(dear, usual), advice)
+        : { ...obstacle, reason: obstacle.reason + advice },
     );
     return undefined;
   }
@@ -233,7 +238,7 @@ export class Readiness {
     );
     const limit = isAboveCap
       ? `the nodes' default cap of ${most}. If yours take more, speed it up with --max-fee`
-      : `its ceiling of ${most}${advice}`;
+      : `its ceiling of ${most}${advice || HIGHER_FEE}`;
     return {
       cause: 'fees',
       reason: `waits for lower fees: it may pay ${now}, above ${limit}`,
@@ -330,10 +335,10 @@ export class Readiness {
           this.#prospects.set(row.job, { ceiling: row.gas * capOf(fees), until });
     }
     const { ceiling = 0n } = this.#prospects.get(job) ?? {};
-    return ceiling > 0n &&
-      smaller(ceiling, capFor(job) ?? ceiling) >= gas * capOf(feesAt(usual, LOW_CAP, job.stored.tip))
-      ? '. Speed it up to ask again'
-      : '';
+    job.gainsByAsking =
+      ceiling > 0n &&
+      smaller(ceiling, capFor(job) ?? ceiling) >= gas * capOf(feesAt(usual, LOW_CAP, job.stored.tip));
+    return job.gainsByAsking ? '. Speed it up to ask again' : '';
   }
 
   /** Adds signings for rows that can share one. Rows that need nobody get several if they must. */

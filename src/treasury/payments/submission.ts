@@ -83,28 +83,28 @@ export class Submission {
     if (isCurrent) await this.#catchUp();
     /** Resolves to whether the holders' claims call for another check. */
     const hasNews = async (refusal?: MpcError): Promise<boolean> => {
-      if (isCurrent) return this.#entry.isOutdated;
+      if (!isCurrent) await this.#catchUp(refusal);
       isCurrent = true;
-      await this.#catchUp(refusal);
       return this.#entry.isOutdated;
     };
     for (;;) {
       let checked: Checked;
       try {
         checked = await this.#planned(await this.#entry.run(), isPlain);
-        const denied = isDryRun ? undefined : checked.plan?.pieces.find(isDenied);
-        const refusal = denied && this.#refusalOf(denied);
-        if ((refusal || checked.known[0]?.state === 'failed') && (await hasNews(refusal))) continue;
-        if (this.#entry.isOutdated) continue;
-        this.#checkFunds(checked);
-        if (denied) await recordDenial(this.#with.parts, denied, this.#payer.owner);
-        if (refusal) throw refusal;
       } catch (cause) {
         const error = asMpcError(cause);
-        if (error.code === 'BUG' || !(await hasNews(error))) throw cause;
-        continue;
+        if (error.code !== 'BUG' && (await hasNews(error))) continue;
+        throw cause;
       }
-      return accept(checked);
+      const denied = isDryRun ? undefined : checked.plan?.pieces.find(isDenied);
+      const isFailed = !isCurrent && checked.known[0]?.state === 'failed';
+      if ((isFailed && (await hasNews())) || this.#entry.isOutdated) continue;
+      const lack = this.#lackOfFunds(checked);
+      const refusal = lack ?? (denied && this.#refusalOf(denied));
+      if (refusal === undefined) return accept(checked);
+      if (await hasNews(refusal)) continue;
+      if (lack === undefined) await recordDenial(this.#with.parts, denied!, this.#payer.owner);
+      throw refusal;
     }
   }
 
@@ -183,7 +183,7 @@ export class Submission {
     return await Promise.all(estimates);
   }
 
-  #checkFunds({ rows, replaced }: Checked): void {
+  #lackOfFunds({ rows, replaced }: Checked): MpcError | undefined {
     const leaving = new Set(replaced.map(({ name }) => name));
     for (const onChain of groupsOf(rows, ({ order }) => order.chain)) {
       const [{ order: account, gas, quote }] = onChain as [NewOrder];
@@ -200,8 +200,9 @@ export class Submission {
         onChain.map((row) => costOf(row.order, row.gas)),
         open.map((order) => costOf(order, gas)),
       );
-      if (lack !== undefined) throw lack;
+      if (lack !== undefined) return lack;
     }
+    return undefined;
   }
 
   /** Returns the account's payments that have a nonce, or are about to get one here. */

@@ -240,6 +240,9 @@ function hintOf(
   // The address may have been removed because it is in the wrong hands, so listing it again is bad advice.
   if (replaces && failed?.field === 'to') return 'its recipient is no longer allowed: cancel the payment';
   if (failed === undefined) return proposeHint(from);
+  // A speed-up or a cancellation must offer what the chain demands.
+  if (replaces && ['fee', 'feesPerDay'].includes(failed.field))
+    return `wait for lower fees, or have \`${failed.field}\` raised in the rule`;
   if (failed.isTooLarge) return failed.field === 'feesPerDay' ? REMEDIES.fee : REMEDIES.amount;
   const whole = failures.find(({ field, isTooLarge }) => isTooLarge && field !== 'feesPerDay');
   if (failed.field === 'perFile' && whole)

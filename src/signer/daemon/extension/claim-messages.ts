@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { timeField } from '../../../core/time-fields.js';
 import { causeField, paymentTagSchema } from '../../party/payment-fields.js';
 import { anyPartiesField, clientNameField } from '../../party/request-fields.js';
-import { claimSchema, keyHexField as key, paymentRefSchema } from './claim.js';
+import { claimSchema, keyHexField as key, MAX_REASON, paymentRefSchema } from './claim.js';
 
 /** The maximum number of payments in one message. */
 export const MAX_BATCH = 64;
@@ -54,6 +54,8 @@ const voteSchema = z.strictObject({
   isLeading: z.boolean(),
   /** In the answer to `read`: set if the sender is connected to the leader of its claim. */
   seesLeader: z.literal(true).optional(),
+  /** In the answer to `read`: what keeps the sender from making the payment. */
+  obstacle: z.strictObject({ cause: causeField, reason: z.string().max(MAX_REASON) }).optional(),
 });
 export type Vote = z.output<typeof voteSchema>;
 
