@@ -75,7 +75,10 @@ function mergeVotes(stored: Claim, copy: Claim, winsTie: boolean): Claim {
     const isReplaced = isSameValue(stored, copy) && isLater(copy, stored, winsTie);
     return isReplaced ? { ...stored, accepted: copy.accepted } : stored;
   }
-  if (copy.isChosen && copy.accepted !== undefined) return copy;
+  if (copy.isChosen && copy.accepted !== undefined) {
+    const keepsCause = isCancelled(stored) && isSameValue(stored, copy) && isLater(stored, copy, false);
+    return keepsCause ? { ...copy, accepted: stored.accepted } : copy;
+  }
   const leading = compareBallots(copy.promised, stored.promised) > 0 ? copy : stored;
   const [latest] = byBallot([stored, copy]);
   if (latest === undefined || (latest === stored && leading === stored)) return leading;

@@ -58,6 +58,9 @@ function after(words: readonly string[], names: readonly (readonly string[])[]):
   return longest > 0 ? after(words.slice(longest), names) : words;
 }
 
+/** Only numbers stay apart, because 1-23 is not 12-3. */
+const joined = (words: readonly string[]): string => words.join(' ').replace(/(?<!\p{N}) | (?!\p{N})/gu, '');
+
 /** No id ends in a space, so `Invoice #12` is no such name. */
 const OLD_RETRY = /^(.*[^ ])#([2-9]|[1-9]\d+)$/;
 
@@ -77,10 +80,11 @@ export const invoicesOf: (order: Order, id: string) => readonly string[] = memoi
     const prefix = prefixes.find((each) => id.startsWith(each));
     const text = invoice ?? (prefix ? id.slice(prefix.length).replace(/~[0-9a-f]{16}$/, '') : id);
     const words = wordsOf(text);
-    const names = [...payees.map(wordsOf), ['INVOICE'], ['INV']];
-    // An operator may type an application's id with its prefix, or only the number.
-    const forms = [names, ...(client === undefined ? [] : [[...names, wordsOf(client)]])];
-    const numbers = new Set(forms.map((each) => after(words, each).join(' ') || id));
+    const generic = [['INVOICE'], ['INV']];
+    const names = [...generic, ...payees.map(wordsOf).flatMap((name) => [name, [name.join('')]])];
+    // Another payment may not know the name: its address was not listed, or an operator has typed a client's id.
+    const forms = [generic, names, ...(client === undefined ? [] : [[...names, wordsOf(client)]])];
+    const numbers = new Set(forms.map((each) => joined(after(words, each)) || id));
     return addresses.flatMap((address) => Array.from(numbers, (number) => `${address} ${number}`));
   },
 );

@@ -32,8 +32,14 @@ export interface Entry {
   readonly replaced: readonly Attempt[];
 }
 
-/** A payment of the call: a known attempt, or a new order with the attempt that it follows. */
-type Row = { readonly known: Attempt } | { readonly order: Order; readonly follows: Attempt | undefined };
+interface NewRow {
+  readonly order: Order;
+  /** The latest attempt of its id or its invoice, and that of its id alone. */
+  readonly follows: Attempt | undefined;
+  readonly own: Attempt | undefined;
+}
+
+type Row = NewRow | { readonly known: Attempt };
 
 /** The order of the rows does not count, and neither does the name of their file. */
 function numberOf(orders: readonly Order[]): string {
@@ -98,8 +104,8 @@ export class EntryCheck {
     this.#checkDistinct(orders);
     const continued = this.#continued(known, orders);
     if (orders.length > 0) this.#checkNoneFailed(known, continued);
-    const replaced = orders.length === 0 ? [] : old.filter(({ state }) => state === 'waiting');
-    if (orders.length > 0 && old.some(({ state }) => state === 'left')) throw startedError(old);
+    const replaced = old.filter(({ state }) => state === 'waiting');
+    if (old.some(({ state }) => state === 'left')) throw startedError(old);
 
     const batch = continued?.batch ?? numberOf(orders);
     const common: Partial<Order> = {
@@ -124,7 +130,11 @@ export class EntryCheck {
       orders: all,
       known,
       fresh: all.filter((_, at) => 'order' in rows[at]!),
-      retried: added.flatMap(({ follows }) => (follows?.state === 'failed' ? follows : [])),
+      retried: added.flatMap(({ follows, own }) =>
+        [follows, own?.name === follows?.name ? undefined : own].filter(
+          (each): each is Attempt => each?.state === 'failed',
+        ),
+      ),
       replaced,
     };
   }
@@ -161,7 +171,7 @@ export class EntryCheck {
       orderOf(parts, account, { ...params, chain: params.chain ?? latest?.order.chain }, payer);
     if (latest === undefined) this.#checkNoOldRetry(params.id);
     if (latest === undefined || this.#follows(latest, replace))
-      return this.#newRow(await newOrder(), replace);
+      return { ...this.#newRow(await newOrder(), replace), own: latest };
     // If a waiting payment is repeated with a payee's name, the name is resolved again. Its address may have
     // been corrected, and the caller must learn that the payment still has the old one.
     const isRepeated = repeats(params, latest.order);
@@ -188,7 +198,7 @@ export class EntryCheck {
     });
   }
 
-  #newRow(order: Order, replace: string | undefined): Row {
+  #newRow(order: Order, replace: string | undefined): Omit<NewRow, 'own'> {
     const { payer } = this;
     const isVisible = payer.filter({});
     const refusal = (other: Attempt): MpcError =>

@@ -19,7 +19,7 @@
 
 import { asMpcError, MpcError } from '../../core/errors.js';
 import type { PaymentCommand, PaymentParams, PaymentResult } from '../../signer/api/payment-schemas.js';
-import { chosenOf, closingOf, nameOf, noncesOf } from '../../signer/daemon/extension/claim.js';
+import { nameOf, noncesOf } from '../../signer/daemon/extension/claim.js';
 import { storedName } from '../../signer/party/choose-key.js';
 import { hasEnded, isSettled, type Payment } from '../../signer/public-types/payment.js';
 import type { ClientsContext } from '../../signer/service/clients/session.js';
@@ -222,11 +222,12 @@ export class Payments {
       const checked = await submission.check((each) => each, { isDryRun: true });
       const { retried, replaced } = checked;
       const [known, earlier] = await Promise.all(
-        [checked.known, [...retried, ...replaced]].map((attempts) =>
-          this.#lookup.describeAll(
-            attempts.map(({ name }) => name),
-            user.signal,
-          ),
+        [checked.known, [...retried, ...replaced].filter(({ order }) => payer.mayName(order))].map(
+          (attempts) =>
+            this.#lookup.describeAll(
+              attempts.map(({ name }) => name),
+              user.signal,
+            ),
         ),
       );
       const requests = await describePlan(this.#parts, checked, user);
@@ -323,9 +324,8 @@ export class Payments {
   }
 
   async #pay(submission: Submission, payer: Payer, { signal }: User): Promise<Payment[]> {
-    const { store } = this.#parts.claims;
     for (let races = 0, isUnsure = false; races < MAX_RACES; isUnsure = true) {
-      const { orders, replaced, jobs } = await submission.check(
+      const { orders, known, replaced, jobs } = await submission.check(
         (checked) => ({ ...checked, jobs: this.#queue(checked, submission, payer) }),
         { isUnsure },
       );
@@ -336,17 +336,14 @@ export class Payments {
       await this.#lookup.news(() => jobs.every(({ isPlaced }) => isPlaced), ANSWER_MILLIS, signal);
       const refused = jobs.find(({ error }) => error !== undefined);
       if (refused !== undefined) throw refused.error;
-      // A batch that has lost a race gets its answer from the winner. One that a peer has closed may have a retry.
-      const claims = jobs.map(({ name }) => store.get(name));
-      if (!isUnsure && claims.some((claim) => closingOf(chosenOf(claim)))) continue;
-      const payments = await this.#answer(
-        orders.map((order) => nameOf(order)),
-        jobs,
-        payer,
-        signal,
-      );
-      if (payments.every(({ cause }) => cause !== 'overlap')) return payments;
-      races += 1;
+      const names = orders.map((order) => nameOf(order));
+      const payments = await this.#answer(names, jobs, payer, signal);
+      // A batch that has lost a race gets its answer from the winner. A row that turns out to have failed may
+      // have a retry.
+      const wasFailed = new Set(known.flatMap(({ name, state }) => (state === 'failed' ? name : [])));
+      const hasFailed = payments.some(({ state }, at) => state === 'failed' && !wasFailed.has(names[at]!));
+      if (payments.some(({ cause }) => cause === 'overlap')) races += 1;
+      else if (isUnsure || !hasFailed) return payments;
     }
     throw new MpcError('UNREACHABLE', 'other calls with these ids or invoices keep getting in the way', {
       hint: 'nothing was submitted: repeat the call',

@@ -162,13 +162,20 @@ export class PaymentRows {
       this.#used.put(id, true, boundsOf(this.#context.clock).latest + KEPT_MILLIS);
   }
 
-  /** Returns the nonce with which this party has signed a row, its signers and its rule. */
+  /** Returns the nonce with which this party has signed a row, its signers, its rule and its content. */
   find(
     request: string,
     id: string,
-  ): ({ readonly nonce: number } & Pick<StoredRow, 'signers' | 'rule'>) | undefined {
+  ): ({ readonly nonce: number } & Pick<StoredRow, 'signers' | 'rule' | 'content'>) | undefined {
     const row = this.#rows.get(rowKeyOf(request, id));
-    return row && { nonce: Number(row.consumes.split(' ')[2]), signers: row.signers, rule: row.rule };
+    return (
+      row && {
+        nonce: Number(row.consumes.split(' ')[2]),
+        signers: row.signers,
+        rule: row.rule,
+        content: row.content,
+      }
+    );
   }
 
   /** Returns undefined for a request that is decided like any other. */
