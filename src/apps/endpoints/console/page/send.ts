@@ -110,7 +110,7 @@ export const warningNotice = (text: string): HTMLElement =>
 /** Shows the reviewed payment, and sends it if the user confirms. Returns whether that happened. */
 export function confirmToSend(
   { key, name }: AccountView,
-  { requests, failed, duplicate }: Review,
+  { requests, earlier: [failed], duplicate }: Review,
   { note, chainName }: Pick<Payment, 'note'> & { readonly chainName: string },
   pageContext: PageContext,
 ): Promise<boolean> {

@@ -28,6 +28,7 @@ import { ledgerCsv } from '../../../../treasury/ledger/csv.js';
 import { formerNameOf } from '../../../../treasury/ledger/payee-past.js';
 import { WATCH_MILLIS } from '../../../../treasury/payments/watch.js';
 import { addressesIn, BY_NAME } from './keys.js';
+import { withConsoleErrors } from './payment-errors.js';
 import { type ConsoleSection, csvDownload, type Download, EVERYBODY, SENDERS } from './section.js';
 import { labelOf, recipients, review } from './send-form.js';
 import { paymentChallenge, perform } from './sending.js';
@@ -295,10 +296,10 @@ export const PAYMENTS: ConsoleSection = {
     'GET /payments/receipt': [EVERYBODY, receipt],
     'GET /payments/recipients': [SENDERS, recipients],
     'GET /balances/:key': [EVERYBODY, balances],
-    'POST /payments/review': [SENDERS, review],
-    'POST /payments/file': [SENDERS, preview],
+    'POST /payments/review': [SENDERS, withConsoleErrors(review)],
+    'POST /payments/file': [SENDERS, withConsoleErrors(preview)],
     'POST /payments/challenge': [SENDERS, paymentChallenge],
-    'POST /payments': [SENDERS, perform],
+    'POST /payments': [SENDERS, withConsoleErrors(perform)],
   },
   style: `
 #page-payments { max-width: 72rem; padding-top: 1.5rem; }

@@ -1,24 +1,27 @@
 /** Serves the Send form: the payees to choose from, and the review, which finds the id of the payment. */
 
 import { z } from 'zod';
+import { MpcError } from '../../../../core/errors.js';
 import { memoized } from '../../../../core/memoized.js';
 import { listingsAt } from '../../../../policy/authoring/holds.js';
 import { payeeLists } from '../../../../policy/authoring/lookups.js';
 import { decimal, MAX_DECIMALS, roundedUp, unitsOf } from '../../../../policy/content/amount.js';
 import { listingText } from '../../../../policy/content/names.js';
 import type { ApprovalPolicy } from '../../../../policy/policy.js';
-import { duplicateText } from '../../../../signer/api/payment-error.js';
+import { duplicateText, quotedId } from '../../../../signer/api/payment-error.js';
 import type { PaymentResult } from '../../../../signer/api/payment-schemas.js';
 import type { PublicContext } from '../../../../signer/daemon/context.js';
+import { batchField, invoiceField } from '../../../../signer/party/payment-fields.js';
 import type { Payment } from '../../../../signer/public-types/payment.js';
 import type { ConsoleCall } from '../../../../signer/service/approvers/call.js';
 import { senderOf } from '../../../../signer/service/approvers/sender.js';
 import { parse } from '../../../../signer/service/parse.js';
 import { invoiceIdOf } from '../../../../treasury/ids/invoices.js';
+import { referenceOf, withInvoiceNumbers } from '../../../../treasury/ledger/invoice-numbers.js';
 import { formerAddressesOf, formerNameOf } from '../../../../treasury/ledger/payee-past.js';
 import { payeesIn } from '../../../../treasury/payments/orders.js';
 import { BY_NAME } from './keys.js';
-import { orderSchema } from './sending.js';
+import { noteReviewed, orderSchema } from './sending.js';
 import { fullKeyField as key } from './uploads.js';
 
 export interface Recipient {
@@ -30,17 +33,27 @@ export interface Recipient {
 }
 
 export interface Review extends PaymentResult<'pay-dry-run'> {
-  /** The failed attempt that the payment follows. */
-  readonly failed: Pick<Payment, 'id' | 'reason'> | undefined;
+  /** The invoice number as it was typed, or else the id. */
+  readonly reference: string;
   /** The warning of a likely duplicate, in the words of the command line. */
   readonly duplicate: string | undefined;
 }
 
-/** With `retry`, `id` is that of a failed payment. */
+/**
+ * With `retry`, `id` is that of a failed payment, and with `replace` that of a waiting one. A page gives the
+ * batch that it shows, because the id may have a later attempt by now.
+ */
 const reviewSchema = orderSchema
   .partial({ id: true })
-  .extend({ key, invoice: z.string().max(100).optional(), retry: z.literal(true).optional() })
+  .extend({
+    key,
+    invoice: invoiceField.optional(),
+    retry: batchField.or(z.literal(true)).optional(),
+    replace: batchField.optional(),
+  })
   .refine(({ id, invoice }) => (id === undefined) !== (invoice === undefined), 'needs an id or an invoice');
+type Input = z.output<typeof reviewSchema>;
+type Name = Pick<Payment, 'id' | 'invoice'>;
 
 const sortedPayeesOf = memoized((policy: ApprovalPolicy): string[] => {
   const listed = payeeLists(policy).flatMap((list) => policy.lists.get(list) ?? []);
@@ -77,16 +90,78 @@ function payeeOf(context: PublicContext, to: string): { readonly address: string
   return { address, name: policy?.names.get(address)?.name ?? formerNameOf(context, address) ?? address };
 }
 
+function submittedError(payment: Payment): MpcError {
+  const { state, cause, amount, asset, since } = payment;
+  const hint =
+    state !== 'waiting'
+      ? 'an invoice is paid only once'
+      : `open it in Payments to ${cause === 'leader' ? 'take it over' : 'replace it'}, or to cancel it`;
+  return new MpcError(
+    'USAGE',
+    `this payment was already submitted on ${since.slice(0, 10)} as ${quotedId(referenceOf(payment))}, for ${amount} ${asset}, and its state is “${state}”`,
+    { hint },
+  );
+}
+
+/** Returns the number from which Send has built a payment's id. Version 0.7 stored only the id. */
+function invoiceOf({ formerPayees }: PublicContext, payment: Payment): string | undefined {
+  const { id, invoice = id.slice(id.indexOf(':') + 1), to, payee } = payment;
+  const names = [payee ?? [], to.toLowerCase(), formerPayees.namesOf(to.toLowerCase())].flat();
+  const isBuilt =
+    referenceOf({ id, invoice }) !== id && names.some((name) => invoiceIdOf(name, invoice) === id);
+  return isBuilt ? invoice : undefined;
+}
+
+async function nameFor({ service, user }: ConsoleCall, input: Input): Promise<Name> {
+  const { context } = service;
+  const { key, to, id, invoice, retry, replace } = input;
+  const { name, address } = payeeOf(context, to);
+  if (id === undefined) return { id: invoiceIdOf(name, invoice!), invoice };
+  if ((retry ?? replace) === undefined) return { id };
+  const { payment } = await service.run('payment', { key, id }, user);
+  if (payment.state !== 'failed' && (payment.state !== 'waiting' || payment.batch !== replace))
+    throw submittedError(payment);
+  if (retry !== true && payment.batch !== (retry ?? replace))
+    throw new MpcError('USAGE', 'this payment has been tried again since, and has failed too', {
+      hint: 'open its latest attempt, and tap Retry there',
+    });
+  // With another payee, it is that payee's invoice. The old id must stay free for its own payee.
+  const number = invoiceOf(context, payment);
+  const isSamePayee = [address, ...formerAddressesOf(context, address)].includes(payment.to.toLowerCase());
+  return number === undefined || isSamePayee
+    ? { id, invoice: payment.invoice }
+    : { id: invoiceIdOf(name, number), invoice: number };
+}
+
 /** Says what sending would do, and under which id. Creates nothing. */
 export async function review(call: ConsoleCall): Promise<Review> {
   const { service, user } = call;
   const input = parse(reviewSchema, call.input);
-  const { key, retry: _, invoice: __, ...order } = input;
+  const { key, retry, replace, invoice, ...order } = input;
   const { person } = senderOf(call, key);
-  const id = input.id ?? invoiceIdOf(payeeOf(service.context, order.to).name, input.invoice!);
-  const payments = [{ ...order, id, invoice: input.invoice }];
-  const result = await service.run('pay-dry-run', { key, payments, retry: true }, { ...user, by: person });
-  const [failed] = result.earlier;
+  const follows = {
+    retry: (retry ?? replace ?? invoice) === undefined ? undefined : (true as const),
+    replace,
+  };
+  const dryRun = (name: Name): Promise<PaymentResult<'pay-dry-run'>> =>
+    service.run(
+      'pay-dry-run',
+      { key, payments: [{ ...order, ...name }], ...follows },
+      { ...user, by: person },
+    );
+  let name = await nameFor(call, input);
+  let result = await dryRun(name);
+  // The invoice may have failed under another id, which an application would go on asking for.
+  const failed = result.earlier.find(({ state, path }) => state === 'failed' && path === undefined);
+  if (failed !== undefined && failed.id !== name.id && name.id !== input.id) {
+    name = { ...name, id: failed.id };
+    result = await dryRun(name);
+  }
+  if (result.known[0] !== undefined) throw submittedError(result.known[0]);
+  if (result.earlier.filter(({ state }) => state === 'waiting').length > 1)
+    throw new MpcError('USAGE', 'this payment waits together with others, which would be withdrawn with it', {
+      hint: 'cancel this payment, and then tap Retry on it',
+    });
   const requests = result.requests.map(({ payments, verdict }) => ({
     payments: payments.map((payment) => ({
       ...payment,
@@ -95,7 +170,9 @@ export async function review(call: ConsoleCall): Promise<Review> {
     })),
     verdict,
   }));
-  const duplicateOf = requests[0]?.payments[0]?.duplicateOf;
-  const duplicate = duplicateOf && duplicateText(id, duplicateOf);
-  return { ...result, requests, duplicate, failed: failed && { id: failed.id, reason: failed.reason } };
+  const { to = order.to, duplicateOf } = requests[0]?.payments[0] ?? {};
+  noteReviewed(service, person, { key, to, ...name, retry: result.retry, replace: result.replace });
+  const duplicate =
+    duplicateOf && withInvoiceNumbers(service.daemon, duplicateText(name.id, duplicateOf), name);
+  return { ...result, requests, reference: name.invoice ?? name.id, duplicate };
 }

@@ -6,8 +6,13 @@
  * resulting request as on any other.
  */
 import { z } from 'zod';
+import { memoized } from '../../../../core/memoized.js';
 import { hash } from '../../../../core/transcript.js';
-import { orderSchema as anyOrderSchema, type PaymentParams } from '../../../../signer/api/payment-schemas.js';
+import {
+  orderSchema as anyOrderSchema,
+  type PaymentParams,
+  type PaymentResult,
+} from '../../../../signer/api/payment-schemas.js';
 import type { Payment } from '../../../../signer/public-types/payment.js';
 import type { ConsoleCall } from '../../../../signer/service/approvers/call.js';
 import {
@@ -17,10 +22,31 @@ import {
 } from '../../../../signer/service/approvers/nonces.js';
 import { checkConfirmation, type Sender, senderOf } from '../../../../signer/service/approvers/sender.js';
 import { parse } from '../../../../signer/service/parse.js';
+import type { Service } from '../../../../signer/service/service.js';
 import { checkedFile, fullKeyField as key } from './uploads.js';
 
-/** The console offers no choice of fees, and its challenge does not cover one. */
-export const orderSchema = anyOrderSchema.omit({ maxFee: true, tip: true });
+/** The console offers no choice of fees, and its challenge does not cover one. The review adds the invoice. */
+export const orderSchema = anyOrderSchema.omit({ maxFee: true, tip: true, invoice: true });
+
+/** What a review adds to the action `send`. */
+type Findings = Pick<Payment, 'invoice'> & Pick<PaymentResult<'pay-dry-run'>, 'retry' | 'replace'>;
+type Reviewed = Findings & Pick<Payment, 'key' | 'id' | 'to'>;
+
+/** The payment that each person has reviewed last. */
+const reviewsOf = memoized((_: Service) => new Map<string, Reviewed>());
+
+export const noteReviewed = (service: Service, person: string, reviewed: Reviewed): void =>
+  void reviewsOf(service).set(person, reviewed);
+
+/** A payment without a review follows no batch, so it cannot undo a rejection or a withdrawal. */
+function findingsFor(service: Service, { person }: Sender, action: PaymentAction): Findings {
+  const reviewed = reviewsOf(service).get(person);
+  if (reviewed === undefined || action.kind !== 'send') return {};
+  const { key, id, to, ...findings } = reviewed;
+  return key === action.key && id === action.id && to.toLowerCase() === action.to.toLowerCase()
+    ? findings
+    : {};
+}
 
 /** An action has a key's id, a chain and an address, because a name could change its meaning later. */
 const actionSchema = z.discriminatedUnion('kind', [
@@ -57,10 +83,20 @@ function challengeOf(
   { person, policy }: Sender,
   nonce: string,
   action: PaymentAction,
+  { invoice = '', retry = [], replace = '' }: Findings,
 ): Uint8Array {
   const order =
     action.kind === 'send'
-      ? [BigInt(action.chain), action.asset, action.to, action.amount, action.note ?? '']
+      ? [
+          BigInt(action.chain),
+          action.asset,
+          action.to,
+          action.amount,
+          action.note ?? '',
+          invoice,
+          retry.join(),
+          replace,
+        ]
       : [];
   return hash('console payment', [
     self,
@@ -79,8 +115,14 @@ export function paymentChallenge(call: ConsoleCall): NonceChallenge {
   const action = parse(actionSchema, call.input);
   const sender = senderOf(call, action.key, PERMISSIONS[action.kind]);
   const nonce = newNonce(context, sender.person);
-  const challenge = Buffer.from(challengeOf(context.self, sender, nonce, action)).toString('base64url');
-  return { challenge, rpId: sender.policy.rpId, nonce };
+  const challenge = challengeOf(
+    context.self,
+    sender,
+    nonce,
+    action,
+    findingsFor(call.service, sender, action),
+  );
+  return { challenge: Buffer.from(challenge).toString('base64url'), rpId: sender.policy.rpId, nonce };
 }
 
 /** Verifies the passkey's signature, and performs the action. */
@@ -88,7 +130,9 @@ export async function perform(call: ConsoleCall): Promise<ActionResult> {
   const { service } = call;
   const { action, signed } = parse(signedActionSchema, call.input);
   const sender = senderOf(call, action.key, PERMISSIONS[action.kind]);
-  checkConfirmation(service, sender, signed, challengeOf(service.context.self, sender, signed.nonce, action));
+  const findings = findingsFor(service, sender, action);
+  const challenge = challengeOf(service.context.self, sender, signed.nonce, action, findings);
+  checkConfirmation(service, sender, signed, challenge);
   const user = { ...call.user, by: sender.person };
   const pay = async (params: PaymentParams<'pay'>): Promise<Payment> => {
     return (await service.run('pay', params, user)).payments[0]!;
@@ -102,5 +146,6 @@ export async function perform(call: ConsoleCall): Promise<ActionResult> {
   if (action.kind !== 'send')
     return (await service.run(`${action.kind}-payment`, { key: action.key, id: action.id }, user)).payment;
   const { kind: _, key, ...order } = action;
-  return await pay({ key, payments: [order] });
+  const { invoice, retry, replace } = findings;
+  return await pay({ key, payments: [{ ...order, invoice }], retry, replace });
 }

@@ -1,0 +1,47 @@
+/**
+ * Finds the invoice number that people read in place of an id that the console has built from it. The number
+ * may be a peer's word, so it stands for an id only if that id is what it gives.
+ */
+import { quotedText } from '../../core/untrusted.js';
+import type { Daemon } from '../../signer/daemon/daemon.js';
+import { nameOf, type PaymentRef } from '../../signer/daemon/extension/claim.js';
+import { unlessFileFails } from '../../signer/storage/files/files.js';
+import { claimsOf } from '../claims/claims.js';
+import { invoiceIdOf } from '../ids/invoices.js';
+
+interface Named {
+  readonly id: string;
+  readonly invoice?: string | undefined;
+}
+
+const numberIn = (id: string): string => id.slice(id.indexOf(':') + 1);
+
+/** Returns the invoice number if the id was built from it, and otherwise the id. */
+export function referenceOf({ id, invoice }: Named): string {
+  if (invoice === undefined || !id.includes(':') || !/[\p{L}\p{N}]/u.test(invoice)) return id;
+  return numberIn(invoiceIdOf('', invoice)) === numberIn(id) ? invoice : id;
+}
+
+/** A request names only the id and the batch of a row. */
+export const referenceOfRow = (daemon: Daemon, row: PaymentRef): string =>
+  referenceOf({
+    id: row.id,
+    invoice: unlessFileFails(() => claimsOf(daemon).store.get(nameOf(row)))?.order.invoice,
+  });
+
+/** Like {@link referenceOf}, for an id of a key's own account, whichever batch it is in. */
+export function referenceOfId(daemon: Daemon, id: string): string {
+  const rows = id.includes(':') ? unlessFileFails(() => claimsOf(daemon).rows.withId({ path: '', id })) : [];
+  return rows?.map(referenceOf).find((each) => each !== id) ?? id;
+}
+
+const MAX_QUOTED = 200;
+
+/** Matches a quoted id that has a hash in its payee or its number. */
+const HASHED_ID = /"((?=[^" ]*~[0-9a-f]{16})[^" :]*:[^" :]+)"/g;
+
+/** Replaces the ids in a sentence that people cannot read. `known` may have no claim yet. */
+export const withInvoiceNumbers = (daemon: Daemon, text: string, known?: Named): string =>
+  text.replace(HASHED_ID, (_, id: string) =>
+    quotedText(id === known?.id ? referenceOf(known) : referenceOfId(daemon, id), MAX_QUOTED),
+  );
