@@ -24,6 +24,7 @@ const names = new Map([[normalizedAddress(PAYEE)!, { name: 'Acme Ltd', list: 'pa
 
 const FEES = { chainId: 1, nonce: 4, gas: 100_000n, maxFeePerGas: parseGwei('1'), maxPriorityFeePerGas: 1n };
 const INVOICE = { ...FEES, to: USDC, data: callOf('transfer', PAYEE, 250_000_000n) };
+const BATCH = 'ba'.repeat(16);
 const FASTER = { maxFeePerGas: parseGwei('2') };
 const PAYS = `payment of 250 USDC to ${PAYEE} (Acme Ltd) on Ethereum`;
 
@@ -41,7 +42,7 @@ test('the id, note and requester of a payment are shown as text, and rules see t
   const note = 'Mai\n\x01999\x06 "paid"';
   const [plain, read] = [
     await decode(INVOICE),
-    await decode(INVOICE, { id: 'invoice "1"', by: 'ann', note }),
+    await decode(INVOICE, { id: 'invoice "1"', batch: BATCH, by: 'ann', note }),
   ];
   assert.equal(read.summary, `a ${PAYS}, with the id "invoice '1'"`);
   assert.deepEqual(read.fields, [
@@ -53,6 +54,7 @@ test('the id, note and requester of a payment are shown as text, and rules see t
   assert.deepEqual([read.marks, read.facts, read.digests], [plain.marks, plain.facts, plain.digests]);
   assert.deepEqual(read.payment, {
     id: 'invoice "1"',
+    batch: BATCH,
     by: 'ann',
     note,
     payee: 'Acme Ltd',
@@ -169,6 +171,8 @@ test('the id of a request covers every field of its payments, and is unchanged w
   const tags = [
     {},
     { id: 'b' },
+    { batch: BATCH },
+    { batch: 'cd'.repeat(16) },
     { by: 'ann' },
     { note: 'ann' },
     { replaces: Uint8Array.of(1) },
@@ -203,6 +207,7 @@ test('a peer, and the requester after a restart, can read the largest payment re
     message: new Uint8Array(150),
     payment: {
       id: String(at).padEnd(128, 'x'),
+      batch: BATCH,
       by: 'ann',
       note: 'x'.repeat(MAX_NOTES_LENGTH / MAX_ROWS),
       terms: { content: PREDECESSOR, fee: '9'.repeat(20) },
@@ -226,7 +231,13 @@ test("a log with other payments or notes than those in the request's id is inval
       requested as unknown as AuditEventOf<'requested'>,
     );
   assert.equal(problemOf(requested), undefined);
-  for (const payments of [undefined, [{ ...tag, id: 'b' }], [{ ...tag, by: 'bea' }], [tag, tag]])
+  for (const payments of [
+    undefined,
+    [{ ...tag, id: 'b' }],
+    [{ ...tag, by: 'bea' }],
+    [{ ...tag, batch: BATCH }],
+    [tag, tag],
+  ])
     assert.match(problemOf({ ...requested, payments })!, /names other predecessors or payments/);
   assert.equal(problemOf({ event: 'facts', id, payments: [{ note: 'May' }] }), undefined);
   for (const payments of [undefined, [{}], [{ note: 'June' }]])

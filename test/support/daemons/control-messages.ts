@@ -12,6 +12,7 @@ import { type ControlBody, type ControlSubject, encodeControl } from '#src/signe
 import type { DecisionOf, SignedDecision } from '#src/signer/daemon/decisions/decision-messages.js';
 import { type Claim, nonceNameOf } from '#src/signer/daemon/extension/claim.js';
 import type { OperationName, OperationRequest } from '#src/signer/party/operations/table.js';
+import { headOf } from '#src/treasury/claims/heads.js';
 import { testKey } from '../storage/stored-keys.js';
 import { gateRecordsOf } from './identity.js';
 
@@ -151,16 +152,25 @@ export const DECISIONS: { readonly [T in SignedDecision['type']]: DecisionOf<T> 
 };
 
 const ballot = { number: 1, party: 'alice' };
+const batch = 'ba'.repeat(16);
 const CLAIM: Claim = {
   order: {
     ...{ key: 'ab'.repeat(16), path: '', id: 'invoice-1', chain: 1, units: '5', asset: 'ETH', decimals: 18 },
     ...{ from: `0x${'11'.repeat(20)}`, to: `0x${'35'.repeat(20)}`, party: 'alice', since: 1_800_000_000_000 },
+    ...{ batch, rows: 2, invoice: 'INV 1', after: ['an earlier attempt'], shownTo: ['shop'] },
+    ...{ retryOf: 'cd'.repeat(16), replaces: 'cd'.repeat(16) },
+    former: { names: ['Acme'], addresses: [`0x${'36'.repeat(20)}`] },
   },
   promised: ballot,
   accepted: {
     ballot,
     binding: { nonce: 3, transaction: '0x02c0', request: 'cd'.repeat(32), revision: 0, earlier: [] },
   },
+};
+const HEAD: Claim = {
+  order: { ...headOf(CLAIM.order), isAdmitted: true },
+  promised: ballot,
+  accepted: { ballot, binding: { isStarted: true } },
 };
 const claimKey = { key: CLAIM.order.key };
 
@@ -212,13 +222,16 @@ export const BODIES: { readonly [S in ControlSubject]: ControlBody<S> } = {
   },
   'reports-held': { held: [{ party: 'alice', folder: FOLDER, number: 1 }] },
   report: { ...reportHead, folder: FOLDER, lines: [LINE], via: ['bob'] },
-  'claim-call': { step: 'accept', call: 1, ...claimKey, holders: ['alice', 'bob'], claims: [CLAIM] },
-  'claim-votes': { call: 1, votes: [{ agrees: false, claim: CLAIM, rival: CLAIM, isLeading: false }] },
+  'claim-call': { step: 'accept', call: 1, ...claimKey, holders: ['alice', 'bob'], claims: [CLAIM, HEAD] },
+  'claim-votes': {
+    call: 1,
+    votes: [{ agrees: false, claim: CLAIM, rival: CLAIM, overlap: CLAIM, isLeading: false }],
+  },
   'claims-held': { keys: [CLAIM.order.key] },
   nonces: { names: [nonceNameOf(CLAIM.order, 7)], are: 'all' },
   'claims-wanted': { keys: [{ ...claimKey, after: 0 }] },
   claims: {
-    claims: [CLAIM],
+    claims: [CLAIM, HEAD],
     keys: [
       {
         ...claimKey,

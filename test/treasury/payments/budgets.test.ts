@@ -8,8 +8,7 @@ import { applyEdits, type Edit } from '#src/policy/authoring/edit-list.js';
 import { Spending } from '#src/signer/approvals/spending/spending.js';
 import { decodeControl } from '#src/signer/daemon/control-messages.js';
 import type { LimitsMessage } from '#src/signer/daemon/limits/limit-messages.js';
-import { invoicePrefixOf } from '#src/treasury/ids/invoice-ids.js';
-import { idsOfInvoice } from '#src/treasury/ledger/payee-past.js';
+import { invoiceIdOf } from '#src/treasury/ids/invoices.js';
 import { assertAgreement, DaemonsWithKey } from '../../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
 import { GWEI } from '../../support/network/ledger.js';
@@ -180,7 +179,7 @@ test('a payee keeps its meter and its invoices through new names and addresses',
     await cluster.pass(1_000);
     assert.deepEqual(meters(), [amount, amount, amount]);
   };
-  const id = `${invoicePrefixOf('Acme Ltd')}7`;
+  const id = invoiceIdOf('Acme Ltd', '7');
   await pay(id, ACME);
   edit(
     { edit: 'rename-payee', payee: ACME, name: 'Beta' },
@@ -188,8 +187,10 @@ test('a payee keeps its meter and its invoices through new names and addresses',
   );
   await pay('second', second);
   await expect('0.2');
-  const sent = { id: `${invoicePrefixOf('Beta')}7`, to: second, payee: 'Beta' };
-  assert.ok((await idsOfInvoice(cluster.at('alice').context.service, sent)).includes(id));
+  await assert.rejects(cluster.pay('alice', invoiceIdOf('Beta', '7'), '0.1', { to: second }), {
+    code: 'DISAGREEMENT',
+    message: new RegExp(id),
+  });
   const withPayee = (payee: object, to: string): void =>
     install(
       cluster,

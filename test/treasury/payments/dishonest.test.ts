@@ -9,7 +9,7 @@ import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import { cancellationOf } from '#src/policy/content/ethereum/transfer.js';
 import { RecordedApprovals } from '#src/signer/approvals/audit/recorded-approvals.js';
 import { PaymentRows } from '#src/signer/daemon/approvals/payment-rows.js';
-import { boundOf, type Claim, nameOf, type Order } from '#src/signer/daemon/extension/claim.js';
+import { boundOf, type Claim, type Order } from '#src/signer/daemon/extension/claim.js';
 import type { ValidRequest } from '#src/signer/daemon/validate-request.js';
 import { verifyLogs } from '#src/signer/storage/audit/verify.js';
 import { claimsOf } from '#src/treasury/claims/claims.js';
@@ -24,6 +24,7 @@ import {
 import { assertAgreement, DaemonsWithKey, nobody, recordsOf } from '../../support/daemons/daemons.js';
 import { PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
 import { replaceMachine } from '../../support/daemons/recovering.js';
+import { claimAt } from '../../support/daemons/stored-claims.js';
 import { ETHER, GWEI } from '../../support/network/ledger.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
@@ -31,6 +32,9 @@ after(() => shared[Symbol.dispose]());
 
 const FEES = { maxFeePerGas: 20n * GWEI, maxPriorityFeePerGas: GWEI };
 const SIGNERS = ['alice', 'bob'];
+const BATCH = 'ba'.repeat(16);
+/** A requester can name another batch for an id, or none, as for a payment from before version 0.8. */
+const OTHER_BATCHES = ['cd'.repeat(16), undefined];
 
 /**
  * A cluster in which alice applies no rules, makes her own requests, and passes her own gate with anything.
@@ -48,7 +52,7 @@ class Requester {
     context.rows.check = () => () => {};
     const { address } = await cluster.run('alice', 'balances', {});
     return new Requester(cluster, {
-      ...{ key: cluster.key, path: '', id: 'invoice', from: address.toLowerCase(), chain: 1 },
+      ...{ key: cluster.key, path: '', id: 'invoice', batch: BATCH, from: address.toLowerCase(), chain: 1 },
       ...{
         to: `0x${'35'.repeat(20)}`,
         units: String(5n * ETHER),
@@ -180,6 +184,7 @@ test('a signing must be a row of a request that is approved at the moment, withi
     { id: 'other' },
     { path: '1' },
     { chain: 10 },
+    ...OTHER_BATCHES.map((batch) => ({ batch })),
   ])
     assert.match(
       await alice.sign(request, { order: { ...order, ...other } }),
@@ -259,7 +264,7 @@ test('a stored row waives approvals only for its own content or a cancellation, 
   cluster.approve(request!);
   await cluster.reaches('alice', 'invoice', 'sent');
   const claims = claimsOf(cluster.daemons.at('alice').daemon);
-  const claim = claims.store.get(nameOf({ key: cluster.key, path: '', id: 'invoice' }))!;
+  const claim = claimAt(cluster, 'alice', 'invoice')!;
   const alice = new Requester(cluster, claim.order);
   const tag = { request, replaces: fromHex(boundOf(claim)!.transaction.slice(2))! };
   const replace = (draft: Partial<Draft>, signers = SIGNERS): Promise<string> =>
@@ -273,6 +278,8 @@ test('a stored row waives approvals only for its own content or a cancellation, 
   claims.replace(claim, { ...boundOf(claim)!, stops: 1 });
   await cluster.pass(5_000);
   assert.equal(await replace({ gas: 22_000n }), 'waits');
+  for (const batch of OTHER_BATCHES)
+    assert.equal(await replace({ gas: 22_000n, order: { ...claim.order, batch } }), 'waits');
 });
 
 /** Has alice send an approved payment, before a rule is added that allows it without approvers. */
@@ -289,8 +296,7 @@ async function sentUnderAutomaticRule() {
       .at(self)
       .context.policyApprovals.install(paymentsPolicy([{ ...RULES[0], amount: '10' }, RULES[2]!]));
   await cluster.pass(5_000);
-  const claimOf = (id: string): Claim =>
-    claimsOf(cluster.daemons.at('bob').daemon).store.get(nameOf({ key: cluster.key, path: '', id }))!;
+  const claimOf = (id: string): Claim => claimAt(cluster, 'bob', id)!;
   const draftOf = (id: string) => {
     const { nonce, transaction } = boundOf(claimOf(id))!;
     return { order: claimOf(id).order, nonce, tag: { request, replaces: fromHex(transaction.slice(2))! } };
@@ -353,10 +359,12 @@ test('a payment that people were asked about is not signed without a payment req
   const order = { ...alice.order, units: '1', asked: true } as const;
   assert.equal(await alice.sign(undefined, { order }), 'signed');
   const { store } = claimsOf(alice.cluster.daemons.at('bob').daemon);
-  for (const more of [{}, { isAbandoned: true }] as const) {
-    store.put({ order, promised: { number: 1, party: 'alice' }, ...more }, 'alice');
-    assert.match(await alice.sign(undefined, { order }), /people were asked about the payment "invoice"/);
-  }
+  store.put({ order, promised: { number: 1, party: 'alice' } }, 'alice');
+  for (const batch of [BATCH, ...OTHER_BATCHES])
+    assert.match(
+      await alice.sign(undefined, { order: { ...order, batch } }),
+      /people were asked about the payment "invoice"/,
+    );
 });
 
 test('a ceiling that passed in the mode `auto` does not waive the approval of an operator', async () => {

@@ -5,6 +5,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import type { Approval } from '#src/signer/daemon/approvals/approval-request.js';
+import { refOf } from '#src/signer/daemon/extension/claim.js';
 import { claimsOf } from '#src/treasury/claims/claims.js';
 import { hexOf, NodeRefusal } from '#src/treasury/ethereum/chain-node.js';
 import { currentFees } from '#src/treasury/payments/fees.js';
@@ -12,6 +13,7 @@ import { dataFeeOf } from '#src/treasury/payments/funds.js';
 import { always, assertAgreement, DaemonsWithKey, recordsOf } from '../../support/daemons/daemons.js';
 import { PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
 import { replaceMachine } from '../../support/daemons/recovering.js';
+import { claimAt } from '../../support/daemons/stored-claims.js';
 import { ETHER, GWEI, Ledger, type Sent } from '../../support/network/ledger.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
@@ -285,7 +287,7 @@ test('a covered cancellation needs neither approvers nor a rule for the own addr
 test('a holder that has not signed speeds up and cancels without approvers, and its caller is recorded', async () => {
   const cluster = await sentPayroll();
   const { ledger, daemons } = cluster;
-  const ref = { key: cluster.key, path: '', id: 'row-3' };
+  const ref = refOf(claimAt(cluster, 'alice', 'row-3')!.order);
   // The signing policy has no quorum with dave.
   assert.equal(await claimsOf(daemons.at('alice').daemon).asked('dave', [ref], { is: 'cancel' }), false);
   const answers = [

@@ -4,9 +4,6 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
-import { nameOf } from '#src/signer/daemon/extension/claim.js';
-import type { ClaimStore } from '#src/treasury/claims/claim-store.js';
-import { claimsOf } from '#src/treasury/claims/claims.js';
 import { transactionsOf } from '#src/treasury/ethereum/transaction-store.js';
 import { Archive } from '#src/treasury/ledger/archive.js';
 import { LedgerIndex } from '#src/treasury/ledger/ledger-index.js';
@@ -14,6 +11,7 @@ import { Follower } from '#src/treasury/payments/follower.js';
 import { DaemonsWithKey } from '../../support/daemons/daemons.js';
 import { putFinal, sentClaim } from '../../support/daemons/many-claims.js';
 import { PayingDaemons } from '../../support/daemons/payments.js';
+import { nameAt, storeAt } from '../../support/daemons/stored-claims.js';
 import { Ledger } from '../../support/network/ledger.js';
 import { Chance } from '../../support/torture.js';
 
@@ -22,9 +20,6 @@ after(() => shared[Symbol.dispose]());
 
 /** No party holds this key, so its claims stay at the party that has them. */
 const FORMER_KEY = 'ab'.repeat(16);
-
-const storeAt = ({ daemons }: PayingDaemons, self: string): ClaimStore =>
-  claimsOf(daemons.at(self).daemon).store;
 
 async function restart(cluster: PayingDaemons, self: string): Promise<void> {
   await cluster.daemons.at(self).context.synced();
@@ -39,7 +34,7 @@ test('a start reads an old open payment, and none of the final ones after it', a
   cluster.clock.pass(2 * 3_600_000);
   for (let number = 0; number < 20; number += 1) putFinal(storeAt(cluster, 'bob'), FORMER_KEY, number);
   await cluster.pass(180_000);
-  const old = nameOf({ key: cluster.key, path: '', id: 'old' });
+  const old = nameAt(cluster, 'bob', 'old');
   const follows = t.mock.method(Follower.prototype, 'follow');
   const readAtStart = async (): Promise<unknown[]> => {
     follows.mock.resetCalls();

@@ -5,7 +5,6 @@ import { after, test } from 'node:test';
 import { parse } from 'csv-parse/sync';
 import { MpcError } from '#src/core/errors.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
-import { nameOf } from '#src/signer/daemon/extension/claim.js';
 import { ClaimStore } from '#src/treasury/claims/claim-store.js';
 import { claimsOf } from '#src/treasury/claims/claims.js';
 import { NodeRefusal } from '#src/treasury/ethereum/chain-node.js';
@@ -13,6 +12,7 @@ import { ledgerCsv } from '#src/treasury/ledger/csv.js';
 import { PaymentConsoles } from '../../support/approvals/payment-consoles.js';
 import { DaemonsWithKey } from '../../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
+import { nameAt } from '../../support/daemons/stored-claims.js';
 import { Ledger } from '../../support/network/ledger.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -47,7 +47,7 @@ test('a final payment of version 0.5 gets its date, and no period is exported wi
   const csv = await csvAt(cluster, 'bob', period);
   assert.match(rowsOf(csv)[0]!.minedAt!, /^20/);
   const { daemon, context } = cluster.daemons.at('alice');
-  const [{ store }, name] = [claimsOf(daemon), nameOf({ key: cluster.key, path: '', id: 'old' })];
+  const [{ store }, name] = [claimsOf(daemon), nameAt(cluster, 'alice', 'old')];
   store.setProgress(name, {
     mined: { ...store.progressOf(name)!.mined!, time: undefined, blockHash: undefined },
   });
@@ -180,7 +180,7 @@ test('a list fails if a payment cannot be read, and does not leave it out', asyn
   await cluster.run('alice', 'pay', { payments: rowsFor(2, '0.1') });
   await cluster.reaches('alice', 'row-1', 'paid');
   await cluster.kill('bob');
-  const [{ get }, damaged] = [ClaimStore.prototype, nameOf({ key: cluster.key, path: '', id: 'row-1' })];
+  const [{ get }, damaged] = [ClaimStore.prototype, nameAt(cluster, 'alice', 'row-1')];
   mock.method(ClaimStore.prototype, 'get', function (this: ClaimStore, name: string) {
     if (name === damaged) throw new MpcError('FILE', 'the journal is damaged');
     return get.call(this, name);
@@ -211,7 +211,7 @@ test('after a restart, final payments are exported as before, and their claims a
   assert.equal(await csvAt(cluster, 'bob'), csv);
   assert.deepEqual(
     [...new Set(reads.mock.calls.map((call) => call.arguments[0]))],
-    [nameOf({ key: cluster.key, path: '', id: 'recent' })],
+    [nameAt(cluster, 'alice', 'recent')],
   );
   assert.equal(rowsOf(csv).length, 4);
 });
@@ -219,7 +219,7 @@ test('after a restart, final payments are exported as before, and their claims a
 test('a copy of a final payment is not used once its claim has changed, also after a restart', async () => {
   const cluster = await withFinalRows(1);
   const replacement = { kind: 'cancel', state: 'failed', reason: 'too late' } as const;
-  const name = nameOf({ key: cluster.key, path: '', id: 'row-1' });
+  const name = nameAt(cluster, 'alice', 'row-1');
   claimsOf(cluster.at('bob').context.service.daemon).store.setProgress(name, { replacement });
   const listed = async (): Promise<unknown> =>
     (await cluster.run('bob', 'payments', {})).payments[0]!.replacement;

@@ -4,7 +4,7 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
-import { boundOf, type Claim, nameOf, type Order } from '#src/signer/daemon/extension/claim.js';
+import { boundOf } from '#src/signer/daemon/extension/claim.js';
 import { recoveryStateOf } from '#src/signer/party/backups/losses.js';
 import { fileError } from '#src/signer/storage/files/files.js';
 import { JournalFiles } from '#src/signer/storage/journal/journal-files.js';
@@ -15,6 +15,7 @@ import { approveAt, decisionAt } from '../../support/approvals/people.js';
 import { assertAgreement, DaemonsWithKey, recordsOf } from '../../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
 import { replaceMachine } from '../../support/daemons/recovering.js';
+import { claimAt, nameAt } from '../../support/daemons/stored-claims.js';
 import { ETHER, Ledger } from '../../support/network/ledger.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -23,9 +24,6 @@ const four = new DaemonsWithKey([...PARTIES, 'dave'], 2, curveByName('secp256k1'
 after(() => {
   for (const each of [three, four]) each[Symbol.dispose]();
 });
-
-const claimAt = ({ daemons, key }: PayingDaemons, self: string, id: string): Claim | undefined =>
-  claimsOf(daemons.at(self).daemon).store.get(nameOf({ key, path: '', id }));
 
 async function recover(cluster: PayingDaemons, self: string): Promise<void> {
   await replaceMachine(cluster.daemons, self);
@@ -113,11 +111,12 @@ for (const unreadable of ['rejected messages', 'rejections'])
   test(`a rejection takes effect at once although a read of the journal fails: ${unreadable}`, async (t) => {
     const cluster = await PayingDaemons.start(three);
     const charlie = cluster.daemons.at('charlie');
-    const reject = async (id: string): Promise<string | undefined> => {
-      const request = (await cluster.pay('alice', id, '5')).request!;
+    const id = 'large';
+    const reject = async (failures: number): Promise<string | undefined> => {
+      const [payment] = await cluster.retry('alice', [{ id, amount: '5', asset: 'ETH', to: ACME }]);
+      const request = payment!.request!;
       await cluster.pass(1_000);
       const { read } = JournalFiles.prototype;
-      let failures = id === 'large' ? 0 : 1;
       const { mock } = t.mock.method(
         JournalFiles.prototype,
         'read',
@@ -136,46 +135,43 @@ for (const unreadable of ['rejected messages', 'rejections'])
       await cluster.pass(1_000);
       return (await cluster.get('alice', id)).cause;
     };
-    // The second rejection finds the entry of the first, because both payments have the same content.
-    assert.deepEqual([await reject('large'), await reject('large#2')], ['rejected', 'rejected']);
+    // The second rejection finds the entry of the first, because both attempts have the same content.
+    assert.deepEqual([await reject(0), await reject(1)], ['rejected', 'rejected']);
   });
 
-/**
- * Has bob reject a payment of alice, after he has stored an open claim of the same call for each of `rows`.
- */
-async function rejectBeside(
-  cluster: PayingDaemons,
-  rows: readonly Partial<Order>[],
-  beforeRejection: () => void,
-): Promise<boolean[]> {
-  const { request } = await cluster.pay('alice', 'large', '5');
+const ROWS = ['damaged', 'intact'].map((id) => ({ id, amount: '4', asset: 'ETH', to: ACME }));
+
+/** Has bob reject a batch of alice. Returns for each of its rows whether he works on closing it. */
+async function rejectAfter(cluster: PayingDaemons, damage: () => void): Promise<boolean[]> {
+  const { payments } = await cluster.run('alice', 'pay', { payments: ROWS });
   await cluster.pass(1_000);
-  const { store, led } = claimsOf(cluster.daemons.at('bob').daemon);
-  const claim = claimAt(cluster, 'bob', 'large')!;
-  const orders = rows.map((row) => ({ ...claim.order, ...row }));
-  for (const order of orders) store.put({ ...claim, order }, 'alice');
-  beforeRejection();
-  cluster.reject(request!, 'bob');
-  return orders.map((order) => led.has(nameOf(order)));
+  damage();
+  cluster.reject(payments[0]!.request!, 'bob');
+  const { led } = claimsOf(cluster.daemons.at('bob').daemon);
+  return ROWS.map(({ id }) => led.has(nameAt(cluster, 'bob', id)));
 }
 
-async function assertFailsWithCall(cluster: PayingDaemons, id: string): Promise<void> {
+async function assertRejected(cluster: PayingDaemons, id: string): Promise<void> {
   await cluster.pass(TAKEOVER_MILLIS);
-  for (const self of PARTIES)
-    assert.equal((await cluster.reaches(self, id, 'failed')).cause, 'file-rejected');
+  for (const self of PARTIES) assert.equal((await cluster.reaches(self, id, 'failed')).cause, 'rejected');
   assert.deepEqual(cluster.ledger.paid, []);
 }
 
-test('a rejection closes no row of another key, although its claim names the same call', async (t) => {
+test('a rejection closes no row of another key, although its claim names the same batch', async (t) => {
   const cluster = await PayingDaemons.start(three);
-  const { copies } = claimsOf(cluster.daemons.at('bob').daemon);
-  const rows = [{ id: 'same key' }, { id: 'other key', key: '00'.repeat(16) }];
-  const holdBothKeys = (): void => void t.mock.method(copies, 'holdersOf', () => PARTIES);
-  assert.deepEqual(await rejectBeside(cluster, rows, holdBothKeys), [true, false]);
-  await assertFailsWithCall(cluster, 'same key');
+  const { copies, store, led } = claimsOf(cluster.daemons.at('bob').daemon);
+  const forge = (): void => {
+    const claim = claimAt(cluster, 'bob', 'intact')!;
+    store.put({ ...claim, order: { ...claim.order, id: 'other key', key: '00'.repeat(16) } }, 'alice');
+    t.mock.method(copies, 'holdersOf', () => PARTIES);
+  };
+  assert.deepEqual(await rejectAfter(cluster, forge), [true, true]);
+  assert.ok(!led.has(nameAt(cluster, 'bob', 'other key')));
+  await assertRejected(cluster, 'intact');
+  assert.equal(claimAt(cluster, 'bob', 'other key')!.isChosen, undefined);
 });
 
-test('a rejection closes the other rows of its call although one claim cannot be read', async (t) => {
+test('a rejection closes the other rows of its batch although one claim cannot be read', async (t) => {
   const cluster = await PayingDaemons.start(three);
   const { store } = claimsOf(cluster.daemons.at('bob').daemon);
   const get = store.get.bind(store);
@@ -184,12 +180,12 @@ test('a rejection closes the other rows of its call although one claim cannot be
       if (get(name)?.order.id === 'damaged') throw fileError('journal', { code: 'EIO' }, 'FILE', 'check it');
       return get(name);
     });
-  assert.deepEqual(await rejectBeside(cluster, [{ id: 'damaged' }, { id: 'intact' }], damage), [false, true]);
+  assert.deepEqual(await rejectAfter(cluster, damage), [false, true]);
   assert.ok(cluster.warnings.some(({ code }) => code === 'FILE'));
-  await assertFailsWithCall(cluster, 'intact');
+  await assertRejected(cluster, 'intact');
 });
 
-test('a rejection closes the other rows of its call although one cannot be stored', async (t) => {
+test('a rejection closes the other rows of its batch although one cannot be stored', async (t) => {
   const cluster = await PayingDaemons.start(three);
   const { add } = Jobs.prototype;
   const damage = (): void =>
@@ -197,29 +193,25 @@ test('a rejection closes the other rows of its call although one cannot be store
       if (given[0].order.id === 'damaged') throw fileError('journal', { code: 'EIO' }, 'FILE', 'check it');
       return add.apply(this, given);
     });
-  assert.deepEqual(await rejectBeside(cluster, [{ id: 'damaged' }, { id: 'intact' }], damage), [false, true]);
+  assert.deepEqual(await rejectAfter(cluster, damage), [false, true]);
   assert.ok(cluster.warnings.some(({ code }) => code === 'FILE'));
-  await assertFailsWithCall(cluster, 'intact');
+  await assertRejected(cluster, 'intact');
 });
 
 test('a rejection closes a row that a holder was asked to pay, before its claim has arrived there', async (t) => {
   const cluster = await PayingDaemons.start(three);
-  // The token's row needs nobody, so the rejected request does not name it.
-  const payments = [
-    { id: 'large', amount: '5', asset: 'ETH', to: ACME },
-    { id: 'small', amount: '5', asset: 'USDC', to: ACME },
-  ];
+  const payments = ['early', 'late'].map((id) => ({ id, amount: '4', asset: 'ETH', to: ACME }));
   for (const self of ['alice', 'bob']) await cluster.run(self, 'pay', { payments });
-  const { request } = await cluster.get('alice', 'large');
+  const { request } = await cluster.get('alice', 'early');
   const { store, led } = claimsOf(cluster.daemons.at('bob').daemon);
-  const small = nameOf({ key: cluster.key, path: '', id: 'small' });
+  const late = nameAt(cluster, 'bob', 'late');
   const get = store.get.bind(store);
-  const { mock } = t.mock.method(store, 'get', (name: string) => (name === small ? undefined : get(name)));
-  assert.ok(!led.has(small));
+  const { mock } = t.mock.method(store, 'get', (name: string) => (name === late ? undefined : get(name)));
+  assert.ok(!led.has(late));
   cluster.reject(request!, 'bob');
   mock.restore();
-  assert.ok(led.has(small));
-  await assertFailsWithCall(cluster, 'small');
+  assert.ok(led.has(late));
+  await assertRejected(cluster, 'late');
 });
 
 test('the rejection of an earlier request ends a payment that another party has taken over', async () => {

@@ -5,9 +5,8 @@ import { after, test } from 'node:test';
 import { z } from 'zod';
 import { endIdOf } from '#src/apps/endpoints/webhooks/start-webhooks.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
-import { boundOf, nameOf } from '#src/signer/daemon/extension/claim.js';
+import { boundOf } from '#src/signer/daemon/extension/claim.js';
 import type { Payment } from '#src/signer/public-types/payment.js';
-import type { ClaimStore } from '#src/treasury/claims/claim-store.js';
 import { claimsOf } from '#src/treasury/claims/claims.js';
 import type { Mined } from '#src/treasury/claims/progress.js';
 import { isWatched, transactionsOf } from '#src/treasury/ethereum/transaction-store.js';
@@ -22,6 +21,7 @@ import {
 } from '../../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
 import { replaceMachine } from '../../support/daemons/recovering.js';
+import { nameAt, storeAt } from '../../support/daemons/stored-claims.js';
 import type { Ledger, Sent } from '../../support/network/ledger.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -31,9 +31,7 @@ after(() => shared[Symbol.dispose]());
 const policy = paymentsPolicy(RULES.map((rule) => ({ ...rule, fee: '0.1' })));
 const start = (): Promise<PayingDaemons> => PayingDaemons.start(shared, { policy });
 
-const storeAt = ({ daemons }: PayingDaemons, self: string): ClaimStore =>
-  claimsOf(daemons.at(self).daemon).store;
-const nameIn = ({ key }: PayingDaemons, id: string): string => nameOf({ key, path: '', id });
+const nameIn = (cluster: PayingDaemons, id: string): string => nameAt(cluster, 'alice', id);
 const countOf = ({ calls }: Ledger, method: string): number => calls.filter((each) => each === method).length;
 const rows = (count: number) =>
   Array.from({ length: count }, (_, at) => ({ id: `row-${at}`, amount: '0.001', asset: 'ETH', to: ACME }));
@@ -147,7 +145,7 @@ test('a caller that waits at a peer is woken when the payment is paid', async ()
 
 test('a caller that waits for the final block is woken when the holder finds it', async (t) => {
   const cluster = await start();
-  const find = t.mock.method(Lookup.prototype, 'find');
+  const find = t.mock.method(Lookup.prototype, 'withLatest');
   await cluster.pay('alice', 'invoice');
   const waits: Promise<Payment>[] = [];
   for (const self of ['alice', 'bob']) {

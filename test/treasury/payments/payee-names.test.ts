@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { nearestNames } from '#src/core/similar.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
-import { type AccountCommands, checkFile } from '#src/treasury/payment-file/checks.js';
+import { checkFile } from '#src/treasury/payment-file/checks.js';
 import { readPaymentFile } from '#src/treasury/payment-file/reader.js';
 import { manyPayees } from '../../support/approvals/many-payees.js';
-import { DaemonsWithKey, nobody } from '../../support/daemons/daemons.js';
+import { DaemonsWithKey } from '../../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
 import { TOKEN } from '../../support/network/ledger.js';
 
@@ -23,13 +23,11 @@ test('names are found in any style of apostrophe, and must fit the address besid
     ...NAMES.map((name, at) => ({ name, address: addressOf(at) })),
   );
   const cluster = await PayingDaemons.start(shared, { policy: JSON.stringify(policy) });
-  const commands: AccountCommands = {
-    dryRun: (payments) => cluster.run('alice', 'pay-dry-run', { payments }),
-    payment: (id) => cluster.run('alice', 'payment', { id }),
-    signal: nobody().signal,
-  };
   const check = async (...lines: string[]): Promise<string[]> => {
-    const checked = await checkFile(commands, readPaymentFile(Buffer.from(lines.join('\n')), 'file'));
+    const checked = await checkFile(
+      (payments) => cluster.run('alice', 'pay-dry-run', { payments }),
+      readPaymentFile(Buffer.from(lines.join('\n')), 'file'),
+    );
     if ('problems' in checked) return checked.problems.map(({ message }) => message);
     const planned = checked.dryRun.requests.flatMap(({ payments }) => payments);
     return [...checked.dryRun.known, ...planned]

@@ -3,13 +3,14 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
-import { boundOf, nameOf } from '#src/signer/daemon/extension/claim.js';
+import { boundOf } from '#src/signer/daemon/extension/claim.js';
 import type { User } from '#src/signer/service/parts.js';
 import { claimsOf } from '#src/treasury/claims/claims.js';
 import { giveFreeze } from '../../support/approvals/decisions.js';
 import { freezeAt } from '../../support/approvals/freezes.js';
 import { DaemonsWithKey, recordsOf } from '../../support/daemons/daemons.js';
 import { PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
+import { claimAt } from '../../support/daemons/stored-claims.js';
 import { Ledger } from '../../support/network/ledger.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
@@ -160,7 +161,7 @@ test('a speed-up that has passed without the operator is refused at the gate aft
   await cluster.reaches('bob', 'fraud', 'sent');
   const check = context.rows.check.bind(context.rows);
   t.mock.method(context.rows, 'check', (requests: Parameters<typeof check>[0]) => {
-    const claim = claimsOf(daemon).store.get(nameOf({ key: cluster.key, path: '', id: 'fraud' }))!;
+    const claim = claimAt(cluster, 'bob', 'fraud')!;
     claimsOf(daemon).replace(claim, { ...boundOf(claim)!, stops: 1 });
     return check(requests);
   });
