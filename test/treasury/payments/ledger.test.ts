@@ -236,7 +236,7 @@ test('a file is one entry with its total and progress, and its end is one messag
   const { payments } = await cluster.run(
     'alice',
     'pay',
-    { payments: rowsFor(4), file: 'payroll.csv' },
+    { payments: rowsFor(4, '1.5'), file: 'payroll.csv' },
     { by: 'ann' },
   );
   await cluster.pass(1_000);
@@ -252,7 +252,7 @@ test('a file is one entry with its total and progress, and its end is one messag
   };
   assert.deepEqual(await entriesAt('charlie'), [
     ['single', 'row-4'],
-    [['payroll.csv', '2.1', { waiting: 3, failed: 1 }]],
+    [['payroll.csv', '6.1', { waiting: 3, failed: 1 }]],
   ]);
   assert.deepEqual(consoles.eventsAt('alice'), ['waiting']);
   cluster.approve(payments[0]!.request!);
@@ -261,7 +261,7 @@ test('a file is one entry with its total and progress, and its end is one messag
   await cluster.pass(30_000);
   assert.deepEqual(await entriesAt('charlie'), [
     ['single', 'row-4'],
-    [['payroll.csv', '2.1', { paid: 3, failed: 1 }]],
+    [['payroll.csv', '6.1', { paid: 3, failed: 1 }]],
   ]);
   const [end, ...more] = consoles.posts.filter(
     ({ party, event }) => party === 'alice' && event.startsWith('pa'),
@@ -269,7 +269,7 @@ test('a file is one entry with its total and progress, and its end is one messag
   assert.deepEqual([end!.event, more], ['payment-failed', []]);
   assert.match(
     end!.text,
-    /^File not paid in full at `alice`\nFile: `payroll\[\.\]csv`\nPayments: `3 paid, 1 failed`\nTotal paid: `1\.57 ETH on Ethereum`\nFailed: `row-2`: .*cancelled.*`ann`/s,
+    /^File not paid in full at `alice`\nFile: `payroll\[\.\]csv`\nPayments: `3 paid, 1 failed`\nTotal paid: `4\.57 ETH on Ethereum`\nFailed: `row-2`: .*cancelled.*`ann`/s,
   );
   assert.equal(cluster.ends.filter((each) => each.startsWith('alice row-')).length, 4);
 });
