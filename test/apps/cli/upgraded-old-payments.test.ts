@@ -28,7 +28,7 @@ type Id = keyof typeof ORDERS;
 const IDS = Object.keys(ORDERS) as Id[];
 
 describe('payments that 0.5.0 has left', { skip: LACKS_RELEASES }, () => {
-  const cluster = new PaymentUpgrade<Id>(ORDERS);
+  const cluster = new PaymentUpgrade<Id>(ORDERS, false);
   const old = {} as Record<Id, Payment>;
 
   before(async () => {
@@ -69,13 +69,13 @@ describe('payments that 0.5.0 has left', { skip: LACKS_RELEASES }, () => {
     }
   });
 
-  test('a payment that needs nobody passes those that wait, and a parked row waits for its file', async () => {
+  test('a payment that needs nobody passes those that wait, and a file with a parked row is withdrawn', async () => {
     assert.equal(
       (await cluster.reached('small behind', isIn('sent'), 'bob')).nonce,
       old['half approved'].nonce,
     );
-    await cluster.reached('large row', (each) => each.request && each.request !== old['large row'].request);
-    await cluster.reached('parked row', ({ cause }) => cause === 'rest-of-file');
+    for (const id of ['large row', 'parked row'] as const)
+      assert.equal((await cluster.reached(id, isIn('failed'))).cause, 'withdrawn', id);
   });
 
   test('a waiting speed-up keeps its approval, and sent payments can be sped up and cancelled', async () => {
@@ -92,7 +92,7 @@ describe('payments that 0.5.0 has left', { skip: LACKS_RELEASES }, () => {
   });
 
   test('an unsigned payment is asked for once more, with a warning, and its old request has ended', async () => {
-    for (const id of ['large row', 'approved behind', 'half approved'] as const) {
+    for (const id of ['approved behind', 'half approved'] as const) {
       const earlier = old[id].request!;
       const { request, nonce } = await cluster.reached(
         id,
@@ -115,11 +115,10 @@ describe('payments that 0.5.0 has left', { skip: LACKS_RELEASES }, () => {
       await cluster.approve(request!);
       await cluster.reached(id, isIn('paid'));
     }
-    await cluster.reached('parked row', isIn('paid'));
   });
 
   test('each payment is paid once or has failed, and all parties list it alike', () =>
-    cluster.assertPaidExcept(['rejected', 'regretted']));
+    cluster.assertPaidExcept(['rejected', 'regretted', 'large row', 'parked row']));
 
   test('the continued audit logs verify', () => cluster.stopAndVerifyLogs());
 });

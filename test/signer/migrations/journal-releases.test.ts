@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { closingOf } from '#src/signer/daemon/extension/claim.js';
+import { chosenOf, closingOf } from '#src/signer/daemon/extension/claim.js';
 import { KeyUses } from '#src/signer/daemon/history/key-uses.js';
 import { entryOf } from '#src/signer/daemon/requests/durable/catalogue.js';
 import { migrateJournal } from '#src/signer/migrations/migrate.js';
@@ -70,7 +70,7 @@ for (const release of releases.filter((name) => name.startsWith('payments-')))
       .map((name) => claims.get(name)!.claim)
       .find(({ order }) => order.id === 'rejected')!;
     assert.ok(new KeyUses(journal).since > rejected.order.since);
-    assert.equal(closingOf(rejected.accepted!.binding)!.cause, 'rejected');
+    assert.equal(closingOf(chosenOf(rejected))!.cause, 'rejected');
     const jobs = journal.table('payment jobs', jobSchema);
     assert.deepEqual(
       jobs.keys().map((name) => [jobs.get(name)!.order.id, jobs.get(name)!.order.asked]),

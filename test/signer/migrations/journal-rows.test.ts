@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { parseAcceptedPolicy } from '#src/policy/parse.js';
 import { storedRowSchema } from '#src/signer/daemon/approvals/payment-rows.js';
+import { batchOf } from '#src/signer/daemon/extension/claim.js';
 import { keptSchema } from '#src/signer/daemon/history/kept-requests.js';
 import { entryOf } from '#src/signer/daemon/requests/durable/catalogue.js';
 import {
@@ -177,6 +178,53 @@ describe('claims', () => {
     );
   });
 
+  test("an order loses its ties to other calls, and the ledger's copy of it then counts no more", () => {
+    const file = { id: '12'.repeat(16), name: 'june.csv', row: 0, rows: 1, earlier: 0 };
+    const [call, earlier] = ['12'.repeat(8), '34'.repeat(16)];
+    const claims = {
+      repeating: claimOf({ call, file, repeats: [earlier] }, BOUND),
+      continuing: claimOf({ call, file: { ...file, continues: [earlier] } }, BOUND),
+    };
+    const table = converted({ claims }).table('claims', storedClaimSchema);
+    for (const name of Object.keys(claims))
+      assert.deepEqual(
+        [table.get(name)!.claim.order, table.keptUntil(name)],
+        [{ ...ORDER, call, file }, LATER + 1],
+      );
+  });
+
+  test('an abandoned claim keeps its promise', () => {
+    const claim = { order: ORDER, promised: ballot };
+    assert.deepEqual(convertedClaim({ claim: { ...claim, isAbandoned: true }, changed: 1 }).claim, claim);
+  });
+
+  test("a retry is shown to the clients of the failed attempts, and a shop's own number to nobody", () => {
+    const failed = { closed: 'it has expired', cause: 'expired' };
+    const paid = { mined: { state: 'paid', hash: HASH, block: 7 } };
+    const claims = {
+      third: claimOf({ id: 'a#3' }, BOUND, paid),
+      first: claimOf({ id: 'a', client: 'shop' }, failed),
+      second: claimOf({ id: 'a#2', client: 'erp' }, failed),
+      'other account': claimOf({ id: 'a#2', path: '7' }),
+      'after a gap': claimOf({ id: 'a#5' }),
+      paid: claimOf({ id: 'b', client: 'shop' }, BOUND, paid),
+      'after a paid one': claimOf({ id: 'b#2' }),
+      own: claimOf({ id: 'c', client: 'shop' }, failed),
+      'own retry': claimOf({ id: 'c#2', client: 'shop' }),
+      unretried: claimOf({ id: 'd', client: 'shop' }, failed),
+    };
+    const job = { order: { ...ORDER, id: 'd#2' }, owner: '', since: 1, call: 'call', state: { is: 'new' } };
+    const journal = converted({ claims, 'payment jobs': { job } });
+    const table = journal.table('claims', storedClaimSchema);
+    const shown = table.keys().map((name) => [name, table.get(name)!.claim.order.shownTo]);
+    assert.deepEqual(Object.fromEntries(shown.filter(([, clients]) => clients)), {
+      third: ['erp', 'shop'],
+      second: ['shop'],
+    });
+    assert.ok(table.keptUntil('third') > LATER);
+    assert.deepEqual(journal.table('payment jobs', jobSchema).get('job')!.order.shownTo, ['shop']);
+  });
+
   test('a row that cannot be read stays as it is, and the next is converted', () => {
     const journal = converted({ claims: { damaged: { claim: 1 }, sound: claimOf({ sum: '5' }) } });
     const table = journal.table('claims', storedClaimSchema);
@@ -277,6 +325,106 @@ describe('jobs', () => {
       convertedJob({ state: stateWith({ paymentHash: 'payments' }) }).state,
       stateWith({ paymentHash: 'payments' }),
     );
+  });
+});
+
+describe('leftovers', () => {
+  const [JUNE, JULY] = ['12'.repeat(8), '34'.repeat(8)];
+  const fileOf = (call: string, more?: object) => ({
+    id: call + call,
+    name: 'a.csv',
+    row: 0,
+    rows: 2,
+    earlier: 0,
+    ...more,
+  });
+  const ASKED = { asked: true, sum: '10' };
+  const AUTOMATIC = { is: 'unsigned', grant: { ceiling: '9' } };
+  const WATCHING = { is: 'watching', leader: 'bob' };
+  const inRequest = (request: string) => ({
+    is: 'unsigned',
+    grant: { ceiling: '9', asked: { request, signers: [] } },
+  });
+  const job = (order: object, state: object, more?: object) => ({
+    order: { ...ORDER, call: JUNE, ...order },
+    ...{ owner: '', since: 1, call: 'first', state, ...more },
+  });
+  const claim = (order: object, cause?: PaymentCause) =>
+    claimOf({ call: JUNE, ...order }, cause && { closed: '', cause });
+  const approved = job(ASKED, inRequest(REQUEST));
+
+  const jobsAfter = (jobs: Record<string, object>, claims: Record<string, object> = {}) =>
+    converted({ claims, 'payment jobs': jobs }).table('payment jobs', jobSchema);
+
+  /** Returns the names of the jobs that close. */
+  function ended(...rows: Parameters<typeof jobsAfter>): string {
+    const table = jobsAfter(...rows);
+    return table
+      .keys()
+      .filter((name) => table.get(name)!.state.is === 'closing')
+      .join(' ');
+  }
+
+  test('a call goes on if it is one decision, or if each row needs approvers', () => {
+    for (const [a, b] of [
+      [approved, approved],
+      [approved, job(ASKED, inRequest('another'))],
+      [approved, job({ sum: '5' }, inRequest(REQUEST))],
+      [job({}, AUTOMATIC), job({}, AUTOMATIC)],
+      [job({}, { is: 'new' }), job({}, { is: 'new' })],
+      [approved, job({ call: JULY }, AUTOMATIC, { call: 'second' })],
+    ])
+      assert.equal(ended({ a: a!, b: b! }), '', JSON.stringify(b));
+    const claims = { a: claim(ASKED), b: claim(ASKED), c: claim(ASKED), d: claim(ASKED, 'cancelled') };
+    assert.equal(ended({ a: job(ASKED, WATCHING), b: job({}, WATCHING) }, claims), '');
+  });
+
+  test('a call ends as a whole if a row that needs nobody has waited for another', () => {
+    for (const [a, b] of [
+      [approved, job({}, AUTOMATIC)],
+      [approved, job({ sum: '5' }, inRequest('for the peers'))],
+      [job({}, { is: 'new' }), job({}, AUTOMATIC)],
+      [job(ASKED, WATCHING), job({}, WATCHING)],
+      [job({ ...ASKED, call: undefined }, inRequest(REQUEST)), job({ call: undefined }, AUTOMATIC)],
+    ])
+      assert.equal(ended({ a: a!, b: b! }), 'a b', JSON.stringify(b));
+    const { state } = jobsAfter({ a: approved, b: job({}, AUTOMATIC) }).get('a')!;
+    assert.partialDeepStrictEqual(state, { cause: 'withdrawn', request: REQUEST, isCancelled: true });
+  });
+
+  test('calls that are tied end together, but only while both have open rows', () => {
+    const later = (order: object, more?: object) =>
+      job({ ...ASKED, call: JULY, ...order }, inRequest('later'), { call: 'second', ...more });
+    const first = job({ ...ASKED, file: fileOf(JUNE) }, inRequest(REQUEST));
+    for (const b of [
+      later({ repeats: [JUNE] }),
+      later({ file: fileOf(JULY, { continues: [fileOf(JUNE).id] }) }),
+      later({}, { repeatedIn: ['first'] }),
+    ]) {
+      assert.equal(ended({ a: first, b }), 'a b');
+      assert.equal(ended({ b }, { a: claimOf(first.order, BOUND) }), '');
+      assert.equal(ended({ a: { ...first, order: { ...first.order, key: 'cd'.repeat(16) } }, b }), '');
+    }
+    assert.equal(ended({ a: first }, { b: claim({ ...ASKED, call: JULY, repeats: [JUNE] }) }), 'a b');
+  });
+
+  test('a holder ends the rows that their leader should have ended or held back', () => {
+    const parked = claim({});
+    assert.equal(ended({}, { a: claim(ASKED), parked }), 'a parked');
+    assert.equal(ended({}, { a: claim(ASKED, 'cancelled'), parked }), 'parked');
+    assert.equal(ended({}, { a: claim({}, 'cancelled'), parked }), '');
+    for (const a of [
+      claim({}, 'rejected'),
+      claim({}, 'file-rejected'),
+      claim({ call: JULY, repeats: [JUNE] }, 'rejected'),
+    ])
+      assert.equal(ended({}, { a, b: claim(ASKED) }), 'b');
+    assert.equal(jobsAfter({}, { a: claim(ASKED), parked }).get('parked')!.isForPeer, true);
+  });
+
+  test('a job is judged with those that a repeat of its call adds', () => {
+    const table = jobsAfter({ a: approved, b: job({ call: JULY, file: fileOf(JULY) }, AUTOMATIC) });
+    for (const name of ['a', 'b']) assert.equal(table.get(name)!.call, batchOf(table.get(name)!.order));
   });
 });
 

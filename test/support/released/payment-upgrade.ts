@@ -26,6 +26,7 @@ interface Order {
 }
 
 const tokens = [{ chain: 1, address: TOKEN, symbol: 'USDC', decimals: 6 }];
+const lists = { payees: [{ address: PAYEE, name: 'Acme Ltd' }] };
 export const PAYS = {
   operation: 'sign',
   chain: 1,
@@ -66,10 +67,14 @@ export const isIn = (wanted: Payment['state']) => (payment: Payment) => payment.
 export class PaymentUpgrade<Id extends string> implements Disposable {
   daemons!: DaemonProcesses;
   #node: StandInNode | undefined;
-  readonly #orders: Readonly<Record<Id, Order>>;
+  readonly #orders: Record<Id, Order>;
+  #retries = 0;
+  readonly #namesFiles: boolean;
 
-  constructor(orders: Readonly<Record<Id, Order>>) {
-    this.#orders = orders;
+  /** Version 0.5 knows no names of files. */
+  constructor(orders: Readonly<Record<Id, Order>>, namesFiles = true) {
+    this.#namesFiles = namesFiles;
+    this.#orders = { ...orders };
   }
 
   get ledger(): Ledger {
@@ -98,7 +103,7 @@ export class PaymentUpgrade<Id extends string> implements Disposable {
   /** alice comes last, so that her peers judge her open requests by the new rules before she can react. */
   async installRules(rules: readonly object[], parties: readonly string[] = PARTIES): Promise<void> {
     const { hash: previous = null } = await this.daemons.call('alice', 'approval-policy', {});
-    const text = JSON.stringify({ ...policyFile(), previous, tokens, rules });
+    const text = JSON.stringify({ ...policyFile(), previous, tokens, rules, lists });
     for (const self of parties.toReversed()) await this.daemons.call(self, 'install-approvals', { text });
   }
 
@@ -131,9 +136,32 @@ export class PaymentUpgrade<Id extends string> implements Disposable {
     });
   }
 
-  async pay(self: string, ...ids: [Id, ...Id[]]): Promise<void> {
+  /** Several payments are a file, which has the name of the first. */
+  callOf(...ids: [Id, ...Id[]]) {
     const payments = ids.map((id) => this.#orderOf(id)).map(({ key: _, ...order }) => order);
-    await this.daemons.call(self, 'pay', { key: this.#orderOf(ids[0]).key, payments });
+    return {
+      key: this.#orderOf(ids[0]).key,
+      payments,
+      ...(ids.length > 1 && this.#namesFiles && { file: `${ids[0]}.csv` }),
+    };
+  }
+
+  async pay(self: string, ...ids: [Id, ...Id[]]): Promise<Payment[]> {
+    return (await this.daemons.call(self, 'pay', this.callOf(...ids))).payments;
+  }
+
+  /** Changes the order from now on. */
+  correct(id: Id, order: Order): void {
+    this.#orders[id] = order;
+  }
+
+  /** Submits the payments again, and retries those that have failed, as `pay --retry` does. */
+  async retry(self: string, ...ids: [Id, ...Id[]]): Promise<Payment[]> {
+    const call = this.callOf(...ids);
+    const { retry, earlier } = await this.daemons.call(self, 'pay-dry-run', { ...call, retry: true });
+    const { payments } = await this.daemons.call(self, 'pay', { ...call, retry });
+    this.#retries += earlier.length;
+    return payments;
   }
 
   /** Submits the payments at alice in one call, and returns the request of the first. */
@@ -162,8 +190,11 @@ export class PaymentUpgrade<Id extends string> implements Disposable {
     return payment.replacement!.request!;
   }
 
-  /** Repeats each order at charlie. Then all parties must agree, and the chain must show the others once. */
-  async assertPaidExcept(failed: readonly Id[]): Promise<void> {
+  /**
+   * Repeats each order at charlie. Then all parties must agree, and the chain must show the others once. The
+   * `retried` ones were paid under another id.
+   */
+  async assertPaidExcept(failed: readonly Id[], retried: readonly Id[] = []): Promise<void> {
     const ids = Object.keys(this.#orders) as Id[];
     this.ledger.finalise();
     for (const id of ids) {
@@ -172,9 +203,10 @@ export class PaymentUpgrade<Id extends string> implements Disposable {
     }
     const listAt = async (self: string) =>
       (await this.daemons.call(self, 'payments', {})).payments
-        .sort((a, b) => a.id.localeCompare(b.id))
-        .map(({ id, state, request, nonce, hash, block, fee }) => [
+        .sort((a, b) => a.id.localeCompare(b.id) || a.batch.localeCompare(b.batch))
+        .map(({ id, batch, state, request, nonce, hash, block, fee }) => [
           id,
+          batch,
           state,
           request,
           nonce,
@@ -183,10 +215,12 @@ export class PaymentUpgrade<Id extends string> implements Disposable {
           fee,
         ]);
     const list = await listAt('alice');
-    assert.equal(list.length, ids.length);
+    assert.equal(list.length, ids.length + this.#retries);
     for (const self of ['bob', 'charlie'])
       await until(async () => isDeepStrictEqual(await listAt(self), list), `the list of ${self}`);
-    const owed = ids.filter((id) => !failed.includes(id)).map((id) => this.#orderOf(id));
+    const owed = ids
+      .filter((id) => !failed.includes(id) && !retried.includes(id))
+      .map((id) => this.#orderOf(id));
     assert.deepEqual(
       this.ledger.paid.map(([, units]) => units).sort(),
       owed.map(({ amount, asset }) => parseUnits(amount, asset === 'ETH' ? 18 : 6)).sort(),

@@ -1,24 +1,26 @@
-/** Converts the claims of versions 0.5 and 0.6, and what a party has stored beside them. */
+/** Converts the claims of versions 0.5 to 0.7, and what a party has stored beside them. */
 import { z } from 'zod';
 import { rulesNamed } from '../../../policy/rules/payment-rules.js';
 import type { JournalContext } from '../context.js';
 import { causeOfSentence, withCause } from './causes.js';
-import { convertOrder, type OrderContext, orderSchema } from './orders.js';
+import { convertOrder, type Order, type OrderContext, orderSchema, withoutTies } from './orders.js';
+import { mayBeRetry } from './retries.js';
 import { convertRows } from './rows.js';
 
 const text = z.string().optional();
 const explainedSchema = z.looseObject({ reason: text, cause: text });
 
 const claimSchema = z.looseObject({
-  order: orderSchema.extend({ since: z.number().optional() }),
+  order: orderSchema,
   accepted: z
     .looseObject({
       binding: z.looseObject({ closed: text, cause: text, approvers: z.array(z.string()).optional() }),
     })
     .optional(),
   isChosen: z.literal(true).optional(),
+  isAbandoned: z.literal(true).optional(),
 });
-type Claim = z.output<typeof claimSchema>;
+export type Claim = z.output<typeof claimSchema>;
 
 const progressSchema = z.looseObject({
   tip: text,
@@ -29,29 +31,65 @@ type Progress = z.output<typeof progressSchema>;
 
 export const claimRowSchema = z.looseObject({ claim: claimSchema, progress: progressSchema.optional() });
 
-export function convertClaims(context: OrderContext & Pick<JournalContext, 'journal'>): void {
+/** The expiry is also the version of a claim. With a new one, the ledger's archive copies the claim again. */
+const nextVersion = (until: number): number => until + 1;
+
+interface FoundClaims {
+  /** By name, the claims that are not known to be paid. Their orders still have their ties. */
+  readonly unpaid: ReadonlyMap<string, Claim>;
+  /** The names of the claims whose ids look like those of retries. */
+  readonly retries: readonly string[];
+}
+
+export function convertClaims(context: OrderContext & Pick<JournalContext, 'journal'>): FoundClaims {
+  const found = { unpaid: new Map<string, Claim>(), retries: [] as string[] };
   let latest = 0;
   convertRows(
     context.journal.table('claims', claimRowSchema),
-    (row) => {
-      latest = Math.max(latest, row.claim.order.since ?? 0);
+    (row, name) => {
+      latest = Math.max(latest, row.claim.order.since);
+      const claim = convertClaim(context, row.claim, row.progress);
+      if (row.progress?.mined?.state !== 'paid') found.unpaid.set(name, claim);
+      if (mayBeRetry(claim.order)) found.retries.push(name);
       return {
         ...row,
-        claim: convertClaim(context, row.claim, row.progress),
+        claim: { ...claim, order: withoutTies(claim.order) },
         ...(row.progress && { progress: convertProgress(row.progress) }),
       };
     },
-    // The expiry is also the version of a claim. With a new one, the ledger's archive copies the claim again.
-    (until) => until + 1,
+    nextVersion,
   );
   // Earlier versions have not recorded which other transactions followed these payments. See key-uses.ts.
   if (latest > 0) context.journal.table('key uses since', z.number()).put('', latest + 1);
+  return found;
 }
 
-function convertClaim(context: OrderContext, claim: Claim, { mined }: Progress = {}): Claim {
+export function changeClaims(
+  { journal }: Pick<JournalContext, 'journal'>,
+  names: readonly string[],
+  change: (order: Order) => Order,
+): void {
+  convertRows(
+    journal.table('claims', claimRowSchema),
+    (row) => ({ ...row, claim: { ...row.claim, order: change(row.claim.order) } }),
+    nextVersion,
+    names,
+  );
+}
+
+/**
+ * An abandoned claim has lost the race for its id, but it still is a holder's promise, which must not be
+ * forgotten. So it stays as a waiting payment on which nobody works, until the winner's claim replaces it or it
+ * expires.
+ */
+function convertClaim(
+  context: OrderContext,
+  { isAbandoned: _abandoned, ...claim }: Claim,
+  { mined }: Progress = {},
+): Claim {
   // A paid payment has no retry. There, `asked` would only tell the ledger that people know the recipient.
   const isAsked = mined?.state === 'paid' && mined.final ? false : undefined;
-  const converted = { ...claim, order: convertOrder(context, claim.order, isAsked) };
+  const converted: Claim = { ...claim, order: convertOrder(context, claim.order, isAsked) };
   const binding = claim.accepted?.binding;
   if (binding?.closed !== undefined && binding.cause === undefined)
     converted.accepted = {

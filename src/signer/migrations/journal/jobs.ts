@@ -2,9 +2,10 @@
 import { z } from 'zod';
 import type { JournalContext } from '../context.js';
 import { withCause } from './causes.js';
-import { claimRowSchema } from './claims.js';
+import type { Claim } from './claims.js';
 import { type RequestFinder, requestFinder } from './durable-requests.js';
-import { convertOrder, type OrderContext, orderSchema } from './orders.js';
+import { LEFT_OVER, leftoversOf, type OpenRow } from './leftovers.js';
+import { batchOf, convertOrder, type Order, type OrderContext, orderSchema, withoutTies } from './orders.js';
 import { convertRows } from './rows.js';
 
 const text = z.string().optional();
@@ -38,6 +39,9 @@ type State = z.output<typeof stateSchema>;
 
 const jobSchema = z.looseObject({
   order: orderSchema,
+  call: z.string(),
+  /** The later calls that have repeated it together with other rows. */
+  repeatedIn: z.array(z.string()).optional(),
   state: stateSchema.optional(),
   // In version 0.5, these stood in for `state`.
   nonce: z.int().optional(),
@@ -59,24 +63,67 @@ const WITHDRAWN = {
   isCancelled: true,
 } as const;
 
-/** The claims must have their causes already. */
-export function convertJobs(context: OrderContext & Pick<JournalContext, 'journal'>): void {
-  const claims = context.journal.table('claims', claimRowSchema);
+/** `unpaid` has the converted claims by their names. `shown` makes the last change of each order. */
+export function convertJobs(
+  context: OrderContext & Pick<JournalContext, 'journal'>,
+  unpaid: ReadonlyMap<string, Claim>,
+  shown: (order: Order) => Order,
+): void {
+  const table = context.journal.table('payment jobs', jobSchema);
   const findRequest = requestFinder(context);
-  const isDecidedByPeople = (name: string): boolean => {
-    const { accepted, isChosen } = claims.getIfIntact(name)?.claim ?? {};
-    return (
-      accepted?.binding.approvers !== undefined || (!!isChosen && accepted?.binding.cause === 'rejected')
-    );
-  };
-  convertRows(context.journal.table('payment jobs', jobSchema), (stored, name) => {
+  const jobs = new Map<string, JobWithState>();
+  for (const name of table.keys()) {
+    const stored = table.getIfIntact(name);
+    if (stored === undefined) continue;
     const job = withoutMarks(
       stored.state ? { ...stored, state: stored.state } : fromJobOf05(stored, findRequest),
     );
-    const order = convertOrder(context, job.order, isDecidedByPeople(name) || undefined);
-    return { ...job, order, state: convertState(job.state) };
-  });
+    const order = convertOrder(context, job.order, isDecidedByPeople(unpaid.get(name)) || undefined);
+    jobs.set(name, { ...job, order, state: convertState(job.state) });
+  }
+  const ofPeers = [...unpaid].filter(([name, { isChosen }]) => !isChosen && !table.has(name));
+  const leftovers = leftoversOf(
+    [
+      ...Array.from(jobs, ([name, job]) => rowOf(name, job, unpaid.get(name))),
+      ...ofPeers.map(([name, { order }]) => ({ name, order })),
+    ],
+    unpaid.values(),
+  );
+  for (const [name, { order }] of ofPeers.filter(([each]) => leftovers.has(each)))
+    jobs.set(name, {
+      order,
+      owner: '',
+      since: order.since,
+      call: name,
+      isForPeer: true,
+      state: { is: 'new' },
+    });
+  for (const [name, { repeatedIn: _tied, order, call, state, ...job }] of jobs)
+    table.put(name, {
+      ...job,
+      order: shown(withoutTies(order)),
+      // A repeat of the call may add jobs for its other rows, and all of them must be judged together.
+      call: batchOf(order) ?? call,
+      state: leftovers.has(name) ? withdrawn(state, LEFT_OVER) : state,
+    });
 }
+
+const isDecidedByPeople = (claim: Claim | undefined): boolean =>
+  claim?.accepted?.binding.approvers !== undefined ||
+  (!!claim?.isChosen && claim.accepted?.binding.cause === 'rejected');
+
+/** The job of a payment that a peer leads may not have learnt yet what its claim says. */
+const rowOf = (
+  name: string,
+  { order, call, repeatedIn = [], state }: JobWithState,
+  claim?: Claim,
+): OpenRow => ({
+  name,
+  order: { ...order, asked: order.asked ?? claim?.order.asked, sum: order.sum ?? claim?.order.sum },
+  calls: [call, ...repeatedIn],
+  state: state.is,
+  request: state.grant?.asked?.request,
+});
 
 type JobWithState = Job & { readonly state: State };
 
@@ -105,10 +152,11 @@ function withoutMarks({ needsApprovers, isNeverAutomatic, isWithdrawn, ...job }:
   if (isNeverAutomatic || (isWithdrawn && needsApprovers))
     return { ...job, order: { ...job.order, asked: true } };
   if (!isWithdrawn || job.state.is === 'signing') return job;
-  const state =
-    job.state.is === 'closing' ? { ...job.state, isCancelled: true } : closed(job.state, WITHDRAWN);
-  return { ...job, state };
+  return { ...job, state: withdrawn(job.state, WITHDRAWN) };
 }
+
+const withdrawn = (state: State, why: Parameters<typeof closed>[1]): State =>
+  state.is === 'closing' ? { ...state, isCancelled: true } : closed(state, why);
 
 function closed(
   { grant, signing }: State,

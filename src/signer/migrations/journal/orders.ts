@@ -1,9 +1,11 @@
 /**
- * Gives the orders of versions 0.5 and 0.6 their `asked` and `call`. Claims and jobs both have an order.
+ * Gives the orders of versions 0.5 and 0.6 their `asked` and `call`, and takes from those of 0.7 their ties to
+ * other calls. Claims and jobs both have an order.
  *
  * Parties can reach different values of `asked`, because each reads its own approval policy. They merge their
  * claims so that `asked` wins.
  */
+import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { allows, asAddress } from '../../../policy/rules/comparisons.js';
 import { storedName } from '../../party/choose-key.js';
@@ -11,17 +13,23 @@ import type { JournalContext } from '../context.js';
 
 export const orderSchema = z.looseObject({
   key: z.string(),
+  path: z.string(),
+  id: z.string(),
+  client: z.string().optional(),
   chain: z.int(),
   asset: z.string(),
   to: z.string(),
+  since: z.int(),
   /** Set if the order has been in a payment request. */
   sum: z.string().optional(),
   asked: z.literal(true).optional(),
   /** Set in every order that version 0.7 has taken. */
   call: z.string().optional(),
-  file: z.looseObject({ id: z.string() }).optional(),
+  /** The earlier calls with which it shares rows, and the earlier versions of its file. */
+  repeats: z.array(z.string()).optional(),
+  file: z.looseObject({ id: z.string(), continues: z.array(z.string()).optional() }).optional(),
 });
-type Order = z.output<typeof orderSchema>;
+export type Order = z.output<typeof orderSchema>;
 
 export type OrderContext = Pick<JournalContext, 'store' | 'policy' | 'approvalMode'>;
 
@@ -32,6 +40,16 @@ export function convertOrder(context: OrderContext, order: Order, isAsked: boole
   if (isAsked ?? (order.sum !== undefined && mayNeedPeople(context, order))) converted.asked = true;
   if (order.file !== undefined) converted.call = order.file.id;
   return converted;
+}
+
+/** Returns the same as `batchOf` in daemon/extension/claim.ts, if the order's call is known. */
+export const batchOf = ({ call, file }: Order): string | undefined =>
+  file?.id ?? (call && createHash('sha256').update(call).digest('hex').slice(0, 32));
+
+export function withoutTies({ repeats: _repeats, ...order }: Order): Order {
+  if (order.file === undefined) return order;
+  const { continues: _continues, ...file } = order.file;
+  return { ...order, file };
 }
 
 /**

@@ -13,8 +13,9 @@ export function convertRows<T>(
   table: JournalTable<T>,
   convert: (row: T, key: string) => T,
   keepUntil: (until: number, converted: T) => number = (until) => until,
+  keys: readonly string[] = table.keys(),
 ): void {
-  for (const key of table.keys()) {
+  for (const key of keys) {
     const row = table.getIfIntact(key);
     if (row === undefined) continue;
     const converted = convert(row, key);

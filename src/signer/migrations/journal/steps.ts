@@ -3,18 +3,18 @@
  * converted old values only as it used them, so a journal of 0.7 may hold values of any version before.
  */
 import type { JournalStep } from '../context.js';
-import { convertClaims, convertSignedRows, deleteLedgerPages } from './claims.js';
+import { convertSignedRows, deleteLedgerPages } from './claims.js';
 import { convertKeptRequests, convertResults } from './durable-requests.js';
-import { convertJobs, convertReplacements } from './jobs.js';
+import { convertReplacements } from './jobs.js';
+import { convertPayments } from './payments.js';
 import { convertTransactions } from './transactions.js';
 
 export const JOURNAL_STEPS: readonly JournalStep[] = [
   convertResults,
   convertKeptRequests,
   convertTransactions,
-  convertClaims,
+  convertPayments,
   convertSignedRows,
   deleteLedgerPages,
-  convertJobs,
   convertReplacements,
 ];
