@@ -123,7 +123,7 @@ test('a signing has the requester, the key and the signers of its payment reques
     );
 });
 
-test('a signed transaction has the id, content and path of a row, a nonce, and at most its ceiling', () => {
+test('a signed transaction has the id, batch, content and path of a row, a nonce, and at most its ceiling', () => {
   for (const records of [
     changed('signing', 'requested', (record) => withTag(record, { id: 'row-9' })),
     changed('signing', 'requested', (record) => withTag(record, { id: 'row-9' }, { content: undefined })),
@@ -131,6 +131,8 @@ test('a signed transaction has the id, content and path of a row, a nonce, and a
       ...record,
       items: record.items!.map((item) => `${item} 7`),
     })),
+    changed('signing', 'requested', (record) => withTag(record, { batch: 'ab'.repeat(16) })),
+    changed('signing', 'requested', (record) => withTag(record, { batch: undefined })),
     withTerms('signing', { content: OTHER }),
     withTerms('signing', { nonce: undefined }),
   ])

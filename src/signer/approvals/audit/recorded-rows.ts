@@ -50,7 +50,7 @@ export class RecordedRows {
       return `signs ${id} for another requester, key or quorum than its payment request names`;
     const pathAt = ({ items }: Request, at: number): string | undefined => items?.[at]?.split(' ')[3];
     const places = new Map(of.request.payments?.map((row, at) => [row.id, at]));
-    for (const [at, { id: payment, terms }] of payments.entries()) {
+    for (const [at, { id: payment, batch, terms }] of payments.entries()) {
       const place = places.get(payment) ?? -1;
       const row = of.request.payments?.[place]?.terms;
       const name = `${requestId} ${payment}`;
@@ -59,6 +59,7 @@ export class RecordedRows {
         row?.content === undefined ||
         terms?.nonce === undefined ||
         terms.content !== row.content ||
+        batch !== of.request.payments?.[place]?.batch ||
         pathAt(signing, at) !== pathAt(of.request, place)
       )
         return `${what}, which has no such row`;

@@ -43,7 +43,8 @@ export const paymentsOf = ({ key = '', items, payments = [] }: LoggedPayments): 
     asksToPay(tag) ? { key, path: items?.[at]?.split(' ')[3] ?? '', id: tag.id, batch: tag.batch } : [],
   );
 
-const textOf = ({ key, path, id }: PaymentRef): string => nameOfPayment(key, path, id);
+/** The batch does not count, because the requester chooses it. */
+const textOf = ({ key, path, id }: PaymentRef): string => nameOfPayment(key, path, { id });
 
 const numbersOf = (id: string): number[] =>
   Array.from({ length: ID_DIGITS / 8 }, (_, at) => Number.parseInt(id.slice(8 * at, 8 * at + 8), 16));
@@ -88,9 +89,9 @@ export class EarlierRequests {
     try {
       let blocks = 0;
       for (const lines of this.#blocks()) {
-        for (const { id, key, messages = [] } of lines)
-          for (const { path, payment } of messages)
-            if (asksToPay(payment)) this.#index.add(nameOfPayment(key, path, payment.id), numbersOf(id));
+        for (const { id, key = '', messages = [] } of lines)
+          for (const { path = '', payment } of messages)
+            if (asksToPay(payment)) this.#index.add(textOf({ key, path, id: payment.id }), numbersOf(id));
         if (++blocks > BLOCKS_AT_ONCE) await setImmediate(undefined, { signal: this.signal });
       }
       this.#history = 'read';

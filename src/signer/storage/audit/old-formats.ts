@@ -4,7 +4,7 @@
  * record under the rules of the version that wrote it.
  */
 import type { RecordedPaymentTag } from './fields.js';
-import type { AuditEventOf } from './record.js';
+import type { AuditEvent, AuditEventOf } from './record.js';
 
 type RequestEvent = AuditEventOf<'requested' | 'carried' | 'rejection'>;
 
@@ -85,3 +85,10 @@ export const countedReplacementsInFull = (format: number): boolean => format < 7
 
 /** Whether an omitted field of a rule allowed anything, where it has a default now. */
 export const predatesDefaults = (format: number): boolean => format < 9;
+
+/** Whether the record names a batch, although its format has only one attempt for each payment id. */
+export function hasEarlyBatch(record: AuditEvent, format: number): boolean {
+  if (format >= 9) return false;
+  if (record.event === 'payment') return record.batch !== undefined;
+  return 'payments' in record && record.payments?.some((tag) => 'batch' in tag) === true;
+}

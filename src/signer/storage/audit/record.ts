@@ -21,6 +21,7 @@ import { TEST_NETWORKS } from '../../../mpc/crypto/curve/bitcoin-networks.js';
 import { MAX_POLICY_BYTES, MAX_QUOTED_POLICY_BYTES } from '../../../policy/size.js';
 import { PAYMENT_STATES } from '../../public-types/payment.js';
 import {
+  batchNumber,
   callersId,
   client,
   count,
@@ -78,7 +79,7 @@ export { FAILED_STATES, passkeyApproval, passkeyDecision, request } from './fiel
  * - Format 8 added approvals of payment requests that name the policy's reduced hash, and locks and
  *   pins of TLS keys.
  * - Format 9 added clients with an OIDC identity or an expiring secret, and the hashes of tokens' signatures.
- *   Its decisions apply the defaults of omitted rule fields.
+ *   Its decisions apply the defaults of omitted rule fields. Its payments have a `batch`.
  */
 export const FORMAT_VERSION = 9;
 
@@ -326,10 +327,12 @@ export const recordSchema = z.discriminatedUnion('event', [
   /**
    * A payment has a new state or hash. A holder that was not asked records only its end. `request` is
    * the signing request of its first transaction, which may be a peer's, and may be missing from this log.
-   * The id `payment` belongs to the account that `key` and `path` give.
+   * The id `payment` belongs to the account that `key` and `path` give. `batch` tells its attempts apart,
+   * as in the request's `payments`.
    */
   record('payment', {
     payment: callersId,
+    batch: batchNumber.optional(),
     key,
     path: paths.element.optional(),
     state: z.enum(PAYMENT_STATES),

@@ -19,7 +19,7 @@ import {
   type MissingRecords,
   type SignatureCounts,
 } from './log-comparison.js';
-import { FORMAT_WITH_IDS, formatOf, predatesIds } from './old-formats.js';
+import { FORMAT_WITH_IDS, formatOf, hasEarlyBatch, predatesIds } from './old-formats.js';
 import { type PolicyDifference, PolicyHistory } from './policy-history.js';
 import { planReading } from './reading-plan.js';
 import type { AuditEventOf, AuditRecord, LogHead } from './record.js';
@@ -284,6 +284,8 @@ class LogFileVerifier {
     if (record.event === 'opened' || record.event === 'settings')
       this.#mayOperatorDecide = (record.approval ?? 'policy') !== 'policy';
     else if (record.event === 'continued') this.#mayOperatorDecide = true;
+    if (hasEarlyBatch(record, this.#format))
+      this.#add(line, `names the batch of a payment, which format ${this.#format} does not have`);
     switch (record.event) {
       case 'opened':
       case 'continued': {

@@ -20,9 +20,11 @@ import { MAX_BLOCK_BYTES } from '../files/blocks.js';
 
 /**
  * Each line has the lowest version that knows all its fields. Version 2 added update lines. Version 3 added
- * payment lines, and the payments and idempotency keys in request lines.
+ * payment lines, and the payments and idempotency keys in request lines. Version 4 added the batches of
+ * payments.
  */
-export const HISTORY_VERSION = 3;
+export const HISTORY_VERSION = 4;
+export const PAYMENT_VERSION = 3;
 export const UPDATE_VERSION = 2;
 export const LINE_VERSION = 1;
 
@@ -47,6 +49,8 @@ const outcomeSchema = z.strictObject({
 /** The payment that a message belongs to. It has the fields of its outcome once the log has one. */
 const paymentSchema = z.strictObject({
   id: z.string(),
+  /** Tells the attempts of one id apart. Missing for a payment from before version 0.8. */
+  batch: text,
   by: text,
   note: text,
   /** The name that the approval policy gave the recipient. */
@@ -131,7 +135,7 @@ export const entrySchema = z.strictObject({
 export type StoredHistoryEntry = z.output<typeof entrySchema>;
 
 const lineSchema = z.strictObject({
-  version: z.literal([LINE_VERSION, HISTORY_VERSION]),
+  version: z.literal([LINE_VERSION, PAYMENT_VERSION, HISTORY_VERSION]),
   ...entrySchema.shape,
   /**
    * The recipients of all messages and inner calls, in lower case, so that a search can match them without
@@ -170,9 +174,9 @@ const updateSchema = z.strictObject({
 export type TransactionUpdateLine = z.output<typeof updateSchema>;
 
 const paymentLineSchema = z.strictObject({
-  version: z.literal(HISTORY_VERSION),
+  version: z.literal([PAYMENT_VERSION, HISTORY_VERSION]),
   time,
-  /** The account and the id of the payment: see `nameOfPayment`. */
+  /** The account, the batch and the id of the payment: see `nameOfPayment`. */
   outcomeOf: z.string(),
   /** The request whose transaction has this outcome. */
   request: text,

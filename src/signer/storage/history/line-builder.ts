@@ -14,6 +14,7 @@ import {
   HISTORY_VERSION,
   type HistoryLine,
   LINE_VERSION,
+  PAYMENT_VERSION,
   type StoredHistoryEntry,
   type TransactionUpdateLine,
   UPDATE_VERSION,
@@ -242,7 +243,7 @@ export class HistoryLineBuilder {
       .flatMap((message) => [message, ...(message.calls ?? [])])
       .flatMap(({ facts }) => payeesOf(facts));
     return {
-      version: draft.idempotencyKey || messages?.[0]?.payment ? HISTORY_VERSION : LINE_VERSION,
+      version: versionOf(draft),
       time,
       since: draft.since,
       id,
@@ -278,11 +279,21 @@ export class HistoryLineBuilder {
   }
 }
 
+function versionOf({ idempotencyKey, messages = [] }: EntryDraft): NewRequestLine['version'] {
+  if (messages.some(({ payment }) => payment?.batch !== undefined)) return HISTORY_VERSION;
+  return idempotencyKey || messages[0]?.payment ? PAYMENT_VERSION : LINE_VERSION;
+}
+
 function messagesOf(request: RequestRecord): StoredHistoryEntry['messages'] {
   return itemsOf(request)?.map((item, at) => {
     const [kind = '', hash = '', bytes, path] = item.split(' ');
     const tag = request.payments?.[at];
-    const payment = tag && { id: tag.id, by: tag.by, replaces: tag.replaces !== undefined || undefined };
+    const payment = tag && {
+      id: tag.id,
+      batch: tag.batch,
+      by: tag.by,
+      replaces: tag.replaces !== undefined || undefined,
+    };
     return { kind, hash, bytes: Number(bytes), path, payment };
   });
 }

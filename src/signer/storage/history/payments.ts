@@ -4,32 +4,45 @@
  * A payment has several requests if it is sped up, cancelled, asked for again, or taken over by
  * another party. It must still count once. So only one request gets its outcome: the one that the payment's
  * latest record names. In all others, its state is `elsewhere`. A payment that fails without a transaction
- * has nothing to count, so if no record names a request, all its requests get that outcome.
+ * has nothing to count, so if no record names a request, all its requests get that outcome. A retry is
+ * another payment, so a reverted attempt keeps its state and its fee.
  */
 import type { AuditRecord } from '../audit/record.js';
-import { HISTORY_VERSION, type HistoryPayment, type PaymentLine, type StoredHistoryEntry } from './entry.js';
+import {
+  HISTORY_VERSION,
+  type HistoryPayment,
+  PAYMENT_VERSION,
+  type PaymentLine,
+  type StoredHistoryEntry,
+} from './entry.js';
 
 export type NewPaymentLine = Omit<PaymentLine, 'n'>;
 type Messages = Pick<StoredHistoryEntry, 'id' | 'key' | 'messages'>;
 
-/** Returns the name that identifies a payment in a cluster. Its id alone is unique only in its account. */
-export const nameOfPayment = (key: string | undefined, path: string | undefined, id: string): string =>
-  `${key}/${path ?? ''} ${id}`;
+/**
+ * Returns the name that identifies a payment in a cluster. Its id alone is unique only in its account, and a
+ * retry has the same id in another batch.
+ */
+export const nameOfPayment = (
+  key: string | undefined,
+  path: string | undefined,
+  { id, batch }: Pick<HistoryPayment, 'id' | 'batch'>,
+): string => `${key}/${path ?? ''}${batch === undefined ? '' : `#${batch}`} ${id}`;
 
 export const paymentsIn = ({ key, messages = [] }: Messages): string[] =>
-  messages.flatMap(({ path, payment }) => (payment ? nameOfPayment(key, path, payment.id) : []));
+  messages.flatMap(({ path, payment }) => (payment ? nameOfPayment(key, path, payment) : []));
 
 /** Returns the line for a record. A payment that is still waiting has no outcome, and gets no line. */
 export function paymentLineOf(
   record: Extract<AuditRecord, { event: 'payment' }>,
 ): NewPaymentLine | undefined {
-  const { time, key, path, payment, request, state, transactionHash, fee, feeAsset, reason, n, hash } =
+  const { time, key, path, payment, batch, request, state, transactionHash, fee, feeAsset, reason, n, hash } =
     record;
   if (state === 'waiting') return undefined;
   return {
-    version: HISTORY_VERSION,
+    version: batch === undefined ? PAYMENT_VERSION : HISTORY_VERSION,
     time,
-    outcomeOf: nameOfPayment(key, path, payment),
+    outcomeOf: nameOfPayment(key, path, { id: payment, batch }),
     request,
     outcome: { state, transactionHash, fee, feeAsset, reason },
     record: [n, hash.slice(0, 16)],
@@ -47,7 +60,7 @@ export function withOutcomes(
   return messages?.map((message) => {
     const { path, payment } = message;
     if (payment === undefined) return message;
-    const lines = linesOf(nameOfPayment(key, path, payment.id));
+    const lines = linesOf(nameOfPayment(key, path, payment));
     const request =
       lines.find((line) => line.request !== undefined)?.request ?? (isUnsent(lines[0]) ? id : undefined);
     if (request === undefined) return message;
@@ -60,8 +73,9 @@ export function withOutcomes(
 const isUnsent = (line: NewPaymentLine | undefined): boolean =>
   line?.outcome.state === 'failed' && line.outcome.transactionHash === undefined;
 
-const withoutOutcome = ({ id, by, note, payee, replaces }: HistoryPayment): HistoryPayment => ({
+const withoutOutcome = ({ id, batch, by, note, payee, replaces }: HistoryPayment): HistoryPayment => ({
   id,
+  batch,
   by,
   note,
   payee,

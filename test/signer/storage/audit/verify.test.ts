@@ -436,3 +436,20 @@ test('the writer accepts exactly the sequences of events that verify, and their 
     { numRuns: 25 },
   );
 });
+
+test('only a log of format 9 or later may name the batch of a payment', async () => {
+  const batch = 'ab'.repeat(16);
+  const outcome = { event: 'payment', payment: 'rent', key: KEY, state: 'failed' } as const;
+  const faultsUnder = (format: number, event: AuditEvent) =>
+    faultsOf([forgedLines('alice', [{ event: 'opened', party: 'alice', version: '0.7.0', format }, event])]);
+  for (const [plain, named] of [
+    [outcome, { ...outcome, batch }],
+    [
+      { ...asksToSign(1), payments: [{ id: 'rent' }] },
+      { ...asksToSign(1), payments: [{ id: 'rent', batch }] },
+    ],
+  ] satisfies [AuditEvent, AuditEvent][]) {
+    assert.deepEqual([await faultsUnder(8, plain), await faultsUnder(9, named)], [[], []]);
+    assert.match(String(await faultsUnder(8, named)), /^0:2 names the batch of a payment[^,]*,[^,]*$/);
+  }
+});

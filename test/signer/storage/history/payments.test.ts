@@ -1,5 +1,6 @@
 /** The history shows the outcome of each payment once, however many requests it has had. */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { detailLines, listedLines } from '#src/apps/cli/history-text.js';
 import { proposalNote } from '#src/signer/storage/audit/proposal.js';
@@ -8,6 +9,7 @@ import { CSV_HEAD, csvRows, MERGED_CSV_HEAD } from '#src/signer/storage/history/
 import type { StoredHistoryEntry } from '#src/signer/storage/history/entry.js';
 import { filterOf, type RawHistoryFilter } from '#src/signer/storage/history/filter.js';
 import { MergedHistory } from '#src/signer/storage/history/merged-history.js';
+import { monthFile } from '#src/signer/storage/history/months.js';
 import { KEY, requestId, signing } from '../../../support/storage/audit-logs.js';
 import {
   asksToPay,
@@ -27,8 +29,8 @@ const FEE = '0.002000000000000001';
 const ID = '=Inv {"1"}';
 const hashOf = (number: number): string => `0x${String(number).repeat(64)}`;
 
-const opens = (number: number, id = ID, replaces?: string): AuditEvent[] => [
-  asksToPay(number, { payments: [{ id, by: 'ann', replaces }] }),
+const opens = (number: number, id = ID, replaces?: string, batch?: string): AuditEvent[] => [
+  asksToPay(number, { payments: [{ id, batch, by: 'ann', replaces }] }),
   { ...factsOfPayment(number), payments: [{ payee: 'Acme Ltd', note: 'rent' }] },
 ];
 const original = [...opens(1), ...signs(1)];
@@ -152,6 +154,44 @@ test('a payment that fails unsent has that outcome, even if its record names no 
     assert.deepEqual(cellsOf((await found(folder)).entries, COUNTED), ['failed,,1.25,']);
     assert.deepEqual(cellsOf(await merged({ bob: events }), COUNTED, MERGED_CSV_HEAD), ['failed,,1.25,']);
   }
+});
+
+test('each attempt of an id keeps its own state and fee, also one from before there were batches', async () => {
+  const [second, third, fourth] = ['2', '3', '4'].map((digit) => digit.repeat(32));
+  const events = [
+    ...original,
+    becomes('failed', 1, { fee: '0.001' }),
+    ...opens(2, ID, undefined, second),
+    ...signs(2),
+    becomes('failed', 2, { batch: second, fee: '0.002' }),
+    ...opens(3, ID, undefined, third),
+    ...signs(3),
+    ...opens(4, ID, undefined, fourth),
+    becomes('failed', 3, { batch: third, request: undefined, transactionHash: undefined }),
+    ...signs(4),
+    becomes('paid', 4, { batch: fourth }),
+  ];
+  const expected = [`paid,mined,4.25,${FEE}`, 'failed,,3.25,', 'failed,,2.25,0.002', 'failed,,1.25,0.001'];
+  assert.deepEqual(
+    cellsOf(await merged({ bob: events }, { payment: ID }), COUNTED, MERGED_CSV_HEAD),
+    expected,
+  );
+  const folder = newFolder();
+  logAt(folder)(MAY, ...STARTED, ...events);
+  for (const _ of ['from the log', 'from the files']) {
+    const { entries, warnings } = await found(folder, { payment: ID });
+    assert.deepEqual([cellsOf(entries, COUNTED), warnings], [expected, []]);
+    assert.deepEqual(
+      entries.map(({ messages }) => messages![0]!.payment!.batch),
+      [fourth, third, second, undefined],
+    );
+    await writerIn(folder).write();
+  }
+  const lines = readFileSync(monthFile(folder, '2026-05'), 'utf8').trim().split('\n');
+  assert.deepEqual(
+    lines.map((line) => JSON.parse(line).version),
+    [3, 3, 4, 4, 4, 4, 4, 4],
+  );
 });
 
 test('a search for an approver finds what they have sent, replaced or proposed at a console', async () => {
