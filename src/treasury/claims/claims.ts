@@ -53,6 +53,7 @@ import {
 import type { ClaimKeeper } from '../../signer/daemon/extension/extension.js';
 import { freezesOf } from '../../signer/party/freezes/freezes.js';
 import type { Explanation } from '../../signer/public-types/payment.js';
+import { unlessFileFails } from '../../signer/storage/files/files.js';
 import { type Call, Calls, type Votes } from './calls.js';
 import { ClaimStore } from './claim-store.js';
 import { type ClaimsContext, Copies } from './copies.js';
@@ -194,7 +195,9 @@ export class Claims implements ClaimKeeper {
     if (!order.isHead) return;
     this.#changed(nameOf(order), claim);
     if (chosenOf(claim) === undefined) return;
-    for (const row of this.rows.inBatch(batchOf(order))) this.#put(this.store.get(nameOf(row))!, author);
+    const readable = (name: string): Order | undefined => unlessFileFails(() => this.store.get(name))?.order;
+    for (const row of this.rows.inBatch(batchOf(order), readable))
+      this.#put(this.store.get(nameOf(row))!, author);
   }
 
   #headOf(order: Order): Claim | undefined {
@@ -689,6 +692,14 @@ export class Claims implements ClaimKeeper {
     // A party that is no holder any more is heard only while this party fetches the earlier holders' claims.
     if (!holders.includes(from) && !this.copies.isBehind(copy.order.key)) return true;
     if (this.#context.limits.ignored.includes(from) || !isWellFormed(copy)) return true;
+    // A damaged claim keeps only its own id and invoice from use, unless this party needs the copy to vote.
+    if (
+      !this.copies.isBehind(copy.order.key) &&
+      unlessFileFails(() => ({ claim: this.store.get(name) })) === undefined
+    ) {
+      if (!copy.order.isHead) this.rows.add(name, copy.order);
+      return true;
+    }
     const known = this.store.get(name);
     // A forged replacement would otherwise get a true claim deleted (see `prove`).
     const isReplacement =

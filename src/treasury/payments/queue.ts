@@ -29,6 +29,7 @@ import { whyPaymentsWait } from './lost-ids.js';
 import type { OpenRequests } from './open-requests.js';
 import { showProblem } from './orphans.js';
 import { type ChainAccount, idText, type PaymentParts, TAKEOVER_MILLIS, TICK_MILLIS } from './parts.js';
+import { lostError } from './refusals.js';
 import { Signer } from './signing.js';
 import { grantOf, requestOf, type State } from './state.js';
 import type { Tracker } from './tracker.js';
@@ -283,6 +284,7 @@ export class Queue {
       const { owner, predecessors, maxFee } = job.stored;
       // The loser of a race is not announced, because its id may be that of the winner.
       const isForPeer = job.stored.isForPeer || hasLost(claim);
+      if (hasLost(claim) && job.isPlaced && !job.stored.isForPeer) parts.warn(lostError(job.order));
       if (!isSameOrder(claim.order, job.order)) {
         leading.disagree(job, claim.order);
         continue;

@@ -82,6 +82,16 @@ export const otherOrderError = (order: Order): MpcError =>
     hint: 'look at that payment: an id is paid only once',
   });
 
+/** The warning for a row whose caller was told that it waits. */
+export const lostError = ({ id }: Order): MpcError =>
+  new MpcError(
+    'DISAGREEMENT',
+    `the payment ${idText(id)} is dropped: another batch with its id or invoice came first`,
+    {
+      hint: 'repeat its call to see that batch',
+    },
+  );
+
 export function startedError(rows: readonly Attempt[]): MpcError {
   const left = rows.filter(({ state }) => state === 'left').map(({ order }) => idText(order.id));
   const more = left.length > MAX_NAMED ? ` and ${left.length - MAX_NAMED} more` : '';
