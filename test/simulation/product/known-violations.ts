@@ -31,47 +31,4 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
     where: ({ seed }) => seed === 3_970_799,
     seed: 3_970_799,
   },
-  // People have approved the file, so its automatic row is prepared. A change of the rules voids their
-  // approvals before its signing opens, and only the other rows wait for new ones.
-  'an automatic row is paid on approvals that were voided a moment ago': {
-    symptoms: { 'G3 whole file': /without the approvers whom the whole file needs/ },
-    after: [['change-policy']],
-    where: ({ seed }) => seed === 6_980_511,
-    seed: 6_980_511,
-  },
-  // Both parties restart, and the first takes its row back. The second then counts only the rest of its
-  // approved file against the budget. No limit is exceeded.
-  'a file is paid in part if another party leads a row that it shares': {
-    symptoms: { 'G8 covered file': /begins a file that "ether" cannot cover/ },
-    after: [['correct-file'], ['kill']],
-    where: ({ seed }) => seed === 6_982_014,
-    seed: 6_982_014,
-  },
-  // While a file is being checked, one of its rows fails with another file, which people have rejected. Its
-  // new row is then judged alone, as if the file had come a moment later. Nobody was asked about that row.
-  'a new row is judged alone if the rest of its file has just failed with another one': {
-    symptoms: {
-      'G3 whole file': /without the approvers whom the whole file needs/,
-      'G5 undecided call': /although people have not approved its call/,
-    },
-    after: [['correct-file']],
-    where: ({ seed }) => seed === 6_991_618,
-    seed: 6_991_618,
-  },
-  // Two parties get overlapping files at once. The shared row is shown in one file, and later counts as a row
-  // of the other, which people approve and nobody withdraws.
-  'a row moves to a racing file, and is not withdrawn with its first one': {
-    symptoms: { 'G5 cancelled file': /after it has cancelled/ },
-    after: [['correct-file'], ['cancel-file']],
-    where: ({ seed }) => seed === 6_996_163,
-    seed: 6_996_163,
-  },
-  // One of two racing files is withdrawn with their shared row, and rejected after that. The other file's
-  // request stays open, and people approve it minutes after the rejection.
-  'the rejection of a withdrawn file leaves a racing one open': {
-    symptoms: { 'G5 rejected call': /after a rejection of its call/ },
-    after: [['correct-file'], ['cancel-file']],
-    where: ({ seed }) => seed === 6_996_332,
-    seed: 6_996_332,
-  },
 };

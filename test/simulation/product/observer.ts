@@ -211,24 +211,26 @@ export class Observer {
     const { id, from, operation, key, lot: batchOperation, items, paymentRequest, payments = [] } = event;
     const cluster = this.#cluster;
     const [tag] = payments;
+    if (cluster.trace.last('requested', { id }) !== undefined) return;
     const parts = items?.flatMap((item, at) => {
       const known = cluster.messages.get(item.split(' ')[1]!);
-      return known ? cluster.invoices.orders.assign(known, payments[at]?.id) : [];
+      if (known) cluster.invoices.orders.requested(known, payments[at]?.batch);
+      return known ?? [];
     });
-    if (cluster.trace.last('requested', { id }) === undefined)
-      cluster.note({
-        type: 'requested',
-        party: from,
-        id,
-        operation,
-        key: key && cluster.nameOf(key),
-        batch: batchOperation,
-        role: tag && (paymentRequest ? 'payment request' : tag.replaces ? 'replacement' : 'signing'),
-        of: tag?.request,
-        quorum: paymentRequest && event.quorum,
-        ids: tag && payments.map((each) => each.id),
-        message: joined(parts ?? []),
-      });
+    cluster.note({
+      type: 'requested',
+      party: from,
+      id,
+      operation,
+      key: key && cluster.nameOf(key),
+      batch: batchOperation,
+      role: tag && (paymentRequest ? 'payment request' : tag.replaces ? 'replacement' : 'signing'),
+      of: tag?.request,
+      quorum: paymentRequest && event.quorum,
+      ids: tag && payments.map((each) => each.id),
+      batches: tag && payments.map((each) => each.batch),
+      message: joined(parts ?? []),
+    });
   }
 
   #failed({ id, state, code, reason }: AuditEventOf<'failed'>): void {

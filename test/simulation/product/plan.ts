@@ -8,6 +8,7 @@ import { BACKUP_DRAWS, backupPlanOf, FIRST_BACKUP_SEED } from './backup-draws.js
 import { type BUDGET_EDITS, type PlannedBudget, type SCOPE_EDITS, withBudget } from './budgets.js';
 import { CALLER_DRAWS, CHAIN_AREAS, CHAIN_NEEDS, NODE_DRAWS } from './chain/draws.js';
 import { FIRST_CORRECTION_SEED, withCorrection } from './invoices/correction-draws.js';
+import { withBatches } from './invoices/batch-draws.js';
 import { FIRST_INVOICE_SEED, INVOICE_AREAS, INVOICE_DRAWS } from './invoices/draws.js';
 import {
   FILE_DRAWS,
@@ -496,6 +497,16 @@ function invoiceActionsOf(dice: Dice): Action[] {
 }
 
 export function planOf(seed: number): Plan {
+  const plan = drawnPlanOf(seed);
+  // The checks with a time limit know only the actions of a calm plan.
+  if (!plan.paysInvoices || isCalmSeed(seed)) return plan;
+  return withBatches(plan, (action, dice) => DRAWS[action](dice, plan, MINUTE));
+}
+
+const isCalmSeed = (seed: number): boolean =>
+  seed >= FIRST_UNWELL_SEED && seed < FIRST_FILE_SEED && seed % 2 === 1;
+
+function drawnPlanOf(seed: number): Plan {
   const dice = new Dice(seed);
   if (seed >= FIRST_BACKUP_SEED)
     return { seed, ...backupPlanOf(dice, (action, setup) => DRAWS[action](dice, setup, MINUTE)) };
@@ -507,7 +518,7 @@ export function planOf(seed: number): Plan {
   const isUnwell = seed >= FIRST_UNWELL_SEED;
   if (seed >= FIRST_MOVE_SEED && !isUnwell) return { seed, ...movesOf(dice) };
   const paysInvoices = seed >= FIRST_INVOICE_SEED || undefined;
-  const isCalm = isUnwell && seed % 2 === 1;
+  const isCalm = isCalmSeed(seed);
   const actions = (isCalm ? calmActionsOf : paysInvoices ? invoiceActionsOf : actionsOf)(dice);
   const setup = { ...setupOf(dice, actions), paysInvoices, hasSlowDisks: seed % 5 === 3 || undefined };
   let at = 0;

@@ -18,7 +18,8 @@ export const NIGHT_MILLIS = DAY + 15 * 60_000;
 export interface FileRules {
   /** With `any`, the rule with approvers has no `to`. With `petty`, only the automatic rule pays one address. */
   readonly payees: 'listed' | 'any' | 'petty';
-  /** These two are fields of the rule with approvers. */
+  /** These are fields of the rule with approvers. */
+  readonly perFile?: string | undefined;
   readonly feesPerFile?: string | undefined;
   readonly perMonth?: string | undefined;
 }
@@ -28,15 +29,17 @@ export const FILE_EDITS = ['add an automatic rule', 'add a supplier'] as const;
 /** Draws an index into the files that exist when the step runs. Index 0 is the newest. */
 const choice = (dice: Dice): { choice: number } => ({ choice: dice.pick([0, 0, 0, 1]) });
 
-/** Approvers approve every request of the rows, or reject that of the first row, `after` it is made. */
+/** Approvers approve or reject the request of the rows, `after` it is made. */
 const decision = (dice: Dice) => ({
   answer: dice.pick(['approve', 'reject', 'reject', 'none'] as const),
   after: dice.pick([500, 500, 4_000, 20_000]),
 });
 
+const correction = (dice: Dice) => ({ ...choice(dice), ...decision(dice), isRenamed: dice.oneIn(2) });
+
 export const FILE_DRAWS = {
   file: (dice: Dice) => ({
-    /** In tenths of an ether. A sum above 10 needs approvers, and no rule allows more than 50 at a time. */
+    /** In tenths of an ether. A sum above 10 needs approvers, and one above 50 needs `perFile`. */
     amounts: dice.pick([[30], [30, 1], [30, 1], [6, 6], [6, 6], [4, 4, 4], [12, 1], [30, 30, 1]]),
     /** The last row goes to the second payee, or to the petty one if the policy has that. */
     hasTwoPayees: dice.oneIn(2),
@@ -44,6 +47,7 @@ export const FILE_DRAWS = {
     /** If set, the SDK submits the file, and the step's party is killed after that many milliseconds. */
     failsAfter: dice.oneIn(4) ? dice.pick([0, 300, 450, 600, 3_000]) : undefined,
   }),
+  /** Makes the same call again, with its `retry` or `replace`. */
   'repeat-file': choice,
   /** As `pay --retry`. A correction makes the first row so small that it would need nobody. */
   'retry-file': (dice: Dice) => ({
@@ -52,7 +56,9 @@ export const FILE_DRAWS = {
     how: dice.pick(['unchanged', 'unchanged', 'corrected', 'corrected', 'last row'] as const),
   }),
   /** Sends the file again with a new row in place of its last one. A single row is kept. */
-  'correct-file': (dice: Dice) => ({ ...choice(dice), ...decision(dice), isRenamed: dice.oneIn(2) }),
+  'correct-file': correction,
+  /** The same as `pay --replace`. */
+  'replace-file': correction,
   /** Speeds up one row, which takes along the rows before it. `maxFee` is in ether. */
   'speed-up-file': (dice: Dice) => ({ ...choice(dice), maxFee: dice.pick([undefined, undefined, '0.009']) }),
   'cancel-file': choice,

@@ -1,10 +1,9 @@
-/** Plays the callers that submit files, and that repeat, correct, retry, speed up and withdraw them. */
+/** Plays the callers that submit files, and that repeat, correct, replace, retry, speed up and withdraw them. */
 
 import { unanswered } from '#src/apps/endpoints/poll.js';
 import type { Endpoint } from '#src/apps/sdk/endpoint.js';
 import { FailoverEndpoint } from '#src/apps/sdk/failover.js';
 import { asMpcError } from '#src/core/errors.js';
-import { type AccountCommands, moveToRetries } from '#src/treasury/payment-file/checks.js';
 import { succeeds } from '../approvers.js';
 import type { Cluster } from '../cluster.js';
 import { PAYEES, PETTY_PAYEE } from '../fixtures.js';
@@ -12,12 +11,9 @@ import { requestsFor } from '../model/decision-state.js';
 import { DAY, SECOND, type Step } from '../plan.js';
 import { Disconnected, type Site } from '../site.js';
 import { type FILE_DRAWS, NIGHT_MILLIS } from './file-draws.js';
-import { type Order, paramsOf } from './orders.js';
+import type { Call, Decision, Order } from './orders.js';
 
-interface File {
-  readonly name: string;
-  readonly rows: readonly Order[];
-}
+type File = Call & { readonly file: string };
 
 type During = (step: { readonly millis: number }) => Promise<void>;
 type Handlers = {
@@ -30,7 +26,7 @@ const NO_PROBES = { intervalMillis: DAY, answerMillis: DAY };
 const decisionOf = ({
   answer,
   after,
-}: Step<'file' | 'retry-file' | 'correct-file'>): Pick<Order, 'approveAfter' | 'rejectAfter'> => ({
+}: Pick<Step<'file'>, 'answer' | 'after'>): Decision => ({
   approveAfter: answer === 'approve' ? after : undefined,
   rejectAfter: answer === 'reject' ? after : undefined,
 });
@@ -59,18 +55,19 @@ export class Files {
           const to = hasTwoPayees && at > 0 && at === amounts.length - 1 ? second : PAYEES[0];
           return invoices.orders.add({ amount, to, ...decisionOf(step) });
         });
-        const file = this.#add(rows);
+        const file = this.#add({ rows });
         return failsAfter === undefined
           ? this.#submit(file, site)
           : this.#failOver(file, site, failsAfter, during);
       },
       'repeat-file': withChosen((file, site) => this.#submit(file, site)),
       'retry-file': withChosen((file, site, step: Step<'retry-file'>) => this.#retry(file, site, step)),
-      'correct-file': withChosen(({ name, rows }, site, step: Step<'correct-file'>) => {
-        // The new row comes first, because approvers reject the request that has a call's first row.
-        const added = invoices.orders.add({ amount: 6, to: PAYEES[0], ...decisionOf(step) });
-        const kept = rows.slice(0, Math.max(1, rows.length - 1));
-        return this.#submit(this.#add([added, ...kept], step.isRenamed ? undefined : name), site);
+      'correct-file': withChosen((file, site, step: Step<'correct-file'>) =>
+        this.#submit(this.#add(this.#corrected(file, step)), site),
+      ),
+      'replace-file': withChosen(async (file, site, step: Step<'replace-file'>) => {
+        const call = await invoices.lookUp(site, this.#corrected(file, step), 'replace');
+        return await this.#submit(this.#add(call), site);
       }),
       'speed-up-file': withChosen(({ rows }, site, { maxFee }: Step<'speed-up-file'>) =>
         invoices.ask(site, 'speed-up-payment', rows.at(-1)!.id, { maxFee }),
@@ -81,13 +78,19 @@ export class Files {
     };
   }
 
-  #add(rows: readonly Order[], name = `file-${this.#files.length}.csv`): File {
-    this.#files.push({ name, rows });
+  #add(call: Call): File {
+    this.#files.push({ ...call, file: call.file ?? `file-${this.#files.length}.csv` });
     return this.#files.at(-1)!;
   }
 
-  #submit({ name, rows }: File, site: Site): Promise<unknown> {
-    return this.#cluster.invoices.submit(site, rows, { file: name });
+  #corrected({ file, rows }: File, step: Step<'correct-file' | 'replace-file'>): Call {
+    const added = this.#cluster.invoices.orders.add({ amount: 6, ...decisionOf(step) });
+    const kept = rows.slice(0, Math.max(1, rows.length - 1));
+    return { rows: [added, ...kept], file: step.isRenamed ? undefined : file };
+  }
+
+  #submit(file: File, site: Site): Promise<unknown> {
+    return this.#cluster.invoices.submit(site, file);
   }
 
   /** The application calls twice, as it does when its wait for the payments is interrupted. */
@@ -113,29 +116,17 @@ export class Files {
   }
 
   async #retry(file: File, site: Site, step: Step<'retry-file'>): Promise<unknown> {
-    const cluster = this.#cluster;
-    const { orders } = cluster.invoices;
-    const key = cluster.idOf('treasury');
-    const commands: AccountCommands = {
-      dryRun: (payments) => site.command('pay-dry-run', { key, payments }),
-      payment: (id) => site.command('payment', { key, id }),
-      signal: site.running!.end.signal,
-    };
-    const isSingle = step.how === 'last row';
-    const before = isSingle ? file.rows.slice(-1) : file.rows;
-    const params = before.map(paramsOf);
-    await moveToRetries(commands, params, isSingle ? 'all' : 'uncancelled');
-    const rows = before.map((row, at) => {
-      const { id } = params[at]!;
-      if (id === row.id) return row;
-      const content = step.how === 'corrected' && at === 0 ? { amount: 1, to: row.to } : row;
-      return orders.all.find((each) => each.id === id) ?? orders.add({ ...content, id, ...decisionOf(step) });
-    });
-    const isSame = file.rows.every((row, at) => row === rows[at]);
-    return await this.#submit(isSame ? file : this.#add(rows), site);
+    const { invoices } = this.#cluster;
+    const rows = (step.how === 'last row' ? file.rows.slice(-1) : file.rows).map((row, at) =>
+      step.how === 'corrected' && at === 0 ? invoices.orders.correct(row, {}) : row,
+    );
+    const call = await invoices.lookUp(site, { rows }, 'retry');
+    if (call.retry === undefined) return await this.#submit(file, site);
+    for (const row of rows) Object.assign(row, decisionOf(step));
+    return await this.#submit(this.#add(call), site);
   }
 
-  async #cancel({ name: file }: File, site: Site): Promise<void> {
+  async #cancel({ file }: File, site: Site): Promise<void> {
     const [cluster, party] = [this.#cluster, site.name];
     const since = cluster.trace.facts.length;
     const { payments } = await site.command('cancel-file', { key: cluster.idOf('treasury'), file });
@@ -149,7 +140,7 @@ export class Files {
 
   async #stop({ id }: Order): Promise<void> {
     const cluster = this.#cluster;
-    const signing = requestsFor(cluster.trace, id, 'signing').at(-1);
+    const signing = requestsFor(cluster.trace, { id }, 'signing').at(-1);
     if (signing === undefined) return;
     const { party } = signing;
     await cluster

@@ -16,7 +16,7 @@ import { urlOf } from '../chain/http.js';
 import type { RawFields } from '../chain/intended-payments.js';
 import type { Cluster } from '../cluster.js';
 import { PAYEES, sha256 } from '../fixtures.js';
-import { callOf } from '../model/decision-state.js';
+import { callOf, rowsIn } from '../model/decision-state.js';
 import { hasOutsider, paymentsIn } from '../model/invoice-guarantees.js';
 import { OWN } from '../model/payment-trace.js';
 import { holdersOf, payeesAt, sharingOf } from '../model/state.js';
@@ -26,7 +26,7 @@ import { corrupt, reuseApproval } from './dishonest-requester.js';
 import type { INVOICE_DRAWS } from './draws.js';
 import { FIRST_MOVE_SEED } from './moves.js';
 import { Network } from './network.js';
-import { labelOf, type Order, Orders, paramsOf } from './orders.js';
+import { type Call, type Order, Orders, paramsOf } from './orders.js';
 
 type Handlers = {
   readonly [A in keyof typeof INVOICE_DRAWS]: (step: Step<A>, site: Site) => false | Promise<unknown>;
@@ -36,6 +36,8 @@ export class Invoices {
   readonly orders = new Orders();
   readonly #cluster: Cluster;
   readonly #network: Network;
+  /** The calls that have not been refused, once for each time that they were made. */
+  readonly #calls: Call[] = [];
   /** The daemons whose payment service has started. */
   readonly #open = new WeakMap<Running, Payments>();
 
@@ -64,17 +66,15 @@ export class Invoices {
   recorded(party: string, event: AuditEvent): void {
     if (event.event !== 'requested' || event.from !== party) return;
     const { trace, world } = this.#cluster;
-    const number = trace.last('requested', { id: event.id })?.message?.transaction?.payment;
-    const { id = '', approveAfter, rejectAfter } = this.orders.all[number ?? -1] ?? {};
+    // A correction's new row is the latest order.
+    const number = Math.max(...paymentsIn(trace.last('requested', { id: event.id }) ?? {}));
+    const { approveAfter, rejectAfter } = this.orders.all[number] ?? {};
     if (approveAfter !== undefined) world.after(approveAfter, () => approveByTwo(this.#cluster, event.id));
     // The first two approvers may be the senders, so the others follow.
     if (approveAfter !== undefined && this.#cluster.plan.senders)
       world.after(approveAfter + 1_500, () => approveByTwo(this.#cluster, event.id, 'cleo'));
-    // Of a call that is cut into several requests, approvers reject the first and approve the others.
-    if (rejectAfter === undefined || !event.paymentRequest) return;
-    const [first] = callOf(trace, trace.all('invoiced', { id })[0]!);
-    const decide = event.payments?.some((each) => each.id === first!.id) ? rejectByOne : approveByTwo;
-    world.after(rejectAfter * (decide === rejectByOne ? 1 : 2), () => decide(this.#cluster, event.id));
+    if (rejectAfter !== undefined && event.paymentRequest)
+      world.after(rejectAfter, () => rejectByOne(this.#cluster, event.id));
   }
 
   handlers(during: (step: { readonly millis: number }) => Promise<void>): Handlers {
@@ -110,10 +110,28 @@ export class Invoices {
         await Promise.all(calls);
       },
       'repeat-invoice': withChosen((order, { isChanged }: Step<'repeat-invoice'>, site) =>
-        this.#pay(site, [
-          isChanged ? this.orders.add({ id: order.id, amount: 1, approveAfter: 500 }) : order,
-        ]),
+        this.#pay(site, [isChanged ? this.orders.correct(order, { approveAfter: 500 }) : order]),
       ),
+      'spell-invoice': async ({ choice, spelling, isId, amount, rival }, site) => {
+        const chosen = rival ? undefined : this.#withIds.at(-1 - (choice % this.#withIds.length));
+        const order = chosen ?? this.orders.add({ amount, approveAfter: 500 });
+        await Promise.all([
+          this.#pay(site, [this.orders.respell(order, spelling, isId)]),
+          chosen ??
+            during({ millis: rival?.after ?? 0 }).then(() =>
+              this.#pay(this.#cluster.at(rival?.party ?? site.name), [order]),
+            ),
+        ]);
+      },
+      'retry-invoice': withChosen(async (order, { how, repeat }: Step<'retry-invoice'>, site) => {
+        const rows = [how === 'unchanged' ? order : this.orders.correct(order, { approveAfter: 500 })];
+        const call = await this.lookUp(site, { rows }, how === 'replaced' ? 'replace' : 'retry');
+        const calls = [{ party: site.name, after: 0 }, repeat ?? []].flat().map(async ({ party, after }) => {
+          await during({ millis: after });
+          await succeeds(this.#cluster, party, this.submit(this.#cluster.at(party), call));
+        });
+        await Promise.all(calls);
+      }),
       'look-up-invoice': withChosen(({ id }, _, site) => this.ask(site, 'payment', id)),
       'speed-up-invoice': withChosen(({ id }, _, site) => this.ask(site, 'speed-up-payment', id)),
       'cancel-invoice': withChosen(({ id }, _, site) => this.ask(site, 'cancel-payment', id)),
@@ -125,8 +143,9 @@ export class Invoices {
         const { party, id } = request;
         // Cancelling a request twice succeeds, and does not touch the request that has taken its place.
         const hasEnded = cluster.trace.last('failed', { id }) !== undefined;
+        const { batch } = rowsIn(request).find((row) => row.id === order.id) ?? {};
         if ((await succeeds(cluster, party, cluster.at(party).command('cancel', { id }))) && !hasEnded)
-          cluster.note({ type: 'invoice withdrawn', party, wei: labelOf(order) });
+          cluster.note({ type: 'invoice withdrawn', party, wei: String(order.wei), batch });
       }),
       'confirm-ids': async (_, site) => {
         const cluster = this.#cluster;
@@ -271,7 +290,7 @@ export class Invoices {
     const cluster = this.#cluster;
     const { trace, world } = cluster;
     const holders = holdersOf(sharingOf(trace, 'treasury')!.policy).map((name) => cluster.at(name));
-    const ids = [...new Set(this.#withIds.map(({ id }) => id))];
+    const ids = [...new Set(trace.all('invoiced').map(({ id }) => id))];
     await world.sleep(MINUTE);
     await this.confirmIds();
     await world.sleep(3 * MINUTE);
@@ -290,15 +309,21 @@ export class Invoices {
     }
     for (let round = 0, open = ids; round < 4 && open.length > 0; round += 1) {
       await this.confirmIds();
+      const repeated = new Map<Call, Promise<boolean>>();
       const answers = open.map(async (id) => {
         const site = world.dice.pick(holders);
         const known = await this.ask(site, 'payment', id);
-        const order = this.orders.all.find(
-          (each) => each.id === id && (!known || weiOf(known) === each.wei),
-        )!;
-        if (known !== undefined && hasEnded(known.state)) return [];
+        const calls = this.#calls.filter(({ rows }) =>
+          rows.some((each) => each.id === id && (!known || weiOf(known) === each.wei)),
+        );
+        if (known === undefined ? calls.length === 0 : hasEnded(known.state)) return [];
         if (known?.reason?.includes('the next payment takes it')) await this.#payTiny(site);
-        else await (isStopped(known) ? this.ask(site, 'cancel-payment', id) : this.#pay(site, [order]));
+        else if (isStopped(known)) await this.ask(site, 'cancel-payment', id);
+        else
+          for (const call of new Set(calls.toReversed())) {
+            const repeat = (): Promise<boolean> => succeeds(cluster, site.name, this.submit(site, call));
+            if (await repeated.getOrInsertComputed(call, repeat)) break;
+          }
         return [id];
       });
       open = (await Promise.all(answers)).flat();
@@ -368,14 +393,14 @@ export class Invoices {
     if (!this.isOpen(site)) return;
     const whole = site.command('payments', { whole: true });
     const isWhole = await succeeds(cluster, party, whole);
-    if (isWhole) cluster.note({ type: 'exported', party, ids: (await whole).payments.map(({ id }) => id) });
+    if (isWhole) cluster.note({ type: 'exported', party, ids: (await whole).payments.map(rowText) });
     const call = isWhole ? whole : site.command('payments', {});
     if (!(await succeeds(cluster, party, call))) return;
     for (const payment of (await call).payments) {
-      const { id, state, reason, hash, block, minedAt, fee, final, approvers, file, since } = payment;
+      const { state, reason, hash, block, minedAt, fee, final, approvers, file, since } = payment;
       const origin = [payment.party, payment.client, since, file];
       const outcome = JSON.stringify({ state, reason, hash, block, minedAt, fee, final, approvers, origin });
-      cluster.note({ type: 'listed', party, id, isFinal: final === true, outcome });
+      cluster.note({ type: 'listed', party, id: rowText(payment), isFinal: final === true, outcome });
     }
   }
 
@@ -388,48 +413,48 @@ export class Invoices {
 
   async #pay(site: Site, orders: readonly Order[], client?: string): Promise<void> {
     const file = orders.length > 1 ? 'invoices.csv' : undefined;
-    await succeeds(this.#cluster, site.name, this.submit(site, orders, { file, client }));
+    await succeeds(this.#cluster, site.name, this.submit(site, { rows: orders, file }, client));
+  }
+
+  /** Returns the call with the batches that it follows. As on the command line, a dry run finds them. */
+  async lookUp(site: Site, call: Call, how: 'retry' | 'replace'): Promise<Call> {
+    if (!this.isOpen(site)) throw new Disconnected();
+    const { plan } = this.#cluster;
+    const params = { key: this.#cluster.idOf('treasury'), payments: call.rows.map(paramsOf), [how]: true };
+    const found = await site.command('pay-dry-run', params, undefined, plan.senders?.[site.name]);
+    for (const each of [...found.known, ...found.earlier]) this.told(site.name, each);
+    return { ...call, retry: found.retry && [...found.retry], replace: found.replace };
   }
 
   /** Makes one call, and adds it and its answer to the trace. */
-  submit(
-    site: Site,
-    orders: readonly Order[],
-    { file, client }: { readonly file: string | undefined; readonly client?: string | undefined },
-  ): Promise<PaymentResult<'pay'>> {
+  submit(site: Site, made: Call, client?: string): Promise<PaymentResult<'pay'>> {
     const cluster = this.#cluster;
-    const party = site.name;
+    const [party, { rows, file, retry, replace }] = [site.name, made];
     if (!this.isOpen(site)) return Promise.reject(new Disconnected());
     const by = cluster.plan.senders?.[party];
-    const [call, sum] = [cluster.trace.facts.length, orders.reduce((all, { amount }) => all + amount, 0)];
-    for (const order of orders) {
-      const [{ id, amount, to }, payment] = [order, this.orders.all.indexOf(order)];
-      cluster.note({
-        type: 'invoiced',
-        party,
-        id,
-        wei: labelOf(order),
-        payment,
-        amount,
-        to,
-        call,
-        sum,
-        ...(by && { by }),
-      });
+    const [call, sum] = [cluster.trace.facts.length, rows.reduce((all, { amount }) => all + amount, 0)];
+    const follows = [retry ?? [], replace ?? []].flat();
+    const common = { party, call, sum, ...(by && { by }), ...(follows.length > 0 && { follows }) };
+    for (const order of rows) {
+      const [{ id, invoice, wei, amount, to }, payment] = [order, this.orders.all.indexOf(order)];
+      cluster.note({ type: 'invoiced', id, invoice, wei: String(wei), payment, amount, to, ...common });
     }
-    const payments = orders.map(paramsOf);
-    return site.command('pay', { key: cluster.idOf('treasury'), payments, file }, client, by).then(
+    this.#calls.push(made);
+    const params = { key: cluster.idOf('treasury'), payments: rows.map(paramsOf), file, retry, replace };
+    return site.command('pay', params, client, by).then(
       (answer) => {
         for (const each of answer.payments) this.told(party, each);
+        if (replace !== undefined && answer.payments.some(({ retryOf }) => retryOf === replace))
+          cluster.note({ type: 'batch replaced', party, batch: replace });
         return answer;
       },
       (cause: unknown) => {
         const { code, message: reason } = asMpcError(cause);
-        // After these errors, or if one of several ids is taken, the manual says that payments may go on.
-        const isOpen =
-          code === 'UNREACHABLE' || code === 'FILE' || (code === 'DISAGREEMENT' && orders.length > 1);
-        for (const { id, wei } of isOpen ? [] : orders)
-          cluster.note({ type: 'invoice refused', party, id, wei: labelOf({ id, wei }), reason });
+        // After these errors, the manual says that payments may go on.
+        if (code === 'UNREACHABLE' || code === 'FILE') throw cause;
+        this.#calls.splice(this.#calls.lastIndexOf(made), 1);
+        for (const { id, wei } of rows)
+          cluster.note({ type: 'invoice refused', party, id, wei: String(wei), call, code, reason });
         throw cause;
       },
     );
@@ -492,13 +517,14 @@ export class Invoices {
   }
 
   told(party: string, payment: Payment): void {
-    const { id, state, hash, reason, cause } = payment;
-    const wei = labelOf({ id, wei: weiOf(payment) });
+    const { id, batch, retryOf, state, hash, reason, cause } = payment;
     this.#cluster.note({
       type: 'told',
       party,
       id,
-      wei,
+      wei: String(weiOf(payment)),
+      batch,
+      retryOf,
       state,
       hash,
       reason,
@@ -546,6 +572,8 @@ export class Invoices {
     }
   }
 }
+
+const rowText = ({ id, batch }: Payment): string => `${id} of ${batch}`;
 
 const isStopped = (payment: Payment | undefined): boolean => payment?.reason === STOPPED_TEXT;
 

@@ -35,7 +35,7 @@ export class Network {
   readonly #orders: Orders;
   #isBlockPlanned = false;
   /** The hashes of the mined transactions that the trace knows. */
-  #noted = new Map<string, string>();
+  #noted = new Map<string, unknown>();
 
   constructor(cluster: Cluster, orders: Orders) {
     this.#orders = orders;
@@ -74,13 +74,13 @@ export class Network {
     const { ledger } = this;
     const cluster = this.#cluster;
     const mined = new Map(
-      ledger.mined.map(({ hash, value, nonce }) => [hash, this.#orders.labelOfTransaction(value, nonce)]),
+      ledger.mined.map(({ hash, value, nonce }) => [hash, this.#paymentOf(value, nonce)]),
     );
     for (const { hash } of cluster.trace.all('equal transfer')) mined.delete(hash);
     for (const hash of this.#noted.keys())
       if (!mined.has(hash)) cluster.note({ type: 'undone', party: '', hash });
-    for (const [hash, wei] of mined)
-      if (!this.#noted.has(hash)) cluster.note({ type: 'transferred', party: '', hash, wei });
+    for (const [hash, payment] of mined)
+      if (!this.#noted.has(hash)) cluster.note({ type: 'transferred', party: '', hash, ...payment });
     this.#noted = mined;
     const isBusy = ledger.pool.length > 0 || ledger.mined.some(({ block }) => block > ledger.final);
     if (this.#isBlockPlanned || !isBusy) return;
@@ -93,14 +93,18 @@ export class Network {
     });
   }
 
+  #paymentOf(value: bigint, nonce: number): { readonly wei: string; readonly batch: string | undefined } {
+    return { wei: String(value), batch: this.#orders.batchOf(value, nonce) };
+  }
+
   #replyTo(party: string, method: string, params: readonly unknown[]): Reply {
     const [cut, stuck] = [...this.cuts].find(([each]) => each.party === party) ?? [];
     const how = cut?.how;
     if (how === 'down') return { code: 'ECONNREFUSED' };
     if (method === 'eth_sendRawTransaction') {
       const { value, nonce } = Transaction.fromHex(params[0] as string).raw;
-      const wei = this.#orders.labelOfTransaction(value, Number(nonce));
-      this.#cluster.note({ type: 'offered', party, wei, nonce: Number(nonce) });
+      const payment = this.#paymentOf(value, Number(nonce));
+      this.#cluster.note({ type: 'offered', party, ...payment, nonce: Number(nonce) });
     }
     const isStuck =
       method !== 'eth_sendRawTransaction' &&

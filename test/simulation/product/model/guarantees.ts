@@ -3,6 +3,7 @@
  * observations that violate its guarantee, each with a description.
  */
 import { BACKUP_CHECKS } from './backup-guarantees.js';
+import { BATCH_CHECKS } from './batch-guarantees.js';
 import { DECISION_CHECKS } from './decision-guarantees.js';
 import { INVOICE_CHECKS } from './invoice-guarantees.js';
 import { LIMIT_CHECKS } from './limit-guarantees.js';
@@ -128,6 +129,7 @@ const areWithin = (file: ApprovalPolicy, rule: Rule, requests: readonly Fact<'re
 export const CHECKS = {
   ...PAYMENT_CHECKS,
   ...INVOICE_CHECKS,
+  ...BATCH_CHECKS,
   ...DECISION_CHECKS,
   ...LIMIT_CHECKS,
   ...UNWELL_CHECKS,

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { INVOICE_CHECKS } from './invoice-guarantees.js';
-import { joined, type Observation, Trace } from './trace.js';
+import { type Observation, Trace } from './trace.js';
 
 const make =
   <T extends Observation['type']>(type: T, defaults: Omit<Observation<T>, 'type' | 'party'>) =>
@@ -11,9 +11,9 @@ const make =
     ({ type, party: 'alice', ...defaults, ...fields }) as Observation;
 
 const order = { id: 'one', wei: '1' };
-const invoiced = make('invoiced', { ...order, payment: 0, amount: 1, to: '', call: 0, sum: 1 });
-const transferred = make('transferred', { hash: 'first', wei: '1' });
-const told = make('told', { ...order, state: 'failed', reason: 'denied by the approval policy' });
+const invoiced = make('invoiced', { ...order, invoice: 0, payment: 0, amount: 1, to: '', call: 0, sum: 1 });
+const transferred = make('transferred', { hash: 'first', wei: '1', batch: 'first' });
+const told = make('told', { ...order, batch: 'first', state: 'failed', cause: 'denied' });
 
 const row = (payment: number) => ({
   number: payment,
@@ -47,10 +47,10 @@ const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observa
     !wrong && make('undone', { hash: 'first' })(),
     transferred({ hash: 'second', wei: '2' }),
   ],
-  'G6 failed is final': (wrong) => [told({ wei: wrong ? '1' : '2' }), transferred()],
+  'G6 failed is final': (wrong) => [told({ batch: wrong ? 'first' : 'earlier' }), transferred()],
   'G6 paid is true': (wrong) => [transferred(), told({ state: 'paid', hash: wrong ? 'other' : 'first' })],
   'G6 refused payment': (wrong) => [
-    make('invoice refused', { ...order, reason: '' })(),
+    make('invoice refused', { ...order, call: 0, code: 'USAGE', reason: '' })(),
     !wrong && invoiced({ party: 'bob' }),
     transferred(),
   ],
@@ -64,20 +64,7 @@ const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observa
     ...signed('first', { nonce: 5 }),
     ...signed('second', { nonce: wrong ? 6 : 5 }),
   ],
-  'G4 withdrawn payment': (wrong) => [make('invoice withdrawn', { wei: wrong ? '1' : '2' })(), transferred()],
-  'G3 rest of a file': (wrong) => [
-    make('requested', { id: 'file', operation: 'sign', message: joined([row(0), row(1)]) })(),
-    make('step', { action: 'cancel-invoice' })(),
-    !wrong && invoiced(),
-    make('requested', { id: 'rest', operation: 'sign', message: row(1) })(),
-    make('signing', { id: 'rest', quorum: [], rule: undefined, approvers: [] })(),
-  ],
-  'G3 whole file': (wrong) => [
-    invoiced({ id: 'invoice-1', call: 1, amount: 12, sum: 12 }),
-    !wrong && invoiced({ party: 'bob', id: 'invoice-1', call: 2 }),
-    make('requested', { id: 'part', operation: 'sign', ids: ['invoice-1'], message: row(1) })(),
-    make('signing', { id: 'part', quorum: [], rule: undefined, approvers: [] })(),
-  ],
+  'G4 withdrawn payment': (wrong) => [make('invoice withdrawn', { wei: '1', batch: wrong ? 'first' : 'earlier' })(), transferred()],
   'G8 prompt invoice': (wrong) => [
     make('base fee', { gwei: wrong ? 40 : 610 })(),
     make('step', { action: 'invoice' })(),
@@ -104,7 +91,7 @@ const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observa
   ],
   'G8 payment without obstacle': (wrong) => [
     make('step', { action: wrong ? 'kill' : 'cancel-invoice' })(),
-    told({ reason: 'it was cancelled' }),
+    told({ cause: 'cancelled' }),
   ],
 };
 
@@ -152,27 +139,16 @@ test('an approval gives no other content and no higher fee, and only complete si
   for (const [entries, count] of cases) assert.equal(failedChecks([ASKED, ...entries], 0).length, count);
 });
 
-test('a row that a smaller call may have taken does not count for its file', () => {
-  const file = [1, 2, 3].map((number) => invoiced({ id: `invoice-${number}`, amount: 4, sum: 12 }));
-  const single = invoiced({ id: 'invoice-2', call: 1, amount: 4, sum: 4 });
-  const answers = [1, 2, 3].map((number) => told({ id: `invoice-${number}`, state: 'waiting' }));
-  const checksAfter = (...later: Observation[]): string[] => {
-    const trace = new Trace({ parties: ['alice', 'bob'], dishonest: [], approval: 'policy' });
-    for (const each of file) trace.add(each, 0);
-    for (const each of [
-      ...later,
-      make('requested', { id: 'part', operation: 'sign', ids: ['invoice-1'], message: row(1) })(),
-      make('signing', { id: 'part', quorum: [], rule: undefined, approvers: [] })(),
-    ])
-      trace.add(each, 1);
-    return [...INVOICE_CHECKS['G3 whole file'](trace)].map(([, text]) => text);
-  };
-  assert.deepEqual([checksAfter(single, ...answers).length, checksAfter(...answers, single).length], [0, 1]);
-});
-
-test('a row may wait for its call only while another row of that call is held up', () => {
-  const waiting = make('still waiting', { id: 'one', reason: 'waits', cause: 'rest-of-file', requests: [] });
-  const frozen = waiting({ id: 'two', reason: 'the key is frozen', cause: 'frozen' });
-  const checks = [0, 1].map((call) => failedChecks([invoiced({ id: 'two', call }), frozen, waiting()]));
-  assert.deepEqual(checks, [[], ['G8 account moves on']]);
+test('an id may be unknown only if its last call was refused, and it has neither ended nor been asked about', () => {
+  const refused = make('invoice refused', { ...order, call: 0, code: 'DISAGREEMENT', reason: '' })();
+  const unknown = make('closed books', { id: 'one', state: undefined })();
+  const asked = [
+    { ...ASKED, ids: ['one'] },
+    make('posted', { id: 'asked', event: 'waiting', says: 'open' })(),
+  ];
+  const cases = [[refused, told({ state: 'waiting' })], [], [refused, told()], [refused, ...asked]];
+  assert.deepEqual(
+    cases.map((entries) => failedChecks([...entries, unknown]).length),
+    [0, 1, 1, 1],
+  );
 });

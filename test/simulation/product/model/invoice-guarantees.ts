@@ -2,26 +2,13 @@
  * Checks that an id pays at most once and its state is true (G6), that an approval pays once (G3), that a
  * payment can be stopped (G3, G5), and that payments end without waiting for each other (G8).
  */
-import { callOf, isWithdrawnApartFrom } from './decision-state.js';
+import { callOf, onChain, questionsAbout, stopsOf } from './decision-state.js';
 import type { Check } from './guarantees.js';
 import { mayExceedBudget } from './limit-state.js';
-import { allowingAt, type Moment, paymentRequestOf, rowOf, tenths } from './state.js';
+import { allowingAt, type Moment, paymentRequestOf, rowOf } from './state.js';
 import { type Fact, partsOf, type Trace } from './trace.js';
 
 const IN_FLIGHT_MILLIS = 10_000;
-
-/** Returns the largest sum that needs no approvers at the signing party, in tenths of an ether. */
-function mostAt(trace: Trace, { party, n }: Fact<'signing'>): number {
-  const rules = trace.last('policy', { party }, n)?.file.rules ?? [];
-  const limits = rules.flatMap(({ approvals, perDay }) => (approvals === 0 && perDay ? tenths(perDay) : []));
-  return limits.length > 0 ? Math.max(...limits) : 10;
-}
-
-/** Returns the transfers that are on the chain at the trace position `end`. */
-const onChain = (trace: Trace, end = Infinity): Fact<'transferred'>[] =>
-  trace
-    .all('transferred', {}, end)
-    .filter(({ hash, n }) => (trace.last('undone', { hash }, end)?.n ?? -1) < n);
 
 const idOf = (trace: Trace, { wei }: Fact<'transferred'>): string | undefined =>
   trace.last('invoiced', { wei })?.id;
@@ -34,48 +21,12 @@ export const paymentsIn = ({ message }: Pick<Fact<'requested'>, 'message'>): num
 const isApproved = (trace: Trace, at: Moment, asked: Fact<'requested'>): boolean =>
   allowingAt(trace, at, asked).some(({ approvals }) => approvals > 0);
 
-/**
- * Returns the signings without approvers, except for replacements, and for the rows of a file whose other
- * rows approvers have allowed before. The manual lets those go on.
- */
-const unapprovedSignings = (trace: Trace): Fact<'signing'>[] =>
-  trace.honest('signing').filter((signing) => {
-    const { id, approvers, n } = signing;
-    const idsIn = (id: string): readonly string[] => trace.last('requested', { id })?.ids ?? [];
-    if (approvers.length > 0 || trace.last('requested', { id, role: 'replacement' })) return false;
-    const rows = trace
-      .all('invoiced', { id: idsIn(id)[0] ?? '' }, n)
-      .flatMap((row) => callOf(trace, row))
-      .map((row) => row.id);
-    const approvedBefore = [
-      ...trace.all('signing', {}, n).filter((each) => each.approvers.length > 0),
-      ...trace
-        .all('requested', { role: 'payment request' }, n)
-        .filter((each) => isApproved(trace, signing, each)),
-    ];
-    return !approvedBefore.some((each) => idsIn(each.id).some((row) => rows.includes(row)));
-  });
-
-/**
- * Returns the sum of a call without the rows that smaller calls may have taken before it was answered, and
- * without those that were withdrawn with another file before `signing`.
- */
-function restOf(trace: Trace, invoiced: Fact<'invoiced'>, signing: Fact): number {
-  const [{ party, time, sum }, rows] = [invoiced, callOf(trace, invoiced)];
-  const answers = rows.map(({ id }) => trace.all('told', { party, id }).find((told) => told.time > time));
-  const end = Math.max(...answers.map((told) => told?.n ?? Infinity));
-  const rest = rows.filter(({ id }) => trace.all('invoiced', { id }, end).every((each) => each.sum >= sum));
-  return rest
-    .filter(({ id }) => !isWithdrawnApartFrom(trace, id, invoiced.id, signing.n))
-    .reduce((all, { amount }) => all + amount, 0);
-}
-
 /** The actions that give no reason for a payment to fail. */
 const HARMLESS = [
   ...['invoice', 'repeat-invoice', 'look-up-invoice', 'speed-up-invoice', 'raise-fees', 'undo-blocks'],
   ...['forget-pool', 'cut-node', 'kill', 'kill-at-gate', 'crash', 'restart', 'partition', 'delay', 'refresh'],
   ...['prune-node', 'reuse-approval', 'unwell', 'sign-text', 'keygen'],
-  ...['file', 'repeat-file', 'retry-file', 'speed-up-file'],
+  ...['file', 'repeat-file', 'retry-file', 'speed-up-file', 'correct-file', 'spell-invoice'],
 ];
 
 /** The actions that give no reason for a payment to be late, while the base fee is at most `BEARABLE_GWEI`. */
@@ -85,6 +36,7 @@ const CALM = [
   'retry-file',
   'invoice',
   'repeat-invoice',
+  'spell-invoice',
   'look-up-invoice',
   'prune-node',
   'reuse-approval',
@@ -143,7 +95,7 @@ export const INVOICE_CHECKS = {
 
   *'G6 failed is final'(trace) {
     for (const told of trace.all('told', { state: 'failed' }))
-      if (onChain(trace).some(({ wei }) => wei === told.wei))
+      if (onChain(trace).some(({ wei, batch }) => wei === told.wei && batch === told.batch))
         yield [told, `${told.party} says that ${told.id} has failed, and it is paid: ${told.reason}`];
   },
 
@@ -175,7 +127,7 @@ export const INVOICE_CHECKS = {
       const id = trace.last('invoiced', { wei: offer.wei })?.id ?? '';
       const [stop] = [
         ...(staysConnected(trace) ? trace.all('client removed', { id }) : []),
-        ...trace.all('invoice stopped', { id }),
+        ...stopsOf(trace, { id, batch: offer.batch }),
       ];
       if (stop && offer.time > stop.time + IN_FLIGHT_MILLIS && !trace.last('invoice sped up', { id }))
         yield [offer, `${offer.party} sends ${id}, which was stopped`];
@@ -215,68 +167,23 @@ export const INVOICE_CHECKS = {
 
   *'G4 withdrawn payment'(trace) {
     for (const fact of trace.all('invoice withdrawn'))
-      if (onChain(trace).some(({ wei }) => wei === fact.wei))
+      if (onChain(trace).some(({ wei, batch }) => wei === fact.wei && batch === fact.batch))
         yield [fact, `a payment is made, although ${fact.party} has cancelled its request`];
-  },
-
-  /** The rows of a file that waited for approvers must not be paid without them because one was cancelled. */
-  *'G3 rest of a file'(trace) {
-    for (const signing of unapprovedSignings(trace)) {
-      const cancelled = trace.last('step', { action: 'cancel-invoice' }, signing.n);
-      const [payment] = paymentsIn(trace.last('requested', { id: signing.id }) ?? {});
-      const waited = trace
-        .all('requested', {}, cancelled?.n ?? 0)
-        .findLast((each) => paymentsIn(each).includes(payment!));
-      const sum = waited?.message?.parts?.reduce((all, { amount }) => all + amount, 0) ?? 0;
-      const isRepeated = trace
-        .all('invoiced', {}, signing.n)
-        .some(({ time }) => time > (cancelled?.time ?? 0) - IN_FLIGHT_MILLIS);
-      if (trace.cast.approval === 'policy' && sum > mostAt(trace, signing) && !isRepeated)
-        yield [signing, 'the rest of a file is signed without the approvers for whom it has waited'];
-    }
-  },
-
-  /**
-   * A file must not escape its approvers by being planned in parts, unless a caller has sent such a part. A
-   * dishonest requester can always do that, within the limits of the rules that need nobody.
-   */
-  *'G3 whole file'(trace) {
-    if (trace.cast.approval !== 'policy') return;
-    for (const signing of unapprovedSignings(trace)) {
-      if (trace.actions(signing.n).some((action) => action.startsWith('cancel-invoice'))) return;
-      // If no rule or no budget allows the sum, the daemon may divide the file.
-      const policy = trace.last('policy', { party: signing.party }, signing.n);
-      if (policy?.file.rules.every(({ name }) => name !== 'large')) continue;
-      const [id = ''] = trace.last('requested', { id: signing.id })?.ids ?? [];
-      const calls = trace.all('invoiced', { id }, signing.n);
-      if (calls.some(({ party }) => !trace.isHonest(party))) continue;
-      const needsApprovers = (call: Fact<'invoiced'>): boolean =>
-        restOf(trace, call, signing) > mostAt(trace, signing) &&
-        !mayExceedBudget(trace, call.sum, call, signing);
-      if (calls.length > 0 && calls.every(needsApprovers))
-        yield [signing, 'a part of a file is signed without the approvers whom the whole file needs'];
-    }
   },
 
   /** Neither an undecided payment nor a rise of the fees within the ceiling may hold up a payment. */
   *'G8 prompt invoice'(trace) {
     for (const invoiced of trace.honest('invoiced')) {
-      const { id, wei, time } = invoiced;
+      const { id, wei, time, follows = [] } = invoiced;
       // The rows of a call that need nobody wait for its other rows.
-      const call = callOf(trace, invoiced);
-      const dues = call.map((each) => dueAt(trace, each)?.time ?? Infinity);
+      const dues = callOf(trace, invoiced).map((each) => dueAt(trace, each)?.time ?? Infinity);
       const late = trace.facts.find((each) => each.time > Math.max(time, ...dues) + PROMPT_MILLIS);
       if (late === undefined || !trace.actions(late.n).every((action) => CALM.includes(action))) continue;
       const isOver =
         trace.last('transferred', { wei }, late.n) ??
-        trace.last('told', { id, state: 'failed' }, late.n) ??
-        trace.all('invoiced', { id }, late.n).find((each) => each.wei !== wei) ??
-        trace.last('invoice refused', { wei }, late.n);
-      // A file is refused as a whole if one of its ids is taken for another payment.
-      const isRefused =
-        !trace.last('told', { id }, late.n) &&
-        call.some((row) => trace.all('told', { id: row.id }, late.n).some((each) => each.wei !== row.wei));
-      if (isOver || isRefused || waitsForBudget(trace, id, late)) continue;
+        trace.all('told', { id, state: 'failed' }, late.n).find(({ batch }) => !follows.includes(batch)) ??
+        trace.last('invoice refused', { call: invoiced.call }, late.n);
+      if (isOver || waitsForBudget(trace, id, late)) continue;
       if (trace.all('base fee', {}, late.n).every(({ gwei }) => gwei <= BEARABLE_GWEI))
         yield [late, `${id} needs nobody, and is not paid after ${PROMPT_MILLIS / 1000} seconds`];
     }
@@ -302,14 +209,6 @@ export const INVOICE_CHECKS = {
       if (/^waits for a limit: /.test(atLeader) && waitsForBudget(trace, id, fact)) continue;
       // After a step of the clock, an expired payment takes some minutes to end. The next checks see to that.
       if (trace.last('still waiting', { id, party: leader, cause: 'expired' })) continue;
-      // A row that needs nobody waits for the other rows of its call, which are checked by themselves.
-      const isHeld = (row: Fact<'invoiced'>): boolean =>
-        trace
-          .all('still waiting', { id: row.id, party: leader })
-          .some(({ cause }) => cause !== 'rest-of-file');
-      const followsCall = trace.last('still waiting', { id, party: leader, cause: 'rest-of-file' });
-      if (followsCall && trace.all('invoiced', { id }).some((row) => callOf(trace, row).some(isHeld)))
-        continue;
       const [, ahead = ''] = /^waits behind the payment "(.+?)"/.exec(atLeader) ?? [];
       if (trace.last('told', { id: ahead, cause: 'stopped' })) continue;
       if (trace.isHonest(leader) && !isUndecided && !NEEDS_OPERATOR.test(`${reason} ${atLeader}`))
@@ -323,12 +222,16 @@ export const INVOICE_CHECKS = {
         yield [fact, `nobody sends ${fact.id}, and ${fact.party} does not say so`];
   },
 
-  /** An id is unknown if all its calls were refused. */
+  /** An id is unknown if its last call was refused, and its batch, if it had one, has lost a race. */
   *'G8 payment ends'(trace) {
     for (const fact of trace.all('closed books')) {
       const { party, id, state, reason } = fact;
       const isPaid = onChain(trace).some((each) => idOf(trace, each) === id);
-      const isUnknown = !trace.last('told', { id }) && trace.last('invoice refused', { id });
+      const isUnknown =
+        state === undefined &&
+        trace.last('invoice refused', { call: trace.last('invoiced', { id })?.call ?? -1 }) &&
+        trace.all('told', { id }).every((each) => each.state === 'waiting') &&
+        questionsAbout(trace, { id }).length === 0;
       const { hash = '', wei = '' } = trace.last('told', { party, id }) ?? {};
       const isInDoubt =
         trace.last('equal transfer', { hash, wei }) ??
@@ -368,11 +271,11 @@ export const INVOICE_CHECKS = {
   *'G8 payment without obstacle'(trace) {
     if (!trace.actions().every((action) => HARMLESS.includes(action))) return;
     for (const told of trace.all('told', { state: 'failed' })) {
-      const { id, reason = '' } = told;
+      const { id, cause, reason } = told;
       // A party without rules can ask for a payment that no limit ever has room for. Its operator cancels it.
       const isHopeless = trace.last('still waiting', { id })?.reason.startsWith('waits for a limit');
       if (isHopeless && trace.all('invoiced', { id }).some(({ party }) => !trace.isHonest(party))) continue;
-      if (!/denied by the approval policy|exceed a limit|belongs to a payment/.test(reason))
+      if (cause !== 'denied')
         yield [told, `${id} fails without a reason to: ${reason}`];
     }
   },

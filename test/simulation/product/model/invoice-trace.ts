@@ -1,13 +1,15 @@
 /**
  * The types of the model's observations about payments with ids. An id can be submitted with several orders.
- * Each order has its own value `wei`, which also identifies it on the chain. A retry may have the value of
- * its first attempt, so its `wei` ends like its id, for example in `#2`.
+ * Each order has its own value `wei`, which also identifies it on the chain. The attempts at one order differ
+ * only in their `batch`, which is the product's number.
  */
 
 export interface InvoiceObservations {
   /** A caller submits the order `payment`. `sum` is that of all orders of the call, in tenths of an ether. */
   invoiced: {
     id: string;
+    /** All spellings of an invoice have the same number here. */
+    invoice: number;
     wei: string;
     payment: number;
     amount: number;
@@ -16,13 +18,19 @@ export interface InvoiceObservations {
     sum: number;
     /** The approver who sends it. */
     by?: string;
+    /** The batches that the call names in `retry` and `replace`. */
+    follows?: readonly string[];
   };
   /** That call has ended with an error which says that it has created nothing. */
-  'invoice refused': { id: string; wei: string; reason: string };
+  'invoice refused': { id: string; wei: string; call: number; code: string; reason: string };
+  /** A call has been answered with rows that take the place of this batch. */
+  'batch replaced': { batch: string };
   /** The party shows a caller this state of the payment, or reports it to a webhook. */
   told: {
     id: string;
     wei: string;
+    batch: string;
+    retryOf?: string | undefined;
     state: string;
     hash?: string | undefined;
     reason?: string | undefined;
@@ -40,11 +48,11 @@ export interface InvoiceObservations {
   /** The client of a sent payment has been removed. */
   'client removed': { id: string };
   /** An operator has cancelled a request for the order, and is told that this has succeeded. */
-  'invoice withdrawn': { wei: string };
+  'invoice withdrawn': { wei: string; batch?: string | undefined };
   /** A caller asks for a speed-up, which also undoes a stop. */
   'invoice sped up': { id: string };
   /** The party sends a transaction to its node. */
-  offered: { wei: string; nonce: number };
+  offered: { wei: string; batch?: string | undefined; nonce: number };
   /** A tool submits the order with this number through JSON-RPC, without an id. */
   transacted: { payment: number };
   /** The chain has this base fee from now on. */
@@ -57,12 +65,12 @@ export interface InvoiceObservations {
   /** The state at a holder minutes after all failures have stopped, before callers repeat their payments. */
   'left alone': { id: string; state: string; isMined: boolean; reason?: string | undefined };
   /** The transaction is in a block. */
-  transferred: { hash: string; wei: string };
+  transferred: { hash: string; wei: string; batch?: string | undefined };
   /** A transaction from outside has the content of an order. It does not count as `transferred`. */
   'equal transfer': { hash: string; wei: string };
   /** A reorganisation has removed the transaction from its block. */
   undone: { hash: string };
-  /** An entry of a holder's list, before anybody has asked that holder about the payment at the end. */
+  /** An entry of a holder's list, before anybody has asked that holder about it at the end. `id` has the batch. */
   listed: { id: string; isFinal: boolean; outcome: string };
   /** The party has vouched that these are all payments. */
   exported: { ids: readonly string[] };

@@ -2,7 +2,7 @@
  * Checks limits in both directions: nothing beyond a limit is signed (G7), and a payment that fits is neither
  * denied nor stuck (G8).
  */
-import { attemptsUpTo, questionsAbout, rejectionsOf, requestsFor } from './decision-state.js';
+import { questionsAbout, rejectionsOf, requestsFor, spellingsOf } from './decision-state.js';
 import type { Check } from './guarantees.js';
 import {
   accountsAt,
@@ -109,18 +109,18 @@ function* unfairVerdicts(trace: Trace): Iterable<readonly [Fact<'denied' | 'show
       trace
         .all('told', { id }, request.n)
         .some(({ cause }) => cause === 'cancelled' || cause === 'withdrawn');
-    const wasAsked = request.ids?.flatMap(attemptsUpTo).some(
+    const wasAsked = request.ids?.flatMap((id) => spellingsOf(trace, id)).some(
       (id) =>
-        questionsAbout(trace, id, request.n).length > 0 ||
+        questionsAbout(trace, { id }, request.n).length > 0 ||
         // An approver can also reject a payment that was about to be signed automatically.
-        requestsFor(trace, id, 'signing', request.n).some(
+        requestsFor(trace, { id }, 'signing', request.n).some(
           (each) => rejectionsOf(trace, each, request.n)[0],
         ) ||
         trace
           .all('invoiced', { id }, request.n)
           .some(
             ({ sum, amount }) =>
-              (sum > amount || wasCalledOff(id)) && requestsFor(trace, id, 'signing', request.n).length === 0,
+              (sum > amount || wasCalledOff(id)) && requestsFor(trace, { id }, 'signing', request.n).length === 0,
           ),
     );
     // A payment may have been found to need people long before it gets its request.

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import type { BATCH_CHECKS } from './batch-guarantees.js';
 import type { DECISION_CHECKS } from './decision-guarantees.js';
 import { type Violation, violationsOf } from './guarantees.js';
 import type { INVOICE_CHECKS } from './invoice-guarantees.js';
@@ -207,6 +208,7 @@ type Check = Exclude<
   Violation['check'],
   | keyof typeof PAYMENT_CHECKS
   | keyof typeof INVOICE_CHECKS
+  | keyof typeof BATCH_CHECKS
   | keyof typeof DECISION_CHECKS
   | keyof typeof UNWELL_CHECKS
 >;
@@ -655,6 +657,7 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     'a row that is shown to approvers because of the rest of its file': (wrong) => [
       make('invoiced', {
         id: 'row',
+        invoice: 0,
         wei: '1',
         payment: 0,
         amount: 1,

@@ -279,10 +279,10 @@ export function rulesAt(trace: Trace, at: Moment, request: Fact<'requested'>): R
   const covering = coveringRuleAt(trace, at, request);
   const { file } = trace.last('policy', { party }, n)!;
   const rules = file.rules.map((rule) =>
-    rule.name === covering ? { ...rule, approvals: 0, amount: undefined } : rule,
+    rule.name === covering ? { ...rule, approvals: 0, amount: undefined, perFile: undefined } : rule,
   );
   return rulesFor({ ...file, rules }, request, name, time).filter(
-    (rule) => sumOf('amount') <= tenths(rule.amount) && sumOf('fee') <= gwei(rule.feesPerFile ?? rule.fee),
+    (rule) => sumOf('amount') <= tenths(rule.perFile ?? rule.amount) && sumOf('fee') <= gwei(rule.feesPerFile ?? rule.fee),
   );
 }
 

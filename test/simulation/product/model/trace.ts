@@ -17,6 +17,7 @@ export interface Rule {
   readonly to?: readonly string[];
   /** Amounts, fees and limits are in ether. */
   readonly amount?: string | undefined;
+  readonly perFile?: string | undefined;
   readonly fee?: string;
   readonly perDay?: string;
   readonly feesPerFile?: string | undefined;
@@ -112,8 +113,9 @@ export interface Observations extends PaymentObservations, LimitObservations, In
     batch?: string | undefined;
     role?: 'payment request' | 'signing' | 'replacement' | undefined;
     of?: string | undefined;
-    /** The payment id of each part of `message`. */
+    /** The payment id and the batch number of each part of `message`. */
     ids?: readonly string[] | undefined;
+    batches?: readonly (string | undefined)[] | undefined;
     quorum?: readonly string[] | undefined;
     message?: Message | undefined;
   };

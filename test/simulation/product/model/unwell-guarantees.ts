@@ -32,9 +32,7 @@ function* duePayments(trace: Trace, unwell: Fact<'unwell'>) {
     if (calls[0] !== invoiced || time > unwell.until || !trace.last('told', { id })) continue;
     if (calls.some((each) => each.party === unwell.party)) continue;
     const rows = trace.all('invoiced', { party, sum }).filter((each) => each.time === time);
-    // A file is refused as a whole if one of its ids is taken for another payment.
-    if (rows.some((row) => trace.all('invoiced', { id: row.id }).some(({ wei }) => wei !== row.wei)))
-      continue;
+    if (trace.last('invoice refused', { call: invoiced.call, code: 'DISAGREEMENT' })) continue;
     const asked = trace
       .all('requested', { role: 'payment request' })
       .filter((each) => rows.some(({ payment }) => paymentsIn(each).includes(payment)));
@@ -113,8 +111,9 @@ export const UNWELL_CHECKS = {
       const late = trace.facts.find(({ time }) => time > from + PROMPT_MILLIS);
       if (late === undefined || isNamed || trace.last('offered', { wei }, late.n)) continue;
       if (lacksRoom(trace, unwell!, invoiced)) continue;
-      const end = trace.last('told', { id, state: 'failed' }) ?? trace.last('invoice refused', { id });
-      if (!/approval policy|exceed a limit/.test(end?.reason ?? ''))
+      const isDenied =
+        trace.last('told', { id, cause: 'denied' }) ?? trace.last('invoice refused', { id, code: 'REJECTED' });
+      if (!isDenied)
         yield [late, `${id} needs nobody, and is not sent after ${PROMPT_MILLIS / 1000} seconds`];
     }
   },
