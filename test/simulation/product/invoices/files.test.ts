@@ -12,6 +12,7 @@ const file = (amounts: number[], answer: Step<'file'>['answer']) =>
   ({ action: 'file', amounts, answer, after: 2_000, hasTwoPayees: true, failsAfter: undefined }) as const;
 const retry = (how: Step<'retry-file'>['how'], answer: Step<'file'>['answer']) =>
   ({ action: 'retry-file', choice: 0, how, answer, after: 500 }) as const;
+const correction = (answer: Step<'file'>['answer']) => ({ choice: 0, isRenamed: true, answer, after: 500 });
 const change = (edit: Step<'change-policy'>['edit']) =>
   ({ action: 'change-policy', edit, approver: 'ann', approveAfter: 500, isDurable: true }) as const;
 const raise = (gwei: number) => ({ action: 'raise-fees', gwei, millis: 40_000 }) as const;
@@ -29,21 +30,51 @@ interface Story {
 }
 
 const STORIES: Record<string, Story> = {
-  'a rejection fails the other requests and the automatic rows of its call, and a repeat pays none': {
-    setup: { fileRules: { payees: 'petty' } },
+  'a rejection fails the rows that would need nobody, and a repeat pays none': {
+    setup: { fileRules: { payees: 'listed', perFile: '7' } },
     steps: [at(0, 'alice', file([30, 30, 1], 'reject')), at(10, 'bob', REPEAT)],
-    reaches: 'a rejection of a part of a call',
+    reaches: 'a repeat of a rejected file',
     paid: [],
   },
-  'a rejected correction ends the approved first version, although its party is down': {
+  'a rejected replacement has ended the approved first version, although its party is down': {
     steps: [
       at(0, 'alice', { ...file([6, 6], 'approve'), after: 4_000 }),
-      at(1, 'carol', { action: 'correct-file', choice: 0, isRenamed: true, answer: 'reject', after: 6_000 }),
+      at(1, 'carol', { action: 'replace-file', ...correction('reject'), after: 6_000 }),
       at(3, 'alice', raise(600)),
       at(5, 'carol', { action: 'kill', millis: 70_000 }),
     ],
-    reaches: 'a rejected correction',
+    reaches: 'a rejected replacement',
     paid: [],
+  },
+  'a replacement pays its own rows, and its repeat changes nothing': {
+    steps: [
+      at(0, 'alice', file([6, 6], 'none')),
+      at(2, 'bob', { action: 'replace-file', ...correction('approve') }),
+      at(20, 'carol', REPEAT),
+    ],
+    reaches: 'a replaced batch',
+    paid: ['0', '2'],
+  },
+  'a correction without replace is refused, and the first version is paid whole': {
+    steps: [at(0, 'alice', file([6, 6], 'none')), at(2, 'bob', { action: 'correct-file', ...correction('approve') })],
+    reaches: 'a refused correction',
+    paid: ['0', '1'],
+  },
+  'the repeat of a retry does not undo its withdrawal': {
+    steps: [
+      at(0, 'alice', file([6, 6], 'reject')),
+      at(10, 'bob', retry('unchanged', 'none')),
+      at(15, 'alice', { action: 'cancel-file', choice: 0 }),
+      at(20, 'carol', REPEAT),
+    ],
+    reaches: 'a repeat of a retry or replacement',
+    paid: [],
+  },
+  'a file above the amount of its rule is one request, if perFile allows it': {
+    setup: { fileRules: { payees: 'listed', perFile: '7' } },
+    steps: [at(0, 'alice', file([30, 30, 1], 'approve'))],
+    reaches: 'a signed file that needs perFile',
+    paid: ['0', '1', '2'],
   },
   'a corrected retry needs people at a party that has missed the rejection': {
     steps: [
@@ -52,7 +83,7 @@ const STORIES: Record<string, Story> = {
       at(15, 'carol', retry('corrected', 'approve')),
     ],
     reaches: 'a retry at another party that was down',
-    paid: ['0#2', '1#2'],
+    paid: ['0', '1'],
   },
   'a retry needs people on the next day, when the limit has room': {
     steps: [
@@ -124,7 +155,7 @@ const STORIES: Record<string, Story> = {
     reaches: 'an approval by one of two senders',
     paid: ['0', '1'],
   },
-  'with feesPerFile, high fees do not cut a file': {
+  'with feesPerFile, high fees do not keep a file from its request': {
     setup: { fileRules: { payees: 'listed', feesPerFile: '0.05' } },
     steps: [at(0, 'alice', raise(200)), at(1, 'alice', file([4, 4, 4], 'approve'))],
     reaches: 'a signed file that needs feesPerFile',
@@ -169,7 +200,7 @@ test('a retry needs people if the leader of its file was lost just before it ask
 test('a rejected row is not asked for again at a party that was down, when its leader is lost', () =>
   assertNothingNew(4_888_023));
 
-test('the other request of a rejected file is not asked for again, when its leader is lost', () =>
+test('a rejected file is not asked for again, when its leader is lost', () =>
   assertNothingNew(4_940_201));
 
 test('the rejection of a request whose row another party has sent ends the rest of its file', () =>
@@ -181,22 +212,11 @@ test('a file is not paid in part when it is sent again, if a cancellation has ov
 test('a retry may need people if its first attempt was cancelled just before they were asked', () =>
   assertNothingNew(4_930_769));
 
-test('the new row of a correction is judged alone once the first version is withdrawn', async () => {
-  for (const seed of [6_000_278, 6_000_384, 6_980_810, 6_981_034]) await assertNothingNew(seed);
-});
-
-test('a late rejection of another file does not end an approved one, once their shared row is paid', () =>
-  assertNothingNew(6_000_287));
-
-test('people may approve the new row of a correction after they have rejected the first version', async () => {
-  for (const seed of [6_000_647, 6_000_953, 6_001_027]) await assertNothingNew(seed);
+test('of two overlapping files that race, at most one is asked about, and it ends as a whole', async () => {
+  for (const seed of [6_980_511, 6_982_014, 6_991_618, 6_996_163, 6_996_332]) await assertNothingNew(seed);
 });
 
 if (TORTURE)
   test('40 seeds with files show no violation', async () => {
     for (let seed = FIRST_FILE_SEED; seed < FIRST_FILE_SEED + 40; seed += 1) await assertNothingNew(seed);
   });
-
-test('people may approve the rest of a file after they have rejected another one that overtook it', async () => {
-  for (const seed of [6_990_295, 6_990_701, 6_991_032, 6_991_262]) await assertNothingNew(seed);
-});

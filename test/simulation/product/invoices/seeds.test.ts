@@ -9,6 +9,7 @@ import { ClaimStore } from '#src/treasury/claims/claim-store.js';
 import { claimsOf } from '#src/treasury/claims/claims.js';
 import { Copies } from '#src/treasury/claims/copies.js';
 import { OtherNonces } from '#src/treasury/claims/other-nonces.js';
+import { Rows } from '#src/treasury/claims/rows.js';
 import { TransactionStore } from '#src/treasury/ethereum/transaction-store.js';
 import { Signer } from '#src/treasury/payments/signing.js';
 import { Tracker } from '#src/treasury/payments/tracker.js';
@@ -139,6 +140,17 @@ test('finds that an id pays twice if a party counts votes that were never given'
     async (...[call, own]: Parameters<Calls['make']>) => new Map(call.holders.map((each) => [each, own])),
   );
   assert.ok((await checksFailedBy(steps)).includes('G6 one payment for an id'));
+});
+
+const spell = (after: number) =>
+  ({ action: 'spell-invoice', choice: 0, spelling: 'INV-00N', isId: true, amount: 1, rival: { party: 'bob', after } }) as const;
+
+test('finds that an invoice pays twice in two spellings if the holders report no overlap', async ({ mock }) => {
+  const steps = [at(0, 'alice', spell(0))];
+  const { violations, trace } = await simulate({ ...AT_ONCE, latency: 10, steps });
+  assert.deepEqual([violations, trace.all('transferred').length], [[], 1]);
+  mock.method(Rows.prototype, 'overlapOf', () => undefined);
+  assert.ok((await checksFailedBy(steps)).includes('G6 one payment for an invoice'));
 });
 
 test('finds that an id pays twice if its loss is confirmed while its transaction is unmined', async ({

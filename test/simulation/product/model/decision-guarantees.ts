@@ -167,7 +167,7 @@ export const DECISION_CHECKS = {
   /** The leader knows at least what it has signed itself. A limit that is smaller than the file is ignored. */
   *'G8 covered file'(trace) {
     for (const asked of trace.honest('requested', { role: 'payment request' })) {
-      const [{ party }, rows] = [asked, rowsIn(asked)];
+      const { party, ids = [], batches = [] } = asked;
       const [first] = trace.all('requested', { role: 'signing', of: asked.id });
       const gate = first && trace.last('signing', { party, id: first.id });
       const rule = gate && ruleOf(trace, gate);
@@ -175,7 +175,7 @@ export const DECISION_CHECKS = {
       const isOpen = (row: Row): boolean =>
         !trace.last('invoice cancelled', { id: row.id }, gate.n) &&
         requestsFor(trace, row, 'signing', first.n).length === 0;
-      const open = partsOf(asked.message).filter((_, at) => isOpen(rows[at]!));
+      const open = partsOf(asked.message).filter((_, at) => isOpen({ id: ids[at]!, batch: batches[at] }));
       const earlier = signedPayments(trace, party).filter(
         ({ gates: [own] }) => own!.n < first.n && trace.survives(own!, gate.n),
       );
@@ -191,7 +191,8 @@ export const DECISION_CHECKS = {
 
   *'G8 lasting approval'(trace) {
     for (const asked of trace.all('requested', { role: 'payment request' })) {
-      const again = requestsFor(trace, rowsIn(asked)[0]!, 'payment request').find(({ n }) => n > asked.n);
+      const [row = { id: '' }] = rowsIn(asked);
+      const again = requestsFor(trace, row, 'payment request').find(({ n }) => n > asked.n);
       const shown = trace
         .all('shown', { id: asked.id })
         .find((each) => allowingAt(trace, each, asked).some(({ approvals }) => approvals > 0));
