@@ -7,8 +7,8 @@ import { Dice } from '../world.js';
 import { BACKUP_DRAWS, backupPlanOf, FIRST_BACKUP_SEED } from './backup-draws.js';
 import { type BUDGET_EDITS, type PlannedBudget, type SCOPE_EDITS, withBudget } from './budgets.js';
 import { CALLER_DRAWS, CHAIN_AREAS, CHAIN_NEEDS, NODE_DRAWS } from './chain/draws.js';
-import { FIRST_CORRECTION_SEED, withCorrection } from './invoices/correction-draws.js';
 import { withBatches } from './invoices/batch-draws.js';
+import { FIRST_CORRECTION_SEED, withCorrection } from './invoices/correction-draws.js';
 import { FIRST_INVOICE_SEED, INVOICE_AREAS, INVOICE_DRAWS } from './invoices/draws.js';
 import {
   FILE_DRAWS,

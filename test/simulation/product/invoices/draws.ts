@@ -51,7 +51,9 @@ export const INVOICE_DRAWS = {
   'retry-invoice': (dice: Dice, { parties }: Setup) => ({
     ...choice(dice),
     how: dice.pick(['unchanged', 'unchanged', 'corrected', 'replaced'] as const),
-    repeat: dice.oneIn(2) ? undefined : { party: dice.pick(parties), after: dice.pick([0, 300, 3_000, 45_000]) },
+    repeat: dice.oneIn(2)
+      ? undefined
+      : { party: dice.pick(parties), after: dice.pick([0, 300, 3_000, 45_000]) },
   }),
   'look-up-invoice': choice,
   'speed-up-invoice': choice,

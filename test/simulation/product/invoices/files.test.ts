@@ -56,7 +56,10 @@ const STORIES: Record<string, Story> = {
     paid: ['0', '2'],
   },
   'a correction without replace is refused, and the first version is paid whole': {
-    steps: [at(0, 'alice', file([6, 6], 'none')), at(2, 'bob', { action: 'correct-file', ...correction('approve') })],
+    steps: [
+      at(0, 'alice', file([6, 6], 'none')),
+      at(2, 'bob', { action: 'correct-file', ...correction('approve') }),
+    ],
     reaches: 'a refused correction',
     paid: ['0', '1'],
   },
@@ -200,8 +203,7 @@ test('a retry needs people if the leader of its file was lost just before it ask
 test('a rejected row is not asked for again at a party that was down, when its leader is lost', () =>
   assertNothingNew(4_888_023));
 
-test('a rejected file is not asked for again, when its leader is lost', () =>
-  assertNothingNew(4_940_201));
+test('a rejected file is not asked for again, when its leader is lost', () => assertNothingNew(4_940_201));
 
 test('the rejection of a request whose row another party has sent ends the rest of its file', () =>
   assertNothingNew(5_930_137));

@@ -23,10 +23,7 @@ type Handlers = {
 /** The SDK probes a silent party in real time, which must not influence a simulated run. */
 const NO_PROBES = { intervalMillis: DAY, answerMillis: DAY };
 
-const decisionOf = ({
-  answer,
-  after,
-}: Pick<Step<'file'>, 'answer' | 'after'>): Decision => ({
+const decisionOf = ({ answer, after }: Pick<Step<'file'>, 'answer' | 'after'>): Decision => ({
   approveAfter: answer === 'approve' ? after : undefined,
   rejectAfter: answer === 'reject' ? after : undefined,
 });

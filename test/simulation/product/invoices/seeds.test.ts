@@ -143,9 +143,18 @@ test('finds that an id pays twice if a party counts votes that were never given'
 });
 
 const spell = (after: number) =>
-  ({ action: 'spell-invoice', choice: 0, spelling: 'INV-00N', isId: true, amount: 1, rival: { party: 'bob', after } }) as const;
+  ({
+    action: 'spell-invoice',
+    choice: 0,
+    spelling: 'INV-00N',
+    isId: true,
+    amount: 1,
+    rival: { party: 'bob', after },
+  }) as const;
 
-test('finds that an invoice pays twice in two spellings if the holders report no overlap', async ({ mock }) => {
+test('finds that an invoice pays twice in two spellings if the holders report no overlap', async ({
+  mock,
+}) => {
   const steps = [at(0, 'alice', spell(0))];
   const { violations, trace } = await simulate({ ...AT_ONCE, latency: 10, steps });
   assert.deepEqual([violations, trace.all('transferred').length], [[], 1]);

@@ -64,7 +64,10 @@ const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observa
     ...signed('first', { nonce: 5 }),
     ...signed('second', { nonce: wrong ? 6 : 5 }),
   ],
-  'G4 withdrawn payment': (wrong) => [make('invoice withdrawn', { wei: '1', batch: wrong ? 'first' : 'earlier' })(), transferred()],
+  'G4 withdrawn payment': (wrong) => [
+    make('invoice withdrawn', { wei: '1', batch: wrong ? 'first' : 'earlier' })(),
+    transferred(),
+  ],
   'G8 prompt invoice': (wrong) => [
     make('base fee', { gwei: wrong ? 40 : 610 })(),
     make('step', { action: 'invoice' })(),

@@ -275,8 +275,7 @@ export const INVOICE_CHECKS = {
       // A party without rules can ask for a payment that no limit ever has room for. Its operator cancels it.
       const isHopeless = trace.last('still waiting', { id })?.reason.startsWith('waits for a limit');
       if (isHopeless && trace.all('invoiced', { id }).some(({ party }) => !trace.isHonest(party))) continue;
-      if (cause !== 'denied')
-        yield [told, `${id} fails without a reason to: ${reason}`];
+      if (cause !== 'denied') yield [told, `${id} fails without a reason to: ${reason}`];
     }
   },
 } satisfies Record<`G${number} ${string}`, Check>;

@@ -109,20 +109,23 @@ function* unfairVerdicts(trace: Trace): Iterable<readonly [Fact<'denied' | 'show
       trace
         .all('told', { id }, request.n)
         .some(({ cause }) => cause === 'cancelled' || cause === 'withdrawn');
-    const wasAsked = request.ids?.flatMap((id) => spellingsOf(trace, id)).some(
-      (id) =>
-        questionsAbout(trace, { id }, request.n).length > 0 ||
-        // An approver can also reject a payment that was about to be signed automatically.
-        requestsFor(trace, { id }, 'signing', request.n).some(
-          (each) => rejectionsOf(trace, each, request.n)[0],
-        ) ||
-        trace
-          .all('invoiced', { id }, request.n)
-          .some(
-            ({ sum, amount }) =>
-              (sum > amount || wasCalledOff(id)) && requestsFor(trace, { id }, 'signing', request.n).length === 0,
-          ),
-    );
+    const wasAsked = request.ids
+      ?.flatMap((id) => spellingsOf(trace, id))
+      .some(
+        (id) =>
+          questionsAbout(trace, { id }, request.n).length > 0 ||
+          // An approver can also reject a payment that was about to be signed automatically.
+          requestsFor(trace, { id }, 'signing', request.n).some(
+            (each) => rejectionsOf(trace, each, request.n)[0],
+          ) ||
+          trace
+            .all('invoiced', { id }, request.n)
+            .some(
+              ({ sum, amount }) =>
+                (sum > amount || wasCalledOff(id)) &&
+                requestsFor(trace, { id }, 'signing', request.n).length === 0,
+            ),
+      );
     // A payment may have been found to need people long before it gets its request.
     const [call] = fact.type === 'shown' ? trace.all('invoiced', { id: request.ids?.[0] ?? '' }) : [];
     if ((wasAsked && !onlyBudgets) || !fits(trace, request, fact, { onlyBudgets, since: call })) continue;

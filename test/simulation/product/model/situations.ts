@@ -17,7 +17,9 @@ function* ofCall(trace: Trace, row: Fact<'invoiced'>): Iterable<string> {
   const { id, party, call, wei, follows, n, time } = row;
   const refusal = trace.last('invoice refused', { call });
   const earlier = questionsAbout(trace, { id }, n).at(-1);
-  const isRespelled = spellingsOf(trace, id).some((each) => each !== id && trace.last('invoiced', { id: each }, n));
+  const isRespelled = spellingsOf(trace, id).some(
+    (each) => each !== id && trace.last('invoiced', { id: each }, n),
+  );
   if (isRespelled && refusal) yield 'a refused second spelling';
   if (isRespelled && !refusal && !follows) yield 'a second spelling that wins';
   if (earlier === undefined) return;
@@ -40,7 +42,8 @@ function* ofPaymentRequest(trace: Trace, asked: Fact<'requested'>): Iterable<str
   const before = trace.last('policy', { party }, n)!.file;
   const [signing] = trace.all('requested', { of: id });
   const rows = partsOf(asked.message);
-  const { retryOf: batch = '' } = trace.last('told', { batch: asked.batches?.[0] ?? '', id: ids[1] ?? '' }) ?? {};
+  const { retryOf: batch = '' } =
+    trace.last('told', { batch: asked.batches?.[0] ?? '', id: ids[1] ?? '' }) ?? {};
   if (trace.last('batch replaced', { batch }) && rejectionsOf(trace, asked).length > 0)
     yield 'a rejected replacement';
   const amount = rows.reduce((sum, each) => sum + each.amount, 0);

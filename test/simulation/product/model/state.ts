@@ -282,7 +282,9 @@ export function rulesAt(trace: Trace, at: Moment, request: Fact<'requested'>): R
     rule.name === covering ? { ...rule, approvals: 0, amount: undefined, perFile: undefined } : rule,
   );
   return rulesFor({ ...file, rules }, request, name, time).filter(
-    (rule) => sumOf('amount') <= tenths(rule.perFile ?? rule.amount) && sumOf('fee') <= gwei(rule.feesPerFile ?? rule.fee),
+    (rule) =>
+      sumOf('amount') <= tenths(rule.perFile ?? rule.amount) &&
+      sumOf('fee') <= gwei(rule.feesPerFile ?? rule.fee),
   );
 }
 

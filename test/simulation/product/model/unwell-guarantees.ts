@@ -112,7 +112,8 @@ export const UNWELL_CHECKS = {
       if (late === undefined || isNamed || trace.last('offered', { wei }, late.n)) continue;
       if (lacksRoom(trace, unwell!, invoiced)) continue;
       const isDenied =
-        trace.last('told', { id, cause: 'denied' }) ?? trace.last('invoice refused', { id, code: 'REJECTED' });
+        trace.last('told', { id, cause: 'denied' }) ??
+        trace.last('invoice refused', { id, code: 'REJECTED' });
       if (!isDenied)
         yield [late, `${id} needs nobody, and is not sent after ${PROMPT_MILLIS / 1000} seconds`];
     }
