@@ -62,9 +62,15 @@ export class Rows {
   withId({ path, id }: Pick<PaymentRef, 'path' | 'id'>, orderOf = this.#orderOf): Order[] {
     // Reading a damaged claim throws, so that its id never passes for a new one.
     const damaged = [...this.#unreadable].filter((name) => name.endsWith(idSuffixOf(id)));
-    return [...new Set([...this.#find(idTerm(path, id)), ...damaged])]
+    const rows = [...new Set([...this.#find(idTerm(path, id)), ...damaged])]
       .flatMap((name) => orderOf(name) ?? [])
       .filter((order) => order.path === path && (order.id === id || this.#idOf(order) === id));
+    // The id of an old retry stands for all attempts of its first id.
+    return rows.flatMap((order) => {
+      const first = order.id === id ? this.#idOf(order) : id;
+      if (first === id) return order;
+      return this.withId({ path, id: first }, orderOf).filter(({ key }) => key === order.key);
+    });
   }
 
   /** Returns the rows of other batches with the order's id in its account, or with its invoice in any key. */

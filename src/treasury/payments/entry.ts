@@ -169,9 +169,12 @@ export class EntryCheck {
     if (latest !== undefined && !payer.mayName(latest.order)) throw foreignIdError(params);
     const newOrder = (): Promise<Order> =>
       orderOf(parts, account, { ...params, chain: params.chain ?? latest?.order.chain }, payer);
-    if (latest === undefined) this.#checkNoOldRetry(params.id);
-    if (latest === undefined || this.#follows(latest, replace))
+    if (latest === undefined || this.#follows(latest, replace)) {
+      // An old retry is followed under its first id, which would otherwise still pass for failed.
+      if (own.length === 0 || own.some(({ order }) => order.id !== params.id))
+        this.#checkNoOldRetry(params.id);
       return { ...this.#newRow(await newOrder(), replace), own: latest };
+    }
     // If a waiting payment is repeated with a payee's name, the name is resolved again. Its address may have
     // been corrected, and the caller must learn that the payment still has the old one.
     const isRepeated = repeats(params, latest.order);
@@ -194,7 +197,7 @@ export class EntryCheck {
     if (first === undefined || !this.#attemptsAt(first).some(({ order }) => this.payer.mayName(order)))
       return;
     throw new MpcError('USAGE', `the id ${idText(id)} looks like a retry of ${idText(first)}`, {
-      hint: 'a retry keeps its id, and has `retry`: see docs/operate/upgrading.md',
+      hint: `retry it under the id ${idText(first)}, with --retry or \`retry\`: see docs/operate/upgrading.md`,
     });
   }
 

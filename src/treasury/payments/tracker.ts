@@ -287,7 +287,14 @@ export class Tracker {
     const { hash, reason } = payment;
     const request = boundOf(claim)?.firstRequest ?? payment.request;
     if (!isRecorded)
-      service.context.record(paymentRecord({ ...payment, request, reason: reason && recordable(reason) }));
+      service.context.record(
+        paymentRecord({
+          ...payment,
+          batch: claim!.order.batch,
+          request,
+          reason: reason && recordable(reason),
+        }),
+      );
     if (owner === undefined) return claims.store.setProgress(name, { isRecorded: true });
     const all = hash && hasEnded(state) && announced.at(-1) !== hash ? [...announced, hash] : announced;
     const returns = all.slice(0, -1).filter((each) => each === hash).length;
