@@ -5,9 +5,9 @@
 // `ecdsa-mpc dev --node URL` prints.
 import { connect, MpcError } from 'ecdsa-mpc';
 
-const [name, to, amount, asset, id] = process.argv.slice(2);
+const [name, to, amount, asset, id, retry] = process.argv.slice(2);
 if (id === undefined) {
-  console.error('Usage: node pay.mjs KEY RECIPIENT AMOUNT ASSET ID');
+  console.error('Usage: node pay.mjs KEY RECIPIENT AMOUNT ASSET ID [FAILED_BATCH]');
   process.exit(2);
 }
 try {
@@ -15,13 +15,13 @@ try {
   const service = await connect({ url: process.env.ECDSA_MPC_URL, secret: process.env.ECDSA_MPC_SECRET });
   const key = await service.key(name);
   const onChange = ({ state, reason }) => console.error(reason ? `${state}: ${reason}` : state);
-  const { hash } = await key.pay({ id, to, amount, asset }, { onChange });
+  const { hash } = await key.pay({ id, to, amount, asset }, { onChange, retry });
   console.log(hash);
 } catch (error) {
   if (!(error instanceof MpcError)) throw error;
   console.error(error.message);
-  // After any other error the payment may still be made, so a new id could pay twice.
+  // After any other error the payment may still be made, so only the same call may be repeated.
   if (error.payment?.state === 'failed')
-    console.error('Nothing was paid. To try again, add #2 to the id, then #3.');
+    console.error(`Nothing was paid. To try again, add ${error.payment.batch} after the id.`);
   process.exitCode = error.exitStatus;
 }

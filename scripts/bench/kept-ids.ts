@@ -70,6 +70,7 @@ async function addIds(folder: string): Promise<void> {
       order: {
         ...paid.order,
         id: `kept-${n}`,
+        batch: n.toString(16).padStart(32, '0'),
         to: `0x${n.toString(16).padStart(40, 'a')}`,
         note: `Invoice ${n}`,
         since: paid.order.since - (IDS - n) * MILLIS_APART,

@@ -41,7 +41,7 @@ export async function payments(product: Product): Promise<void> {
     product.name(cluster.folder, '<cluster>');
     const { connect } = await product.load('ecdsa-mpc');
     const key = await (await connect({ url: cluster.url, secret: cluster.secret })).key('secp256k1');
-    for (const part of [commands, routes, library, retriesAndLedger])
+    for (const part of [commands, routes, library, retriesAndLedger, batches])
       await part({ product, cluster, node, key });
   } finally {
     await cluster.stop();
@@ -189,8 +189,8 @@ async function retriesAndLedger(parts: Parts): Promise<void> {
   const run = runnerOf(parts);
   await run(`${pay('0.7', 'denied')} --retry --max-fee 0.05 --tip 3`);
   node.ledger.finalise();
-  await run('payments denied#2 --final');
-  await run('payments cancel denied');
+  await run('payments denied --final');
+  await run('payments cancel stuck');
   await run('payments confirm-ids');
   const headers = { authorization: `Bearer ${cluster.secret}` };
   const { status, text } = await product.fetch(Number(new URL(cluster.url).port), '/v1/payments.csv', {
@@ -201,4 +201,34 @@ async function retriesAndLedger(parts: Parts): Promise<void> {
   let csv = '';
   for await (const piece of key.paymentsCsv({ since: '2000', to: 'Acme Ltd' })) csv += piece;
   product.note('payments: paymentsCsv()', latestIn(csv));
+}
+
+/** From 0.8.0 on. */
+async function batches(parts: Parts): Promise<void> {
+  const { product, cluster, key } = parts;
+  const run = runnerOf(parts);
+  const save = (...rows: string[]): void =>
+    product.write('june.csv', `id,to,amount,asset\n${rows.map((id) => `${id},Acme Ltd,2,ETH\n`).join('')}`);
+  save('june-1', 'june-2', 'june-3');
+  await run('pay --file june.csv --detach');
+  save('june-1', 'june-2');
+  await run('pay --file june.csv --detach');
+  await run('pay --file june.csv --replace --dry-run');
+  await run('pay --file june.csv --replace --detach');
+  await run('payments cancel --file june.csv');
+  await run('payments --state failed --limit 1');
+
+  const order = { ...orderOf('sdk-rejected', '4'), invoice: 'INV 007' };
+  const { retry, earlier } = await key.dryRunPayment(order, { retry: true });
+  product.note('payments: dryRunPayment() of a retry', [{ retry, earlier }]);
+  const retried = await key.pay(order, { retry, detach: true });
+  product.note('payments: pay() as a retry', [retried]);
+  const call = async (what: string, path: string, body?: object): Promise<void> => {
+    const headers = { authorization: `Bearer ${cluster.secret}` };
+    const { status, text } = await product.fetch(Number(new URL(cluster.url).port), path, { headers, body });
+    product.note(`payments: ${what}`, [JSON.parse(text)], status);
+  };
+  const replacement = { ...order, amount: '3', replace: retried.batch };
+  await call('POST /v1/payments as a replacement', '/v1/payments?wait=0s', replacement);
+  await call('GET /v1/payments/ID with a batch', `/v1/payments/sdk-rejected?batch=${retried.batch}`);
 }

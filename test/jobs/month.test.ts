@@ -270,7 +270,7 @@ step('the approved payroll waits a day for its signer, and is paid when that ret
   const others = PARTIES.filter((party) => party !== signer);
   const assertWaitsForSigner = async (): Promise<void> => {
     await untilAllSalaries(`wait for ${signer}`, ({ cause }) => cause === 'signer');
-    assert.match(await run('alice', ['payments', 'salary-1#2']), new RegExp(`waits for ${signer}`));
+    assert.match(await run('alice', ['payments', 'salary-1']), new RegExp(`waits for ${signer}`));
     for (const party of others)
       await until(
         async () =>

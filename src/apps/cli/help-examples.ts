@@ -26,7 +26,9 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   $ ecdsa-mpc pay 0.5 ETH --to "Acme Ltd" --id invoice-2042 --dry-run
   # Pay a spreadsheet, and then try its failed rows again
   $ ecdsa-mpc pay --file payroll.csv
-  $ ecdsa-mpc pay --file payroll.csv --retry`,
+  $ ecdsa-mpc pay --file payroll.csv --retry
+  # Correct a file that still waits for approval
+  $ ecdsa-mpc pay --file payroll.csv --replace`,
   payments: `
   $ ecdsa-mpc payments --state waiting
   $ ecdsa-mpc payments invoice-2041 --wait

@@ -27,7 +27,8 @@ export interface FollowPaymentsOptions extends Pick<PollOptions, 'signal' | 'hin
 }
 
 /**
- * Returns the payments when all have ended. Throws the abort reason if the signal is aborted, and a
+ * Returns the payments when all have ended. Each id is followed to its latest attempt. Throws the abort reason
+ * if the signal is aborted, `DISAGREEMENT` if another batch has taken the place of the caller's orders, and a
  * `PaymentError` with the code `UNREACHABLE` if they cannot be followed any longer.
  */
 export async function followPayments(
@@ -45,7 +46,8 @@ export async function followPayments(
 ): Promise<Payment[]> {
   const payments = [...submitted];
   const update = (payment: Payment, at: number): void => {
-    const later = laterStateOf(payments[at]!, payment);
+    // A caller that only watches has named an id, and no content.
+    const later = repeat === undefined ? payment : laterStateOf(payments[at]!, payment);
     if (isDeepStrictEqual(later, payments[at])) return;
     payments[at] = later;
     changed?.(later);
@@ -77,8 +79,8 @@ export async function followPayments(
     return payments;
   } catch (cause) {
     signal?.throwIfAborted();
-    if (!(cause instanceof MpcError)) throw cause;
-    // The code of a refusal, such as `REJECTED`, must not reach the caller, who would take it for a failure.
+    if (!(cause instanceof MpcError) || cause.code === 'DISAGREEMENT') throw cause;
+    // The code of another refusal, such as `REJECTED`, must not reach the caller, who would take it for a failure.
     throw stillOpenError('UNREACHABLE', cause.message, payments, { hint, cause });
   }
 }

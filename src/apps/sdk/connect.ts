@@ -43,9 +43,11 @@ import { HttpsEndpoint } from './https.js';
 import { ENDPOINTS } from './key-kinds.js';
 import type {
   Balance,
+  BatchOptions,
   FollowOptions,
   PaidPayment,
   PaymentDryRun,
+  PaymentDryRunOptions,
   PaymentFees,
   PaymentFilter,
   PaymentOrder,
@@ -79,9 +81,11 @@ export type {
 } from './endpoint.js';
 export type {
   Balance,
+  BatchOptions,
   FollowOptions,
   PaidPayment,
   PaymentDryRun,
+  PaymentDryRunOptions,
   PaymentFees,
   PaymentFilter,
   PaymentOrder,
@@ -424,15 +428,17 @@ export class Key {
   }
 
   /** Submits a payment, and returns it without waiting. It may be in any state, also `failed`. */
-  pay(order: PaymentOrder, options: WaitOptions & { readonly detach: true }): Promise<Payment>;
+  pay(order: PaymentOrder, options: WaitOptions & BatchOptions & { readonly detach: true }): Promise<Payment>;
   /**
    * Pays from the key's Ethereum address, and resolves only when the chain has made the payment. Repeating
    * the call with the same `id` never pays twice, at whichever party.
    *
    * Throws a {@link PaymentError} if the payment has failed (`REJECTED`), is undecided (`UNDECIDED`), or is
-   * open and cannot be followed (`UNREACHABLE`). Retry as `ID#2` only if its `payment.state` is `failed`.
+   * open and cannot be followed (`UNREACHABLE`). To try a failed payment again, pass its `batch` as `retry`.
+   * A refusal is an `MpcError` without a payment: `REJECTED` if the rules deny the call, and `DISAGREEMENT` if
+   * its id or invoice belongs to another batch.
    */
-  pay(order: PaymentOrder, options?: FollowOptions): Promise<PaidPayment>;
+  pay(order: PaymentOrder, options?: FollowOptions & BatchOptions): Promise<PaidPayment>;
   async pay(order: PaymentOrder, options: FollowOptions = {}): Promise<Payment> {
     return (await this.#account.pay([order], options))[0]!;
   }
@@ -440,23 +446,26 @@ export class Key {
   /** Submits up to 1,000 payments, and returns them without waiting. They may be in any state. */
   payAll(
     orders: readonly PaymentOrder[],
-    options: WaitOptions & { readonly detach: true },
+    options: WaitOptions & BatchOptions & { readonly detach: true },
   ): Promise<Payment[]>;
   /**
-   * Like {@link pay}, for up to 1,000 payments. If one of them is wrong, none is submitted. Waits until all
-   * have ended, and throws unless all are paid: the error's `payments` then has the state of each.
+   * Like {@link pay}, for a batch of up to 1,000 payments. If one of them is wrong, none is submitted. Waits
+   * until all have ended, and throws unless all are paid: the error's `payments` then has the state of each.
    */
-  payAll(orders: readonly PaymentOrder[], options?: FollowOptions): Promise<PaidPayment[]>;
+  payAll(orders: readonly PaymentOrder[], options?: FollowOptions & BatchOptions): Promise<PaidPayment[]>;
   async payAll(orders: readonly PaymentOrder[], options: FollowOptions = {}): Promise<Payment[]> {
     return [...(await this.#account.pay(orders, options))];
   }
 
   /** Returns the transactions, fees and rules that the payments would have. Creates nothing. */
-  async dryRunPayment(orders: PaymentOrder | readonly PaymentOrder[]): Promise<PaymentDryRun> {
-    return await this.#account.dryRun([orders].flat());
+  async dryRunPayment(
+    orders: PaymentOrder | readonly PaymentOrder[],
+    options: PaymentDryRunOptions = {},
+  ): Promise<PaymentDryRun> {
+    return await this.#account.dryRun([orders].flat(), options);
   }
 
-  /** Returns a payment in its present state. Throws `USAGE` if the id is unknown. */
+  /** Returns the latest attempt of a payment, in its present state. Throws `USAGE` if the id is unknown. */
   payment(id: string): Promise<Payment> {
     return this.#account.run('payment', id);
   }
@@ -466,7 +475,10 @@ export class Key {
     return this.#account.wait(id, options);
   }
 
-  /** Lists the key's payments, the latest first. A stored key also lists those of its derived keys. */
+  /**
+   * Lists the key's payments, the latest first, with an entry for each attempt of an id. A stored key also
+   * lists those of its derived keys.
+   */
   payments(filter: PaymentFilter = {}): Promise<Payment[]> {
     return this.#account.list(filter);
   }

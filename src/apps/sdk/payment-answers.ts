@@ -69,6 +69,9 @@ export const PAYMENT_ANSWERS: { readonly [N in keyof PaymentAnswers]: z.ZodType<
   pay: z.object({ party: text, payments: payments.min(1) }),
   'pay-dry-run': z.object({
     known: payments,
+    earlier: payments,
+    retry: z.array(text).optional(),
+    replace: text.optional(),
     requests: z.array(z.object({ payments: z.array(planned), verdict })),
   }),
   payment: one,

@@ -21,6 +21,8 @@ export interface PaymentOrder extends PaymentFees {
    * one payment from an account, however often and at whichever party you submit it.
    */
   readonly id: string;
+  /** The payee's invoice number, if that is not the id. An invoice is paid once, however it is spelt. */
+  readonly invoice?: string | undefined;
   /** An exact decimal number as a string, such as `'250.5'`. */
   readonly amount: string;
   /** The symbol of the chain's coin, or the symbol or address of a listed token. */
@@ -48,6 +50,20 @@ export interface FollowOptions {
   readonly final?: boolean | undefined;
   /** Called with each payment as it is at first, and again whenever it has changed. */
   readonly onChange?: ((payment: Payment) => void) | undefined;
+}
+
+/** The earlier batches that a call follows. It names them, so that its repeat cannot undo a later end. */
+export interface BatchOptions {
+  /** The `batch` of the failed payments that are to be tried again, or a list of such. */
+  readonly retry?: string | readonly string[] | undefined;
+  /** The `batch` of a waiting payment. All of that batch is withdrawn, and approvers are asked again. */
+  readonly replace?: string | undefined;
+}
+
+/** With `true`, a dry run looks the batches up, and its result has their numbers. */
+export interface PaymentDryRunOptions {
+  readonly retry?: BatchOptions['retry'] | true;
+  readonly replace?: BatchOptions['replace'] | true;
 }
 
 export interface PaymentFilter {
@@ -80,6 +96,11 @@ export interface PlannedPayment
 export interface PaymentDryRun {
   /** The payments whose ids are known. They would not be made again. */
   readonly known: readonly Payment[];
+  /** The failed payments that would be retried, and the waiting ones that would be withdrawn. */
+  readonly earlier: readonly Payment[];
+  /** The options with which `pay` does what this result says. */
+  readonly retry?: readonly string[] | undefined;
+  readonly replace?: string | undefined;
   /** The requests that would be created, each with the verdict of the rules. */
   readonly requests: readonly {
     readonly payments: readonly PlannedPayment[];

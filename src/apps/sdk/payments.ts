@@ -1,9 +1,10 @@
 /** Implements the methods of `Key` that make and follow the payments of its Ethereum account. */
 
+import type { z } from 'zod';
 import { checkArgument, checkOptions, checkText, isObject, signalOf } from '../../core/arguments.js';
 import { MpcError } from '../../core/errors.js';
 import { quotedId, unpaidError } from '../../signer/api/payment-error.js';
-import { orderSchema } from '../../signer/api/payment-schemas.js';
+import { dryRunFollowsSchema, followsSchema, orderSchema } from '../../signer/api/payment-schemas.js';
 import type { AccountStatement } from '../../signer/public-types/account-statement.js';
 import { hasEnded, type Payment } from '../../signer/public-types/payment.js';
 import { parse } from '../../signer/service/parse.js';
@@ -15,10 +16,12 @@ import { isTemporary } from '../endpoints/poll.js';
 import type { Endpoint } from './endpoint.js';
 import type {
   Balance,
+  BatchOptions,
   FollowOptions,
   PaidPayment,
   PaymentAnswers,
   PaymentDryRun,
+  PaymentDryRunOptions,
   PaymentFees,
   PaymentFilter,
   PaymentOrder,
@@ -43,9 +46,9 @@ export class Account {
 
   async pay(
     orders: readonly PaymentOrder[],
-    options: FollowOptions & { readonly detach?: boolean | undefined },
+    options: FollowOptions & BatchOptions & { readonly detach?: boolean | undefined },
   ): Promise<readonly Payment[]> {
-    checkFollowOptions(options, ['detach']);
+    checkFollowOptions(options, ['detach', 'retry', 'replace']);
     const { detach = false } = options;
     checkArgument(typeof detach === 'boolean', 'detach is neither true nor false', 'give { detach: true }');
     checkArgument(
@@ -53,7 +56,11 @@ export class Account {
       'a detached call cannot wait for a final block',
       'leave one out',
     );
-    const params = { ...this.#account, payments: parseOrders(orders) };
+    const params = {
+      ...this.#account,
+      payments: parseOrders(orders),
+      ...parseBatches(followsSchema, options),
+    };
     const signal = signalOf(options);
     const submit = (): Promise<Submitted> => this.#endpoint.payments('pay', params, signal);
     const submitted = await submit().catch((cause: unknown) => {
@@ -71,8 +78,10 @@ export class Account {
     return (await this.#untilPaid({ party: '', payments }, options))[0]!;
   }
 
-  dryRun(orders: readonly PaymentOrder[]): Promise<PaymentDryRun> {
-    return this.#endpoint.payments('pay-dry-run', { ...this.#account, payments: parseOrders(orders) });
+  dryRun(orders: readonly PaymentOrder[], options: PaymentDryRunOptions): Promise<PaymentDryRun> {
+    checkOptions(options, ['retry', 'replace']);
+    const call = { payments: parseOrders(orders), ...parseBatches(dryRunFollowsSchema, options) };
+    return this.#endpoint.payments('pay-dry-run', { ...this.#account, ...call });
   }
 
   async run(
@@ -93,7 +102,7 @@ export class Account {
     let after: string | undefined;
     do {
       const page = await this.#endpoint.payments('payments', { ...this.#account, ...params, after });
-      for (const payment of page.payments) all.set(`${payment.from} ${payment.id}`, payment);
+      for (const payment of page.payments) all.set(`${payment.from} ${payment.batch} ${payment.id}`, payment);
       after = page.next;
     } while (after !== undefined && all.size < limit);
     return [...all.values()].slice(0, limit);
@@ -181,9 +190,17 @@ function checkFollowOptions(options: FollowOptions, others: readonly string[]): 
   checkArgument(isFunction, 'onChange is not a function', 'give (payment) => …');
 }
 
+function parseBatches<T>(schema: z.ZodType<T>, { retry, replace }: PaymentDryRunOptions): T {
+  const { data, error } = schema.safeParse({ retry, replace });
+  if (error === undefined) return data;
+  throw new MpcError('USAGE', `${String(error.issues[0]!.path[0])} does not name a batch`, {
+    hint: 'give the `batch` of the payment; dryRunPayment looks it up if it gets true',
+  });
+}
+
 /** Returns copies of the orders, so that the caller cannot change what a repeated call sends. */
 function parseOrders(orders: readonly PaymentOrder[]): PaymentOrder[] {
-  const hint = 'give { id, amount, asset, to }, and optionally chain, note, maxFee and tip';
+  const hint = 'give { id, amount, asset, to }, and optionally invoice, payee, chain, note, maxFee and tip';
   checkArgument(Array.isArray(orders) && orders.length > 0, 'there is no list of payments', hint);
   return Array.from(orders, (order: PaymentOrder) => {
     checkArgument(isObject(order), 'the payment is not an object', hint);

@@ -33,39 +33,43 @@ export class PaymentError extends MpcError {
   }
 }
 
+/** Returns the words with which a caller asks for the retry of these batches. */
+export type RetryWords = (batches: readonly string[]) => string;
+
+const repeatCall: RetryWords = (batches) =>
+  `repeat the call with \`retry\`: ${JSON.stringify(batches.length === 1 ? batches[0] : batches)}`;
+
+function hintForFailed(failed: readonly Payment[], isList: boolean, retryWords: RetryWords): string {
+  const retried = failed.filter(({ cause }) => !isList || cause !== 'cancelled');
+  if (retried.length === 0)
+    return 'a retry of several payments leaves out one that was cancelled by its id: remove it, or retry it by itself';
+  const unpaid = isList ? 'a failed payment has paid nothing' : 'nothing was paid';
+  const retry = retryWords([...new Set(retried.map(({ batch }) => batch))]);
+  // The reason of a denial has its remedy.
+  return failed[0]!.cause === 'denied'
+    ? `${unpaid}, and the same payment would be denied again: correct it or have the rules changed, and then ${retry}`
+    : `${unpaid}: to try again, ${retry}`;
+}
+
+const UNDECIDED_HINT = 'look its transaction up on the chain, and ask the recipient before you pay again';
+
 /** The ends of a payment other than `paid`, the one that needs most attention first. */
 const UNPAID = [
-  {
-    state: 'undecided',
-    code: 'UNDECIDED',
-    verb: 'is undecided',
-    hint: 'look its transaction up on the chain, and ask the recipient before you pay again',
-  },
-  {
-    state: 'failed',
-    code: 'REJECTED',
-    verb: 'has failed',
-    hint: 'nothing was paid: to try again, keep the id, and add --retry, or `retry` with its `batch`',
-  },
+  { state: 'undecided', code: 'UNDECIDED', verb: 'is undecided' },
+  { state: 'failed', code: 'REJECTED', verb: 'has failed' },
 ] as const;
 
-/** The reason of a denial has its remedy. Without that, a retry would be denied again. */
-const DENIED_HINT =
-  'nothing was paid, and the same payment would be denied again: correct it or have the rules changed, and only then retry it';
-
 /** Returns `UNDECIDED` if one of the payments is undecided, or else `REJECTED` if one has failed. */
-export function unpaidError(payments: readonly Payment[]): PaymentError | undefined {
-  for (const { state, code, verb, hint } of UNPAID) {
-    const [payment, ...others] = payments.filter((each) => each.state === state);
+export function unpaidError(payments: readonly Payment[], retryWords = repeatCall): PaymentError | undefined {
+  for (const { state, code, verb } of UNPAID) {
+    const unpaid = payments.filter((each) => each.state === state);
+    const [payment, ...others] = unpaid;
     if (payment === undefined) continue;
     const reason = payment.reason === undefined ? '' : `: ${legible(payment.reason, 1000)}`;
     const more = others.length === 0 ? '' : `, like ${others.length} more`;
     const message = `payment ${quotedId(payment.id)} ${verb}${more}${reason}`;
-    return new PaymentError(code, message, {
-      hint: payment.cause === 'denied' ? DENIED_HINT : hint,
-      payment,
-      payments,
-    });
+    const hint = state === 'failed' ? hintForFailed(unpaid, payments.length > 1, retryWords) : UNDECIDED_HINT;
+    return new PaymentError(code, message, { hint, payment, payments });
   }
   return undefined;
 }
@@ -86,18 +90,22 @@ export function stillOpenError(
 export const isUnknownPayment = (error: unknown): boolean =>
   error instanceof MpcError && error.code === 'USAGE' && error.message.startsWith('there is no payment ');
 
+type Transfer = Pick<Payment, 'amount' | 'asset' | 'to' | 'chain'>;
+
+export const isSameTransfer = (a: Transfer, b: Transfer): boolean =>
+  a.amount === b.amount && a.asset === b.asset && a.to === b.to && a.chain === b.chain;
+
 /**
- * Returns `later`, which is a newer state of `payment`, with the warning of its submission. Throws
- * `DISAGREEMENT` if the id has gone to another order, as it can if a caller has submitted two at different
- * parties.
+ * Returns `later`, which is a newer state or attempt of `payment`, with the warning of its submission. Throws
+ * `DISAGREEMENT` if the id has gone to another order, as it does if the payment is corrected.
  */
 export function laterStateOf(payment: Payment, later: Payment): Payment {
-  const { id, amount, asset, to, chain } = later;
-  if (amount === payment.amount && asset === payment.asset && to === payment.to && chain === payment.chain)
+  if (isSameTransfer(payment, later))
     return payment.duplicateOf ? { ...later, duplicateOf: payment.duplicateOf } : later;
+  const { id, amount, asset, to, chain, batch } = later;
   throw new MpcError(
     'DISAGREEMENT',
-    `the id ${quotedId(id)} belongs to a payment of ${amount} ${asset} to ${to} on chain ${chain}`,
-    { hint: 'look at that payment: an id is paid only once' },
+    `the id ${quotedId(id)} now belongs to a payment of ${amount} ${asset} to ${to} on chain ${chain}, in the batch ${batch}`,
+    { hint: 'follow that payment by its id, and do not pay in another way' },
   );
 }

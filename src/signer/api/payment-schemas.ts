@@ -67,12 +67,25 @@ export const orderSchema = z.strictObject({
 });
 export type OrderParams = z.output<typeof orderSchema>;
 
-const retry = z.union([batchField, z.array(batchField).min(1).max(MAX_PAYMENTS)]);
+const RETRY_PROBLEM = 'must be the `batch` of a failed payment, or a list of such';
+const retry = z.union([batchField, z.array(batchField).min(1).max(MAX_PAYMENTS)], RETRY_PROBLEM);
 
 /** A call names the batches that it follows. With a flag, its own repeat would undo a later withdrawal. */
-export const succeedsSchema = z.strictObject({
+export const followsSchema = z.strictObject({
   retry: retry.optional().describe('`batch` of the failed payments that are to be tried again'),
   replace: batchField.optional().describe('`batch` of the waiting payments that are withdrawn for these'),
+});
+
+/** A dry run changes nothing, so it may look the batches up. */
+export const dryRunFollowsSchema = z.strictObject({
+  retry: z
+    .union([retry, z.literal(true)], RETRY_PROBLEM)
+    .optional()
+    .describe(`${followsSchema.shape.retry.description}; in a dry run, \`true\` looks them up`),
+  replace: batchField
+    .or(z.literal(true))
+    .optional()
+    .describe(`${followsSchema.shape.replace.description}; in a dry run, \`true\` looks it up`),
 });
 
 const orders = z.strictObject({
@@ -81,7 +94,7 @@ const orders = z.strictObject({
   file: fileNameField
     .optional()
     .describe('a name under which the console and the chat show the payments as one entry'),
-  ...succeedsSchema.shape,
+  ...followsSchema.shape,
 });
 
 export const paymentSchema = z.strictObject({
@@ -192,8 +205,7 @@ export const PAYMENT_COMMANDS = {
     },
     waitsFor: 'nothing',
     params: orders.extend({
-      retry: retry.or(z.literal(true)).optional().describe('as for `pay`; `true` looks the batches up'),
-      replace: batchField.or(z.literal(true)).optional().describe('as for `pay`; `true` looks the batch up'),
+      ...dryRunFollowsSchema.shape,
       sender: z
         .string()
         .max(100)
@@ -246,7 +258,7 @@ export const PAYMENT_COMMANDS = {
     },
     waitsFor: 'peers if asked',
     params: named.extend({
-      batch: batchField.optional(),
+      batch: batchField.optional().describe('the attempt in this batch, instead of the latest'),
       wait: z
         .int()
         .min(0)
@@ -299,7 +311,7 @@ export const PAYMENT_COMMANDS = {
   'cancel-file': {
     route: {
       operationId: 'cancelFile',
-      summary: 'Cancel all open payments of a file',
+      summary: 'Cancel all open payments of a batch',
       isRepeatable: false,
     },
     waitsFor: 'nothing',

@@ -1,6 +1,6 @@
 /**
- * Formats the ledger as CSV, with one row for each payment. The columns have only what all holders of the key
- * know alike, so every party exports the same file.
+ * Formats the ledger as CSV, with one row for each attempt of a payment. The columns have only what all
+ * holders of the key know alike, so every party exports the same file.
  */
 import { setTimeout } from 'node:timers/promises';
 import type { PaymentParams } from '../../signer/api/payment-schemas.js';
@@ -33,6 +33,8 @@ const COLUMNS: Readonly<Record<string, (payment: Payment) => string>> = {
   file: ({ file }) => textCell(file?.name),
   // Each party has its own words for what an open payment waits for.
   reason: ({ state, reason }) => textCell(hasEnded(state) ? reason : undefined),
+  invoice: ({ invoice }) => textCell(invoice),
+  batch: ({ batch }) => textCell(batch),
 };
 
 const CELLS = Object.values(COLUMNS);

@@ -121,7 +121,7 @@ test('a denial by a limit or a budget begins with its cause', async () => {
     assert.ok(dry.stdout.startsWith(cause) && !dry.stdout.includes('would be charged'), dry.stdout);
     for (const [{ status, stderr }, subject] of [
       [dry, `payment "big-${amount}": `],
-      [await run(...pay(amount, `big-${amount}`, to)), `payment "big-${amount}" has failed: `],
+      [await run(...pay(amount, `big-${amount}`, to)), ''],
       [await run('pay', fileOf(to, amount)), 'rows.csv, row 2: '],
     ] as const) {
       assert.equal(status, 4);

@@ -19,6 +19,8 @@ mkdirSync(join(cwd, 'state', 'alice'), { recursive: true, mode: 0o700 });
 interface Call {
   readonly do: string;
   readonly id: string;
+  readonly retry?: unknown;
+  readonly replace?: unknown;
   readonly payments: readonly { readonly id: string; readonly to: string }[];
 }
 type Answer = (call: Call, signal: AbortSignal) => object | Promise<object>;
@@ -45,10 +47,12 @@ after(async () => {
 });
 
 const content = { from: '0x1', chain: 1, asset: 'USDC', amount: '250.5', to: '0x2' };
+const [OLD, NEW] = ['a', 'b'].map((digit) => digit.repeat(32)) as [string, string];
 const since = new Date(0).toISOString();
 const paymentOf = (id: string, state: string) => ({
   ...content,
   id,
+  batch: OLD,
   state,
   reason: 'why',
   key: 'k',
@@ -127,6 +131,7 @@ const dryRun: Answer = ({ payments }) => {
   return {
     event: 'pay-dry-run',
     known: [paymentOf(first!, 'paid')],
+    earlier: [],
     requests: [
       {
         payments: others.map((id) => ({ id, ...content, ...fees })),
@@ -198,10 +203,12 @@ test('`payments cancel --file` says what is withdrawn, sent and paid, and fails 
   assert.deepEqual([late.status, calls], [2, [{ do: 'cancel-file', file: 'payroll.csv' }]]);
   assert.match(
     late.stdout,
-    /^Already paid: "r0".*Already sent.*"r1".*Withdrawn: "r2", "r3"\n {2}total 501 USDC/s,
+    /^Payments of the batch a{32}\nAlready paid: "r0".*Already sent.*"r1".*Withdrawn: "r2", "r3"\n {2}total 501 USDC/s,
   );
   const waited = await run('payments cancel --file a.csv --wait --json', rows('sent'), found('failed'));
   assert.deepEqual([waited.status, JSON.parse(waited.stdout).payments[0].state], [0, 'failed']);
+  await run(`payments cancel --file ${OLD}`, rows('failed'));
+  assert.deepEqual(calls, [{ do: 'cancel-file', file: OLD }]);
   assert.deepEqual([(await run('payments cancel r0 --file a.csv')).status, calls], [2, []]);
 });
 
@@ -252,89 +259,108 @@ test('--final waits until the block is final, also through a reorganisation', as
   assert.equal((await run(`${PAY} --final --detach`)).status, 2);
 });
 
-/** Plays a daemon that knows these payments, and pays each new one. Returns the ids of the call `pay`. */
-async function runWith(states: Record<string, string>, line: string) {
-  const latestOf = (id: string): string => {
-    const [, stem = '', number] = /^(.*)#(\d+)$/.exec(id) ?? [];
-    const retries = [`${id}#2`, ...(states[stem] === 'failed' ? [`${stem}#${Number(number) + 1}`] : [])];
-    const retry = states[id] === 'failed' ? retries.find((each) => each in states) : undefined;
-    return retry === undefined ? id : latestOf(retry);
+/** Answers a dry run with `fields`. The payments of the call that are not `known` there are new. */
+const planned =
+  (fields: { readonly known?: readonly { id: string }[]; readonly [field: string]: unknown }): Answer =>
+  (call, signal) => {
+    const { known = [] } = fields;
+    const fresh = call.payments.filter(({ id }) => !known.some((each) => each.id === id));
+    const all = dryRun({ ...call, payments: [call.payments[0]!, ...fresh] }, signal);
+    return { ...all, known, ...(fresh.length === 0 && { requests: [] }), ...fields };
   };
-  const answer: Answer = (call, signal) => {
-    if (call.do === 'payment' && call.id in states)
-      return { event: 'payment', payment: paymentOf(latestOf(call.id), states[latestOf(call.id)]!) };
-    if (call.do === 'payment') return unknown(call, signal);
-    const all = call.payments.map(({ id }) => paymentOf(id, states[id] ?? 'paid'));
-    if (call.do === 'pay') return { event: 'payments', payments: all };
-    return { event: 'pay-dry-run', known: all.filter(({ id }) => id in states), requests: [] };
-  };
-  const ended = await run(line, ...Array.from({ length: 30 }, () => answer));
-  return { ...ended, ids: calls.find((call) => call.do === 'pay')?.payments.map(({ id }) => id) };
-}
 
-test('--retry submits the first attempt that has not failed, from whichever attempt it starts', async () => {
-  const [failed, long] = ['failed', 'x'.repeat(127)];
-  for (const [states, id, expected] of [
-    [{}, 'a', 'a'],
-    [{ a: 'undecided' }, 'a', 'a'],
-    [{ a: 'sent' }, 'a', 'a'],
-    [{ a: failed }, 'a', 'a#2'],
-    [{ a: failed, 'a#2': 'waiting' }, 'a', 'a#2'],
-    [{ a: failed, 'a#2': 'undecided' }, 'a', 'a#2'],
-    [{ a: failed, 'a#2': failed }, 'a', 'a#3'],
-    [{ a: failed, 'a#2': failed }, 'a#2', 'a#3'],
-    [{ a: failed, 'a#2': failed, 'a#3': 'paid' }, 'a#2', 'a#3'],
-    [{ 'no#41': failed, 'no#42': 'paid' }, 'no#41', 'no#41#2'],
-    [{ 'a#2': failed, 'a#2#2': 'paid', a: failed }, 'a#2', 'a#2#2'],
-    [{ a: 'sent', 'a#2': failed }, 'a#2', /cannot be retried: .* a retry of "a"/],
-    [{ [long]: failed }, long, /more than 128 characters/],
-  ] as const) {
-    const { ids, stderr } = await runWith(states, `pay 250.5 USDC --to Acme --id ${id} --retry --detach`);
-    assert.deepEqual(ids, typeof expected === 'string' ? [expected] : undefined, stderr);
-    if (typeof expected !== 'string') assert.match(stderr, expected);
-  }
+const followed = (): object[] =>
+  calls.map(({ do: name, retry, replace }) => JSON.parse(JSON.stringify({ name, retry, replace })));
+
+test('--retry and --replace look their batch up once, and every repeat of the call names that one', async () => {
+  saveFile('a;Acme;250,5;USDC');
+  for (const line of [PAY, 'pay --file payroll.csv'])
+    for (const [flag, batch] of [
+      ['retry', [OLD]],
+      ['replace', OLD],
+    ] as const) {
+      const answers = [planned({ [flag]: batch }), submitted('waiting'), unknown, submitted('paid')];
+      assert.equal((await run(`${line} --${flag}`, ...answers)).status, 0);
+      const pay = { name: 'pay', [flag]: batch };
+      assert.deepEqual(followed(), [{ name: 'pay-dry-run', [flag]: true }, pay, { name: 'payment' }, pay]);
+      await run(`${line} --${flag}`, planned({ known: [paymentOf('a', 'paid')] }), submitted('paid'));
+      assert.deepEqual(followed().at(-1), { name: 'pay' }, 'a second run follows no batch');
+      await run(`${line} --${flag} --dry-run`, planned({ [flag]: batch }));
+      assert.equal(calls.length, 1);
+    }
 });
 
-test('a file retries its failed rows only with --retry, and counts a paid retry without it', async () => {
-  saveFile('a;Acme;1;USDC', 'b;Acme;250,5;USDC');
-  const [file, states] = ['pay --file payroll.csv', { a: 'paid', b: 'failed' }];
-  const plain = await runWith(states, file);
-  assert.deepEqual([plain.status, plain.ids], [4, ['a', 'b']]);
-  assert.match(plain.stderr, /hint: .*--retry/);
-  assert.deepEqual((await runWith(states, `${file} --retry`)).ids, ['a', 'b#2']);
-  assert.equal((await runWith(states, `${file} --retry --dry-run`)).ids, undefined);
-  const later = await runWith({ ...states, 'b#2': 'paid' }, file);
-  assert.deepEqual([later.status, later.ids], [0, ['a', 'b#2']]);
-  assert.match(later.stdout, /"b" has failed, and its retry is "b#2".*2 payments: 2 paid/s);
-  saveFile('b;Acme;1;USDC', 'b#2;Acme;1;USDC');
-  assert.deepEqual((await runWith({ ...states, 'b#2': 'paid' }, file)).ids, ['b', 'b#2']);
+test('a replacement says which rows are changed, added, dropped and left out', async () => {
+  saveFile(...['same', 'more', 'added', 'stopped'].map((id) => `${id};Acme;250,5;USDC`));
+  const plan = planned({
+    known: [{ ...paymentOf('stopped', 'failed'), cause: 'cancelled' } as { id: string }],
+    earlier: [
+      paymentOf('same', 'waiting'),
+      { ...paymentOf('more', 'waiting'), amount: '25' },
+      paymentOf('gone', 'waiting'),
+    ],
+    replace: OLD,
+  });
+  const inNew: Answer = ({ payments }) => ({
+    event: 'payments',
+    payments: payments.map(({ id }) => ({ ...paymentOf(id, 'waiting'), batch: NEW })),
+  });
+  const line = 'pay --file payroll.csv --replace --detach';
+  assert.deepEqual((await run(line, plan, inNew)).stdout.split('\n').slice(0, 9), [
+    'Left out, because cancelled by id: "stopped"',
+    `Replaces the batch ${OLD}: all of it is withdrawn, and its approvals no longer count`,
+    '  changed "more": 250.5 USDC to 0x2 on chain 1',
+    '    instead of 25 USDC to 0x2 on chain 1',
+    '  added "added": 250.5 USDC to 0x2 on chain 1',
+    '  dropped "gone": 250.5 USDC to 0x2 on chain 1',
+    'New: 3 payments, for which approvers get 1 request',
+    '  total 751.5 USDC on chain 1, in 3 payments',
+    `Submitted as the batch ${NEW}`,
+  ]);
+  assert.deepEqual(JSON.parse((await run(`${line} --json`, plan, inNew)).stdout).dropped, ['gone']);
+  const one = await run(`${PAY} --replace --detach --json`, plan, inNew);
+  assert.match(one.stderr, /^warning: the replaced batch had 3 payments more/);
+});
+
+test('a retry names the payments that it tries again, and a failure says how to retry', async () => {
+  saveFile('a;Acme;250,5;USDC');
+  const plan = planned({ earlier: [paymentOf('a', 'failed')], retry: [OLD] });
+  for (const line of [PAY, `${PAY} --dry-run`, 'pay --file payroll.csv'])
+    assert.match(
+      (await run(`${line} --retry`, plan, submitted('paid'))).stdout,
+      /^Retries what has failed in the batch a{32}: "a"\n(?! )/m,
+    );
+  assert.match((await run(PAY, submitted('failed'))).stderr, /\nhint: nothing was paid: .* with --retry\n$/);
 });
 
 test('the repeat of a file first gives the total of the rows that still wait', async () => {
   saveFile('a;Acme;1;USDC', 'b;Acme;1;USDC');
+  const plan = planned({ known: [paymentOf('a', 'failed'), paymentOf('b', 'waiting')] });
   for (const flag of ['--dry-run', '--detach']) {
-    const { stdout } = await runWith({ a: 'failed', b: 'waiting' }, `pay --file payroll.csv ${flag}`);
+    const { stdout } = await run(`pay --file payroll.csv ${flag}`, plan, submitted('waiting'));
     assert.match(stdout, /Nothing is new\nContinued: 1 payment.*\n {2}total 250.5 USDC/);
   }
 });
 
-test('the commands show the latest attempt with which the daemon answers for an id', async () => {
-  const states = { a: 'failed', 'a#2': 'failed', 'a#3': 'paid' };
-  for (const line of ['payments a --json', 'payments a --wait --json']) {
-    const { status, stdout } = await runWith(states, line);
-    assert.deepEqual([status, JSON.parse(stdout.trim().split('\n').at(-1)!).state], [0, 'paid']);
-  }
+test('`payments` shows the batch, the invoice as typed, and that a payment is a retry', async () => {
+  const payment = { ...paymentOf('a', 'paid'), invoice: 'Inv 007', batch: NEW, retryOf: OLD };
+  const { stdout } = await run('payments a', () => ({ event: 'payment', payment }));
+  assert.match(stdout, /invoice "Inv 007"\n.*in the batch b{32}\n {2}a retry .* a{32}\n/s);
+  const list = await run('payments', () => ({
+    event: 'payments',
+    payments: [payment, paymentOf('a', 'failed')],
+  }));
+  assert.deepEqual(list.stdout.match(/"a" \w+|a retry/g), ['"a" paid', 'a retry', '"a" failed']);
 });
 
-test('a single --retry submits nothing that another account has paid', async () => {
-  const duplicateOf = { id: 'a', from: '0x3', since, same: 'id' };
-  const { stderr } = await run(`${PAY} --retry`, unknown, (call, signal) =>
-    JSON.parse(
-      JSON.stringify(dryRun({ ...call, payments: [...call.payments, ...call.payments] }, signal)),
-      (_, value) => (value?.gas ? { ...value, duplicateOf } : value),
-    ),
-  );
-  assert.match(stderr, /"a" from 0x3.*nothing was sent/s);
+test('`pay` stops if its payment is corrected, and `payments --wait` follows the correction', async () => {
+  const corrected: Answer = () => ({
+    event: 'payment',
+    payment: { ...paymentOf('a', 'paid'), amount: '1', batch: NEW },
+  });
+  const { stdout } = await run(`${PAY} --json`, submitted('waiting'), corrected);
+  assert.match(stdout, /"code":"DISAGREEMENT","message":".* 1 USDC .* in the batch b{32}"/);
+  assert.equal((await run('payments a --wait', found('waiting'), corrected)).status, 0);
 });
 
 test('`pay` warns once of the salaries that repeat those of one day, and of each other duplicate', async () => {
@@ -357,14 +383,14 @@ test('`pay` warns once of the salaries that repeat those of one day, and of each
 });
 
 test('`pay` warns of a likely duplicate, and keeps it in the last line of JSON', async () => {
-  const duplicateOf = { id: 'A', since, same: 'id' };
+  const duplicateOf = { id: 'A', since, same: 'content' };
   const marked =
     (answer: Answer): Answer =>
     (call, signal) =>
       JSON.parse(JSON.stringify(answer(call, signal)), (_, value) =>
         value.amount ? { ...value, duplicateOf } : value,
       );
-  const warning = /^warning: the payment "[ab]" may be a duplicate of "A" \(1970-01-01\), whose id/;
+  const warning = /^warning: the payment "[ab]" may be a duplicate of "A" \(1970-01-01\), which has the same/;
   const { stdout, stderr } = await run(`${PAY} --json`, marked(submitted('sent')), found('paid'));
   assert.match(stderr, warning);
   assert.deepEqual(JSON.parse(stdout.trim().split('\n').at(-1)!).duplicateOf, duplicateOf);

@@ -31,11 +31,13 @@ const url = `http://127.0.0.1:${server.port}`;
 const secret = `${client.accessKeyId}.${secretText(client.secret!)}`;
 
 const order = { id: 'a', chain: 1, asset: 'ETH', to: 'Acme', amount: '1' };
+const BATCH = 'b'.repeat(32);
 const since = new Date(0).toISOString();
 
 const paymentOf = (id: string, state = 'paid', note?: string): Payment => ({
   ...order,
   id,
+  batch: BATCH,
   state: state as PaymentState,
   note,
   block: state === 'paid' ? 7 : undefined,
@@ -60,7 +62,7 @@ async function run(command: string, params: Params): Promise<object> {
   const party = 'alice';
   if (params.id === 'unknown') throw new MpcError('USAGE', 'there is no payment "unknown"');
   if (params.payments?.[0]?.id === 'taken') throw new MpcError('DISAGREEMENT', 'payment "taken": differs');
-  if (command === 'pay-dry-run') return { event: command, party, known: [], requests: [] };
+  if (command === 'pay-dry-run') return { event: command, party, known: [], earlier: [], requests: [] };
   if (command === 'balances') return { event: command, party, key: '', address: '', balances: [] };
   if (command === 'payments')
     return {
@@ -114,6 +116,40 @@ test('a dry run never pays, also if it is misspelt or in the query', async () =>
   ] as const)
     assert.equal((await call(path, body))[0], 400, path);
   assert.deepEqual(ran, [['pay-dry-run', { payments: [order] }]]);
+});
+
+test('the routes and the SDK carry `retry`, `replace` and `invoice`, and only a dry run takes true', async () => {
+  const key = await (await connect({ url, secret })).key();
+  const typed = { ...order, invoice: 'Nº 007' };
+  for (const options of [{ retry: BATCH }, { retry: [BATCH] }, { replace: BATCH }]) {
+    await call('/v1/payments', { ...typed, ...options });
+    await call('/v1/payments', { payments: [typed], ...options });
+    await key.pay(typed, options);
+    await key.payAll([typed], { ...options, detach: true });
+    const params = { payments: [typed], ...options };
+    const named = ['pay', { key: key.id, ...params }];
+    assert.deepEqual(ran.splice(0), [['pay', params], ['pay', params], named, named]);
+  }
+  for (const options of [{ retry: true }, { replace: true }] as const) {
+    assert.equal((await call('/v1/payments', { ...order, ...options }))[0], 400);
+    assert.equal((await call('/v1/payments', { payments: [order], ...options }))[0], 400);
+    await assert.rejects(key.pay(order, options as never), { code: 'USAGE', hint: /dryRunPayment/ });
+    await call('/v1/payments', { ...order, ...options, dryRun: true });
+    await key.dryRunPayment(order, options);
+    const params = { payments: [order], ...options };
+    assert.deepEqual(ran.splice(0), [
+      ['pay-dry-run', params],
+      ['pay-dry-run', { key: key.id, ...params }],
+    ]);
+  }
+  for (const options of [{ retry: 'a' }, { retry: [] }, { replace: [BATCH] }, { retyr: BATCH }]) {
+    assert.equal((await call('/v1/payments', { ...order, ...options }))[0], 400);
+    await assert.rejects(key.pay(order, options as never), { code: 'USAGE' });
+    await assert.rejects(key.dryRunPayment(order, options as never), { code: 'USAGE' });
+  }
+  assert.equal((await call('/v1/payments/a?batch=a'))[0], 400);
+  await call(`/v1/payments/a?batch=${BATCH}`);
+  assert.deepEqual(ran, [['payment', { id: 'a', batch: BATCH, wait: 0 }]]);
 });
 
 test('ids keep their slashes, percent signs, dots and spaces, and no wait exceeds a minute', async () => {

@@ -165,12 +165,12 @@ test('the old secret of a webhook signs too, until its time is over', async () =
   assert.deepEqual([old.secret.disposed, shop.webhook!.secret.disposed], [true, false]);
 });
 
-test("a payment's end survives a restart, and has the same id when it is reported again", async () => {
+test("a payment's end survives a restart, and only the same attempt has the same id", async () => {
   const { start, time } = newDaemon();
   const { url, posts, got } = await newReceiver();
   const first = start(() => new Promise(never));
   const shop = first.add('shop', url);
-  const payment = { id: 'invoice 1', from: '0xa', state: 'paid', hash: '0xc' } as Payment;
+  const payment = { id: 'invoice 1', from: '0xa', batch: 'a', state: 'paid', hash: '0xc' } as Payment;
   const context = { self: 'alice', clock: time, settings: { keepResultsMillis: 1e14 } };
   const report = ({ webhooks }: typeof first, ended: Payment): void =>
     postPaymentEnd(webhooks, context as never, ended, shop.accessKeyId);
@@ -180,9 +180,10 @@ test("a payment's end survives a restart, and has the same id when it is reporte
   await got(1);
   assert.deepEqual(verified(shop, posts[0]!), { event: 'payment', party: 'alice', payment });
   await until(() => second.owed() === 0, 'the end of the delivery');
-  for (const ended of [payment, { ...payment, from: '0xb' }]) report(second, ended);
-  await got(3);
-  assert.equal(new Set(posts.map(({ headers }) => headers['webhook-id'])).size, 2);
+  for (const ended of [payment, { ...payment, from: '0xb' }, { ...payment, batch: 'b' }])
+    report(second, ended);
+  await got(4);
+  assert.equal(new Set(posts.map(({ headers }) => headers['webhook-id'])).size, 3);
 });
 
 test('a result is retried with growing pauses and the same id until it is accepted, even after a restart', async () => {

@@ -12,6 +12,7 @@ import { promisify } from 'node:util';
 import { connect, Key, type Payment } from '#src/apps/sdk/connect.js';
 import { FailoverEndpoint } from '#src/apps/sdk/failover.js';
 import { HttpsEndpoint } from '#src/apps/sdk/https.js';
+import type { MpcError } from '#src/core/errors.js';
 import { freePort } from '../../signer/network/node.js';
 
 type Reply = (response: ServerResponse) => void;
@@ -31,9 +32,11 @@ const facts = { keyId: '0'.repeat(32), curve: 'secp256k1', publicKey: `04${'11'.
 const signed = json(200, {
   signatures: [{ r: '1'.padStart(64, '0'), s: '2'.padStart(64, '0'), recovery: 0 }],
 });
+const BATCH = 'b'.repeat(32);
 const order = { id: 'a', amount: '1', asset: 'ETH', to: 'Acme' };
 const payment = (state: string) => ({
   ...order,
+  batch: BATCH,
   state,
   key: '',
   from: '',
@@ -50,11 +53,12 @@ const submitted = (...states: string[]): Reply => fromParty({ payments: states.m
 const found = (state: string): Reply => fromParty({ payment: payment(state) });
 
 async function party(name: string) {
-  const mock = { replies: [] as Reply[], calls: [] as string[], probe: json(200, { keys: [] }) };
+  const mock = { replies: [] as Reply[], calls: [] as string[], body: {}, probe: json(200, { keys: [] }) };
   const server = createServer(async (request, response) => {
-    await bodyOf(request);
+    const body = request.method === 'GET' ? {} : ((await bodyOf(request)) as object);
     assert.equal(request.headers.authorization, `Bearer ${name}.secret`);
     if (request.url === '/v1/keys') return mock.probe(response);
+    mock.body = body;
     mock.calls.push(request.url!.slice('/v1/'.length));
     (mock.replies.shift() ?? json(500, { code: 'BUG', message: 'unexpected call' }))(response);
   });
@@ -217,7 +221,47 @@ test('a refusal is not the outcome of a payment that an earlier party may have t
 
 test('`pay` does not take another payment under its id for its own', async () => {
   alice.replies = [submitted('waiting'), fromParty({ payment: { ...payment('paid'), amount: '2' } })];
-  await assert.rejects(keyAt().pay(order), { message: /belongs to a payment of 2 ETH/ });
+  await assert.rejects(keyAt().pay(order), { code: 'DISAGREEMENT', message: /payment of 2 ETH/ });
+});
+
+test('a denial and a conflict are errors without a payment, and go to no other party', async () => {
+  for (const [status, code] of [
+    [403, 'REJECTED'],
+    [409, 'DISAGREEMENT'],
+  ] as const) {
+    alice.replies = [json(status, { code, message: 'no' })];
+    await assert.rejects(
+      keyAt().pay(order),
+      (error: MpcError) => error.code === code && !('payment' in error),
+    );
+  }
+  assert.deepEqual(bob.calls, []);
+});
+
+test('the next party gets the same `retry`, even if the caller has changed its list', async () => {
+  const retry = [BATCH];
+  alice.replies = [submitted('waiting'), stopping];
+  bob.replies = [unknown, submitted('paid')];
+  await keyAt().pay(order, { retry, onChange: () => retry.push('c'.repeat(32)) });
+  assert.deepEqual(bob.body, { key: facts.keyId, payments: [order], retry: [BATCH] });
+});
+
+test('a list has each attempt of an id once, also if two pages overlap', async () => {
+  const [retry, first] = [{ ...payment('paid'), batch: 'c'.repeat(32) }, payment('failed')];
+  alice.replies = [json(200, { payments: [retry], next: 'x' }), json(200, { payments: [retry, first] })];
+  assert.deepEqual(await keyAt().payments(), [retry, first]);
+});
+
+test('the hint of a failure names the batches to retry, without a row that was cancelled by its id', async () => {
+  const cancelled = { ...payment('failed'), cause: 'cancelled', batch: 'c'.repeat(32) };
+  for (const [payments, hint] of [
+    [[cancelled], /`retry`: "c{32}"$/],
+    [[cancelled, payment('failed')], /`retry`: "b{32}"$/],
+    [[cancelled, payment('paid')], /retry it by itself$/],
+  ] as const) {
+    alice.replies = [fromParty({ payments })];
+    await assert.rejects(keyAt().payAll(payments.map(() => order)), { hint });
+  }
 });
 
 test('`pay` resolves only for a paid payment, and an open one never looks failed', async () => {

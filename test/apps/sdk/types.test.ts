@@ -49,6 +49,11 @@ const paid: { state: 'paid'; hash: string } = await key.pay(order, { onChange: (
 // @ts-expect-error A detached payment may be open.
 const open: { state: 'paid' } = await key.pay(order, { detach: true });
 const all: Payment[] = await key.payAll([order]).catch((error) => (error instanceof PaymentError ? [...error.payments] : []));
+const { retry, replace, earlier } = await key.dryRunPayment({ ...order, invoice: '17' }, { retry: true, replace: true });
+await key.payAll([order], { retry, replace });
+await key.pay(order, { retry: earlier[0]?.batch, detach: true });
+// @ts-expect-error Only a dry run looks a batch up.
+await key.pay(order, { retry: true });
 await connect([{ url, secret }, { socket: 'control.sock' }]);
 
 const signer: Signer = new KeySigner(key, new JsonRpcProvider(), { blind: true });

@@ -37,7 +37,8 @@ import {
   parseFlags,
   withPayments,
 } from '../payments/follow.js';
-import { contentOf, countOf, paymentLines, skippedLines, totalLines } from '../payments/text.js';
+import { changeLines, droppedIn, planLines, plannedIn } from '../payments/plan.js';
+import { contentOf, countOf, paymentLines } from '../payments/text.js';
 import { printJson, printLine } from '../ui.js';
 
 export interface PayOptions extends AccountOptions {
@@ -74,10 +75,15 @@ export const payOne = (
       parseFlags(orderSchema, { id, amount, asset, to, chain, note: note || undefined, maxFee, tip }),
     ];
     if (options.dryRun) return showDryRun(run, await dryRunOf(run, options, orders));
-    const { retry, replace } = (options.retry ?? options.replace) ? await dryRunOf(run, options, orders) : {};
-    const call = { payments: orders, retry, replace };
+    const dryRun = (options.retry ?? options.replace) && (await dryRunOf(run, options, orders));
+    const call = { payments: orders, retry: dryRun?.retry, replace: dryRun?.replace };
     const began = Date.now();
     let payments = await run.submit(call);
+    if (dryRun) run.say(changeLines(dryRun));
+    const dropped = dryRun ? droppedIn(dryRun) : [];
+    // The user may have meant to correct one row of a file.
+    if (dropped.length > 0)
+      warn(`the replaced batch had ${countOf(dropped.length)} more, which only a retry will pay`);
     const payment = payments[0]!;
     const earlier = `Already submitted at ${payment.party}, ${payment.since}: it is not paid twice`;
     run.say([`Payment of ${contentOf(payment)}`, ...(Date.parse(payment.since) < began ? [earlier] : [])]);
@@ -136,7 +142,8 @@ export const payFile = (path: string, options: PayOptions, context: CommandConte
     if (options.dryRun) return showDryRun(run, dryRun);
     checkVerdicts(dryRun);
     run.say(planLines(dryRun));
-    warnOfDuplicates(dryRun.requests.flatMap(({ payments }) => payments));
+    const planned = plannedIn(dryRun);
+    warnOfDuplicates(planned);
 
     const call = {
       payments: orders,
@@ -148,6 +155,8 @@ export const payFile = (path: string, options: PayOptions, context: CommandConte
       const problem = problemOf(error, file.rows);
       throw problem === undefined ? error : wrongRows(run, name, [problem], error as MpcError);
     });
+    const added = payments.find(({ id }) => id === planned[0]?.id);
+    if (added !== undefined) run.say([`Submitted as the batch ${added.batch}`]);
     const known = new Set(dryRun.known.map(({ id }) => id));
     for (const payment of payments)
       if (hasEnded(payment.state) && !(payment.state === 'paid' && !payment.reason && known.has(payment.id)))
@@ -159,6 +168,7 @@ export const payFile = (path: string, options: PayOptions, context: CommandConte
         party: run.self,
         payments,
         known: [...known],
+        dropped: dryRun.replace && droppedIn(dryRun).map(({ id }) => id),
         totals: totalsOf(payments),
       });
     run.say([`${countOf(payments.length)}: ${tallyOf(payments)}`]);
@@ -182,34 +192,13 @@ function wrongRows(
   return new MpcError(refusal?.code ?? 'USAGE', `${what}; nothing was sent`, { hint });
 }
 
-/** Says which payments are new, with their totals, and what has become of the others. */
-function planLines({ known, requests }: DryRun): string[] {
-  const planned = requests.flatMap(({ payments }) => payments);
-  const waiting = requests.filter(({ verdict }) => verdict.decision === 'waiting').length;
-  const continued = known.filter(({ state }) => state === 'waiting');
-  const approvals =
-    waiting === 0 ? '' : `, for which approvers get ${waiting} request${waiting === 1 ? '' : 's'}`;
-  return [
-    ...(known.length === 0
-      ? []
-      : [`Already submitted, and not paid twice: ${countOf(known.length)} (${tallyOf(known)})`]),
-    ...skippedLines(known),
-    ...(planned.length === 0 ? ['Nothing is new'] : []),
-    ...(planned.length === 0 ? [] : [`New: ${countOf(planned.length)}${approvals}`]),
-    ...totalLines(totalsOf(planned)),
-    ...(continued.length === 0 ? [] : [`Continued: ${countOf(continued.length)}, which still waited`]),
-    ...totalLines(totalsOf(continued)),
-  ];
-}
-
 function showDryRun(run: PaymentRun, dryRun: DryRun): void {
-  const planned = dryRun.requests.flatMap(({ payments }) => payments);
+  const planned = plannedIn(dryRun);
   if (run.options.json) printJson({ ...dryRun, totals: totalsOf(planned) });
   else {
     const isSingle = planned.length + dryRun.known.length === 1;
     if (isSingle) run.say(dryRun.known.flatMap(paymentLines));
-    const denied = dryRun.requests.filter(isDenied);
-    for (const { payments, verdict } of new Set([...denied, ...dryRun.requests])) {
+    for (const { payments, verdict } of dryRun.requests) {
       run.say(denialLines(verdict));
       for (const payment of payments) {
         const { id, from, nonce, gas, fee, maxFee, feeAsset, transaction } = payment;
@@ -225,7 +214,9 @@ function showDryRun(run: PaymentRun, dryRun: DryRun): void {
       }
       run.say([...dryRunLines({ ...verdict, messages: [] })]);
     }
-    run.say([...(isSingle && planned.length === 1 ? [] : planLines(dryRun)), 'Nothing was sent']);
+    // The dry run of a denied batch has only the payments that are the reason.
+    if (!dryRun.requests.some(isDenied)) run.say(isSingle ? changeLines(dryRun) : planLines(dryRun));
+    run.say([...(isSingle && planned.length === 0 ? ['Nothing is new'] : []), 'Nothing was sent']);
   }
   warnOfDuplicates(planned);
   checkVerdicts(dryRun);

@@ -25,7 +25,16 @@ import {
   printPayment,
   withPayments,
 } from '../payments/follow.js';
-import { contentOf, countOf, paymentLines, stateLines, totalLines } from '../payments/text.js';
+import {
+  batchText,
+  contentOf,
+  countOf,
+  idsOf,
+  paymentLines,
+  retryLines,
+  stateLines,
+  totalLines,
+} from '../payments/text.js';
 import { printToStandardError } from '../standard-error.js';
 import { printJson, printLine, printPiece } from '../ui.js';
 
@@ -91,7 +100,7 @@ export const list = (
       const shown = hasEnded(payment.state) ? [] : details;
       run.say([
         `${payment.since.slice(0, 19)}Z  ${quotedId(payment.id)} ${summary}`,
-        ...[contentOf(payment), ...shown].map((line) => `  ${line}`),
+        ...[contentOf(payment), ...retryLines(payment), ...shown].map((line) => `  ${line}`),
       ]);
     }
     if (more) run.say(['There are earlier payments: add --limit all']);
@@ -141,19 +150,17 @@ export const cancelFile = (file: string, options: PaymentsOptions, context: Comm
   withPayments(options, context, async (run) => {
     let payments: readonly Payment[] = (await run.ask('cancel-file', { file: fileNameOf(basename(file)) }))
       .payments;
+    const first = payments[0]!;
     const open = payments.filter(({ state }) => !hasEnded(state));
     if (options.wait && !open.some(({ replacement }) => replacement?.state === 'failed')) {
       if (open.length > 0) run.say([`Waiting for the end of ${countOf(open.length)}`]);
       payments = await run.follow(payments, undefined, () => {});
     }
     if (options.json) printJson({ event: 'payments', party: run.self, payments });
+    run.say([`Payments of ${batchText(first)}`]);
     for (const alike of groupsOf(payments, withdrawalTitleOf))
-      run.say([
-        `${withdrawalTitleOf(alike[0]!)}: ${alike.map(({ id }) => quotedId(id)).join(', ')}`,
-        ...totalLines(totalsOf(alike)),
-      ]);
-    const { id, earlier: all = 0 } = payments[0]?.file ?? {};
-    const earlier = all - payments.filter(({ file }) => file?.id !== id).length;
+      run.say([`${withdrawalTitleOf(alike[0]!)}: ${idsOf(alike)}`, ...totalLines(totalsOf(alike))]);
+    const earlier = first.file?.earlier ?? 0;
     if (earlier > 0)
       warn(
         `this leaves out ${countOf(earlier)} that had been submitted before the file: see \`ecdsa-mpc payments\``,
@@ -162,7 +169,7 @@ export const cancelFile = (file: string, options: PaymentsOptions, context: Comm
     const late = payments.filter((each) => hasEnded(each.state) && !isCalledOff(each));
     if (late.length > 0)
       throw new MpcError('USAGE', `it is too late to cancel ${late.length} of ${countOf(payments.length)}`, {
-        hint: 'keep their ids in a corrected file, so that they are not paid again',
+        hint: 'keep those rows in a corrected file: `pay --retry` skips them, and pays the withdrawn ones',
       });
   });
 

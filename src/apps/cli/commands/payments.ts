@@ -44,6 +44,8 @@ export function payCommand(context: CommandContext): Command {
       'Make a payment, and wait until it is paid or has failed. One id is paid at most once, so it is ' +
         'safe to repeat the command, also at another party. Ctrl-C and --timeout stop only the waiting, ' +
         'and the payment goes on.\n\n' +
+        'One payment or one file is a batch, which never changes. To correct a waiting batch, add --replace. ' +
+        'To try failed payments again, add --retry. Both skip what is paid.\n\n' +
         'The exit status is 0 if it is paid, 4 if it has failed or is refused, 6 if the token has not ' +
         'reported the transfer (undecided), and 3 or 130 if it may still be paid.',
     )
@@ -67,10 +69,13 @@ export function payCommand(context: CommandContext): Command {
     )
     .option('--note <text>', 'comment shown to approvers, at most 500 characters', once);
   withAccount(withFees(command))
-    .option('--retry', 'try failed payments again, under the same ids')
+    .option(
+      '--retry',
+      'try failed payments again under their ids; a file leaves out rows that were cancelled by id',
+    )
     .option(
       '--replace',
-      'withdraw the waiting batch that has some of these ids, and submit these in its place',
+      'withdraw all of the waiting batch that has one of these ids or invoices, and submit these instead',
     )
     .option(
       '--dry-run',
@@ -104,7 +109,10 @@ export function payCommand(context: CommandContext): Command {
           'say for example: ecdsa-mpc pay 250 USDC --to "Acme Ltd" --id invoice-2041',
         );
       if (id === undefined)
-        throw usage('--id is missing', 'give an id such as the number of the invoice: it makes a retry safe');
+        throw usage(
+          '--id is missing',
+          'give an id such as the number of the invoice: it makes a repeat safe',
+        );
       await (await import('../actions/pay.js')).payOne(amount, asset, options, context);
     });
   return command;
@@ -117,8 +125,8 @@ export function paymentsCommand(program: Command, context: CommandContext): Comm
     .summary('list payments; follow, speed up or cancel one')
     .usage('[options] [id]')
     .description(
-      'List the payments of all parties, the latest first. With an id, show that payment. With --wait, follow ' +
-        'it and exit as `pay` does.',
+      'List the payments of all parties, the latest first. With an id, show the latest attempt of that ' +
+        'payment. With --wait, follow it and exit as `pay` does.',
     )
     .argument('[id]', 'id of a payment')
     .option('--id <id>', 'the id, if it begins with a hyphen or is the name of a subcommand', once)
@@ -157,7 +165,7 @@ export function paymentsCommand(program: Command, context: CommandContext): Comm
         .summary('cancel a payment that is not yet mined, or a whole file')
         .option(
           '--file <file>',
-          'withdraw all open payments of this file: its path, its name or its id',
+          "withdraw all open payments of a batch: the batch's number, or the path or name of its file",
           once,
         )
         .description(
@@ -210,7 +218,8 @@ function replacementCommand(name: string, action: 'speedUp' | 'cancel', context:
       if (options.file !== undefined) {
         if ((given ?? options.id) !== undefined)
           throw usage('--file cancels all payments of a file', 'leave out the id, or --file');
-        if (options.file === '') throw usage('--file is empty', "give the file's name");
+        if (options.file === '')
+          throw usage('--file is empty', "give the file's name, or the number of the batch");
         return await (await actions()).cancelFile(options.file, options, context);
       }
       const id = idOf(given, options);

@@ -68,7 +68,7 @@ export async function withPayments(
   }
 }
 
-type Submitted = Pick<PaymentParams<'pay'>, 'payments' | 'file'>;
+type Submitted = Pick<PaymentParams<'pay'>, 'payments' | 'file' | 'retry' | 'replace'>;
 
 export class PaymentRun {
   readonly #context: CommandContext;
@@ -161,7 +161,7 @@ export class PaymentRun {
 
   /** Throws if a payment has failed or is undecided. */
   checkPaid(payments: readonly Payment[]): void {
-    const error = unpaidError(payments);
+    const error = unpaidError(payments, () => 'run `ecdsa-mpc pay` as before, with --retry');
     if (error !== undefined) throw error;
   }
 

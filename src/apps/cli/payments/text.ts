@@ -35,16 +35,27 @@ export function stateLines(payment: Payment): string[] {
   return [`${state}${because(reason)}`, ...details.filter((line) => line !== false)];
 }
 
+export const batchText = ({ batch, file }: Payment): string =>
+  `the batch ${batch}${file === undefined ? '' : ` of the file ${quotedText(file.name, 200)}`}`;
+
+export const retryLines = ({ retryOf }: Payment): string[] =>
+  retryOf === undefined ? [] : [`a retry of its attempt in the batch ${retryOf}`];
+
+export const idsOf = (payments: readonly Pick<Payment, 'id'>[]): string =>
+  payments.map(({ id }) => quotedId(id)).join(', ');
+
 export function paymentLines(payment: Payment): string[] {
-  const { id, keyName, key, path, from, party, client, by, since, note, nonce, file, approvers } = payment;
+  const { id, keyName, key, path, from, party, client, by, since, note, nonce, invoice, approvers } = payment;
   const [state, ...details] = stateLines(payment);
   const requester = [by && legible(by), client && `the client ${client}`].find(Boolean) ?? 'the operator';
   const facts = [
     contentOf(payment),
+    ...(invoice === undefined ? [] : [`invoice ${quotedText(invoice, 200)}`]),
     ...details,
     `from ${from}, key ${keyName ?? key}${path === undefined ? '' : ` at ${path}`}${nonce === undefined ? '' : `, nonce ${nonce}`}`,
     `submitted at ${party} by ${requester}, ${since}`,
-    ...(file === undefined ? [] : [`in the file ${quotedText(file.name, 200)}`]),
+    `in ${batchText(payment)}`,
+    ...retryLines(payment),
     ...(approvers === undefined ? [] : [`approved by ${approvers.join(', ')}`]),
     ...(note === undefined ? [] : [`note ${quotedText(note, 600)}`]),
   ];
@@ -55,13 +66,3 @@ export const countOf = (count: number): string => `${count} ${count === 1 ? 'pay
 
 export const totalLines = (totals: readonly PaymentTotal[]): string[] =>
   totals.map((total) => `  total ${amountOf(total)} on chain ${total.chain}, in ${countOf(total.payments)}`);
-
-/** Names the rows of a file whose ids were submitted before, in one line for each day and state. */
-export function skippedLines(known: readonly Payment[]): string[] {
-  const groups = new Map<string, string[]>();
-  for (const { id, state, since } of known.toSorted((a, b) => a.since.localeCompare(b.since))) {
-    const title = `submitted ${since.slice(0, 10)}, ${state}`;
-    groups.set(title, [...(groups.get(title) ?? []), quotedId(id)]);
-  }
-  return [...groups].map(([title, ids]) => `  ${title}: ${ids.join(', ')}`);
-}

@@ -229,12 +229,14 @@ function paymentPaths(): object {
           },
           202: { description: 'a payment is still open', ...json({ anyOf: [payment, paymentList] }) },
           402: { description: 'a payment has failed or is undecided', ...json({ anyOf: unpaid }) },
+          403: { ...failed, description: 'the rules deny the call, or the client may not make it' },
+          409: { ...failed, description: 'an id or an invoice belongs to another batch' },
           default: failed,
         },
       },
       get: {
         operationId: 'listPayments',
-        summary: 'List payments, the latest first',
+        summary: 'List payments, the latest first; each attempt of an id is an entry',
         parameters: [
           ...ledgerFilters,
           parameter('after', 'query', '`next` of the previous page'),
@@ -261,10 +263,11 @@ function paymentPaths(): object {
     '/v1/payments/{id}': {
       get: {
         operationId: 'getPayment',
-        summary: 'Get a payment in any state; returns 404 if the id is unknown',
+        summary: 'Get the latest attempt of a payment, in any state; returns 404 if the id is unknown',
         parameters: [
           paymentId,
           ...account,
+          parameter('batch', 'query', COMMANDS.payment.params.shape.batch.description!),
           waitForPayment,
           final,
           parameter('while', 'query', 'wait only while the payment has this state', {

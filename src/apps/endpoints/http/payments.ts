@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { MpcError } from '../../../core/errors.js';
 import { laterStateOf, unpaidError } from '../../../signer/api/payment-error.js';
 import {
+  dryRunFollowsSchema,
   feesSchema,
   ledgerFilterSchema,
   MAX_PAYMENTS,
@@ -28,14 +29,17 @@ import { streamOf } from './text-stream.js';
 
 /**
  * The limit on the structure of a body with payments (see `parseBodyParams`). A payment with all fields takes
- * 17, and the rest is for commas and colons in notes.
+ * 21, and the rest is for commas and colons in notes.
  */
 const MAX_STRUCTURE_BYTES = 32 * MAX_PAYMENTS;
 
-const dryRun = z.boolean().optional().describe('only say what would happen');
+const options = {
+  ...dryRunFollowsSchema.shape,
+  dryRun: z.boolean().optional().describe('only say what would happen'),
+};
 const accountBody = PAYMENT_COMMANDS.balances.params;
-export const onePaymentBody = orderSchema.extend({ ...accountBody.shape, dryRun });
-export const paymentsBody = PAYMENT_COMMANDS.pay.params.extend({ dryRun });
+export const onePaymentBody = orderSchema.extend({ ...accountBody.shape, ...options });
+export const paymentsBody = PAYMENT_COMMANDS.pay.params.extend(options);
 
 /** The commands that replace a transaction, by the last part of their route, each with its body. */
 export const REPLACEMENTS = {
@@ -73,8 +77,10 @@ export function addPaymentRoutes(app: Hono<ApiEnv>, replays: ReplayGuard): void 
     const end = clock.millis() + Math.min(waitOf(waitText), MAX_WAIT_MILLIS);
     const body = paramsOf(call);
     const isList = body.payments !== undefined;
-    const { key, path, dryRun, ...rest } = isList ? parse(paymentsBody, body) : parse(onePaymentBody, body);
-    const params = { key, path, ...('payments' in rest ? rest : { payments: [rest] }) };
+    const { key, path, retry, replace, dryRun, ...rest } = isList
+      ? parse(paymentsBody, body)
+      : parse(onePaymentBody, body);
+    const params = { key, path, retry, replace, ...('payments' in rest ? rest : { payments: [rest] }) };
     if (dryRun) return call.json(await run(call, 'pay-dry-run', params));
     const payments: Payment[] = [];
     for (const payment of (await run(call, 'pay', params)).payments) {
@@ -96,15 +102,8 @@ export function addPaymentRoutes(app: Hono<ApiEnv>, replays: ReplayGuard): void 
     return call.body(csv, 200, { 'Content-Type': 'text/csv; charset=utf-8' });
   });
   app.get('/v1/payments/:id', async (call) => {
-    const [key, path, wait, state, final] = queryOf(call, ['key', 'path', 'wait', 'while', 'final']);
-    const params = {
-      key,
-      path,
-      id: call.req.param('id'),
-      wait: waitOf(wait),
-      while: state,
-      final: finalOf(final),
-    };
+    const { wait, final, ...rest } = fieldsOf(call, ['key', 'path', 'batch', 'wait', 'while', 'final']);
+    const params = { ...rest, id: call.req.param('id'), wait: waitOf(wait), final: finalOf(final) };
     return call.json((await run(call, 'payment', params)).payment);
   });
   for (const [action, [command, schema]] of Object.entries(REPLACEMENTS))

@@ -39,12 +39,12 @@ export function startWebhooks(
 }
 
 /**
- * Returns the id of the message about a payment's end. A repeated report of that end has the same id, unless
+ * Returns the id of the message about an attempt's end. A repeated report of that end has the same id, unless
  * the chain `returns` to it from another end. Receivers would otherwise drop it, and keep the wrong hash.
  */
-export const endIdOf = ({ from, id, state, hash }: Payment, returns = 0): string =>
+export const endIdOf = ({ from, id, batch, state, hash }: Payment, returns = 0): string =>
   `payment-${createHash('sha256')
-    .update(JSON.stringify([from, id, state, hash].concat(returns > 0 ? String(returns) : [])))
+    .update(JSON.stringify([from, id, batch, state, hash].concat(returns > 0 ? String(returns) : [])))
     .digest('hex')}`;
 
 /** Posts the end of a payment to the webhook of the client `owner`. */

@@ -89,11 +89,13 @@ test('the end of a payment is posted once, with its hash, unless the settings le
     ...{ id: '@channel', key: KEY, from: '0xa', chain: 1, asset: 'USDC', amount: '250.5', to: '0xb' },
     ...{ payee: 'Acme Ltd', party: 'bob', by: 'ann', since: '', hash: '0xc', fee: '0.1', feeAsset: 'ETH' },
     state: 'paid',
+    batch: 'a',
   } as const;
   const ends = [
     paid,
     paid,
     { ...paid, state: 'failed', reason: 'reverted' },
+    { ...paid, state: 'failed', reason: 'reverted', batch: 'b' },
     { ...paid, state: 'undecided' },
   ] as const;
   const [all, few] = [start(), start(undefined, ['payment-failed'])];
@@ -103,7 +105,10 @@ test('the end of a payment is posted once, with its hash, unless the settings le
   }
   assert.deepEqual(
     [all, few].map(({ posts }) => posts.map(({ event }) => event)),
-    [['paid', 'payment-failed', 'payment-undecided'], ['payment-failed']],
+    [
+      ['paid', 'payment-failed', 'payment-failed', 'payment-undecided'],
+      ['payment-failed', 'payment-failed'],
+    ],
   );
   assert.deepEqual(chatText(all.posts[0]!).split('\n'), [
     'Payment made at `alice`',
