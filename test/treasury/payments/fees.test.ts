@@ -116,8 +116,8 @@ test('a speed-up takes along no more rows than a limit of fees has room for', as
   );
 });
 
-/** These allow each row of the payroll alone, and its cancellation, without approvers. */
-const PETTY = [{ ...RULES[1], amount: '3', fee: '0.09' }, RULES[0]!];
+/** These need no approvers for a cancellation, or for any row of the payroll but the last. */
+const PETTY = [{ ...RULES[1], amount: '2', fee: '0.09' }, RULES[0]!];
 
 async function replace(
   cluster: PayingDaemons,
