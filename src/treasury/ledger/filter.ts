@@ -35,6 +35,6 @@ export function paymentTestOf(
 }
 
 const searchedText = (payment: Payment): string => {
-  const { id, payee, to, amount, asset, note, by, client, approvers = [], hash, file } = payment;
-  return [id, payee, to, amount, asset, note, by, client, ...approvers, hash, file?.name].join('\n');
+  const { id, invoice, payee, to, amount, asset, note, by, client, approvers = [], hash, file } = payment;
+  return [id, invoice, payee, to, amount, asset, note, by, client, ...approvers, hash, file?.name].join('\n');
 };

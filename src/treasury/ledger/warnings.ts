@@ -2,21 +2,33 @@
 import { isDeepStrictEqual } from 'node:util';
 import { groupsOf } from '../../core/collections.js';
 import { legible } from '../../core/untrusted.js';
+import { contentOf } from '../../policy/content/ethereum/transfer.js';
 import { joined } from '../../policy/wording.js';
 import { duplicateText, quotedId } from '../../signer/api/payment-error.js';
 import type { PublicContext } from '../../signer/daemon/context.js';
 import type { Daemon } from '../../signer/daemon/daemon.js';
-import { chosenOf, closingOf, nameOf, type PaymentRef } from '../../signer/daemon/extension/claim.js';
+import {
+  type Binding,
+  chosenOf,
+  closingOf,
+  nameOf,
+  type Order,
+  originOf,
+  type PaymentRef,
+} from '../../signer/daemon/extension/claim.js';
 import type { ShownRequest } from '../../signer/daemon/extension/extension.js';
 import { asksToPay, paymentsOf } from '../../signer/daemon/history/earlier-requests.js';
 import { paymentTagsOf } from '../../signer/daemon/validate-request.js';
+import { termsOf } from '../../signer/party/payment-fields.js';
 import { earlierRejectionsOf } from '../../signer/service/open-requests.js';
 import { unlessEmpty } from '../../signer/service/unless-empty.js';
 import { unlessFileFails } from '../../signer/storage/files/files.js';
 import { claimsOf } from '../claims/claims.js';
+import { isCertain } from '../claims/progress.js';
 import { addressWarningsOf } from './address-changes.js';
 import { budgetWarningsOf } from './budget-warnings.js';
 import { indexesOf } from './indexes.js';
+import { withInvoiceNumbers } from './invoice-numbers.js';
 import { compareWithEarlier } from './payroll.js';
 
 /** The maximum number of warnings of one kind that a request shows. */
@@ -27,15 +39,56 @@ const shown = (lines: readonly string[], what: string): string[] => [
   ...(lines.length > MAX_SHOWN ? [`there are ${lines.length - MAX_SHOWN} more ${what}`] : []),
 ];
 
+/** Returns the row for a payment's id in the request `other`, whichever batch the payment itself names. */
+function rowIn(daemon: Daemon, { rowStates }: PublicContext, other: string, payment: PaymentRef): PaymentRef {
+  const named = rowStates.signersOf(other);
+  if (named !== undefined) return { ...payment, batch: named.batch };
+  // Only requests for approval are remembered with their batch, and only for some weeks.
+  const { store, rows } = claimsOf(daemon);
+  const isInOther = (order: Order): boolean =>
+    requestOf(chosenOf(store.get(nameOf(order))))?.startsWith(other) === true;
+  const row = unlessFileFails(() =>
+    rows.withId(payment).find((order) => order.key === payment.key && isInOther(order)),
+  );
+  return row ?? payment;
+}
+
+const requestOf = (binding: Binding | undefined): string | undefined =>
+  binding && ('nonce' in binding ? originOf(binding) : binding.request);
+
+/**
+ * Whether this party knows that a row of the request `other` has failed for good. A leader can close a row
+ * whose transaction it has, or store another order for it. So if this party has signed the row, only its own
+ * node counts, and only for the nonce and the content that were signed.
+ */
+function hasFailedIn(daemon: Daemon, { rowStates }: PublicContext, other: string, row: PaymentRef): boolean {
+  const { store } = claimsOf(daemon);
+  const claim = store.get(nameOf(row));
+  const binding = chosenOf(claim);
+  const request = rowStates.signersOf(other)?.id ?? requestOf(binding);
+  if (binding === undefined || !request?.startsWith(other)) return false;
+  const signed = rowStates.signedOf(request, row.id);
+  if ('closed' in binding) return signed === undefined && !binding.mayBePaid;
+  const { mined } = store.progressOf(nameOf(row)) ?? {};
+  const { content } = termsOf(claim!.order, contentOf(claim!.order), 0n);
+  const isSame = signed === undefined || (signed.nonce === binding.nonce && signed.content === content);
+  return isSame && isCertain(mined) && mined!.state === 'failed';
+}
+
 /** Warns of the payments of the request `id` that `other` has too, unless that certainly cannot pay them. */
 function repeatedIdWarning(
-  { self, rowStates }: PublicContext,
+  daemon: Daemon,
+  context: PublicContext,
   id: string,
   other: string,
   payments: readonly PaymentRef[],
 ): string | [] {
-  const states = rowStates.of(other, payments);
-  const [first, ...more] = payments.filter((_, at) => states[at]!.is !== 'dropped');
+  const { self, rowStates } = context;
+  const open = payments
+    .map((payment) => rowIn(daemon, context, other, payment))
+    .filter((row) => !unlessFileFails(() => hasFailedIn(daemon, context, other, row)));
+  const states = rowStates.of(other, open);
+  const [first, ...more] = open.filter((_, at) => states[at]!.is !== 'dropped');
   if (first === undefined) return [];
   const name = quotedId(first.id);
   const ids = more.length === 0 ? `id ${name} is` : `ids ${name} and ${more.length} more are`;
@@ -110,7 +163,9 @@ export function paymentWarningsOf(
     },
   );
   const { shared, isComplete } = context.earlierRequests.of(id, { ...facts, payments });
-  const repeated = [...shared].flatMap(([other, both]) => repeatedIdWarning(context, id, other, [...both]));
+  const repeated = [...shared].flatMap(([other, both]) =>
+    repeatedIdWarning(daemon, context, id, other, [...both]),
+  );
   const { scan } = indexesOf(daemon, context);
   const comparison = compareWithEarlier({ daemon, context }, rows);
   const likely = comparison.duplicates.flatMap((other, at) =>
@@ -128,5 +183,5 @@ export function paymentWarningsOf(
       ? [`${context.self} has not read all earlier payments yet, so it may miss a duplicate`]
       : []),
   ];
-  return unlessEmpty(warnings);
+  return unlessEmpty(warnings.map((text) => withInvoiceNumbers(daemon, text)));
 }

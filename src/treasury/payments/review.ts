@@ -1,7 +1,7 @@
 /** Describes payments as people decide on them: by payee, amount and note, and by what is unusual. */
 
 import { groupsOf } from '../../core/collections.js';
-import { legibleLines } from '../../core/untrusted.js';
+import { escapeKeepingLetters, legible, legibleLines } from '../../core/untrusted.js';
 import { listingsAt } from '../../policy/authoring/holds.js';
 import { decimal, larger, MAX_DECIMALS, unitsOf } from '../../policy/content/amount.js';
 import { COIN_DECIMALS, chainName } from '../../policy/content/ethereum/assets.js';
@@ -10,23 +10,27 @@ import type { Listing } from '../../policy/content/message-type.js';
 import { listingText } from '../../policy/content/names.js';
 import { riskFlagWords } from '../../policy/content/risk-flag-words.js';
 import { withThousandsSeparators } from '../../policy/wording.js';
-import { nameOf, rowOfMessage } from '../../signer/daemon/extension/claim.js';
+import { nameOf, type Order, rowOfMessage } from '../../signer/daemon/extension/claim.js';
 import type { ValidRequest } from '../../signer/daemon/validate-request.js';
 import type { DecodedItem } from '../../signer/party/operation.js';
 import { termsOf } from '../../signer/party/payment-fields.js';
-import type { Duplicate } from '../../signer/public-types/payment.js';
+import type { Duplicate, Payment } from '../../signer/public-types/payment.js';
 import { rowStatesOf } from '../../signer/service/request-rows.js';
 import type { Service } from '../../signer/service/service.js';
 import { unlessFileFails } from '../../signer/storage/files/files.js';
 import { claimsOf } from '../claims/claims.js';
 import { type Reader, unpaidChangeTo } from '../ledger/address-changes.js';
 import { indexesOf } from '../ledger/indexes.js';
+import { referenceOf, referenceOfId, referenceOfRow } from '../ledger/invoice-numbers.js';
 import { compareWithEarlier, paidPaymentOf, recentTo } from '../ledger/payroll.js';
+import { matchWithEarlier } from '../ledger/retries.js';
 import { checksummed } from './describe.js';
 import { assetsOf } from './orders.js';
 
 export interface Transfer {
   readonly id: string;
+  /** The invoice number from which the id was built, or else the id. */
+  readonly reference: string;
   readonly from: string;
   /** The path of a derived key, or ''. */
   readonly path: string;
@@ -56,7 +60,7 @@ const REMARKS = [
 ] as const;
 
 export interface Remark {
-  readonly is: (typeof REMARKS)[number] | keyof typeof ENDS;
+  readonly is: (typeof REMARKS)[number] | keyof typeof ENDS | 'corrected' | 'added';
   readonly text: string;
 }
 
@@ -72,11 +76,23 @@ export interface PaymentRow extends Omit<Transfer, 'warnings'> {
   readonly unchangedSince: string | undefined;
 }
 
+/** How a retry or a replacement differs from the batches that it follows. */
+export interface Succession {
+  readonly isReplacement: boolean;
+  /** For each payment. */
+  readonly remarks: readonly (Remark | undefined)[];
+  /** The earlier payments that it leaves out. */
+  readonly dropped: readonly (Pick<Payment, 'amount' | 'asset' | 'to' | 'payee'> &
+    Pick<Transfer, 'reference'>)[];
+}
+
 /** What the heading of a request of payments says. `by` and `file` are the requester's word. */
 export interface PaymentHeading {
   readonly count: number;
   readonly first: Pick<PaymentRow, 'amount' | 'asset' | 'payee'>;
   readonly by: string | undefined;
+  /** Whether this party has a copy of the rows. That can arrive later, and adds to their remarks. */
+  readonly isRecorded: boolean;
   /** `others` counts the payments that were submitted with these, and are not in this request. */
   readonly file: { readonly name: string; readonly others: number } | undefined;
 }
@@ -106,6 +122,7 @@ function transferIn(
   if (termsOf({ chain, from }, content, 0n).content !== payment.terms.content) return undefined;
   return {
     id: payment.id,
+    reference: payment.id,
     from,
     path: path.join('/'),
     chain,
@@ -136,18 +153,23 @@ function transfersOf(service: Service, valid: ValidRequest | undefined): readonl
 const listingOf = ({ context: { policyApprovals, clock } }: Service, to: string): Listing | undefined =>
   policyApprovals.file.policy && listingsAt(policyApprovals.file.policy, clock.now()).get(to.toLowerCase());
 
+function orderAt({ daemon }: Service, { facts, messages }: ValidRequest, at: number): Order | undefined {
+  const name = nameOf(rowOfMessage(facts.key!, messages.at(at)!));
+  return unlessFileFails(() => claimsOf(daemon).store.get(name))?.order;
+}
+
 /** Returns undefined for a request that is shown as the decoder describes it. */
 export function headingOf(service: Service, valid: ValidRequest | undefined): PaymentHeading | undefined {
   const transfers = transfersOf(service, valid);
   if (transfers === undefined) return undefined;
   const [{ amount, asset, to }] = transfers as [Transfer];
-  const name = nameOf(rowOfMessage(valid!.facts.key!, valid!.messages[0]!));
-  const { file } = unlessFileFails(() => claimsOf(service.daemon).store.get(name))?.order ?? {};
+  const { file } = orderAt(service, valid!, 0) ?? {};
   const senders = new Set(valid!.messages.map(({ payment }) => payment!.by));
   return {
     count: transfers.length,
     first: { amount, asset, payee: listingText(listingOf(service, to)) },
     by: [...senders].filter(Boolean).join(', ') || undefined,
+    isRecorded: orderAt(service, valid!, -1) !== undefined,
     file: file && {
       name: legibleLines(file.name),
       others: Math.max(0, file.rows - file.earlier - transfers.length),
@@ -172,12 +194,96 @@ export function feeCeilingsOf(
 }
 
 /** Returns the sent payments that a request would speed up. The terms of a cancellation have no content. */
-export const spedUpBy = (valid: ValidRequest | undefined): Pick<Transfer, 'id' | 'path'>[] =>
+export const spedUpBy = (
+  { daemon }: Service,
+  valid: ValidRequest | undefined,
+): Pick<Transfer, 'id' | 'reference' | 'path'>[] =>
   (valid?.messages ?? []).flatMap(({ payment, path }) =>
-    payment?.replaces && payment.terms?.content ? { id: payment.id, path: path.join('/') } : [],
+    payment?.replaces && payment.terms?.content
+      ? {
+          id: payment.id,
+          reference: referenceOfRow(daemon, rowOfMessage(valid!.facts.key!, { path, payment })),
+          path: path.join('/'),
+        }
+      : [],
   );
 
 const ENDS = { signed: 'Already signed', failed: 'Failed or cancelled' } as const;
+
+/** With `isWhole`, the payments stand for all of the earlier batches, and not for one of their rows. */
+export function successionOf(
+  service: Service,
+  account: Pick<Order, 'key' | 'path'>,
+  transfers: readonly Transfer[],
+  {
+    retry = [],
+    replace,
+    isWhole,
+  }: { retry: readonly string[] | undefined; replace: string | undefined; isWhole: boolean },
+): Succession | undefined {
+  const batches = [retry, replace ?? []].flat();
+  if (batches.length === 0) return undefined;
+  const rows = transfers.map(({ id, reference, to }) => ({
+    id,
+    to,
+    invoice: reference === id ? undefined : reference,
+  }));
+  const { before, dropped } = matchWithEarlier(service.daemon, account, batches, rows);
+  if (dropped.length === 0 && before.every((order) => order === undefined)) return undefined;
+  const describe = (order: Order): Succession['dropped'][number] => {
+    const { to, chain, token, units } = order;
+    const { asset, decimals } =
+      assetsOf(chain, service.context.cluster).find((each) => each.token === token) ?? order;
+    const payee = listingText(listingOf(service, to));
+    return {
+      reference: referenceOf(order),
+      amount: decimal(BigInt(units), decimals),
+      asset: legible(asset, 64),
+      to,
+      payee,
+    };
+  };
+  const remarks = transfers.map((now, at): Remark | undefined => {
+    const order = before[at];
+    if (order === undefined) return { is: 'added', text: 'Added' };
+    const { amount, asset, to } = describe(order);
+    const was = [
+      (amount !== now.amount || asset !== now.asset) && `${amountText(amount)} ${asset}`,
+      to !== now.to.toLowerCase() && `to ${to}`,
+      order.chain !== now.chain && `on ${chainName(order.chain, service.context.cluster)}`,
+    ].filter(Boolean);
+    return was.length === 0 ? undefined : { is: 'corrected', text: `Changed: was ${was.join(' ')}` };
+  });
+  return { isReplacement: replace !== undefined, remarks, dropped: isWhole ? dropped.map(describe) : [] };
+}
+
+const withReferences = (
+  { daemon }: Service,
+  { facts, messages }: ValidRequest,
+  transfers: readonly Transfer[],
+): Transfer[] =>
+  transfers.map((each, at) => ({
+    ...each,
+    reference: referenceOfRow(daemon, rowOfMessage(facts.key!, messages[at]!)),
+  }));
+
+/** Which batches a request follows is the requester's word. What it pays is as this party has decoded it. */
+export function successionOfRequest(
+  service: Service,
+  valid: ValidRequest | undefined,
+): Succession | undefined {
+  const transfers = transfersOf(service, valid);
+  const orders = transfers?.flatMap((_, at) => orderAt(service, valid!, at) ?? []) ?? [];
+  const [first] = orders;
+  if (first === undefined) return undefined;
+  return unlessFileFails(() =>
+    successionOf(service, first, withReferences(service, valid!, transfers!), {
+      retry: orders.flatMap(({ retryOf }) => retryOf ?? []),
+      replace: first.replaces,
+      isWhole: (first.rows ?? first.file ?? first.replaces) !== undefined,
+    }),
+  );
+}
 
 export async function rowsOfRequest(
   service: Service,
@@ -190,15 +296,20 @@ export async function rowsOfRequest(
       ? { is, text: ENDS[is] + (isCertain ? '' : `, according to ${valid!.from}`) }
       : undefined,
   );
-  return await rowsOf(service, transfers, 'approver', ends);
+  await indexesOf(service.daemon, service.context).scan.finish();
+  const changes = successionOfRequest(service, valid)?.remarks ?? [];
+  return await rowsOf(service, withReferences(service, valid!, transfers), 'approver', [changes, ends]);
 }
 
-/** Returns the rows with the gravest remarks first, and otherwise in their order. */
+/**
+ * Returns the rows with the gravest remarks first, and otherwise in their order. Each list in `more` has a
+ * further remark for some rows. Those may be a peer's word, so they move no row past a graver one.
+ */
 export async function rowsOf(
   service: Service,
   transfers: readonly Transfer[],
   reader: Reader,
-  ends: readonly (Remark | undefined)[] = [],
+  more: readonly (readonly (Remark | undefined)[])[] = [],
 ): Promise<PaymentRow[]> {
   await indexesOf(service.daemon, service.context).scan.finish();
   const { isPayroll, last, duplicates: likely } = compareWithEarlier(service, transfers);
@@ -222,7 +333,7 @@ export async function rowsOf(
         amount: usual.amount,
         new: !change && (usual.new || (isPayroll && !before && 'New: not paid last time')),
         changed: before && before.amount !== transfer.amount && `Was ${amountText(before.amount)}`,
-        duplicate: likely[at] && duplicateRemark(likely[at]),
+        duplicate: likely[at] && duplicateRemark(service, likely[at]),
         several: times > 1 && !likely[at] && `${times} payments to this address`,
       };
     const remarks = REMARKS.flatMap((is) => [texts[is] || []].flat().map((text) => ({ is, text })));
@@ -232,20 +343,28 @@ export async function rowsOf(
       note: note && legibleLines(note),
       payee: listingText(listing),
       chainName: chainName(chain, service.context.cluster),
-      remarks: ends[at] ? [...remarks, ends[at]] : remarks,
+      remarks: [...remarks, ...more.flatMap((list) => list[at] ?? [])],
       oldAddress: change && (await checksummed(change.old)),
-      unchangedSince: before && remarks.length === 0 ? new Date(before.since).toISOString() : undefined,
+      unchangedSince:
+        before && remarks.length === 0 && !isCorrection(more[0]?.[at])
+          ? new Date(before.since).toISOString()
+          : undefined,
     });
   }
   const ranks = new Map<string | undefined, number>(REMARKS.map((is, at) => [is, at]));
   const rankOf = ({ remarks: [first] }: PaymentRow): number => ranks.get(first?.is) ?? ranks.size;
-  return rows.sort((a, b) => rankOf(a) - rankOf(b));
+  const isCorrected = ({ remarks }: PaymentRow): number => Number(remarks.some(isCorrection));
+  return rows.sort((a, b) => rankOf(a) - rankOf(b) || isCorrected(b) - isCorrected(a));
 }
 
 /** Writes an amount as the page does, such as `3,000.50`. */
 const amountText = (amount: string): string => withThousandsSeparators(amount).replace(/\.\d$/, '$&0');
 
-const duplicateRemark = ({ id, since }: Duplicate): string => `May repeat ${id} of ${since.slice(0, 10)}`;
+const isCorrection = (remark: Remark | undefined): boolean =>
+  remark?.is === 'corrected' || remark?.is === 'added';
+
+const duplicateRemark = ({ daemon }: Service, { id, since }: Duplicate): string =>
+  `May repeat ${escapeKeepingLetters(referenceOfId(daemon, id))} of ${since.slice(0, 10)}`;
 
 function mediansOf(transfers: readonly Transfer[]): ReadonlyMap<string, bigint> {
   const groups = groupsOf(transfers, ({ chain, asset }) => `${chain} ${asset}`);

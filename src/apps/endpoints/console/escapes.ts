@@ -34,6 +34,8 @@ const HUMAN_TEXT: ReadonlySet<string> = new Set([
   'reason',
   'note',
   'payee',
+  'invoice',
+  'reference',
   'by',
   'approvers',
   'message',

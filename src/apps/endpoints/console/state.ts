@@ -258,7 +258,7 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
     kind: first?.kind,
     payments: headingOf(service, listed.valid),
     fees: feeCeilingsOf(service, listed.valid),
-    speedsUp: spedUpBy(listed.valid),
+    speedsUp: spedUpBy(service, listed.valid),
     awaySigners: awaySignersOf(service.context, listed),
     isSpelt: listed.valid?.messages.some((each) => hasOwnEscapes(each)) ?? false,
     warnings: riskFlagWords(described.grave),

@@ -29,6 +29,7 @@ import { rowStatesOf } from '../../../signer/service/request-rows.js';
 import { unlessEmpty } from '../../../signer/service/unless-empty.js';
 import type { AuditEvent } from '../../../signer/storage/audit/record.js';
 import { unlessFileFails } from '../../../signer/storage/files/files.js';
+import { referenceOfRow } from '../../../treasury/ledger/invoice-numbers.js';
 import type { Notification } from './message.js';
 
 export interface NotificationSource {
@@ -106,9 +107,18 @@ export function aboutRequest(
   const states = rowStatesOf(context, id);
   const signed = messages.filter((_, at) => states[at]?.is === 'signed');
   const countOf = (state: 'signed' | 'failed'): number => states.filter(({ is }) => is === state).length;
-  const payments = messages.flatMap(({ payment, summary }, at) => {
+  const payments = messages.flatMap(({ payment, path, summary }, at) => {
     const { request: _, terms: __, ...shown } = payment ?? {};
-    return 'id' in shown ? { ...shown, summary, state: states.length > 1 ? states[at]?.is : undefined } : [];
+    if (!('id' in shown)) return [];
+    const row = { key: facts?.key ?? '', path: path.join('/'), id: shown.id, batch: shown.batch };
+    const reference = at < MAX_LISTED_PAYMENTS ? referenceOfRow(daemon, row) : row.id;
+    const invoice = reference === row.id ? undefined : reference;
+    return {
+      ...shown,
+      ...(invoice && { invoice }),
+      summary,
+      state: states.length > 1 ? states[at]?.is : undefined,
+    };
   });
   return {
     id,

@@ -12,9 +12,11 @@ import type { DecodedPayment } from '../../../signer/party/operation.js';
 import { type FileProgress, PAYMENT_STATES, type Payment } from '../../../signer/public-types/payment.js';
 import { isOutdatedProposal, proposerIn } from '../../../signer/storage/audit/proposal.js';
 import { chatId, withoutMarkup } from '../../../treasury/ids/chat-id.js';
+import { referenceOf } from '../../../treasury/ledger/invoice-numbers.js';
 
 interface ListedPayment extends DecodedPayment {
   readonly summary: string;
+  readonly invoice?: string | undefined;
   readonly state?: RowState['is'] | undefined;
 }
 
@@ -129,7 +131,7 @@ const idLiteral = (id: string): string => (isPrintable(id) ? `\`${chatId(id)}\``
 /** Returns the ids as the text has them. People paste them, so they must not be shortened. */
 export const idLiteralsOf = ({ id, payment, payments = [], paymentFile }: Notification): string[] =>
   [{ id }, payment, ...payments, ...(paymentFile?.unpaid ?? [])].flatMap((each) =>
-    each?.id === undefined ? [] : idLiteral(each.id),
+    each?.id === undefined ? [] : idLiteral(referenceOf({ ...each, id: each.id })),
   );
 
 /** `approve` takes only the whole id. */
@@ -218,9 +220,17 @@ const WARNS: readonly Notification['event'][] = [
 const line = (label: string, value: string | undefined): string | undefined =>
   value && `${label}: ${literal(value)}`;
 
-const endLines = ({ id, amount, asset, to, payee, chain, hash, fee, feeAsset }: Payment) => [
+/** An id that was built from an invoice number says no more than the number, and may end in a hash. */
+function idLines({ id, invoice }: Pick<Payment, 'id' | 'invoice'>): (string | false | undefined)[] {
+  return [
+    invoice && `Invoice: ${idLiteral(invoice)}`,
+    referenceOf({ id, invoice }) === id && `Payment id: ${idLiteral(id)}`,
+  ];
+}
+
+const endLines = ({ id, invoice, amount, asset, to, payee, chain, hash, fee, feeAsset }: Payment) => [
   line('Payment', `${amount} ${asset} to ${to}${payee ? ` (${payee})` : ''} on ${chainName(chain)}`),
-  `Payment id: ${idLiteral(id)}`,
+  ...idLines({ id, invoice }),
   line('Transaction', hash),
   line('Fee', fee && `${fee} ${feeAsset ?? ''}`.trim()),
 ];
@@ -276,9 +286,9 @@ function paymentLabel({ event, progress }: Notification, state: ListedPayment['s
 
 /** The summary of a request with one payment is that of the payment, so it is not repeated. */
 const paymentLines = (notification: Notification) => [
-  ...(notification.payments ?? []).flatMap(({ id, summary, note, state }, _, all) => [
+  ...(notification.payments ?? []).flatMap(({ id, invoice, summary, note, state }, _, all) => [
     all.length > 1 && line(paymentLabel(notification, state), withoutId(summary, id)),
-    `Payment id: ${idLiteral(id)}`,
+    ...idLines({ id, invoice }),
     line("Payment's note (unverified)", note),
   ]),
   notification.morePayments && `And ${notification.morePayments} more.`,

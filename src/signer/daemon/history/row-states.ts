@@ -21,6 +21,8 @@ export const namedSignersSchema = z.strictObject({
   from: z.string(),
   signers: z.array(z.string()),
   folders: z.array(z.string()),
+  /** The batch that all its rows name. A later request may have their ids in another. */
+  batch: z.string().optional(),
   /** Set once the requester has asked again for one of its payments. After its end, it is never reopened. */
   isReplaced: z.literal(true).optional(),
 });
@@ -48,10 +50,17 @@ export class RowStates {
     this.#named = context.journal.table('named signers', namedSignersSchema);
   }
 
-  add({ id, from, quorum: signers, paymentRequest }: AuditEventOf<'requested'>): void {
+  add({ id, from, quorum: signers, paymentRequest, payments = [] }: AuditEventOf<'requested'>): void {
     if (paymentRequest === undefined || signers === undefined) return;
     const until = this.context.clock.now().getTime() + KEPT_MILLIS;
-    this.#named.put(id.slice(0, ID_DIGITS), { id, from, signers, folders: paymentRequest.folders }, until);
+    const batch = payments.every((each) => each?.batch === payments[0]?.batch)
+      ? payments[0]?.batch
+      : undefined;
+    this.#named.put(
+      id.slice(0, ID_DIGITS),
+      { id, from, signers, folders: paymentRequest.folders, batch },
+      until,
+    );
   }
 
   noteReplaced(request: string, by: string): void {
@@ -64,6 +73,11 @@ export class RowStates {
   /** Returns undefined unless `request` is the id of a recent payment request, or its first digits. */
   signersOf(request: string): NamedSigners | undefined {
     return this.#named.getIfIntact(request.slice(0, ID_DIGITS));
+  }
+
+  /** Returns what this party has signed for a row. `request` is a whole id. */
+  signedOf(request: string, id: string): ReturnType<PaymentRows['find']> {
+    return this.context.rows.find(request, id);
   }
 
   of(request: string, payments: readonly PaymentRef[]): RowState[] {

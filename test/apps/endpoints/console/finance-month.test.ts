@@ -236,7 +236,7 @@ async function changeBudgets(): Promise<void> {
 
 /** The sender cannot approve. Her colleague rejects a wrong amount, and she corrects it in a retry. */
 async function payInvoice(): Promise<void> {
-  const id = 'Acme-Ltd:2041';
+  const id = '2041';
   const entryOf = (wanted: string): Locator =>
     ann.page.locator('.entry').filter({ has: ann.page.getByText(wanted, { exact: true }) });
   const send = async (): Promise<void> => {
@@ -262,7 +262,7 @@ async function payInvoice(): Promise<void> {
   await dialog().getByLabel('Amount').fill('1250.5');
   await send();
   await ben.decide('Approve', /1,250\.50 USDC to Acme Ltd/);
-  await entryOf(`${id}#2`).getByText('paid', { exact: true }).waitFor();
+  await entryOf(id).getByText('paid', { exact: true }).waitFor();
   assert.equal(await chain.balance(ACME, usdc), 1_250_500_000n);
 
   await ann.goTo('Payees');

@@ -8,12 +8,12 @@ import { SECTIONS } from '#src/apps/endpoints/console/sections/all.js';
 import { nameOf } from '#src/apps/endpoints/console/sections/history-story.js';
 import type { LabelledPayment } from '#src/apps/endpoints/console/sections/payments.js';
 import type { Review } from '#src/apps/endpoints/console/sections/send-form.js';
+import type { UploadPreview } from '#src/apps/endpoints/console/sections/uploads.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import { APPROVALS_FILE } from '#src/policy/policy.js';
 import { FormerPayees } from '#src/signer/daemon/approvals/former-payees.js';
 import type { NonceChallenge } from '#src/signer/service/approvers/nonces.js';
 import { findRequest } from '#src/signer/service/open-requests.js';
-import { type AccountCommands, checkFile } from '#src/treasury/payment-file/checks.js';
 import { rowsOfRequest } from '#src/treasury/payments/review.js';
 import { CONSOLES, PEOPLE } from '../../../support/approvals/approvals.js';
 import { DaemonsWithKey, nobody } from '../../../support/daemons/daemons.js';
@@ -30,8 +30,13 @@ const [MOVED, OTHER] = [addressOf(50), addressOf(51)];
 
 const LONG = 'Consulting services December 2026 invoice 2043';
 
+const sameInvoiceAs = (id: string) => ({ code: 'DISAGREEMENT', message: new RegExp(`"${id}"`) });
+
 const policyWith = (payees: readonly object[], more = {}): string =>
   JSON.stringify({ ...JSON.parse(paymentsPolicy()), lists: { payees }, ...more });
+
+/** Only C can be paid without approvers, so each payroll needs them. */
+const PAYROLLS = { rules: [{ ...RULES[0], to: [addressOf(2)] }, RULES[2]] };
 
 async function start(policy = paymentsPolicy()) {
   const cluster = await PayingDaemons.start(shared, { policy });
@@ -74,12 +79,18 @@ async function start(policy = paymentsPolicy()) {
     };
     return { shown, lines, warnings: paymentWarnings, pay, reject: () => cluster.reject(id) };
   };
-  return { cluster, serviceAt, install, call, review, idOf, send, ask };
+  const upload = (...rows: string[]) =>
+    call<UploadPreview>('POST /payments/file', {
+      key: cluster.key,
+      name: 'a.csv',
+      content: btoa(['id,to,amount,asset', ...rows].join('\n')),
+    });
+  return { cluster, upload, serviceAt, install, call, review, idOf, send, ask };
 }
 
 test('a payroll shows first what differs from the last one, and warns only of a real duplicate', async () => {
   const staff = [...'ABCDEF'].map((name, at) => ({ name, address: addressOf(at) }));
-  const { cluster, ask } = await start(policyWith(staff));
+  const { cluster, ask } = await start(policyWith(staff, PAYROLLS));
   const salaries = (names: string, others: Record<string, string> = {}) =>
     [...names].map((name) => [name, others[name] ?? '0.5'] as const);
   await (await ask('january', salaries('ABCDE'))).pay();
@@ -117,17 +128,18 @@ test('a payroll shows first what differs from the last one, and warns only of a 
 
 test('a payroll is compared with the last one also after an address was corrected twice', async () => {
   const staff = [...'AB'].map((name, at) => ({ name, address: addressOf(at) }));
-  const { cluster, install, ask } = await start(policyWith(staff));
+  const { cluster, install, ask } = await start(policyWith(staff, PAYROLLS));
   const rows = staff.map(({ name }) => [name, '0.75'] as const);
   await (await ask('january', rows)).pay();
-  for (const address of [OTHER, MOVED]) await install(policyWith([staff[0]!, { name: 'B', address }]));
+  for (const address of [OTHER, MOVED])
+    await install(policyWith([staff[0]!, { name: 'B', address }], PAYROLLS));
   cluster.clock.pass(28 * DAY);
   assert.ok((await ask('february', rows)).lines.includes('A: unchanged'));
 });
 
 test('a monthly payroll is usual after a month, and a likely duplicate after a week', async () => {
   const staff = [...'AB'].map((name, at) => ({ name, address: addressOf(at) }));
-  const { cluster, ask } = await start(policyWith(staff));
+  const { cluster, ask } = await start(policyWith(staff, PAYROLLS));
   const rows = staff.map(({ name }) => [name, '0.75'] as const);
   await (await ask('january', rows)).pay();
   cluster.clock.pass(28 * DAY);
@@ -205,7 +217,7 @@ test('a former payee keeps its name, also if the policy was edited while the dae
 
 test('an invoice keeps its id after a failure, and when its payee gets another address or name', async () => {
   const { cluster, install, idOf, send } = await start();
-  const SUBMITTED = /already submitted on .* as "Acme-Ltd:7#2"/;
+  const SUBMITTED = /"(Acme-Ltd:)?7".*waiting/;
   assert.equal(await idOf({ invoice: '7', to: 'acme ltd' }), 'Acme-Ltd:7');
   await send({ id: 'Acme-Ltd:7', amount: '2' });
   await cluster.run('alice', 'cancel-payment', { id: 'Acme-Ltd:7' });
@@ -217,9 +229,8 @@ test('an invoice keeps its id after a failure, and when its payee gets another a
   );
   const retry = { id: 'Acme-Ltd:7', retry: true };
   assert.equal(await idOf({ ...retry, to: OTHER }), 'Other:7');
-  for (const way of [retry, { invoice: '7' }])
-    assert.equal(await idOf({ ...way, to: MOVED }), 'Acme-Ltd:7#2');
-  await send({ id: 'Acme-Ltd:7#2', to: MOVED });
+  for (const way of [retry, { invoice: '7' }]) assert.equal(await idOf({ ...way, to: MOVED }), 'Acme-Ltd:7');
+  await send({ id: 'Acme-Ltd:7', to: MOVED });
   for (const more of [
     { invoice: '7', to: MOVED },
     { invoice: '7', to: ACME },
@@ -228,7 +239,7 @@ test('an invoice keeps its id after a failure, and when its payee gets another a
     await assert.rejects(idOf(more), SUBMITTED);
   for (const name of ['Acme Group', 'Acme Holding']) {
     await install(policyWith([{ address: MOVED, name }]));
-    await assert.rejects(idOf({ invoice: '7', to: MOVED }), /already submitted/);
+    await assert.rejects(idOf({ invoice: '7', to: MOVED }), SUBMITTED);
   }
 });
 
@@ -242,8 +253,8 @@ test('a retry to another payee finds the invoice under the former names of both'
   await cluster.run('alice', 'cancel-payment', { id: 'Acme-Ltd:7' });
   await rename('Acme Group', 'Another');
   const retry = { id: 'Acme-Ltd:7', retry: true };
-  await assert.rejects(idOf({ ...retry, to: OTHER }), /already submitted on .* as "Other:7"/);
-  assert.equal(await idOf(retry), 'Acme-Ltd:7#2');
+  await assert.rejects(idOf({ ...retry, to: OTHER }), sameInvoiceAs('Other:7'));
+  assert.equal(await idOf(retry), 'Acme-Ltd:7');
 });
 
 test('Send knows an invoice that a file has paid under its bare number, also at a former address', async () => {
@@ -256,21 +267,14 @@ test('Send knows an invoice that a file has paid under its bare number, also at 
   for (const to of [ACME, addressOf(52), MOVED]) {
     await install(policyWith([{ address: to, name: 'Acme Ltd' }, other]));
     for (const invoice of ['INV-7', ' #inv-7'])
-      await assert.rejects(idOf({ invoice, to }), /already submitted on .* as "INV-7"/);
-    assert.equal(await idOf({ invoice: 'INV-8', to }), 'INV-8#2');
+      await assert.rejects(idOf({ invoice, to }), sameInvoiceAs('INV-7'));
+    assert.equal(await idOf({ invoice: 'INV-8', to }), 'INV-8');
   }
   assert.equal(await idOf({ invoice: 'INV-7', to: OTHER }), 'Other:INV-7');
 });
 
-test('Send and Retry know an invoice under each id that a file is likely to give it', async () => {
+test('Send knows an invoice under each id that a file is likely to give it', async () => {
   const { cluster, idOf, send } = await start();
-  const failed: Record<string, string> = {};
-  for (const invoice of ['2041', 'No 5', 'RE 2027-001', 'INV #1002'])
-    failed[invoice] = await idOf({ invoice });
-  for (const id of Object.values(failed)) {
-    await send({ id, amount: '2' });
-    await cluster.run('alice', 'cancel-payment', { id });
-  }
   const ids = {
     'INV-7': 'Inv-7',
     1001: '#1001',
@@ -282,56 +286,36 @@ test('Send and Retry know an invoice under each id that a file is likely to give
     92: 'invoice-92',
     [LONG]: LONG,
   };
-  for (const [invoice, id] of [
-    ...Object.entries(ids),
-    ...Object.keys(failed).map((id) => [id, id] as const),
-  ]) {
+  for (const [invoice, id] of Object.entries(ids)) {
     await cluster.pay('alice', id);
     await cluster.reaches('alice', id, 'paid');
-    await assert.rejects(idOf({ invoice }), new RegExp(`already submitted on .* as "${id}"`));
+    await assert.rejects(idOf({ invoice }), sameInvoiceAs(id));
     assert.ok((await idOf({ invoice, to: OTHER })).startsWith(`${OTHER}:`));
   }
-  for (const [invoice, id] of Object.entries(failed))
-    await assert.rejects(idOf({ id, retry: true }), new RegExp(`already submitted on .* as "${invoice}"`));
   assert.match(await idOf({ invoice: '88#2' }), /^Acme-Ltd:88-2~/);
-
-  // Send has paid the invoice since a payment of it has failed.
-  await cluster.pay('alice', 'acme-9', '2');
-  await cluster.run('alice', 'cancel-payment', { id: 'acme-9' });
-  await send({ id: 'Acme-Ltd:9' });
-  await assert.rejects(idOf({ id: 'acme-9', retry: true }), { code: 'DISAGREEMENT' });
 
   // A file has paid the invoice while the review was open.
   const reviewed = await idOf({ invoice: '700' });
   await cluster.pay('alice', 'acme-700');
-  await assert.rejects(send({ id: reviewed }), { code: 'DISAGREEMENT', message: /"acme-700"/ });
+  await assert.rejects(send({ id: reviewed }), sameInvoiceAs('acme-700'));
 });
 
-test('a file does not escape the rejection of an invoice from Send, which can be retried there', async () => {
-  const { cluster, idOf, send } = await start();
-  const commands: AccountCommands = {
-    dryRun: (payments) => cluster.run('alice', 'pay-dry-run', { payments }),
-    payment: (id) => cluster.run('alice', 'payment', { id }),
-    signal: new AbortController().signal,
-  };
-  for (const id of ['Acme-Ltd:7', 'Acme-Ltd:8']) await send({ id, amount: '2' });
-  await cluster.run('alice', 'cancel-payment', { id: 'Acme-Ltd:8' });
+test('a file does not escape the rejection of an invoice from Send', async () => {
+  const { cluster, upload, send } = await start();
+  await send({ id: 'Acme-Ltd:7', amount: '2' });
   cluster.reject((await cluster.get('alice', 'Acme-Ltd:7')).request!);
   await cluster.reaches('alice', 'Acme-Ltd:7', 'failed');
-  const rows = ['7', '8'].map((id, at) => ({
-    row: 2 + at,
-    order: { id, to: ACME, amount: '0.4', asset: 'ETH' },
-  }));
-  const checked = await checkFile(commands, {
-    rows,
-    problems: [],
-    ignored: [],
-    encodingWarning: undefined,
-    namesChains: false,
-  });
-  const problems = 'problems' in checked ? checked.problems.map(({ message }) => message) : [];
-  assert.match(problems.join('\n'), /^[^\n]*"Acme-Ltd:7" .* invoice number, and was rejected$/);
-  assert.equal(await idOf({ invoice: '7' }), 'Acme-Ltd:7#2');
+  const shown = await upload(`7,${ACME},0.4,ETH`);
+  assert.ok('rows' in shown);
+  assert.deepEqual(
+    [
+      shown.follows?.earlier.cause,
+      shown.follows?.dropped,
+      shown.rows[0]!.remarks.at(-1)?.text,
+      shown.verdicts[0]!.decision,
+    ],
+    ['rejected', [], 'Changed: was 2 ETH', 'waiting'],
+  );
 });
 
 test('Send refuses an invoice that another account has paid', async () => {
@@ -351,11 +335,11 @@ test('an invoice has one id however its payee is typed, and after it was listed 
   await cluster.reaches('alice', `${OTHER}:7`, 'paid');
   for (const address of [OTHER, MOVED]) await install(policyWith([{ address, name: 'O’Brien' }]));
   assert.equal(await idOf({ invoice: '8', to: "O'Brien" }), await idOf({ invoice: '8', to: MOVED }));
-  await assert.rejects(idOf({ invoice: '7', to: MOVED }), /already submitted/);
+  await assert.rejects(idOf({ invoice: '7', to: MOVED }), sameInvoiceAs(`${OTHER}:7`));
 });
 
 test('a file is refused if Send has paid a row, however long ago, at whichever address and under whichever name', async () => {
-  const { cluster, install, send } = await start();
+  const { cluster, install, send, upload } = await start();
   for (const id of ['Acme-Ltd:INV-7', 'Acme-Ltd:3']) await send({ id });
   for (const id of ['january:rent', 'Acme-Ltd:payout#2']) await cluster.pay('alice', id);
   for (const id of ['Acme-Ltd:INV-7', 'january:rent']) await cluster.reaches('alice', id, 'paid');
@@ -366,20 +350,8 @@ test('a file is refused if Send has paid a row, however long ago, at whichever a
       { address: OTHER, name: 'Other' },
     ]),
   );
-  const commands: AccountCommands = {
-    dryRun: (payments) => cluster.run('alice', 'pay-dry-run', { payments }),
-    payment: (id) => cluster.run('alice', 'payment', { id }),
-    signal: new AbortController().signal,
-  };
   const problemsOf = async (id: string, to = 'Acme Ltd'): Promise<string[]> => {
-    const rows = [{ row: 2, order: { id, to, amount: '0.4', asset: 'ETH' } }];
-    const checked = await checkFile(commands, {
-      rows,
-      problems: [],
-      ignored: [],
-      encodingWarning: undefined,
-      namesChains: false,
-    });
+    const checked = await upload(`${id},${to},0.4,ETH`);
     return 'problems' in checked ? checked.problems.map(({ message }) => message) : [];
   };
   for (const to of ['Acme Ltd', MOVED]) assert.match(`${await problemsOf('inv-7', to)}`, /"Acme-Ltd:INV-7"/);

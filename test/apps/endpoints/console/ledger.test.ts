@@ -242,11 +242,45 @@ test('a payroll is uploaded, approved on a phone, listed and exported', { skip: 
   await dialog.getByText(/payments: will fail/).waitFor();
   await check('withdraw');
   await tap('Withdraw with passkey');
-  await page.getByText(`0 of ${LARGE_FILE} paid`).waitFor();
+  await page.getByText('withdrawn', { exact: true }).waitFor();
   assert.match(
     await run('bob', 'payments', 'cancel', '--file', join(folder, 'bonus.csv'), '--wait'),
     /^Withdrawn: "jan-0", /m,
   );
+
+  const february = (...rows: string[]): string =>
+    ['id,to,amount,asset', ...rows.map((row) => `${row},USDC`)].join('\n');
+  await tap('Upload CSV…');
+  await upload(february('feb-1,Ada Okafor,6000', 'feb-2,Cara Lind,6100', 'feb-3,Eva Novak,6200'));
+  await tap('Send with passkey');
+  await page.getByRole('link', { name: 'payroll.csv' }).nth(1).waitFor();
+  await file.first().getByRole('link').click();
+  await page.getByRole('button', { name: 'Replace…' }).waitFor();
+  await check('waiting-file');
+  await tap('Replace…');
+  await upload(february('feb-1,Ada Okafor,6000', 'feb-2,Cara Lind,1600', 'feb-4,Hal Sato,900'));
+  const CHANGES =
+    /Dropped, and not paid: 1 payment\s+6,200 USDC to Eva Novak · feb-3.*1 changed, 1 added.*Changed: was 6,100 USDC/s;
+  assert.match(await page.getByRole('dialog', { name: 'Replace with 3 payments?' }).innerText(), CHANGES);
+  await check('replace-file');
+  await tap('Replace with passkey');
+  await page.getByText('This file was replaced by').waitFor();
+  assert.equal(await page.getByRole('button', { name: 'Retry…' }).count(), 0);
+  await check('replaced-file');
+  await ann.goTo('Requests');
+  await request.getByText('Dropped, and not paid').waitFor();
+  assert.match(await request.innerText(), CHANGES);
+  await check('replacement-request');
+  await ann.decide('Reject', /3 payments/, 'Not yet');
+  await ann.goTo('Payments');
+  await file.first().getByText('rejected', { exact: true }).waitFor();
+  await check('ended-files');
+  await file.first().getByRole('link').click();
+  await tap('Retry…');
+  await dialog.getByText(/This is a retry of the file.*Not yet/).waitFor();
+  await check('retry-file');
+  await tap('Retry with passkey');
+  await page.getByText('Its payments were tried again in').waitFor();
   assert.deepEqual(faults, []);
 
   await daemons.stop('alice');

@@ -16,7 +16,7 @@ import { headingOf, rowsOfRequest } from '#src/treasury/payments/review.js';
 import { PaymentConsoles } from '../../../support/approvals/payment-consoles.js';
 import { decisionAt } from '../../../support/approvals/people.js';
 import { assertAgreement, DaemonsWithKey, nobody } from '../../../support/daemons/daemons.js';
-import { ACME } from '../../../support/daemons/payments.js';
+import { ACME, paymentsPolicy, RULES } from '../../../support/daemons/payments.js';
 import { ETHER } from '../../../support/network/ledger.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -257,7 +257,7 @@ test('the polled state does not grow with the rows of a request', async () => {
   const { consoles, cluster } = await start();
   const payments = Array.from({ length: 9 }, (_, at) => ({
     id: `row-${at}`,
-    amount: `0.5${at}`,
+    amount: `1.0${at}`,
     asset: 'ETH',
     to: 'Acme Ltd',
   }));
@@ -265,7 +265,7 @@ test('the polled state does not grow with the rows of a request', async () => {
   await cluster.pass(5_000);
   const state = JSON.stringify(await consoles.stateAt('bob'));
   assert.match(state, /row-2/);
-  assert.doesNotMatch(state, /row-8|0\.58/);
+  assert.doesNotMatch(state, /row-8|1\.08 /);
 });
 
 test('with `requestTimeout`, an approval of a payment request lasts only that long', async () => {
@@ -275,7 +275,7 @@ test('with `requestTimeout`, an approval of a payment request lasts only that lo
 });
 
 test('the rows of a request begin with what is unlisted, repeated, unusually large or new', async () => {
-  const { cluster } = await start();
+  const { cluster } = await start({ policy: paymentsPolicy([{ ...RULES[0], amount: '0.25' }, RULES[2]!]) });
   const [known, unlisted] = [ACME, `0x${'12'.repeat(20)}`];
   await cluster.pay('alice', 'november', '0.25');
   await cluster.reaches('bob', 'november', 'paid');
@@ -358,7 +358,7 @@ test('a file that is sent again shows all that it can pay, and a retry shows its
   assert.ok('rows' in shown);
   assert.deepEqual(
     [shown.rows.map(({ id }) => id).sort(), shown.totals[0]!.amount, shown.known.map(({ id }) => id)],
-    [['added'], '0.01', ['big', 'small']],
+    [['added', 'big', 'small'], '9.91', []],
   );
   const [retried] = await cluster.retry('alice', payments.slice(0, 2), 'a.csv');
   const retry = (await cluster.run('alice', 'request', { id: retried!.request })).request;
@@ -447,16 +447,18 @@ test('approvers of a retry see who rejected it and why, also if it was corrected
     decisionAt(alice, 'ann', id, { decision: 'rejected', reason: 'a typo' }),
   );
   await cluster.reaches('charlie', 'rent', 'failed');
-  const shownFor = async (retry: string, amount: string, to = ACME) => {
-    const { request } = await cluster.pay('bob', retry, amount, { to });
+  const shownFor = async (amount: string, to = ACME) => {
+    const [{ request }] = (await cluster.retry('bob', [{ id: 'rent', amount, asset: 'ETH', to }])) as [
+      Payment,
+    ];
     await cluster.pass(5_000);
     const [shown] = (await consoles.stateAt('charlie', 'bea', request)).requests;
-    await cluster.run('bob', 'cancel-payment', { id: retry });
+    await cluster.run('bob', 'cancel-payment', { id: 'rent' });
     return shown!;
   };
   const WARNING = /^this is a retry of "rent", after a rejection: .*ann.*a typo/;
-  assert.match(String((await shownFor('rent#2', '0.5')).paymentWarnings), WARNING);
-  assert.match(String((await shownFor('rent#3', '5', `0x${'12'.repeat(20)}`)).paymentWarnings), WARNING);
-  const { earlierRejections, paymentWarnings } = await shownFor('rent#4', '5');
+  assert.match(String((await shownFor('0.5')).paymentWarnings), WARNING);
+  assert.match(String((await shownFor('5', `0x${'12'.repeat(20)}`)).paymentWarnings), WARNING);
+  const { earlierRejections, paymentWarnings } = await shownFor('5');
   assert.deepEqual([earlierRejections?.[0]?.reason, paymentWarnings], ['a typo', undefined]);
 });

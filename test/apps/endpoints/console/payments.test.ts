@@ -8,6 +8,7 @@ import { after, before, test } from 'node:test';
 import type { Locator } from 'playwright-core';
 import { decodeQR } from 'qr/decode.js';
 import type { Address } from 'viem';
+import { invoiceIdOf } from '#src/treasury/ids/invoices.js';
 import { Approver } from '../../../support/approvals/approvers.js';
 import { Team } from '../../../support/approvals/team.js';
 import { standIn } from '../../../support/chain/artifacts.js';
@@ -266,8 +267,9 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   const rowOf = (id: string): Locator =>
     page.locator('.entry').filter({ has: page.getByText(id, { exact: true }) });
   const expand = (id: string): Promise<void> => rowOf(id).getByRole('button').click();
-  const detailsOf = (id: string): Locator => page.locator(`[id="details-payment-${encodeURIComponent(id)}"]`);
-  const [first, second, third] = ['Acme-Ltd:2041', 'Acme-Ltd:INV-2', 'Acme-Ltd:3'];
+  const detailsOf = (id: string): Locator =>
+    page.locator('.details').filter({ has: page.getByText(id, { exact: true }) });
+  const [first, second, third] = ['2041', 'RE 2027/0045', '3'];
   const [payment, details] = [rowOf(first), detailsOf(first)];
   await expand(first);
   await details.getByText('ann at alice').waitFor();
@@ -301,7 +303,7 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   await tap('Speed up with passkey');
   await details.getByText('The speed-up has been sent').waitFor();
 
-  await openForm('200', 'inv-2');
+  await openForm('200', second);
   await tap('Review');
   await tap('Send with passkey');
   await expand(second);
@@ -316,21 +318,38 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   await page.getByLabel('Amount').fill('20');
   await look(page, 'retry');
   await tap('Review');
-  await page.getByRole('dialog', { name: 'Send 20 USDC?' }).getByText(`${second}#2`).waitFor();
+  await page
+    .getByRole('dialog', { name: 'Send 20 USDC?' })
+    .getByText('This is a retry of the payment of 200 USDC')
+    .waitFor();
+  await look(page, 'retry-review');
   await tap('Send with passkey');
-  await rowOf(`${second}#2`).waitFor();
-  await tap(`Retry ${second}`);
-  await refusal(/already submitted on .* as "Acme-Ltd:INV-2#2"/);
-  await tap('Cancel');
-  const again = ['pay', '20', 'USDC', `--to=${PAYEE}`, `--id=${second}`, '--retry', '--detach'];
-  assert.match(await run('bob', ...again), /its retry is ".*#2".*Already submitted at alice/s);
-  await openForm('20', '3');
+  await rowOf(second).getByText('retried', { exact: true }).waitFor();
+  assert.equal(await page.getByRole('button', { name: `Retry ${second}` }).count(), 0);
+  await look(page, 'retried');
+  await detailsOf(second).getByRole('link', { name: 'Open the later attempt' }).click();
+  await page.locator('.receipt').getByText('nothing has been sent yet').waitFor();
+  assert.match(await page.locator('.receipt').innerText(), /^20 USDC[^~]*invoice\s+RE 2027\/0045[^~]*$/);
+  await ann.goTo('Requests');
+  await page.getByText('Changed: was 200 USDC').waitFor();
+  assert.doesNotMatch(await page.locator('.request').last().innerText(), /~|can pay again|cannot rule out/);
+  await look(page, 'retry-request');
+  await ann.goTo('Payments');
+  await openForm('25', third);
   await tap('Review');
-  await page.getByText(`may be a duplicate of "${second}#2"`).waitFor();
   await tap('Send with passkey');
   await expand(third);
-  await detailsOf(third).getByRole('link', { name: 'Open the request' }).click();
-  await page.getByText(`The payment "${third}" may be a duplicate of "${second}#2"`).waitFor();
+  await tap(`Replace ${third}`);
+  await page.getByLabel('Amount').fill('20');
+  await tap('Review');
+  await page.getByText('This replaces the payment of 25 USDC').waitFor();
+  await page.getByText(`may be a duplicate of "${second}"`).waitFor();
+  await look(page, 'replace-review');
+  await tap('Send with passkey');
+  await rowOf(third).getByText('retried', { exact: true }).waitFor();
+  await ann.goTo('Requests');
+  await page.getByText(`The payment "Acme-Ltd:3" may be a duplicate of "${second}"`).waitFor();
+  await page.getByText('this replaces payments that were waiting').waitFor();
   await ann.goTo('Payments');
 
   await chain.node.call('evm_mine');
@@ -361,13 +380,13 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   await tap('Cancel');
 
   // A speed-up above the ceiling needs approvers. Rejecting it does not stop the payment.
-  await daemons.call('alice', 'cancel-payment', { id: `${second}#2` });
+  await daemons.call('alice', 'cancel-payment', { id: invoiceIdOf('Acme Ltd', second) });
   await ann.goTo('Requests');
   await page.getByText('1 request is waiting for you.').waitFor();
   await ann.decide('Approve', /20 USDC/);
-  const stateOfThird = async () => (await daemons.call('alice', 'payment', { id: third })).payment;
+  const stateOfThird = async () => (await daemons.call('alice', 'payment', { id: 'Acme-Ltd:3' })).payment;
   await until(async () => (await stateOfThird()).state === 'sent', 'the payment is sent');
-  await run('alice', 'payments', 'speed-up', third, '--tip=300', '--max-fee=0.05');
+  await run('alice', 'payments', 'speed-up', 'Acme-Ltd:3', '--tip=300', '--max-fee=0.05');
   await page
     .locator('.request')
     .filter({ hasText: 'speeds up' })

@@ -32,6 +32,7 @@ const ROUTES = new Map(SECTIONS.flatMap(({ routes }) => Object.entries(routes)))
 type Approver = keyof typeof PEOPLE;
 
 const forbidden = (message: RegExp) => ({ code: 'FORBIDDEN', message });
+const BATCH = 'ab'.repeat(16);
 const ORDER = { id: 'invoice-1', amount: '250', asset: 'USDC', chain: 1, to: PAYEE, note: 'March' };
 
 async function start(change: (file: PolicyFile) => unknown = () => {}) {
@@ -49,21 +50,20 @@ async function start(change: (file: PolicyFile) => unknown = () => {}) {
   allow(['treasury']);
   const { service } = assembledAt(alice, () => ({ links: [] }) as never);
   const commands: { name: string; params: object; by: string | undefined; client: string | undefined }[] = [];
-  const chain = { payments: [] as object[], isDown: false };
+  const chain = { payments: [] as object[], isDown: false, dryRun: {} };
   service.usePayments({
     async run(name, params, { by, client }) {
-      commands.push({ name, params, by, client });
+      commands.push({ name, params: JSON.parse(JSON.stringify(params)), by, client });
       if (chain.isDown) throw new MpcError('UNREACHABLE', 'the node is down');
-      if (name === 'payment') {
-        // An id answers for its latest attempt.
-        const { id } = params as { id: string };
-        const payment = chain.payments.findLast(
-          (each) => 'id' in each && [id, `${id}#2`].includes(each.id as string),
-        );
-        if (payment === undefined) throw new MpcError('USAGE', 'there is no payment with that id');
-        return { payment } as never;
-      }
-      return { payments: chain.payments, balances: [], requests: [] } as never;
+      if (name === 'payment') return { payment: chain.payments.at(-1) } as never;
+      return {
+        payments: chain.payments,
+        balances: [],
+        requests: [],
+        known: [],
+        earlier: [],
+        ...chain.dryRun,
+      } as never;
     },
     cancelFor: async () => false,
   });
@@ -112,20 +112,39 @@ test('a confirmed action runs its command in the name of the approver, and of no
   const caller = { by: 'ann', client: undefined };
   assert.deepEqual(commands, [
     { name: 'pay-dry-run', params: { key, payments: [{ ...ORDER, to: 'Acme Ltd' }] }, ...caller },
-    { name: 'pay-dry-run', params: { key, payments: [ORDER] }, ...caller },
     { name: 'pay', params: { key, payments: [ORDER] }, ...caller },
     { name: 'speed-up-payment', params: { key, id: ORDER.id }, ...caller },
     { name: 'cancel-payment', params: { key, id: ORDER.id }, ...caller },
   ]);
 });
 
-test('Retry does not offer a payment whose correction has failed too', async () => {
-  const { key, call, chain } = await start();
-  const corrected = { ...ORDER, id: 'invoice-1#2', amount: '25' };
-  chain.payments.push({ ...ORDER, state: 'failed' }, { ...corrected, state: 'failed' });
-  const retry = (order: object) => call('POST /payments/review', 'ann', { key, ...order, retry: true });
-  await assert.rejects(retry(ORDER), /its retry "invoice-1#2" has failed too/);
-  await retry(corrected);
+test('the signature covers what the review has found, which goes only with the reviewed payment', async () => {
+  const { key, commands, call, sign, submit, chain } = await start();
+  const { id: _, ...order } = ORDER;
+  const review = (invoice: string) => call('POST /payments/review', 'ann', { key, ...order, invoice });
+  const send = { kind: 'send', key, ...order, id: `${PAYEE.toLowerCase()}:A7` };
+  chain.payments.push({});
+  for (const [invoice, dryRun] of [
+    ['A7', {}],
+    ['a7', { retry: [BATCH] }],
+    ['a7', { replace: BATCH }],
+  ] as const) {
+    chain.dryRun = {};
+    await review('a7');
+    const signed = await sign(send);
+    chain.dryRun = dryRun;
+    await review(invoice);
+    await assert.rejects(submit(send, signed), forbidden(/has signed another/));
+  }
+  await submit(send, await sign(send));
+  assert.deepEqual(commands.at(-1)!.params, {
+    key,
+    payments: [{ ...order, id: send.id, invoice: 'a7' }],
+    replace: BATCH,
+  });
+  const other = { ...send, id: 'other' };
+  await submit(other, await sign(other));
+  assert.deepEqual(commands.at(-1)!.params, { key, payments: [{ ...order, id: 'other' }] });
 });
 
 test('Send is off until the settings name the key, by its name or its id', async () => {
@@ -185,6 +204,7 @@ test('the signature covers every field of the action, and the approval policy', 
     { note: 'April' },
   ])
     await assert.rejects(submit({ ...send, ...changed }, await sign(send)), signedOther);
+  await assert.rejects(submit({ ...cancel, batch: BATCH }, await sign(cancel)), signedOther);
   await assert.rejects(submit(cancel, await sign(speedUp)), signedOther);
   await assert.rejects(submit(send, await sign(cancel)), signedOther);
   // These values could mean something else by the time the payment is made.
@@ -282,18 +302,19 @@ test('the list has no payments of derived accounts, and labels a listed address 
     { chain: 1, to: `0x${'22'.repeat(20)}`, payee: 'A peer’s word' },
   );
   const { payments } = (await call<PaymentsView>('GET /payments')).account!;
-  assert.deepEqual(commands[0]!.params, { key, path: '', after: undefined, byFile: true, limit: 25 });
+  assert.deepEqual(commands[0]!.params, { key, path: '', byFile: true, limit: 25 });
   assert.deepEqual(
     payments.map(({ payee }) => payee),
     ['in the list payees', undefined],
   );
 });
 
-test('a payment offers Speed up and Cancel only while they can change it', async () => {
+test('a payment offers each action only while that can change it', async () => {
   const { chain, call } = await start();
   const cases: [object, string][] = [
-    [{ state: 'waiting', party: 'alice' }, 'speed-up,cancel'],
-    [{ state: 'waiting', party: 'bob' }, 'cancel'],
+    [{ state: 'waiting', party: 'alice' }, 'speed-up,replace,cancel'],
+    [{ state: 'waiting', party: 'bob' }, 'replace,cancel'],
+    [{ state: 'waiting', party: 'bob', cause: 'leader', file: { id: 'f' } }, 'take-over,cancel'],
     [{ state: 'sent' }, 'speed-up,cancel'],
     [{ state: 'sent', replacement: { kind: 'speed-up', state: 'sent' } }, 'speed-up,cancel'],
     [{ state: 'sent', replacement: { kind: 'cancel', state: 'failed' } }, 'speed-up,cancel'],

@@ -12,6 +12,7 @@ import { hasWords, wordsOf } from '#src/core/search.js';
 import { CHAT_FORMATS, type ChatFormat } from '#src/signer/config/chat-formats.js';
 import { looksLikeUrl } from '#src/signer/config/notification-settings.js';
 import { pastedId } from '#src/treasury/ids/chat-id.js';
+import { invoiceIdOf } from '#src/treasury/ids/invoices.js';
 import { TestClock } from '../../../support/daemons/clock.js';
 
 // Nothing is posted to these URLs.
@@ -150,4 +151,17 @@ test('ids can be pasted from every format, also from a message that was cut', ()
     assert.ok(valuesIn(messageOf({ id: request, warnings: Array(99).fill(long) }), format).includes(request));
   }
   assert.match(pastedId(messageOf({ reason: 'waits behind "acme.nov#2"' }).text), /"acme\.nov#2"/);
+});
+
+test('a message has the invoice number as it was typed, and the id only if that says more', () => {
+  const invoice = 'RE 2027/0045';
+  const linesOf = (id: string): string[] =>
+    [{ payments: [{ id, invoice, summary: '' }] }, { payment: { id, invoice, chain: 1 } as never }].map(
+      (fields) =>
+        messageOf(fields)
+          .text.match(/^(Invoice|Payment id): .*/gm)!
+          .join(),
+    );
+  assert.deepEqual(linesOf(invoiceIdOf('Müller', invoice)), Array(2).fill('Invoice: `RE 2027/0045`'));
+  assert.deepEqual(linesOf('order-7'), Array(2).fill('Invoice: `RE 2027/0045`,Payment id: `order-7`'));
 });

@@ -1,9 +1,9 @@
 /** The table of the Payments page, with one row for each payment or file. */
-import type { FileProgress, PaymentState } from '../../../../signer/public-types/payment.js';
+import type { FileProgress, PaymentCause, PaymentState } from '../../../../signer/public-types/payment.js';
 import type { AccountView, LabelledPayment } from '../sections/payments.js';
 import { badge, button, buttons, notice, quiet, type Tone } from './components.js';
 import { type DomContent, element } from './elements.js';
-import { columnOf, recipient, roundedFee, totalText } from './money.js';
+import { columnOf, recipient, referenceFacts, roundedFee, totalText } from './money.js';
 import { addressOf } from './page.js';
 import { readable } from './text.js';
 import { capital, count, fact, list, time } from './words.js';
@@ -23,6 +23,9 @@ const COLUMNS = ['Date', 'Payee', 'Reference', 'Amount', 'Sent by', 'State'];
 const DAY = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium' });
 
 export const isOpen = ({ state }: LabelledPayment): boolean => state === 'waiting' || state === 'sent';
+
+/** An id can have several attempts, each in another batch. */
+export const rowKeyOf = ({ id, batch }: Pick<LabelledPayment, 'id' | 'batch'>): string => `${id}-${batch}`;
 
 const senderOf = ({ by, client }: ShownPayment): string => by ?? client ?? 'operator';
 
@@ -47,10 +50,22 @@ function entry(
 
 const rowsIn = ({ totals }: FileProgress): number => totals.reduce((sum, { payments }) => sum + payments, 0);
 
+/** The causes that end a whole file. */
+const ENDS: Readonly<Partial<Record<PaymentCause, string>>> = {
+  rejected: 'rejected',
+  'file-rejected': 'rejected',
+  withdrawn: 'withdrawn',
+  expired: 'expired',
+  denied: 'denied',
+};
+
 export function progressBadge(file: FileProgress): HTMLElement {
   const { paid = 0, waiting, failed, undecided } = file.states;
   const tone = failed || undecided ? 'bad' : waiting ? 'caution' : paid === rowsIn(file) ? 'good' : 'plain';
-  return badge(waiting === rowsIn(file) ? 'waiting' : `${paid} of ${rowsIn(file)} paid`, tone);
+  const [end] = file.unpaid.flatMap(({ cause }) => (cause && ENDS[cause]) ?? []);
+  if (failed === rowsIn(file)) return badge(end ?? 'failed', end === 'withdrawn' ? 'plain' : 'bad');
+  const progress = `${paid} of ${rowsIn(file)} paid${end === undefined ? '' : `, then ${end}`}`;
+  return badge(waiting === rowsIn(file) ? 'waiting' : progress, tone);
 }
 
 export const withdrawButton = ({ id, name }: FileProgress, { withdrawable }: AccountView): DomContent =>
@@ -85,18 +100,28 @@ function paymentEntry(
   isExpanded: boolean,
   column: Column,
 ): DomContent {
-  const { id, payee, to, note, state } = payment;
+  const { reference, payee, to, note, state, later } = payment;
   // A payment's id can contain quotes, and `update` puts an element's id into a selector.
-  const name = `payment-${encodeURIComponent(id)}`;
+  const name = `payment-${encodeURIComponent(rowKeyOf(payment))}`;
   const label =
     payee === undefined || !payment.isNamed ? `${to.slice(0, 8)}…${to.slice(-6)}` : readable(payee);
-  const toggle = button([label, element('span', { class: 'unseen' }, `, details of ${id}`)], 'details', id, {
-    class: 'open',
-    'aria-expanded': String(isExpanded),
-  });
-  const reference = [element('span', {}, id), note && [' · ', readable(note)]];
+  const toggle = button(
+    [label, element('span', { class: 'unseen' }, `, details of ${reference}`)],
+    'details',
+    rowKeyOf(payment),
+    {
+      class: 'open',
+      'aria-expanded': String(isExpanded),
+    },
+  );
+  const about = [element('bdi', {}, reference), note && [' · ', readable(note)]];
   return [
-    entry(name, payment, [toggle, reference, column(payment), badge(state, TONES[state])]),
+    entry(name, payment, [
+      toggle,
+      about,
+      column(payment),
+      later ? badge('retried') : badge(state, TONES[state]),
+    ]),
     isExpanded
       ? element(
           'tr',
@@ -112,6 +137,22 @@ const requestLink = (id: string, text: string): HTMLElement =>
 
 export const reasonNotice = ({ reason, state }: LabelledPayment): DomContent =>
   reason && notice(state === 'sent' ? 'caution' : TONES[state], readable(capital(reason)));
+
+export const laterNotice = ({ key, later }: LabelledPayment): DomContent =>
+  later &&
+  notice(
+    'plain',
+    later.path === undefined
+      ? [
+          'It was tried again. ',
+          element(
+            'a',
+            { href: addressOf('payments/receipt', { key, id: later.id, batch: later.batch }) },
+            'Open the later attempt',
+          ),
+        ]
+      : `It was tried again from the derived key ${later.path}.`,
+  );
 
 /** The payment's reason says what it waits behind, unless something else holds it back too. */
 const behindNotice = ({ behind, cause }: ShownPayment): DomContent =>
@@ -153,19 +194,36 @@ export const transactionOf = ({ hash, explorer }: LabelledPayment): DomContent =
 ];
 
 function details(payment: ShownPayment, { mayCancel, noSend }: AccountView): DomContent {
-  const { id, state, hash, fee, feeAsset = '', block, minedAt, request, note, file, approvers } = payment;
+  const {
+    id,
+    batch,
+    reference,
+    state,
+    hash,
+    fee,
+    feeAsset = '',
+    block,
+    minedAt,
+    request,
+    note,
+    file,
+    approvers,
+  } = payment;
   const action = (text: string, name: string, look?: string): DomContent =>
-    button(`${text}…`, name, id, { class: look, 'aria-label': `${text} ${id}` });
+    button(`${text}…`, name, rowKeyOf(payment), { class: look, 'aria-label': `${text} ${reference}` });
   const maySend = noSend === undefined;
+  const offer = (text: string, name: ShownPayment['actions'][number]): DomContent =>
+    maySend && mayCancel && payment.actions.includes(name) ? action(text, name) : undefined;
   return [
     reasonNotice(payment),
+    laterNotice(payment),
     behindNotice(payment),
     isOpen(payment) ? replacementNotice(payment) : undefined,
     element(
       'dl',
       {},
       fact('to', recipient(payment)),
-      fact('id', id),
+      referenceFacts(payment),
       note && fact('note', readable(note)),
       file &&
         fact(
@@ -193,19 +251,19 @@ function details(payment: ShownPayment, { mayCancel, noSend }: AccountView): Dom
     buttons(
       element(
         'a',
-        { class: 'button', href: addressOf('payments/receipt', { key: payment.key, id }) },
+        { class: 'button', href: addressOf('payments/receipt', { key: payment.key, id, batch }) },
         state === 'paid' ? 'Receipt' : 'Print view',
       ),
-      maySend && state === 'failed' ? action('Retry', 'retry') : undefined,
-      maySend && mayCancel && payment.actions.includes('speed-up')
-        ? action('Speed up', 'speed-up')
-        : undefined,
+      maySend && state === 'failed' && payment.later === undefined ? action('Retry', 'retry') : undefined,
+      offer('Speed up', 'speed-up'),
+      offer('Take over', 'take-over'),
+      offer('Replace', 'replace'),
       mayCancel && payment.actions.length > 0 ? action('Cancel', 'cancel', 'danger') : undefined,
     ),
   ];
 }
 
-/** `expanded` has the ids of the payments whose details are open. With `byFile`, a file is one entry. */
+/** `expanded` has the row keys of the payments whose details are open. With `byFile`, a file is one entry. */
 export function ledger(account: AccountView, expanded: ReadonlySet<string>, byFile: boolean): HTMLElement {
   const column = columnOf([
     ...account.payments,
@@ -215,7 +273,7 @@ export function ledger(account: AccountView, expanded: ReadonlySet<string>, byFi
     const file = byFile ? account.files.find(({ id }) => id === payment.file?.id) : undefined;
     return file && rowsIn(file) > 1
       ? fileEntry(file, payment, account, column)
-      : paymentEntry(payment, account, expanded.has(payment.id), column);
+      : paymentEntry(payment, account, expanded.has(rowKeyOf(payment)), column);
   });
   const head = element(
     'tr',

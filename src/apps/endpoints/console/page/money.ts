@@ -3,7 +3,7 @@ import type { Payment, PaymentTotal } from '../../../../signer/public-types/paym
 import { address, quiet } from './components.js';
 import { type DomContent, element } from './elements.js';
 import { amount, readable } from './text.js';
-import { list } from './words.js';
+import { fact, list } from './words.js';
 
 /** Cents have two digits, as in `3,000.50`. */
 export const withCents = (number: string): string => amount(number).replace(/\.\d$/, '$&0');
@@ -52,6 +52,16 @@ export const totalText = (totals: readonly PaymentTotal[]): string =>
       return `${money(amount, asset)}${isAmbiguous ? ` on chain ${chain}` : ''}`;
     }),
   );
+
+/** An id that was built from the invoice number says no more than that, and may end in a hash. */
+export const referenceFacts = ({
+  id,
+  reference,
+  invoice,
+}: Pick<Payment, 'id' | 'invoice'> & { readonly reference: string }): DomContent =>
+  reference === id
+    ? [invoice && fact('invoice', element('bdi', {}, invoice)), fact('id', id)]
+    : fact('invoice', element('bdi', {}, reference));
 
 export const recipient = ({
   to,

@@ -2,13 +2,13 @@
  * Shows the payments of a request or of an uploaded file, one row each. A row opens to its full address. A
  * long list has a search, which works in a dialog too, so this file has its own listeners.
  */
-import type { PaymentRow, Remark } from '../../../../treasury/payments/review.js';
+import type { PaymentRow, Remark, Succession } from '../../../../treasury/payments/review.js';
 import { address, badge, field, PLAIN, type Tone } from './components.js';
 import { type DomContent, element, update } from './elements.js';
-import { columnOf, feeCeiling, withCents } from './money.js';
+import { columnOf, feeCeiling, money, referenceFacts, withCents } from './money.js';
 import { plainOf, textSegments } from './segments.js';
 import { readable } from './text.js';
-import { capital, fact } from './words.js';
+import { capital, count, fact } from './words.js';
 
 /** How many rows a list shows at first, and how many more with each tap. */
 const FIRST_ROWS = 20;
@@ -34,6 +34,8 @@ const REMARKS: Readonly<Record<Remark['is'], readonly [Tone, string]>> = {
   new: ['plain', 'to a new payee'],
   changed: ['caution', 'with a changed amount'],
   several: ['plain', 'to a payee who gets several'],
+  corrected: ['caution', 'changed'],
+  added: ['caution', 'added'],
   signed: ['good', 'marked as signed'],
   failed: ['caution', 'marked as failed'],
 };
@@ -42,8 +44,8 @@ type Kinds = readonly string[];
 export const remarkBadges = ({ remarks }: PaymentRow, except: Kinds): DomContent =>
   remarks.flatMap(({ is, text }) => (except.includes(is) ? [] : [badge(text, REMARKS[is][0]), ' ']));
 
-const sourceFacts = ({ id, chainName, path, maxFee, feeAsset }: PaymentRow): DomContent => [
-  fact('id', id),
+const sourceFacts = ({ id, reference, chainName, path, maxFee, feeAsset }: PaymentRow): DomContent => [
+  referenceFacts({ id, reference }),
   fact('network', chainName),
   path === '' ? undefined : fact('from', `the derived key ${path}`),
   maxFee === '' ? undefined : fact('fee', feeCeiling(maxFee, feeAsset)),
@@ -56,7 +58,7 @@ function item(
   hasChains: boolean,
   amount: DomContent,
 ): HTMLElement {
-  const { id, payee, to, note, chainName, oldAddress } = row;
+  const { id, reference, payee, to, note, chainName, oldAddress } = row;
   const summary = element(
     'summary',
     {},
@@ -73,7 +75,7 @@ function item(
       remarkBadges(row, [...common, 'unlisted']),
       oldAddress && [address(to), 'Was', address(oldAddress)],
       hasChains ? `${chainName} · ` : undefined,
-      note ? readable(note) : id,
+      note ? readable(note) : reference,
     ),
   );
   const facts = element(
@@ -93,8 +95,10 @@ export const searchForm = (text: string): string =>
     .replaceAll('’', "'")
     .toLowerCase();
 
-const textOf = ({ id, payee = '', to, note = '', amount, asset, remarks }: PaymentRow): string =>
-  searchForm([id, payee, to, note, withCents(amount), asset, ...remarks.map(({ text }) => text)].join('\n'));
+const textOf = ({ id, reference, payee = '', to, note = '', amount, asset, remarks }: PaymentRow): string =>
+  searchForm(
+    [id, reference, payee, to, note, withCents(amount), asset, ...remarks.map(({ text }) => text)].join('\n'),
+  );
 
 function unchangedLine(rows: readonly PaymentRow[]): string | false {
   const [since, ...others] = rows.flatMap(({ unchangedSince }) => unchangedSince ?? []);
@@ -171,6 +175,26 @@ document.addEventListener('click', ({ target }) => {
   if (target instanceof Element && target.matches('.payees > .more'))
     change(target, ({ shown }) => ({ shown: shown + MORE_ROWS }));
 });
+
+/** Lists the payments that a retry or a replacement leaves out. Its list can scroll, so it takes the focus. */
+export function droppedRows({ dropped }: Pick<Succession, 'dropped'>): DomContent {
+  if (dropped.length === 0) return undefined;
+  const items = dropped.map(({ reference, payee, to, amount, asset }) =>
+    element(
+      'li',
+      {},
+      `${money(amount, asset)} to `,
+      payee === undefined ? address(to) : readable(payee),
+      ` · ${reference}`,
+    ),
+  );
+  return element(
+    'details',
+    { class: 'dropped', open: '' },
+    element('summary', { class: 'unlisted' }, `Dropped, and not paid: ${count(dropped.length, 'payment')}`),
+    element('ul', { tabindex: '0', 'aria-label': 'Dropped payments' }, items),
+  );
+}
 
 let dialogs = 0;
 

@@ -1,19 +1,28 @@
 /** The Payments page. It shows one key's balances and its ledger, and lets senders pay. */
+import type { FileProgress } from '../../../../signer/public-types/payment.js';
 import type { AccountView, Balances, LabelledPayment, PaymentsView } from '../sections/payments.js';
 import { ask, ResponseError } from './client.js';
 import { button, buttons, empty, field, head, notice, PLAIN, quiet } from './components.js';
 import { confirm, errorText } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
-import { isOpen, ledger, progressBadge, type ShownPayment, TONES, withdrawButton } from './ledger.js';
+import {
+  isOpen,
+  ledger,
+  progressBadge,
+  rowKeyOf,
+  type ShownPayment,
+  TONES,
+  withdrawButton,
+} from './ledger.js';
 import { money, roundedBalance, totalText } from './money.js';
 import { addressOf, type ConsolePage, type PageContext } from './page.js';
 import { receipt } from './receipt.js';
 import { receivingAddress } from './receive.js';
 import { download, goTo, inLocalDays } from './searching.js';
-import { askToReplace, askToWithdraw } from './send.js';
+import { askToChange, askToWithdraw } from './send.js';
 import { askToSend } from './send-form.js';
 import { readable } from './text.js';
-import { askForFile } from './upload.js';
+import { askForFile, askToRetryFile } from './upload.js';
 import { capital } from './words.js';
 
 /** How often the page loads open payments again. A new block changes nothing in the daemon's polled state. */
@@ -31,7 +40,7 @@ const knownBalances = new Map<string, Balances | string>();
 const loadingBalances = new Set<string>();
 /** The visit of the page for which the balances were last loaded. */
 let balancesVisit: AbortSignal | undefined;
-/** The ids of the payments whose details are open. */
+/** The row keys of the payments whose details are open. */
 const expanded = new Set<string>();
 /** A search may read all payments, so it is repeated only for open payments, and after an action. */
 let lastSearch: { readonly signal: AbortSignal; readonly view: PaymentsView } | undefined;
@@ -54,7 +63,7 @@ function loadAgain({ refresh }: PageContext, signal: AbortSignal, isWanted: bool
 async function load(pageContext: PageContext, signal: AbortSignal): Promise<PageData> {
   const { rest, query, refresh } = pageContext;
   if (rest === 'receipt') {
-    const named = new URLSearchParams(givenIn(query, 'key', 'id'));
+    const named = new URLSearchParams(givenIn(query, 'key', 'id', 'batch'));
     const payment = await ask<LabelledPayment>(`/payments/receipt?${named}`, undefined, signal);
     loadAgain(pageContext, signal, isOpen(payment));
     return { keys: [], account: undefined, payment };
@@ -91,8 +100,9 @@ export const PAYMENTS: ConsolePage<PageData> = {
             head(
               readable(file.name),
               [`${totalText(file.totals)} `, progressBadge(file)],
-              withdrawButton(file, account),
+              [maySend ? fileButtons(file, account) : undefined, withdrawButton(file, account)],
             ),
+            sequelNotice(account),
           ]
         : [
             head(
@@ -144,11 +154,18 @@ export const PAYMENTS: ConsolePage<PageData> = {
     upload: (_, pageContext, view) =>
       once(() => askForFile(view!.account!, assetsOf(view!.account!.key), pageContext)),
     withdraw: (id, pageContext, view) => once(() => askToWithdraw(view!.account!, id, pageContext)),
-    retry: (id, pageContext, view) =>
-      once(() => askToSend(view!.account!, assetsOf(view!.account!.key), pageContext, withId(view, id))),
-    'speed-up': (id, pageContext, view) =>
-      once(() => askToReplace('speed-up', withId(view, id), pageContext)),
-    cancel: (id, pageContext, view) => once(() => askToReplace('cancel', withId(view, id), pageContext)),
+    'retry-file': (id, pageContext, view) => once(() => askToRetryFile(view!.account!, id, pageContext)),
+    'replace-file': (_, pageContext, view) =>
+      once(() =>
+        askForFile(view!.account!, assetsOf(view!.account!.key), pageContext, view!.account!.files[0]),
+      ),
+    retry: askToCorrect,
+    replace: askToCorrect,
+    'take-over': (row, pageContext, view) =>
+      once(() => askToChange('take-over', rowAt(view, row), pageContext)),
+    'speed-up': (row, pageContext, view) =>
+      once(() => askToChange('speed-up', rowAt(view, row), pageContext)),
+    cancel: (row, pageContext, view) => once(() => askToChange('cancel', rowAt(view, row), pageContext)),
   },
   forms: {
     search(form, { query }, view) {
@@ -175,8 +192,33 @@ async function once(askUser: () => Promise<unknown>): Promise<void> {
   }
 }
 
-const withId = (view: PaymentsView | undefined, id: string): ShownPayment =>
-  view!.account!.payments.find((each) => each.id === id)!;
+const rowAt = (view: PaymentsView | undefined, row: string): ShownPayment =>
+  view!.account!.payments.find((each) => rowKeyOf(each) === row)!;
+
+function askToCorrect(row: string, pageContext: PageContext, view: PaymentsView | undefined): Promise<void> {
+  return once(() => askToSend(view!.account!, assetsOf(view!.account!.key), pageContext, rowAt(view, row)));
+}
+
+/** A file can be replaced only until its first payment is sent. */
+const fileButtons = ({ id, states }: FileProgress, { sequel, withdrawable }: AccountView): DomContent => [
+  sequel?.retriable ? button('Retry…', 'retry-file', id) : undefined,
+  withdrawable.includes(id) && !(states.sent ?? states.paid ?? states.undecided)
+    ? button('Replace…', 'replace-file', id)
+    : undefined,
+];
+
+const sequelNotice = ({ key, sequel }: AccountView): DomContent =>
+  sequel?.later &&
+  notice(
+    'plain',
+    sequel.later.isReplacement ? 'This file was replaced by ' : 'Its payments were tried again in ',
+    element(
+      'a',
+      { href: addressOf('payments', { key, file: sequel.later.id }) },
+      readable(sequel.later.name),
+    ),
+    '.',
+  );
 
 const sentences = ({ message, hint }: NonNullable<AccountView['problem']>): string =>
   `${capital(message)}.${hint ? ` ${capital(hint)}` : ''}`;
@@ -260,7 +302,11 @@ function searchForm(query: URLSearchParams, keys: PaymentsView['keys'], shown: A
             all.map(({ key, name }) => [key, name]),
             'Key',
           ),
-      input('search', { type: 'search', 'aria-label': 'Search', placeholder: 'Payee, note, id, amount' }),
+      input('search', {
+        type: 'search',
+        'aria-label': 'Search',
+        placeholder: 'Payee, invoice, note, amount',
+      }),
       element('button', {}, all.length < 2 ? 'Search' : 'Show'),
       isFiltered(query)
         ? element(

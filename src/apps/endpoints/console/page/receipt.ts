@@ -3,8 +3,8 @@ import type { PaymentState } from '../../../../signer/public-types/payment.js';
 import type { LabelledPayment } from '../sections/payments.js';
 import { address, button, head, notice } from './components.js';
 import { type DomContent, element } from './elements.js';
-import { reasonNotice, sentBy, TONES, transactionOf } from './ledger.js';
-import { money, recipient } from './money.js';
+import { laterNotice, reasonNotice, sentBy, TONES, transactionOf } from './ledger.js';
+import { money, recipient, referenceFacts } from './money.js';
 import { addressOf } from './page.js';
 import { readable } from './text.js';
 import { fact, list } from './words.js';
@@ -18,27 +18,14 @@ const exactTime = (when: string): HTMLElement =>
 const NO_PROOF = {
   waiting: 'Not paid: nothing has been sent yet.',
   sent: 'Not paid yet: the transaction is on its way.',
-  failed: 'Not paid: this payment has failed.',
+  failed: 'Not paid by this attempt, which has failed.',
   undecided: 'It is not known whether this was paid.',
 } as const satisfies Record<Exclude<PaymentState, 'paid'>, string>;
 
 export function receipt(key: string | undefined, payment: LabelledPayment | undefined): DomContent {
   const back = element('a', { class: 'back', href: addressOf('payments', { key }) }, 'All payments');
   if (payment === undefined) return [back, head('Payment')];
-  const {
-    id,
-    state,
-    amount,
-    asset,
-    payee,
-    to,
-    note,
-    approvers,
-    fee,
-    feeAsset = '',
-    block,
-    minedAt,
-  } = payment;
+  const { state, amount, asset, payee, to, note, approvers, fee, feeAsset = '', block, minedAt } = payment;
   const isPaid = state === 'paid';
   return [
     back,
@@ -49,13 +36,14 @@ export function receipt(key: string | undefined, payment: LabelledPayment | unde
       element('p', { class: 'sum amount' }, money(amount, asset), isPaid ? ' paid' : undefined),
       isPaid ? undefined : notice(TONES[state], NO_PROOF[state]),
       reasonNotice(payment),
+      laterNotice(payment),
       element(
         'dl',
         {},
         fact('to', payee === undefined ? address(to) : recipient(payment)),
         fact('from', [payment.keyName && [payment.keyName, element('br')], address(payment.from)]),
         isPaid && minedAt ? fact('paid on', exactTime(minedAt)) : undefined,
-        fact('id', id),
+        referenceFacts(payment),
         note && fact('note', readable(note)),
         fact('network', `${payment.chainName} (chain id ${payment.chain})`),
         payment.hash && fact('transaction', transactionOf(payment)),

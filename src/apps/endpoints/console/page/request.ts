@@ -8,14 +8,14 @@ import { type DomContent, element } from './elements.js';
 import { headingOf, inWords, keyOf, messagesOf, noteFact, requesterOf, riskNotices } from './messages.js';
 import { feeCeiling, money, withCents } from './money.js';
 import { addressOf } from './page.js';
-import { dialogRows, paymentRows, remarkBadges } from './payment-rows.js';
+import { dialogRows, droppedRows, paymentRows, remarkBadges } from './payment-rows.js';
 import { plainOf, type TextSegment, textSegments } from './segments.js';
 import { warningNotice } from './send.js';
 import { amount, readable, renderSegments } from './text.js';
 import { capital, count, fact, list, shortId, time } from './words.js';
 
 export type ConsoleRequest = ConsoleState['requests'][number];
-export type RequestContent = Pick<RequestDetails, 'messages' | 'rows'>;
+export type RequestContent = Pick<RequestDetails, 'messages' | 'rows' | 'follows'>;
 
 function paymentTitle({ count: rows, first, file }: NonNullable<ConsoleRequest['payments']>): string {
   if (rows > 1) return `${amount(String(rows))} payments${file ? ` in “${file.name}”` : ''}`;
@@ -67,7 +67,7 @@ export function content(
   loaded: RequestContent | undefined,
   isDialog = false,
 ): DomContent {
-  const { messages, rows } = loaded ?? {};
+  const { messages, rows, follows } = loaded ?? {};
   const notices = [
     riskNotices(request.warnings),
     request.backupWarnings?.map(warningNotice),
@@ -102,7 +102,7 @@ export function content(
     element(
       'p',
       { class: 'quiet' },
-      `Ids, notes, and the names of the sender and the file are the word of ${request.from}.`,
+      `Ids, invoice numbers, notes, and the names of the sender and the file are the word of ${request.from}.`,
     ),
   );
   const { name = '', others = 0 } = request.payments?.file ?? {};
@@ -116,9 +116,16 @@ export function content(
           readable(name),
           `” has ${count(others, 'more payment')}. A rejection fails all that are not signed yet.`,
         );
-  if (rows.length === 1) return [onePayment(row), rest, notices, technical];
+  const sequel = follows && [
+    notice(
+      'plain',
+      `According to ${request.from}, this ${follows.isReplacement ? 'replaces payments that were waiting' : 'is a retry after a failure'}. Earlier approvals do not count for it.`,
+    ),
+    droppedRows(follows),
+  ];
+  if (rows.length === 1) return [onePayment(row), rest, notices, sequel, technical];
   const list = isDialog ? dialogRows(rows) : paymentRows(`rows-${request.id}`, rows);
-  return [totalLine(request), rest, notices, list, technical];
+  return [totalLine(request), rest, notices, sequel, list, technical];
 }
 
 const tokenFact = ({ from, clientClaims }: ConsoleRequest): DomContent =>
@@ -137,7 +144,7 @@ const onePayment = (row: PaymentRow): DomContent => [
   element(
     'p',
     { class: 'quiet' },
-    `${row.id} · ${row.chainName}${row.path && ` · from the derived key ${row.path}`} · fee ${feeCeiling(row.maxFee, row.feeAsset)}`,
+    `${row.reference} · ${row.chainName}${row.path && ` · from the derived key ${row.path}`} · fee ${feeCeiling(row.maxFee, row.feeAsset)}`,
   ),
 ];
 
@@ -193,11 +200,11 @@ function stateText({ state, waitingFor, until, explanation, waitsBecause }: Cons
 
 function awayLine({ awaySigners: away, from }: ConsoleRequest): DomContent {
   if (away.length === 0) return undefined;
-  const remedy = away.includes(from) ? 'repeat them at another party' : `speed them up at ${from}`;
+  const remedy = away.includes(from) ? 'take them over at another party' : `speed them up at ${from}`;
   return element(
     'p',
     {},
-    `The payments wait until ${list(away)} ${away.length === 1 ? 'is' : 'are'} back. If the key has other signers, an operator can ${remedy}, which needs new approvals.`,
+    `The payments wait until ${list(away)} ${away.length === 1 ? 'is' : 'are'} back. If the key has other signers, a sender can ${remedy}, which needs new approvals.`,
   );
 }
 

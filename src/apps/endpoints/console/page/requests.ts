@@ -22,6 +22,7 @@ import {
 } from './request.js';
 import { ORIGINAL_STANDS, offerToCancel } from './send.js';
 import { story } from './story.js';
+import { readable } from './text.js';
 import { count } from './words.js';
 
 const HISTORY_MILLIS = 1_000;
@@ -48,12 +49,43 @@ function loadedContent({ id, contents }: ConsoleRequest): RequestContent | undef
   return contents.length > 0 && (loaded?.rows ?? loaded?.messages)?.length === 0 ? undefined : loaded;
 }
 
+/** How often the page asks what holds up approved payments. That is no part of the daemon's polled state. */
+const OBSTACLE_MILLIS = 5_000;
+let obstacles = new Map<string, string | undefined>();
+let watchedVisit: AbortSignal | undefined;
+
+/** A slow peer must not hold back the page. Each look ends in a new load, which begins the next one. */
+async function watchObstacles({ state, refresh }: PageContext, visit: AbortSignal): Promise<void> {
+  const approved = state.requests.filter((each) => each.payments && each.state === 'approved');
+  if (approved.length === 0 || watchedVisit === visit) return;
+  watchedVisit = visit;
+  const reasons = approved.map(async ({ id }) => {
+    const answer = await ask<{ reason?: string }>(`/requests/${id}/obstacle`, undefined, visit).catch(
+      () => undefined,
+    );
+    return [id, answer?.reason] as const;
+  });
+  obstacles = new Map(await Promise.all(reasons));
+  if (!visit.aborted) refresh();
+  await new Promise((resolve) => setTimeout(resolve, OBSTACLE_MILLIS));
+  if (visit.aborted) return;
+  watchedVisit = undefined;
+  refresh();
+}
+
+function obstacleNotice({ id, state }: ConsoleRequest): DomContent {
+  const reason = state === 'approved' ? obstacles.get(id) : undefined;
+  return reason && notice('caution', readable(reason));
+}
+
 export const REQUESTS: ConsolePage<HistoryDetails | null> = {
   name: 'requests',
   title: 'Requests',
   icon: 'M3 13h5l2 3h4l2-3h5M3 13l3-8h12l3 8v6H3z',
-  async load({ state, rest }, signal) {
+  async load(pageContext, signal) {
+    const { state, rest } = pageContext;
     await fetchMessages(state);
+    void watchObstacles(pageContext, signal);
     if (rest === '' || state.requests.some(({ id }) => id === rest)) return null;
     const ended = (): Promise<HistoryDetails> =>
       ask(`/history-story/${encodeURIComponent(rest)}`, undefined, signal);
@@ -194,6 +226,7 @@ const item = (request: ConsoleRequest, state: ConsoleState): HTMLElement =>
       'div',
       { class: 'stand' },
       (isTakenOver(request, state) ? takenOverNotice : approvalStatus)(request),
+      obstacleNotice(request),
     ),
     element(
       'div',
@@ -277,7 +310,7 @@ async function fetchMessages({ requests, approvals }: ConsoleState): Promise<voi
     if (!requests.some((request) => request.id === id)) messageCache.delete(id);
   for (const request of requests) {
     const { id, contents, payments, state } = request;
-    const version = JSON.stringify([approvals.hash, contents, payments && state]);
+    const version = JSON.stringify([approvals.hash, contents, payments && [state, payments.isRecorded]]);
     const cached = loadedContent(request);
     if (cached !== undefined && fetchedWith.get(cached) === version) continue;
     try {

@@ -1,4 +1,4 @@
-/** The form for a new payment, or for the retry of a failed one. The daemon builds the payment's id. */
+/** The form for a new payment, a retry or a replacement. The daemon builds the payment's id. */
 import type { AccountView, Balances, LabelledPayment } from '../sections/payments.js';
 import type { Recipient, Review } from '../sections/send-form.js';
 import { ask } from './client.js';
@@ -92,15 +92,15 @@ function recipientFields(all: readonly Recipient[], to: string | undefined): Fie
 
 function amountFields(
   balances: Balances,
-  failed: LabelledPayment | undefined,
+  earlier: LabelledPayment | undefined,
 ): Fields<Pick<LabelledPayment, 'amount' | 'asset' | 'chain' | 'chainName'>> {
   // A phone's keypad for numbers has only the decimal separator of its language, and an amount needs a point.
   const inputmode = (0.5).toLocaleString() === '0.5' ? 'decimal' : undefined;
-  const number = element('input', { ...PLAIN, maxlength: '160', inputmode, value: failed?.amount });
-  const isFailed = ({ asset, chain }: Balances[number]): boolean =>
-    asset === failed?.asset && chain === failed.chain;
+  const number = element('input', { ...PLAIN, maxlength: '160', inputmode, value: earlier?.amount });
+  const isEarlier = ({ asset, chain }: Balances[number]): boolean =>
+    asset === earlier?.asset && chain === earlier.chain;
   // The asset of a retry must not become another one, only because the balances lack it.
-  const assets = failed === undefined || balances.some(isFailed) ? balances : [failed, ...balances];
+  const assets = earlier === undefined || balances.some(isEarlier) ? balances : [earlier, ...balances];
   const hasOneChain = assets.every(({ chain }) => chain === assets[0]?.chain);
   const choice = element(
     'select',
@@ -110,7 +110,7 @@ function amountFields(
       option(String(at), hasOneChain ? asset : `${asset} on ${chainName}`),
     ),
   );
-  if (failed !== undefined) choice.value = String(assets.findIndex(isFailed));
+  if (earlier !== undefined) choice.value = String(assets.findIndex(isEarlier));
   return {
     content: element('div', { class: 'pair' }, field('Amount', number), field('Asset', choice)),
     read() {
@@ -138,27 +138,28 @@ function invoiceFields(): Fields<{ readonly invoice: string }> {
   };
 }
 
-/** With `failed`, the form is filled in for a retry of that payment. */
+/** With `earlier`, the form is filled in for a retry of that payment, or its replacement if it still waits. */
 export async function askToSend(
   account: AccountView,
   balances: Balances,
   pageContext: PageContext,
-  failed?: LabelledPayment,
+  earlier?: LabelledPayment,
 ): Promise<void> {
   const { key, name } = account;
   const { recipients } = await ask<{ recipients: Recipient[] }>('/payments/recipients');
-  const to = recipientFields(recipients, failed?.to);
-  const sum = amountFields(balances, failed);
-  const reference: Fields<object> = failed
-    ? { content: undefined, read: () => ({ id: failed.id, retry: true }) }
+  const to = recipientFields(recipients, earlier?.to);
+  const sum = amountFields(balances, earlier);
+  const isRetry = earlier?.state === 'failed';
+  const reference: Fields<object> = earlier
+    ? { content: undefined, read: () => ({ id: earlier.id, [isRetry ? 'retry' : 'replace']: earlier.batch }) }
     : invoiceFields();
   const noted = element('input', {
     maxlength: '500',
     autocomplete: 'off',
-    value: failed?.note && plainOf(textSegments(failed.note)).replaceAll('\n', ' '),
+    value: earlier?.note && plainOf(textSegments(earlier.note)).replaceAll('\n', ' '),
   });
   await confirm({
-    title: failed ? `Retry ${failed.id}` : `Send from ${name}`,
+    title: earlier ? `${isRetry ? 'Retry' : 'Replace'} ${earlier.reference}` : `Send from ${name}`,
     content: [to.content, sum.content, reference.content, field('Note (optional; approvers see it)', noted)],
     verb: 'Review',
     async act() {

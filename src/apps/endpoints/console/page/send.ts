@@ -3,7 +3,7 @@
 import type { PaymentResult } from '../../../../signer/api/payment-schemas.js';
 import type { Payment } from '../../../../signer/public-types/payment.js';
 import type { NonceChallenge } from '../../../../signer/service/approvers/nonces.js';
-import type { AccountView } from '../sections/payments.js';
+import type { AccountView, LabelledPayment } from '../sections/payments.js';
 import type { Review } from '../sections/send-form.js';
 import type { ActionResult, PaymentAction } from '../sections/sending.js';
 import type { ShownRequest } from '../state.js';
@@ -13,7 +13,7 @@ import { ask, ConnectionError } from './client.js';
 import { notice, quiet } from './components.js';
 import { type ConfirmationOptions, confirm, whatIsWrong } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
-import { feeCeiling, money, recipient, roundedFee, totalText } from './money.js';
+import { feeCeiling, money, recipient, referenceFacts, roundedFee, totalText } from './money.js';
 import type { PageContext } from './page.js';
 import { signAsPerson } from './passkeys.js';
 import { plainOf, textSegments } from './segments.js';
@@ -80,12 +80,14 @@ function withdrawalOutcomeOf(states: readonly Payment['state'][]): string {
     .join(' ');
 }
 
-function outcomeOf({ kind }: PaymentAction, { id, state, replacement, file }: Payment): string {
+function outcomeOf({ kind }: PaymentAction, payment: Payment): string {
+  const { state, replacement, file, invoice: id = payment.id } = payment;
   if (kind === 'send-file') return `Submitted: the file${file ? ` ${file.name}` : ''}.`;
   if (state === 'failed')
     return kind === 'cancel' ? `Cancelled: the payment ${id}.` : `The payment ${id} has failed.`;
   if (state === 'paid' || state === 'undecided') return `The payment ${id} is ${state}.`;
   if (kind === 'send') return `Submitted: the payment ${id}.`;
+  if (kind === 'speed-up' && state === 'waiting') return `Asked for again: the payment ${id}.`;
   const what = `${kind === 'cancel' ? 'cancellation' : 'speed-up'} of the payment ${id}`;
   return replacement?.state === 'failed' ? `The ${what} has failed.` : `Submitted: the ${what}.`;
 }
@@ -107,16 +109,36 @@ export const budgetLines = ({ budgets = [] }: DryRun['requests'][number]['verdic
 export const warningNotice = (text: string): HTMLElement =>
   notice('caution', grouped(plainOf(textSegments(`${capital(text)}.`))));
 
+/** Says which payment or file a retry or a replacement follows, and why that has failed. */
+export function earlierNotice({ state, since, reason }: Payment, what: DomContent): HTMLElement {
+  const day = ` of ${since.slice(0, 10)}`;
+  return state === 'waiting'
+    ? notice(
+        'caution',
+        'This replaces ',
+        what,
+        day,
+        ', which still waits. All of that is withdrawn, and its approvals are lost.',
+      )
+    : notice(
+        'caution',
+        'This is a retry of ',
+        what,
+        day,
+        ', which has failed',
+        reason && [': ', readable(reason)],
+        '.',
+      );
+}
+
 /** Shows the reviewed payment, and sends it if the user confirms. Returns whether that happened. */
 export function confirmToSend(
   { key, name }: AccountView,
-  { requests, earlier: [failed], duplicate }: Review,
+  { requests, earlier: [earlier], reference, duplicate }: Review,
   { note, chainName }: Pick<Payment, 'note'> & { readonly chainName: string },
   pageContext: PageContext,
 ): Promise<boolean> {
-  if (requests[0] === undefined) throw new Error('somebody else has just submitted this payment');
-  const { payments, verdict } = requests[0];
-  // A denied payment would use up its id, so the form reports the denial instead of submitting the payment.
+  const { payments, verdict } = requests[0]!;
   if (verdict.decision === 'rejected')
     throw new Error(`${verdict.summary} Nothing was submitted, so you can send it later`);
   const needsApprovers = verdict.rules.some(({ state, approvals }) => state === 'waits' && approvals > 0);
@@ -126,11 +148,19 @@ export function confirmToSend(
     { kind: 'send', key, id, chain, asset, to, amount: payment.amount, note },
     {
       title: `Send ${money(payment.amount, asset)}?`,
+      // On a phone, whatever follows the rules is hidden behind the buttons.
       content: [
+        verdict.warnings?.map(warningNotice),
+        duplicate && warningNotice(duplicate),
+        earlier && earlierNotice(earlier, `the payment of ${money(earlier.amount, earlier.asset)}`),
+        verdict.decision === 'approved'
+          ? notice('caution', 'This payment needs no approval. It is sent at once, and cannot be undone.')
+          : undefined,
         element(
           'dl',
           {},
           fact('to', recipient(payment)),
+          referenceFacts({ id, reference }),
           fact('network', chainName),
           fact('from', name),
           fact('fee', [
@@ -138,22 +168,12 @@ export function confirmToSend(
             element('br'),
             quiet(feeCeiling(maxFee, feeAsset)),
           ]),
-          fact('id', id),
           note && fact('note', element('bdi', {}, note)),
           ruleLines(verdict),
           budgetLines(verdict),
         ),
-        verdict.warnings?.map(warningNotice),
-        failed &&
-          notice(
-            'plain',
-            `This is a retry of ${failed.id}, which has failed`,
-            failed.reason && [': ', readable(failed.reason)],
-            '.',
-          ),
-        duplicate && warningNotice(duplicate),
         verdict.decision === 'approved'
-          ? notice('caution', 'This payment needs no approval. It is sent at once, and cannot be undone.')
+          ? undefined
           : notice(
               'plain',
               `${needsApprovers ? 'The payment will wait for approvers.' : verdict.summary} Sending is no approval.`,
@@ -182,13 +202,13 @@ export async function offerToCancel(
   { key = '', speedsUp }: ShownRequest,
   pageContext: PageContext,
 ): Promise<void> {
-  for (const [at, { id, path }] of speedsUp.entries()) {
+  for (const [at, { id, reference, path }] of speedsUp.entries()) {
     const others = speedsUp.length - at - 1;
     const dialog = {
       title: 'Cancel the payment too?',
       content: [
         notice('caution', ORIGINAL_STANDS, others > 0 ? ` The same holds for ${others} more.` : undefined),
-        element('dl', {}, fact('id', id)),
+        element('dl', {}, referenceFacts({ id, reference })),
         element('p', {}, CANCELLATION),
       ],
       verb: 'Cancel with passkey',
@@ -202,37 +222,54 @@ export async function offerToCancel(
   }
 }
 
-export function askToReplace(
-  kind: 'speed-up' | 'cancel',
-  payment: Payment,
+const CHANGES = {
+  'speed-up': {
+    title: 'Speed up this payment?',
+    verb: 'Speed up',
+    waiting:
+      'The unsigned payments of its request are asked for again, with the present fees and the parties that are connected. Their approvals so far are lost.',
+    sent: `The transaction is replaced with one that offers a higher fee. Only one of the two can be mined. ${REPLACEMENT}`,
+  },
+  'take-over': {
+    title: 'Take over this payment?',
+    verb: 'Take over',
+    waiting:
+      'This party continues the payment, and all that were submitted with it. None is paid twice. Approvers may be asked again.',
+    sent: undefined,
+  },
+  cancel: {
+    title: 'Cancel this payment?',
+    verb: 'Cancel',
+    waiting: 'The payment ends, unless it is signed first. Only a retry can bring it back.',
+    sent: CANCELLATION,
+  },
+};
+
+/** To the daemon, a takeover is the speed-up of a payment whose leader is down. */
+export function askToChange(
+  change: keyof typeof CHANGES,
+  payment: LabelledPayment,
   pageContext: PageContext,
 ): Promise<unknown> {
-  const { key, id, state } = payment;
-  const effect =
-    kind === 'speed-up'
-      ? state === 'sent'
-        ? `The transaction is replaced with one that offers a higher fee. Only one of the two can be mined. ${REPLACEMENT}`
-        : 'The unsigned payments of its request are asked for again, with the present fees and the parties that are connected. Their approvals so far are lost.'
-      : state === 'sent'
-        ? CANCELLATION
-        : 'The payment ends, unless it is signed first. Its id cannot be used again.';
+  const { key, id, batch, state } = payment;
+  const { title, verb, waiting, sent } = CHANGES[change];
   return confirmWithPasskey(
-    { kind, key, id },
+    { kind: change === 'cancel' ? change : 'speed-up', key, id, batch },
     {
-      title: kind === 'cancel' ? 'Cancel this payment?' : 'Speed up this payment?',
+      title,
       content: [
         element(
           'dl',
           {},
           fact('amount', money(payment.amount, payment.asset)),
           fact('to', recipient(payment)),
-          fact('id', id),
+          referenceFacts(payment),
         ),
-        notice('plain', effect),
+        notice('plain', state === 'sent' ? sent : waiting),
       ],
-      verb: kind === 'cancel' ? 'Cancel with passkey' : 'Speed up with passkey',
+      verb: `${verb} with passkey`,
       dismissal: 'Back',
-      isDanger: kind === 'cancel',
+      isDanger: change === 'cancel',
     },
     pageContext,
   );

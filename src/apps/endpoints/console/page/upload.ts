@@ -1,4 +1,5 @@
 /** The dialogs in which somebody uploads a CSV file of payments, sees what it would do, and sends it. */
+import type { FileProgress } from '../../../../signer/public-types/payment.js';
 import type { AccountView, Balances } from '../sections/payments.js';
 import type { UploadPreview } from '../sections/uploads.js';
 import { ask } from './client.js';
@@ -7,8 +8,9 @@ import { confirm } from './dialogue.js';
 import { type DomContent, element, update } from './elements.js';
 import { totalText } from './money.js';
 import type { PageContext } from './page.js';
-import { dialogRows } from './payment-rows.js';
-import { budgetLines, confirmWithPasskey, warningNotice } from './send.js';
+import { dialogRows, droppedRows } from './payment-rows.js';
+import { plainOf, textSegments } from './segments.js';
+import { budgetLines, confirmWithPasskey, earlierNotice, warningNotice } from './send.js';
 import { readable } from './text.js';
 import { capital, count } from './words.js';
 
@@ -73,16 +75,25 @@ function skipped({ known }: Checked): DomContent {
       );
 }
 
-const retryLines = ({ earlier }: Checked): DomContent =>
-  earlier.map(({ id }) => element('p', { class: 'small' }, readable(`Tried again: ${id}`)));
+const followsNotice = ({ follows }: Checked): DomContent =>
+  follows && [
+    earlierNotice(
+      follows.earlier,
+      follows.earlier.file
+        ? ['the file “', readable(follows.earlier.file.name), '”']
+        : `the payment ${follows.earlier.invoice ?? follows.earlier.id}`,
+    ),
+    droppedRows(follows),
+  ];
 
 function confirmFile(key: string, preview: Checked, pageContext: PageContext): Promise<boolean> {
-  const { name, digest, rows, continued, totals, verdicts } = preview;
+  const { name, digest, rows, continued, totals, verdicts, follows } = preview;
+  const verb = follows === undefined ? 'Send' : follows.isReplacement ? 'Replace' : 'Retry';
   const waiting = verdicts.filter(({ decision }) => decision === 'waiting').length;
   return confirmWithPasskey(
     { kind: 'send-file', key, id: digest },
     {
-      title: `${continued === rows.length ? 'Continue' : 'Send'} ${count(rows.length, 'payment')}?`,
+      title: `${continued === rows.length ? 'Continue' : verb === 'Replace' ? 'Replace with' : verb} ${count(rows.length, 'payment')}?`,
       content: [
         element('p', { class: 'quiet' }, readable(name)),
         notice('plain', 'Total: ', element('strong', {}, totalText(totals))),
@@ -93,8 +104,8 @@ function confirmFile(key: string, preview: Checked, pageContext: PageContext): P
               { class: 'small' },
               `Submitted before and still waiting: ${continued} of them. None is paid twice.`,
             ),
+        followsNotice(preview),
         skipped(preview),
-        retryLines(preview),
         ignoredLine(preview),
         encodingNotice(preview),
         preview.warnings.map(warningNotice),
@@ -116,17 +127,44 @@ function confirmFile(key: string, preview: Checked, pageContext: PageContext): P
                 'These payments need no further approval. They are sent at once, and cannot be undone.',
               ),
       ],
-      verb: 'Send with passkey',
+      verb: `${verb} with passkey`,
       dismissal: 'Back',
     },
     pageContext,
   );
 }
 
+export async function askToRetryFile(
+  { key }: AccountView,
+  file: string,
+  pageContext: PageContext,
+): Promise<void> {
+  const preview = await ask<UploadPreview>('/payments/file-retry', { key, file });
+  if ('digest' in preview) return void (await confirmFile(key, preview, pageContext));
+  await confirm({
+    title: 'These payments cannot be retried as they are',
+    content: [
+      element(
+        'ul',
+        { class: 'rows' },
+        preview.problems
+          .slice(0, MAX_PROBLEMS)
+          .map(({ message }) => element('li', {}, readable(capital(message)))),
+      ),
+      element('p', {}, 'Correct the file and upload it again, or retry its payments one by one.'),
+    ],
+    verb: 'OK',
+    dismissal: 'Back',
+    act: () => Promise.resolve(),
+  });
+}
+
+/** With `replaced`, the upload takes the place of that waiting file. */
 export function askForFile(
   { key, name }: AccountView,
   balances: Balances,
   pageContext: PageContext,
+  replaced?: FileProgress,
 ): Promise<void> {
   const input = element('input', { type: 'file', accept: '.csv,.tsv,.txt,text/csv,text/plain' });
   const chains = new Map(balances.map(({ chain, chainName }) => [String(chain), chainName]));
@@ -134,14 +172,13 @@ export function askForFile(
     element('option', { value }, text),
   );
   const chain = element('select', {}, options);
-  const retry = element('input', { type: 'checkbox' });
   const found = element('div', {});
   // Without this, choosing the corrected file of the same name would not count as a change.
   input.addEventListener('click', () => {
     input.value = '';
   });
   return confirm({
-    title: `Pay a file from ${name}`,
+    title: replaced ? `Replace ${plainOf(textSegments(replaced.name))}` : `Pay a file from ${name}`,
     content: [
       element(
         'p',
@@ -150,7 +187,6 @@ export function askForFile(
       ),
       field('File', input),
       chains.size > 1 ? field('Network of rows without a chain', chain) : undefined,
-      element('label', { class: 'choice' }, retry, 'Also retry rows that have failed'),
       found,
     ],
     verb: 'Review',
@@ -165,7 +201,7 @@ export function askForFile(
         name: file.name,
         content: await base64Of(file),
         chain: Number(chain.value) || undefined,
-        retry: retry.checked,
+        replace: replaced?.id,
       };
       show(element('p', { class: 'quiet', role: 'status' }, 'Checking the rows…'));
       const preview = await ask<UploadPreview>('/payments/file', upload).finally(show);
@@ -176,7 +212,7 @@ export function askForFile(
         );
       }
       if (preview.rows.length === 0) {
-        show(skipped(preview), retryLines(preview));
+        show(skipped(preview));
         throw new Error('nothing in the file is new');
       }
       return (await confirmFile(key, preview, pageContext)) ? undefined : 'stay';

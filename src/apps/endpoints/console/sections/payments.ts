@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { backoff } from '../../../../core/backoff.js';
 import { asMpcError, MpcError } from '../../../../core/errors.js';
 import { memoized } from '../../../../core/memoized.js';
+import { escapeKeepingLetters } from '../../../../core/untrusted.js';
 import { printId } from '../../../../mpc/protocol/key-share.js';
 import { chainName } from '../../../../policy/content/ethereum/assets.js';
 import { nameOf } from '../../../../policy/key-attributes.js';
@@ -15,24 +16,32 @@ import {
   type PaymentParams,
   type PaymentResult,
 } from '../../../../signer/api/payment-schemas.js';
-import type { PublicContext } from '../../../../signer/daemon/context.js';
+import { batchOf } from '../../../../signer/daemon/extension/claim.js';
 import { chooseKey } from '../../../../signer/party/choose-key.js';
+import { batchField } from '../../../../signer/party/payment-fields.js';
 import { inForce, isPending } from '../../../../signer/party/sharings.js';
 import { type FileProgress, hasEnded, type Payment } from '../../../../signer/public-types/payment.js';
 import type { ConsoleCall } from '../../../../signer/service/approvers/call.js';
 import { hasSend, senderOf } from '../../../../signer/service/approvers/sender.js';
 import { parse } from '../../../../signer/service/parse.js';
 import type { Service } from '../../../../signer/service/service.js';
+import { unlessFileFails } from '../../../../signer/storage/files/files.js';
 import type { ListedKey } from '../../../../signer/storage/keystore/keystore.js';
 import { ledgerCsv } from '../../../../treasury/ledger/csv.js';
+import {
+  referenceOf,
+  referenceOfId,
+  withInvoiceNumbers,
+} from '../../../../treasury/ledger/invoice-numbers.js';
 import { formerNameOf } from '../../../../treasury/ledger/payee-past.js';
+import { laterAttemptOf } from '../../../../treasury/ledger/retries.js';
 import { WATCH_MILLIS } from '../../../../treasury/payments/watch.js';
 import { addressesIn, BY_NAME } from './keys.js';
-import { withConsoleErrors } from './payment-errors.js';
+import { hintForConsole, withConsoleErrors } from './payment-errors.js';
 import { type ConsoleSection, csvDownload, type Download, EVERYBODY, SENDERS } from './section.js';
 import { labelOf, recipients, review } from './send-form.js';
 import { paymentChallenge, perform } from './sending.js';
-import { preview } from './uploads.js';
+import { type FileSequel, preview, previewRetry, sequelOf } from './uploads.js';
 
 /** How long all windows share one answer of the nodes about a key's balances. */
 export const BALANCES_MILLIS = 30_000;
@@ -45,7 +54,11 @@ const FILE_PAGE_SIZE = 100;
 
 const filterSchema = ledgerFilterSchema.omit({ path: true });
 const querySchema = filterSchema.extend({ after: z.string().max(80).optional() });
-const receiptSchema = z.strictObject({ key: z.string().max(80), id: orderSchema.shape.id });
+const receiptSchema = z.strictObject({
+  key: z.string().max(80),
+  id: orderSchema.shape.id,
+  batch: batchField.optional(),
+});
 type Query = z.output<typeof querySchema>;
 
 /** The description of an error. The page gets `message` with escapes (see `shownJson`). */
@@ -55,6 +68,10 @@ interface Problem {
 }
 
 export interface LabelledPayment extends Payment {
+  /** The invoice number from which the id was built, or else the id. */
+  readonly reference: string;
+  /** The latest attempt that follows this failed one. `path` is set if a derived key makes it. */
+  readonly later: Pick<Payment, 'id' | 'batch' | 'path'> | undefined;
   /** Whether `payee` is a name, and not only the list that has the address. */
   readonly isNamed: boolean;
   /** Whether `payee` is a name that the address no longer has. */
@@ -64,7 +81,7 @@ export interface LabelledPayment extends Payment {
   readonly explorer: string | undefined;
 }
 
-type Change = 'speed-up' | 'cancel';
+type Change = 'speed-up' | 'take-over' | 'replace' | 'cancel';
 
 export interface AccountView {
   /** The full id of the key. */
@@ -82,6 +99,8 @@ export interface AccountView {
   readonly files: readonly FileProgress[];
   /** The ids of those `files` that have open rows which the session's user may cancel. */
   readonly withdrawable: readonly string[];
+  /** Set with the filter `file`, if some of its rows have failed. */
+  readonly sequel: FileSequel | undefined;
   readonly next: string | undefined;
   readonly problem: Problem | undefined;
 }
@@ -101,10 +120,10 @@ const hasAccount = (key: ListedKey): boolean =>
 function problemOf(error: unknown): Problem {
   const { code, message, hint } = asMpcError(error);
   if (code === 'BUG') throw error;
-  return { message, hint };
+  return { message, hint: code === 'FORBIDDEN' ? hint : hintForConsole({ code, hint }) };
 }
 
-function whyNoSend(call: ConsoleCall, key: string, kind?: Change): Problem | undefined {
+function whyNoSend(call: ConsoleCall, key: string, kind?: 'cancel'): Problem | undefined {
   try {
     senderOf(call, key, kind);
     return undefined;
@@ -114,11 +133,13 @@ function whyNoSend(call: ConsoleCall, key: string, kind?: Change): Problem | und
 }
 
 /** Returns what can still change a payment. One that has a block stays `sent` only until that is final. */
-function actionsFor({ state, block, replacement, party }: Payment, self: string): Change[] {
+function actionsFor({ state, cause, block, replacement, party, file }: Payment, self: string): Change[] {
   if (hasEnded(state) || block !== undefined) return [];
   const isCancelling = replacement?.kind === 'cancel' && replacement.state !== 'failed';
-  // A waiting payment is asked for again by the party at which it was submitted.
-  return (state === 'sent' || party === self) && !isCancelling ? ['speed-up', 'cancel'] : ['cancel'];
+  if (state === 'sent') return isCancelling ? ['cancel'] : ['speed-up', 'cancel'];
+  // A waiting payment is asked for again by the party at which it was submitted, as long as that leads it.
+  const again: Change[] = cause === 'leader' ? ['take-over'] : party === self ? ['speed-up'] : [];
+  return [...again, ...(file === undefined ? (['replace'] as const) : []), 'cancel'];
 }
 
 /** The cached balances of a key. `mined` names the latest payments that were in blocks at the last look. */
@@ -167,13 +188,22 @@ function explorerOf({ chain, hash }: Payment, policy: ApprovalPolicy | undefined
 }
 
 /** The name in a payment can be a peer's word, so only this party's policies label its address. */
-function labelled(context: PublicContext, payment: Payment): LabelledPayment {
+function labelled({ context, daemon }: Service, payment: Payment): LabelledPayment {
   const { policy } = context.policyApprovals.file;
   const address = payment.to.toLowerCase();
   const label = labelOf(context, address);
   const former = label === undefined ? formerNameOf(context, address, Date.parse(payment.since)) : undefined;
+  const { state, reason, behind } = payment;
+  const later = state === 'failed' ? unlessFileFails(() => laterAttemptOf(daemon, payment)) : undefined;
   return {
     ...payment,
+    reference: referenceOf(payment),
+    later: later && { id: later.id, batch: batchOf(later), path: later.path || undefined },
+    reason: reason && withInvoiceNumbers(daemon, reason),
+    behind: behind && {
+      ...behind,
+      payment: behind.payment && escapeKeepingLetters(referenceOfId(daemon, behind.payment)),
+    },
     payee: label ?? former,
     isNamed: (policy?.names.get(address)?.name ?? former) !== undefined,
     isFormer: former !== undefined,
@@ -184,7 +214,7 @@ function labelled(context: PublicContext, payment: Payment): LabelledPayment {
 
 async function receipt({ service, input, user }: ConsoleCall): Promise<LabelledPayment> {
   const { payment } = await service.run('payment', parse(receiptSchema, input), user);
-  return labelled(service.context, payment);
+  return labelled(service, payment);
 }
 
 async function describeAccount(call: ConsoleCall, listed: ListedKey, query: Query): Promise<AccountView> {
@@ -224,11 +254,15 @@ async function describeAccount(call: ConsoleCall, listed: ListedKey, query: Quer
     noSend: whyNoSend(call, key),
     mayCancel,
     payments: payments.map((payment) => ({
-      ...labelled(service.context, payment),
+      ...labelled(service, payment),
       actions: isOthers(payment) ? [] : actionsFor(payment, self),
     })),
     files,
     withdrawable: files.filter(mayWithdraw).map(({ id }) => id),
+    sequel:
+      query.file !== undefined && files[0]?.states.failed
+        ? (await sequelOf(call, key, query.file)).sequel
+        : undefined,
     next,
     problem,
   };
@@ -298,6 +332,7 @@ export const PAYMENTS: ConsoleSection = {
     'GET /balances/:key': [EVERYBODY, balances],
     'POST /payments/review': [SENDERS, withConsoleErrors(review)],
     'POST /payments/file': [SENDERS, withConsoleErrors(preview)],
+    'POST /payments/file-retry': [SENDERS, withConsoleErrors(previewRetry)],
     'POST /payments/challenge': [SENDERS, paymentChallenge],
     'POST /payments': [SENDERS, withConsoleErrors(perform)],
   },

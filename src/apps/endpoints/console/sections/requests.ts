@@ -1,24 +1,56 @@
 /** The routes and CSS of the Requests page. The History page uses the same CSS for messages. */
 
+import { quotedId } from '../../../../signer/api/payment-error.js';
 import type { CommandResult } from '../../../../signer/api/schemas.js';
+import { nameOf, rowOfMessage } from '../../../../signer/daemon/extension/claim.js';
 import type { ConsoleCall } from '../../../../signer/service/approvers/call.js';
 import { findRequest } from '../../../../signer/service/open-requests.js';
-import { type PaymentRow, rowsOfRequest } from '../../../../treasury/payments/review.js';
+import { claimsOf } from '../../../../treasury/claims/claims.js';
+import { withInvoiceNumbers } from '../../../../treasury/ledger/invoice-numbers.js';
+import {
+  type PaymentRow,
+  rowsOfRequest,
+  type Succession,
+  successionOfRequest,
+} from '../../../../treasury/payments/review.js';
 import { type ConsoleSection, EVERYBODY } from './section.js';
 
 export interface RequestDetails extends CommandResult<'request'> {
   /** Set if the request has only plain payments. */
   readonly rows: readonly PaymentRow[] | undefined;
+  /** Set for a retry or a replacement. The rows have its remarks. */
+  readonly follows: Omit<Succession, 'remarks'> | undefined;
 }
 
 async function details({ service, params: { id = '' }, user }: ConsoleCall): Promise<RequestDetails> {
   const described = await service.run('request', { id }, user);
-  const rows = await rowsOfRequest(service, findRequest(service.daemon, service.context.self, id)?.valid);
-  return { ...described, rows, messages: rows && rows.length > 1 ? [] : described.messages };
+  const { valid } = findRequest(service.daemon, service.context.self, id) ?? {};
+  const rows = await rowsOfRequest(service, valid);
+  const succession = successionOfRequest(service, valid);
+  const follows = succession && { isReplacement: succession.isReplacement, dropped: succession.dropped };
+  return { ...described, rows, follows, messages: rows && rows.length > 1 ? [] : described.messages };
+}
+
+/** Says what holds up the first unsigned payment of an approved request. Its leader may have to be asked. */
+async function obstacle({
+  service,
+  params: { id = '' },
+  user,
+}: ConsoleCall): Promise<{ readonly reason?: string }> {
+  const { daemon, context } = service;
+  const { facts, messages = [] } = findRequest(daemon, context.self, id)?.valid ?? {};
+  const row = messages
+    .flatMap((each) => (each.payment ? rowOfMessage(facts!.key!, each) : []))
+    .find((each) => !claimsOf(daemon).store.get(nameOf(each))?.isChosen);
+  if (row === undefined) return {};
+  const { state, cause, reason } = (await service.run('payment', row, user)).payment;
+  if (state !== 'waiting' || reason === undefined || cause === 'in-progress' || cause === 'approval')
+    return {};
+  return { reason: withInvoiceNumbers(daemon, `The payment ${quotedId(row.id)} ${reason}`) };
 }
 
 export const REQUESTS: ConsoleSection = {
-  routes: { 'GET /requests/:id': [EVERYBODY, details] },
+  routes: { 'GET /requests/:id': [EVERYBODY, details], 'GET /requests/:id/obstacle': [EVERYBODY, obstacle] },
   style: `
 #search { margin-bottom: 1.25rem; }
 .head + section > h2, #search + section > h2 { margin-top: 0; }
@@ -60,6 +92,9 @@ export const REQUESTS: ConsoleSection = {
 .payees summary .address { display: block; color: var(--ink); }
 .payees .badge { margin-right: 0.25rem; font-size: 0.75rem; }
 .payees dl { margin: 0 0 0.625rem; row-gap: 0.125rem; font-size: 0.875rem; }
+.payees summary .badge, .content > p > .badge, dialog > p > .badge { white-space: normal; overflow-wrap: anywhere; }
+.dropped { margin: 0.5rem 0; }
+.dropped ul { max-height: 12rem; overflow: auto; font-size: 0.875rem; }
 .payees > p { color: var(--quiet); }
 .grave { font-weight: 600; }
 .amount { font-variant-numeric: tabular-nums; }

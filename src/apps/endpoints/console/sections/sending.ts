@@ -6,6 +6,7 @@
  * resulting request as on any other.
  */
 import { z } from 'zod';
+import { MpcError } from '../../../../core/errors.js';
 import { memoized } from '../../../../core/memoized.js';
 import { hash } from '../../../../core/transcript.js';
 import {
@@ -13,6 +14,7 @@ import {
   type PaymentParams,
   type PaymentResult,
 } from '../../../../signer/api/payment-schemas.js';
+import { batchField } from '../../../../signer/party/payment-fields.js';
 import type { Payment } from '../../../../signer/public-types/payment.js';
 import type { ConsoleCall } from '../../../../signer/service/approvers/call.js';
 import {
@@ -60,7 +62,13 @@ const actionSchema = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('send-file'), key, id: z.string().regex(/^[0-9a-f]{64}$/) }),
   /** `id` is that of the file, because several files can have one name. */
   z.strictObject({ kind: z.literal('cancel-file'), key, id: z.string().regex(/^[0-9a-f]{32}$/) }),
-  z.strictObject({ kind: z.enum(['speed-up', 'cancel']), key, id: orderSchema.shape.id }),
+  /** `batch` is that of the attempt that the page shows. */
+  z.strictObject({
+    kind: z.enum(['speed-up', 'cancel']),
+    key,
+    id: orderSchema.shape.id,
+    batch: batchField.optional(),
+  }),
 ]);
 export type PaymentAction = z.output<typeof actionSchema>;
 
@@ -97,7 +105,7 @@ function challengeOf(
           retry.join(),
           replace,
         ]
-      : [];
+      : ['batch' in action ? (action.batch ?? '') : ''];
   return hash('console payment', [
     self,
     person,
@@ -143,8 +151,14 @@ export async function perform(call: ConsoleCall): Promise<ActionResult> {
     const { payments } = await service.run('cancel-file', { key: action.key, file: action.id }, user);
     return { states: payments.map(({ state }) => state) };
   }
-  if (action.kind !== 'send')
-    return (await service.run(`${action.kind}-payment`, { key: action.key, id: action.id }, user)).payment;
+  if (action.kind !== 'send') {
+    const { kind, batch, ...named } = action;
+    if (batch !== undefined && (await service.run('payment', named, user)).payment.batch !== batch)
+      throw new MpcError('USAGE', 'nothing was changed, because this payment has a later attempt by now', {
+        hint: 'go back, and look at that one',
+      });
+    return (await service.run(`${kind}-payment`, named, user)).payment;
+  }
   const { kind: _, key, ...order } = action;
   const { invoice, retry, replace } = findings;
   return await pay({ key, payments: [{ ...order, invoice }], retry, replace });

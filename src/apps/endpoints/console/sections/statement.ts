@@ -1,10 +1,12 @@
 /** The routes and CSS of the Statement page, which is reached from the Payments page. */
 import { z } from 'zod';
+import { escapeKeepingLetters } from '../../../../core/untrusted.js';
 import type { StatementAnswer } from '../../../../signer/public-types/account-statement.js';
 import type { ConsoleCall } from '../../../../signer/service/approvers/call.js';
 import { parse } from '../../../../signer/service/parse.js';
 import { statementCsv } from '../../../../treasury/account-statement/csv.js';
 import { type Poll, WAIT_MILLIS, wholeStatement } from '../../../../treasury/account-statement/pages.js';
+import { referenceOfId } from '../../../../treasury/ledger/invoice-numbers.js';
 import { type ConsoleSection, csvDownload, type Download, EVERYBODY } from './section.js';
 
 const text = z.string().optional();
@@ -31,6 +33,18 @@ async function poll({ service, input, user, check }: ConsoleCall, more?: Poll): 
   return answer;
 }
 
+/** The job keeps its statement for the CSV, which has the ids, so the page gets a copy. */
+async function page(call: ConsoleCall): Promise<StatementAnswer> {
+  const answer = structuredClone(await poll(call));
+  for (const { assets } of answer.statement?.chains ?? [])
+    for (const row of assets.flatMap(({ rows }) => rows))
+      if (row.payment !== undefined)
+        Object.assign(row, {
+          payment: escapeKeepingLetters(referenceOfId(call.service.daemon, row.payment)),
+        });
+  return answer;
+}
+
 async function csv(call: ConsoleCall): Promise<Download> {
   const { job } = parse(querySchema, call.input);
   return csvDownload(statementCsv(await wholeStatement((more) => poll(call, more), undefined, job)));
@@ -38,7 +52,7 @@ async function csv(call: ConsoleCall): Promise<Download> {
 
 export const STATEMENT: ConsoleSection = {
   routes: {
-    'GET /statement': [EVERYBODY, (call) => poll(call)],
+    'GET /statement': [EVERYBODY, page],
     'GET /statement.csv': [EVERYBODY, csv],
   },
   style: `

@@ -1,6 +1,6 @@
 /**
- * Checks a CSV file that somebody has uploaded, as `pay --file` does. The daemon keeps the payments that it
- * has shown, and the sender's passkey then signs their digest.
+ * Checks a CSV file that somebody has uploaded, as `pay --file` does, or the failed rows of an earlier one. The
+ * daemon keeps the payments that it has shown, and the sender's passkey then signs their digest.
  */
 import { z } from 'zod';
 import { toHex } from '../../../../core/bytes.js';
@@ -10,15 +10,21 @@ import { hash } from '../../../../core/transcript.js';
 import { legibleLines } from '../../../../core/untrusted.js';
 import {
   MAX_PAYMENT_FILE_BYTES,
+  MAX_PAYMENTS,
+  type OrderParams,
   orderSchema,
   type PaymentParams,
 } from '../../../../signer/api/payment-schemas.js';
+import { batchOf } from '../../../../signer/daemon/extension/claim.js';
+import { batchField } from '../../../../signer/party/payment-fields.js';
 import type { Payment, PaymentTotal } from '../../../../signer/public-types/payment.js';
 import type { ConsoleCall } from '../../../../signer/service/approvers/call.js';
 import { senderOf } from '../../../../signer/service/approvers/sender.js';
 import { parse } from '../../../../signer/service/parse.js';
 import type { Service } from '../../../../signer/service/service.js';
+import { referenceOf, withInvoiceNumbers } from '../../../../treasury/ledger/invoice-numbers.js';
 import { compareWithEarlier } from '../../../../treasury/ledger/payroll.js';
+import { laterAttemptOf } from '../../../../treasury/ledger/retries.js';
 import { totalsOf } from '../../../../treasury/ledger/totals.js';
 import {
   checkFile,
@@ -26,8 +32,15 @@ import {
   type DryRun,
   fileNameOf,
 } from '../../../../treasury/payment-file/checks.js';
-import type { RowProblem } from '../../../../treasury/payment-file/reader.js';
-import { type PaymentRow, rowsOf } from '../../../../treasury/payments/review.js';
+import type { PaymentFile, RowProblem } from '../../../../treasury/payment-file/reader.js';
+import { Overlap } from '../../../../treasury/payments/refusals.js';
+import {
+  type PaymentRow,
+  rowsOf,
+  type Succession,
+  successionOf,
+} from '../../../../treasury/payments/review.js';
+import { hintForConsole } from './payment-errors.js';
 
 /** The file travels in base64. */
 export const MAX_UPLOAD_BYTES = Math.ceil((MAX_PAYMENT_FILE_BYTES * 4) / 3) + 4_096;
@@ -39,9 +52,11 @@ const uploadSchema = z.strictObject({
   name: z.string().max(255),
   content: z.string(),
   chain: orderSchema.shape.chain,
-  retry: z.literal(true).optional(),
-  replace: z.literal(true).optional(),
+  /** The waiting batch that the file corrects, even if they have no row in common. */
+  replace: batchField.optional(),
 });
+
+const retrySchema = z.strictObject({ key: fullKeyField, file: batchField });
 
 export type UploadPreview = {
   readonly name: string;
@@ -58,7 +73,8 @@ export type UploadPreview = {
       readonly continued: number;
       readonly totals: readonly PaymentTotal[];
       readonly known: readonly Pick<Payment, 'id' | 'state' | 'since'>[];
-      readonly earlier: readonly Payment[];
+      /** Set for a retry or a replacement. `earlier` is one of the payments that it follows. */
+      readonly follows: (Omit<Succession, 'remarks'> & { readonly earlier: Payment }) | undefined;
       readonly verdicts: readonly DryRun['requests'][number]['verdict'][];
     }
 );
@@ -68,26 +84,106 @@ const checkedFilesOf = memoized((_: Service) => new Map<string, PaymentParams<'p
 
 const digestOf = (call: PaymentParams<'pay'>): string => toHex(hash('console file', [JSON.stringify(call)]));
 
+/** What has followed a file with failed rows, or else how many of them a retry would have. */
+export interface FileSequel {
+  readonly later: { readonly id: string; readonly name: string; readonly isReplacement: boolean } | undefined;
+  readonly retriable: number;
+}
+
+/** A file that a later one follows has no rows to retry, because that one has left them out on purpose. */
+export async function sequelOf(
+  { service, user }: ConsoleCall,
+  key: string,
+  file: string,
+): Promise<{ readonly sequel: FileSequel; readonly rows: readonly Payment[] }> {
+  const query = { key, path: '', file, state: 'failed', limit: MAX_PAYMENTS } as const;
+  const rows: Payment[] = [];
+  for (const payment of (await service.run('payments', query, user)).payments) {
+    const next = laterAttemptOf(service.daemon, payment);
+    if (next?.file !== undefined) {
+      const later = { id: batchOf(next), name: next.file.name, isReplacement: next.replaces === file };
+      return { sequel: { later, retriable: 0 }, rows: [] };
+    }
+    if (next === undefined && payment.cause !== 'cancelled') rows.push(payment);
+  }
+  return { sequel: { later: undefined, retriable: rows.length }, rows };
+}
+
 /** Says what sending the file would do. Creates nothing. */
 export async function preview(call: ConsoleCall): Promise<UploadPreview> {
-  const { service } = call;
-  const { key, content, chain, retry, replace, ...given } = parse(uploadSchema, call.input);
+  const { key, content, chain, replace, ...given } = parse(uploadSchema, call.input);
   const { person } = senderOf(call, key);
   const name = fileNameOf(given.name);
-  const user = { ...call.user, by: person };
   // Most daemons never get a file, and need not load the reader's package.
   const { readPaymentFile } = await import('../../../../treasury/payment-file/reader.js');
-  const file = readPaymentFile(Buffer.from(content, 'base64'), name, { chain }, service.context.cluster);
+  const file = readPaymentFile(Buffer.from(content, 'base64'), name, { chain }, call.service.context.cluster);
+  return await previewOf(call, { person, key, name, replace }, file);
+}
+
+/** Says what a retry of a file's failed rows would do. Creates nothing. */
+export async function previewRetry(call: ConsoleCall): Promise<UploadPreview> {
+  const { key, file } = parse(retrySchema, call.input);
+  const { person } = senderOf(call, key);
+  const failed = (await sequelOf(call, key, file)).rows;
+  if (failed[0] === undefined)
+    throw new MpcError('USAGE', 'this file has no failed payment left to retry', {
+      hint: 'look at its payments: somebody may have retried them',
+    });
+  const rows = failed.map(({ id, invoice, to, amount, asset, chain, note }, at) => ({
+    row: at + 1,
+    order: { id, invoice, to, amount, asset, chain, note },
+  }));
+  const read = { rows, problems: [], ignored: [], encodingWarning: undefined, namesChains: true };
+  return await previewOf(call, { person, key, name: failed[0].file!.name, replace: undefined }, read);
+}
+
+/**
+ * Makes the dry run that gets furthest with the least: the rows as they are, which also continues a waiting
+ * batch, or else as a retry, or else in place of the waiting batch that they overlap.
+ */
+async function leastDryRun(
+  run: (follows: Pick<PaymentParams<'pay-dry-run'>, 'retry' | 'replace'>) => Promise<DryRun>,
+): Promise<DryRun> {
+  const plain = await run({}).catch((error: unknown) => {
+    if (error instanceof MpcError && error.code === 'DISAGREEMENT') return undefined;
+    throw error;
+  });
+  const has = (state: Payment['state']): boolean => plain!.known.some((each) => each.state === state);
+  if (plain !== undefined && (has('waiting') || !has('failed'))) return plain;
+  return await run({ retry: true }).catch((error: unknown) => {
+    if (!(error instanceof Overlap)) throw error;
+    return run({ retry: true, replace: error.batch });
+  });
+}
+
+async function previewOf(
+  { service, user }: ConsoleCall,
+  { person, key, name, replace }: Record<'person' | 'key' | 'name', string> & { replace: string | undefined },
+  file: PaymentFile,
+): Promise<UploadPreview> {
   const head = {
     name: legibleLines(name),
     ignored: file.ignored.map((title) => ({ name: title.slice(0, 40) })),
     encodingWarning: file.encodingWarning,
   };
-  const checked = await checkFile(
-    (payments) => service.run('pay-dry-run', { key, payments, retry, replace }, user),
-    file,
-  );
-  if ('problems' in checked) return { ...head, problems: checked.problems, hint: checked.refusal?.hint };
+  const dryRunOf = (payments: OrderParams[]): Promise<DryRun> => {
+    const run = (follows: object): Promise<DryRun> =>
+      service.run('pay-dry-run', { key, payments, ...follows }, { ...user, by: person });
+    return (replace === undefined ? leastDryRun(run) : run({ retry: true, replace })).catch(
+      (error: unknown) => {
+        if (!(error instanceof MpcError) || error.code === 'BUG') throw error;
+        throw new MpcError(error.code, error.message, { hint: hintForConsole(error) });
+      },
+    );
+  };
+  const checked = await checkFile(dryRunOf, file);
+  if ('problems' in checked) {
+    const problems = checked.problems.map((each) => ({
+      ...each,
+      message: withInvoiceNumbers(service.daemon, each.message),
+    }));
+    return { ...head, problems, hint: checked.refusal?.hint };
+  }
   const { dryRun } = checked;
   checkVerdicts(dryRun);
   const planned = dryRun.requests.flatMap(({ payments }) => payments);
@@ -101,10 +197,11 @@ export async function preview(call: ConsoleCall): Promise<UploadPreview> {
   checkedFilesOf(service).set(person, submitted);
   const skipped = dryRun.known.filter(({ state }) => state !== 'waiting');
   for (const { id } of skipped) shown.delete(id);
-  const transfers = payments.flatMap(({ id, note }) =>
+  const transfers = payments.flatMap(({ id, invoice, note }) =>
     shown.has(id)
       ? {
           maxFee: '',
+          reference: referenceOf({ id, invoice }),
           note,
           ...shown.get(id)!,
           feeAsset: shown.get(id)!.feeAsset ?? '',
@@ -114,15 +211,22 @@ export async function preview(call: ConsoleCall): Promise<UploadPreview> {
         }
       : [],
   );
+  const succession = successionOf(service, { key, path: '' }, transfers, {
+    retry: dryRun.retry,
+    replace: dryRun.replace,
+    isWhole: true,
+  });
+  const { remarks = [], dropped = [] } = succession ?? {};
+  const earlier = dryRun.earlier.find(({ batch }) => batch === dryRun.replace) ?? dryRun.earlier[0];
   return {
     ...head,
     digest: digestOf(submitted),
-    rows: await rowsOf(service, transfers, 'sender'),
+    rows: await rowsOf(service, transfers, 'sender', [remarks]),
     warnings: compareWithEarlier(service, transfers).warnings,
     continued: transfers.length - planned.length,
     totals: totalsOf(transfers),
     known: skipped.map(({ id, state, since }) => ({ id, state, since })),
-    earlier: dryRun.earlier,
+    follows: earlier && { isReplacement: dryRun.replace !== undefined, dropped, earlier },
     verdicts: dryRun.requests.map(({ verdict }) => ({ ...verdict, messages: [] })),
   };
 }

@@ -1,0 +1,60 @@
+/**
+ * Relates a retry or a replacement to the attempts before it. What an order says about those is its leader's
+ * word, so the results may add to what people are shown, and must never hide anything.
+ */
+import type { Daemon } from '../../signer/daemon/daemon.js';
+import { batchOf, boundOf, hasLost, nameOf, type Order } from '../../signer/daemon/extension/claim.js';
+import type { Payment } from '../../signer/public-types/payment.js';
+import { claimsOf } from '../claims/claims.js';
+import { asOldRetry, invoicesOf } from '../ids/invoices.js';
+
+type Row = Pick<Payment, 'id' | 'invoice' | 'to'>;
+
+/** Returns the latest attempt that follows a failed one. It may have another id for the same invoice. */
+function successorOf(daemon: Daemon, order: Order): Order | undefined {
+  const { store, rows } = claimsOf(daemon);
+  const first = order.batch === undefined ? asOldRetry(order.id)?.first : undefined;
+  const follows = ({ id, batch, after }: Order): boolean | undefined =>
+    batch === undefined ? asOldRetry(id)?.previous === order.id : after?.includes(nameOf(order));
+  return [...rows.rivalsOf(order), ...(first === undefined ? [] : rows.rivalsOf({ ...order, id: first }))]
+    .filter((other) => other.key === order.key && follows(other) && !hasLost(store.get(nameOf(other))))
+    .sort((a, b) => (b.after?.length ?? 0) - (a.after?.length ?? 0))[0];
+}
+
+export function laterAttemptOf(daemon: Daemon, { key, path = '', id, batch }: Payment): Order | undefined {
+  const order = claimsOf(daemon)
+    .rows.withId({ path, id })
+    .find((each) => each.key === key && each.id === id && batchOf(each) === batch);
+  return order && successorOf(daemon, order);
+}
+
+/**
+ * Returns for each row its attempt in the earlier `batches`, and the unpaid rows of those that nothing
+ * follows.
+ */
+export function matchWithEarlier(
+  daemon: Daemon,
+  { key, path }: Pick<Order, 'key' | 'path'>,
+  batches: readonly string[],
+  rows: readonly Row[],
+): { readonly before: readonly (Order | undefined)[]; readonly dropped: readonly Order[] } {
+  const claims = claimsOf(daemon);
+  const isUnpaid = (name: string): boolean =>
+    !boundOf(claims.store.get(name)) || claims.store.progressOf(name)?.mined?.state === 'failed';
+  const earlier = [...new Set(batches)]
+    .flatMap((batch) => claims.rows.inBatch(batch))
+    .filter((order) => order.key === key && order.path === path && !order.isHead && isUnpaid(nameOf(order)))
+    .sort((a, b) => a.since - b.since || (a.file?.row ?? 0) - (b.file?.row ?? 0));
+  const byId = new Map(earlier.map((order) => [order.id, order]));
+  const byAddress = new Map(earlier.map((order) => [order.to, order]));
+  const byInvoice = new Map(
+    earlier.flatMap((order) => invoicesOf(order, order.id).map((each) => [each, order])),
+  );
+  const withInvoiceOf = ({ id, invoice, to }: Row): Order | undefined => {
+    const alike = byAddress.get(to.toLowerCase());
+    return alike && invoicesOf({ ...alike, invoice }, id).flatMap((each) => byInvoice.get(each) ?? [])[0];
+  };
+  const before = rows.map((row) => byId.get(row.id) ?? withInvoiceOf(row));
+  const kept = new Set(before.map((order) => order?.id));
+  return { before, dropped: earlier.filter((order) => !kept.has(order.id) && !successorOf(daemon, order)) };
+}
