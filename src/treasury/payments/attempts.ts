@@ -19,7 +19,7 @@ export interface Attempt {
   readonly batch: string;
   /** A row has `left` if it is sent, paid or undecided. It has `lost` if its batch has lost a race. */
   readonly state: 'left' | 'waiting' | 'failed' | 'lost';
-  /** Why it has failed. */
+  /** Why it has failed, or is undecided. */
   readonly cause: PaymentCause | undefined;
   readonly isAsked: boolean;
 }
@@ -84,7 +84,8 @@ export class Attempts {
       return { ...about, state, cause: closingOf(binding)!.cause };
     }
     const { state, cause } = store.progressOf(name)?.mined ?? {};
-    if (state !== 'failed') return { ...about, state: 'left', cause: undefined };
+    if (state !== 'failed')
+      return { ...about, state: 'left', cause: state === 'undecided' ? cause : undefined };
     return { ...about, state, cause: cause === 'cancelled' && binding.isWithFile ? 'withdrawn' : cause };
   }
 }

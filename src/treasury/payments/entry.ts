@@ -74,6 +74,11 @@ export class EntryCheck {
       if (!(error instanceof Overlap)) throw error;
       return this.#entry(error.batch);
     });
+    const given = new Map(this.call.payments.map((params) => [params.id, params]));
+    const reworded = entry.known.find(
+      ({ state, order }) => state === 'waiting' && (given.get(order.id)?.note || undefined) !== order.note,
+    );
+    if (reworded !== undefined) return await this.#entry(reworded.batch);
     if (entry.fresh.length > 0 && entry.replaced.length + entry.retried.length === 0)
       throw new MpcError('USAGE', 'nothing is replaced, because no waiting payment has one of these ids', {
         hint: 'withdraw the wrong payments, and submit these as new ones',
@@ -180,7 +185,8 @@ export class EntryCheck {
     const isRepeated = repeats(params, latest.order);
     if (isRepeated && (params.to.startsWith('0x') || latest.state !== 'waiting')) return { known: latest };
     const order = await newOrder().catch(() => (isRepeated ? latest.order : undefined));
-    if (order === undefined || !isSameOrder(order, latest.order)) throw conflictWith(latest, 'content');
+    if (order === undefined || !isSameOrder(order, latest.order))
+      throw conflictWith(this.payer, latest, 'content');
     return { known: latest };
   }
 
@@ -205,7 +211,7 @@ export class EntryCheck {
     const { payer } = this;
     const isVisible = payer.filter({});
     const refusal = (other: Attempt): MpcError =>
-      isVisible(other.order) ? conflictWith(other, 'invoice', order) : foreignIdError(order);
+      isVisible(other.order) ? conflictWith(this.payer, other, 'invoice', order) : foreignIdError(order);
     const all = this.#look(() => this.attempts.rivalsOf(order));
     // Keys have no common majority, so only this party's knowledge keeps an invoice from a second key.
     const elsewhere = all.find(
@@ -272,7 +278,7 @@ export class EntryCheck {
         !isWhole ||
         all.some(({ name, state }) => state === 'waiting' && !names.has(name))
       )
-        throw inRow(row.order, this.call.payments.length, conflictWith(row, 'batch'));
+        throw inRow(row.order, this.call.payments.length, conflictWith(this.payer, row, 'batch'));
     }
     return orders.length > 0 ? waiting[0] : undefined;
   }
@@ -285,6 +291,6 @@ export class EntryCheck {
       (each) => each.state === 'failed' && each.batch !== continued?.batch && !isLeftOut(each),
     );
     if (failed !== undefined)
-      throw inRow(failed.order, this.call.payments.length, conflictWith(failed, 'batch'));
+      throw inRow(failed.order, this.call.payments.length, conflictWith(this.payer, failed, 'batch'));
   }
 }

@@ -5,6 +5,7 @@ import type { Order } from '../../signer/daemon/extension/claim.js';
 import type { Attempt } from './attempts.js';
 import { amountOf } from './orders.js';
 import { idText } from './parts.js';
+import type { Payer } from './payer.js';
 
 const MAX_NAMED = 5;
 
@@ -13,10 +14,9 @@ export class Overlap extends MpcError {
   constructor(
     readonly batch: string,
     message: string,
+    hint: string,
   ) {
-    super('DISAGREEMENT', message, {
-      hint: 'repeat that batch unchanged, or replace it with --replace or `replace`, which asks the approvers again',
-    });
+    super('DISAGREEMENT', message, { hint });
   }
 }
 
@@ -45,13 +45,21 @@ const transferText = (order: Order): string =>
 const batchText = ({ order: { file, since }, batch }: Attempt): string =>
   `the batch ${batch} (${file === undefined ? '' : `${quotedText(file.name, 120)}, `}${new Date(since).toISOString().slice(0, 10)})`;
 
-const STATES = { left: 'is sent or paid', waiting: 'is waiting', failed: 'has failed', lost: 'has failed' };
+function stateText({ state, cause }: Attempt): string {
+  if (state === 'left') return cause === undefined ? 'is sent or paid' : 'is undecided';
+  return state === 'waiting' ? 'is waiting' : 'has failed';
+}
 
 /**
  * Refuses a row for the `other` attempt, which has its id with other content, its invoice, or the same row in
  * another batch.
  */
-export function conflictWith(other: Attempt, shares: 'content' | 'invoice' | 'batch', row?: Order): MpcError {
+export function conflictWith(
+  { client }: Payer,
+  other: Attempt,
+  shares: 'content' | 'invoice' | 'batch',
+  row?: Order,
+): MpcError {
   const { order, state, cause, batch } = other;
   const account = row === undefined || row.from === order.from ? '' : ` from ${order.from}`;
   const subject = {
@@ -59,12 +67,16 @@ export function conflictWith(other: Attempt, shares: 'content' | 'invoice' | 'ba
     invoice: `it is the same invoice as ${idText(order.id)}${account}, which`,
     batch: `the payment ${idText(order.id)}`,
   }[shares];
-  const message = `${subject} ${STATES[state]} in ${batchText(other)}`;
-  if (state === 'waiting' && account === '') return new Overlap(batch, message);
+  const message = `${subject} ${stateText(other)} in ${batchText(other)}`;
+  const option = (name: string): string => (client ? `\`${name}\`: "${batch}"` : `--${name} or \`${name}\``);
+  if (state === 'waiting' && account === '') {
+    const hint = `repeat that batch unchanged, or replace it with ${option('replace')}, which asks the approvers again`;
+    return new Overlap(batch, message, hint);
+  }
   const retry =
     cause === 'cancelled'
-      ? 'it was cancelled by its id: leave it out, or retry it by itself with --retry or `retry`'
-      : 'to try it again, add --retry, or `retry` with that batch';
+      ? `it was cancelled by its id: leave it out, or retry it by itself with ${option('retry')}`
+      : `to try it again, add ${option('retry')}`;
   return new MpcError('DISAGREEMENT', message, {
     hint: state === 'failed' ? retry : 'an id and an invoice are paid only once: leave this payment out',
   });
