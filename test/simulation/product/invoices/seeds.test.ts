@@ -359,19 +359,21 @@ test('finds that a stuck payment is not replaced within its ceiling', async ({ m
   assert.deepEqual(await checksFailedBy(steps), ['G8 prompt invoice']);
 });
 
-test('a payment that waits for lower fees is asked for again by a speed-up, and paid once', async () => {
+test('a speed-up asks again for a file that waits for lower fees, once its rows can get higher ceilings', async () => {
   const { violations, trace } = await simulate({
     ...AT_ONCE,
     steps: [
-      at(0, 'alice', { ...invoice(4, 8_000), count: 3 }),
-      at(2, 'alice', { ...RAISE, gwei: 200, millis: 150_000 }),
+      at(0, 'alice', { ...invoice(6, 8_000), count: 3 }),
+      at(2, 'alice', { ...RAISE, gwei: 150, millis: 150_000 }),
       at(20, 'alice', { action: 'look-up-invoice', choice: 0 }),
       at(21, 'alice', { action: 'speed-up-invoice', choice: 0 }),
+      at(25, 'alice', { action: 'cancel-invoice', choice: 1 }),
+      at(45, 'alice', { action: 'speed-up-invoice', choice: 0 }),
     ],
   });
-  assert.ok(trace.all('told').some(({ reason }) => reason?.startsWith('waits for lower fees')));
-  assert.ok(trace.all('requested', { role: 'payment request' }).length > 1);
-  assert.deepEqual([violations, trace.all('transferred').length], [[], 3]);
+  assert.ok(trace.all('told').some(({ cause }) => cause === 'fees'));
+  const sizes = trace.all('requested', { role: 'payment request' }).map(({ ids }) => ids!.length);
+  assert.deepEqual([violations, sizes, trace.all('transferred').length], [[], [3, 2], 2]);
 });
 
 const FILE = { ...invoice(4), count: 3 };
