@@ -351,10 +351,9 @@ export class Claims implements ClaimKeeper {
         const each = claims.map((claim, at) =>
           this.#leadership(claim, votesOn(votes, at), holders, batch[at]!.isNew),
         );
-        // If the holders that have answered disagree about an overlap, the others decide.
-        const isDisputed = each.some(
-          (leadership, at) => leadership === 'refused' && votesOn(votes, at).some(({ overlap }) => overlap),
-        );
+        // If only this party has the overlap, the absent holders decide. A peer's overlap has just been copied,
+        // and counts here at the next ballot.
+        const isDisputed = each.some((leadership, at) => leadership === 'refused' && own[at]!.overlap);
         return { votes, each, needsAll: isDisputed };
       },
     );

@@ -149,7 +149,10 @@ export class Changes {
     // A speed-up without `maxFee` clears the earlier one, which may be what holds the payment up.
     const given = { maxFee: wishes.maxFee, ...(wishes.tip && { tip: wishes.tip }) };
     const request = grantOf(state)?.asked?.request;
-    const isInVain = job.obstacle?.cause === 'fees' && !job.gainsByAsking && wishes.maxFee === undefined;
+    const isInVain =
+      job.obstacle?.cause === 'fees' &&
+      !job.gainsByAsking &&
+      (wishes.maxFee ?? job.stored.maxFee) === undefined;
     if (isInVain && request !== undefined && this.#queues.requests.isApproved(job))
       throw new MpcError('USAGE', `the payment ${idText(job.order.id)} ${job.obstacle!.reason}`, {
         hint: 'it keeps its approvals, because a new request could not offer more',

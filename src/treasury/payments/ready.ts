@@ -238,7 +238,7 @@ export class Readiness {
     );
     const limit = isAboveCap
       ? `the nodes' default cap of ${most}. If yours take more, speed it up with --max-fee`
-      : `its ceiling of ${most}${advice || HIGHER_FEE}`;
+      : `its ceiling of ${most}${advice || (job.stored.maxFee === undefined ? HIGHER_FEE : '')}`;
     return {
       cause: 'fees',
       reason: `waits for lower fees: it may pay ${now}, above ${limit}`,
