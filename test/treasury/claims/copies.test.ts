@@ -5,14 +5,15 @@ import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
-import { nameOf } from '#src/signer/daemon/extension/claim.js';
 import { claimsOf } from '#src/treasury/claims/claims.js';
 import { Copies } from '#src/treasury/claims/copies.js';
 import { paymentIdProblems } from '#src/treasury/claims/id-problems.js';
+import { claimOf, claimsAt, upUnaware } from '../../support/daemons/batches.js';
 import { DaemonsWithKey } from '../../support/daemons/daemons.js';
 import { ACME, PayingDaemons, RESHARING_POLICY } from '../../support/daemons/payments.js';
 import { replaceMachine } from '../../support/daemons/recovering.js';
 import { Ledger } from '../../support/network/ledger.js';
+import { settled } from '../../support/settled.js';
 
 const THREE = ['alice', 'bob', 'charlie'];
 const four = new DaemonsWithKey([...THREE, 'dave'], 2, curveByName('secp256k1'));
@@ -213,9 +214,7 @@ test('a cancellation that the confirmation overtakes ends as undecided, and a la
 test('an id that is being closed while the loss is confirmed may have been paid', async (t) => {
   const cluster = await heldBy(THREE);
   await pay(cluster, 'alice');
-  const { order } = claimsOf(cluster.daemons.at('alice').daemon).store.get(
-    nameOf({ key: cluster.key, path: '', id: 'invoice' }),
-  )!;
+  const { order } = claimOf(cluster, 'alice', await cluster.get('alice', 'invoice'));
   await loseAllIds(cluster);
   const claims = claimsOf(cluster.daemons.at('alice').daemon);
   const lead = claims.lead.bind(claims);
@@ -269,4 +268,65 @@ test('a party whose journal was moved away copies the ids before it votes', asyn
   for (const name of readdirSync(folder)) if (name.startsWith('journal-')) rmSync(join(folder, name));
   for (const self of ['alice', 'charlie']) await cluster.up(self);
   assert.match((await cluster.pay('alice', 'invoice')).reason!, /^waits for bob/);
+});
+
+/** Returns what a catch-up at charlie lacks. Time passes while it waits. */
+async function caughtUp(cluster: PayingDaemons): Promise<string[]> {
+  let missing: string[] | undefined;
+  void claimsAt(cluster, 'charlie')
+    .copies.catchUp(cluster.key)
+    .then((result) => {
+      missing = result;
+    });
+  await cluster.passUntil(() => missing !== undefined, 'the catch-up');
+  return missing!;
+}
+
+test('a catch-up copies all pages of a majority, and names the holders that are down or silent', async () => {
+  const cluster = await heldBy(THREE);
+  await cluster.kill('charlie');
+  const payments = Array.from({ length: 70 }, (_, at) => ({
+    id: `${at}`,
+    amount: '0.1',
+    asset: 'ETH',
+    to: ACME,
+  }));
+  await cluster.run('alice', 'pay', { payments: payments.map((each) => ({ ...each, maxFee: '0.00001' })) });
+  await cluster.kill('alice');
+  await upUnaware(cluster, 'charlie');
+  const { store } = claimsAt(cluster, 'charlie');
+  assert.deepEqual([store.names().length, await caughtUp(cluster), store.names().length], [0, [], 70]);
+  cluster.drops = dropCopies;
+  assert.deepEqual(await caughtUp(cluster), ['alice', 'bob']);
+  await cluster.kill('bob');
+  assert.deepEqual(await caughtUp(cluster), ['alice', 'bob']);
+});
+
+test('a catch-up does not count a holder that has lost its claims', async () => {
+  const cluster = await heldBy(THREE);
+  await cluster.kill('charlie');
+  await pay(cluster, 'alice');
+  await cluster.kill('alice');
+  await loseJournals(cluster, ['bob']);
+  for (const self of ['bob', 'charlie']) await cluster.up(self);
+  assert.deepEqual(await caughtUp(cluster), ['alice', 'bob']);
+  await assert.rejects(cluster.get('charlie', 'invoice'), { code: 'UNREACHABLE' });
+});
+
+test('a catch-up does not count the answer to an earlier question', async (t) => {
+  const cluster = await heldBy(THREE);
+  const first = await cluster.pay('alice', 'first', '2');
+  await cluster.kill('alice');
+  const { copies, store } = claimsAt(cluster, 'charlie');
+  const [received, delay] = [copies.received.bind(copies), Promise.withResolvers<void>()];
+  t.mock.method(copies, 'received', (...answer: Parameters<typeof received>) =>
+    delay.promise.then(() => received(...answer)),
+  );
+  void copies.catchUp(cluster.key);
+  await settled();
+  const claim = claimOf(cluster, 'bob', first);
+  claimsAt(cluster, 'bob').store.put({ ...claim, order: { ...claim.order, id: 'second' } }, 'alice');
+  const later = copies.catchUp(cluster.key);
+  delay.resolve();
+  assert.deepEqual([await later, store.names().length], [[], 2]);
 });

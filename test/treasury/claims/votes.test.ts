@@ -1,7 +1,16 @@
 // Tests the rules of the agreement on one payment id, with messages that are lost, repeated and reordered.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Binding, boundOf, type Claim, type Order } from '#src/signer/daemon/extension/claim.js';
+import {
+  type Binding,
+  boundOf,
+  type Claim,
+  chosenOf,
+  closingOf,
+  type Order,
+} from '#src/signer/daemon/extension/claim.js';
+import type { PaymentCause } from '#src/signer/public-types/payment.js';
+import { closedWith } from '#src/treasury/claims/heads.js';
 import { accept, bindingToAdopt, majorityOf, merge, promise } from '#src/treasury/claims/votes.js';
 import { Dice } from '../../simulation/world.js';
 
@@ -87,7 +96,7 @@ test('no step makes a holder forget that people were asked, nor lowers the sum',
           { ...open, accepted, isChosen: true },
         ];
       });
-      return [open, { ...open, isAbandoned: true }, ...bound];
+      return [open, ...bound];
     }),
   );
   const sumOf = ({ order }: Claim): number => Number(order.sum ?? 0);
@@ -114,11 +123,32 @@ test('a ballot is not used for a second value', () => {
   assert.deepEqual([accept(claimOf(1), claimOf(1)), accept(claimOf(1), claimOf(2))], [claimOf(1), undefined]);
 });
 
-test('an id is promised for another order only after its leader has abandoned it', () => {
-  const first: Claim = { order: orderOf('1'), promised: { number: 1, party: 'alice' } };
-  const second: Claim = { order: orderOf('2'), promised: { number: 2, party: 'bob' }, reserved: 0 };
+const OPEN: Claim = { order: orderOf('1'), promised: { number: 1, party: 'alice' } };
+
+test('a row is promised neither for another order, nor for a second first ballot', () => {
+  const asked = (units: string, number: number): Claim | undefined =>
+    promise(OPEN, { order: orderOf(units), promised: { number, party: 'bob' } });
   assert.deepEqual(
-    [promise(first, second), promise({ ...first, isAbandoned: true }, second)],
-    [undefined, second],
+    [asked('2', 2), asked('1', 1), asked('1', 2)?.promised.party],
+    [undefined, undefined, 'bob'],
   );
+});
+
+test("a row's own cancellation outlasts the closing of its batch, whichever a holder learns first", () => {
+  const closed = (cause: PaymentCause, isChosen?: true, more = {}): Claim => ({
+    ...OPEN,
+    accepted: { ballot: OPEN.promised, binding: { closed: cause, cause, ...more } },
+    isChosen,
+  });
+  const causeOf = (claim: Claim) => closingOf(chosenOf(claim))?.cause;
+  const withdrawn = closed('withdrawn', true);
+  for (const cancelled of [closed('cancelled', true), closed('cancelled')])
+    assert.deepEqual(
+      [merge(withdrawn, cancelled), merge(cancelled, withdrawn), closedWith(withdrawn, cancelled)].map(
+        causeOf,
+      ),
+      ['cancelled', 'cancelled', 'cancelled'],
+    );
+  const undecided = closed('withdrawn', true, { mayBePaid: true });
+  assert.equal(merge(undecided, closed('cancelled', true)), undecided);
 });

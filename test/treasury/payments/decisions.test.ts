@@ -5,9 +5,18 @@ import { after, test } from 'node:test';
 import { fromHex } from '#src/core/bytes.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import type { OrderParams } from '#src/signer/api/payment-schemas.js';
-import { type Claim, nameOf } from '#src/signer/daemon/extension/claim.js';
+import { nameOf } from '#src/signer/daemon/extension/claim.js';
 import type { Payment, PaymentCause } from '#src/signer/public-types/payment.js';
-import { claimsOf } from '#src/treasury/claims/claims.js';
+import {
+  claimOf,
+  claimsAt,
+  listAt,
+  OTHER,
+  PARTIES,
+  rejected,
+  submit,
+  upUnaware,
+} from '../../support/daemons/batches.js';
 import { assertAgreement, DaemonsWithKey } from '../../support/daemons/daemons.js';
 import {
   ACME,
@@ -19,16 +28,16 @@ import {
 import type { Sent } from '../../support/daemons/stored-partials.js';
 import { ETHER, GWEI } from '../../support/network/ledger.js';
 
-const PARTIES = ['alice', 'bob', 'charlie'];
 const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));
 after(() => shared[Symbol.dispose]());
 
 const DAY = 86_400_000;
-const OTHER = `0x${'36'.repeat(20)}`;
 /** Up to 1 ETH needs nobody, and up to 10 ETH two approvers. Only an automatic rule allows the token. */
 const [SMALL, TOKEN, LARGE] = RULES as [object, object, object];
+/** Approvers may allow the token too, so that it can be in their request. */
+const ALL_RULES = [...RULES, { ...LARGE, name: 'large-token', asset: 'USDC' }];
 
-const start = (rules = RULES, budgets?: readonly object[]): Promise<PayingDaemons> =>
+const start = (rules: readonly object[] = ALL_RULES, budgets?: readonly object[]): Promise<PayingDaemons> =>
   PayingDaemons.start(shared, {
     policy: paymentsPolicy(rules, budgets),
     facts: true,
@@ -44,16 +53,6 @@ const row = (id: string, amount: string, asset = 'ETH', to = ACME): OrderParams 
 
 const rowsOf = (count: number, amount: string, prefix = 'row'): OrderParams[] =>
   Array.from({ length: count }, (_, at) => row(`${prefix}-${at}`, amount));
-
-const submit = async (
-  cluster: PayingDaemons,
-  self: string,
-  payments: OrderParams[],
-  file?: string,
-): Promise<Payment[]> => (await cluster.run(self, 'pay', { payments, file })).payments;
-
-const claimOf = (cluster: PayingDaemons, self: string, id: string): Claim =>
-  claimsOf(cluster.daemons.at(self).daemon).store.get(nameOf({ key: cluster.key, path: '', id }))!;
 
 const causesOf = (payments: readonly Payment[]): string => payments.map(({ cause }) => cause).join();
 
@@ -73,20 +72,9 @@ async function has(
   return payment!;
 }
 
-async function reject(cluster: PayingDaemons, payments: OrderParams[]): Promise<void> {
-  cluster.reject((await submit(cluster, 'alice', payments))[0]!.request!);
-  for (const { id } of payments) await has(cluster, 'alice', id, 'rejected', 'failed');
-}
-
-function install(cluster: PayingDaemons, rules = RULES, more: object = {}): void {
+function install(cluster: PayingDaemons, rules: readonly object[], more: object = {}): void {
   const text = JSON.stringify({ ...JSON.parse(paymentsPolicy(rules)), ...more });
   for (const self of PARTIES) cluster.daemons.at(self).context.policyApprovals.install(text);
-}
-
-/** Starts charlie, which gets no copies of the claims that it has missed. */
-async function upWithoutCopies(cluster: PayingDaemons): Promise<void> {
-  cluster.dropsFrom('charlie', 'claims-wanted');
-  await cluster.up('charlie');
 }
 
 const FILE = [row('large', '9'), row('small', '0.8'), row('token', '5', 'USDC')];
@@ -94,59 +82,54 @@ const FILE = [row('large', '9'), row('small', '0.8'), row('token', '5', 'USDC')]
 test('all rows of a call go before people, and a rejection fails them all for good', async () => {
   const cluster = await start();
   const payments = await submit(cluster, 'alice', FILE);
-  assert.equal(causesOf(payments), 'approval,approval,rest-of-file');
+  assert.equal(causesOf(payments), 'approval,approval,approval');
   cluster.reject(payments[1]!.request!, 'bob');
   for (const { id } of FILE) await cluster.reaches('charlie', id, 'failed');
   for (const self of PARTIES) await submit(cluster, self, FILE);
   await cluster.pass(20_000);
   assert.deepEqual(cluster.ledger.offered, []);
   const retries = await cluster.retry('bob', FILE);
-  assert.equal(causesOf(retries), 'approval,approval,rest-of-file');
+  assert.equal(causesOf(retries), 'approval,approval,approval');
   cluster.approve(retries[0]!.request!);
   for (const { id } of FILE) await cluster.reaches('bob', id, 'paid');
   await assertAgreement(cluster.daemons, true);
 });
 
-test('small rows take no room in a limit from those that need approvers', async () => {
-  const cluster = await start([SMALL, { ...LARGE, perDay: '10' }]);
-  assert.equal(
-    causesOf(await submit(cluster, 'alice', [FILE[1]!, row('large', '9.5')])),
-    'rest-of-file,approval',
-  );
+test('a batch that needs approvers is refused if only an automatic rule allows a row, or if its total has no room', async () => {
+  const cluster = await start([SMALL, TOKEN, { ...LARGE, perDay: '10' }]);
+  await assert.rejects(submit(cluster, 'alice', FILE), {
+    code: 'REJECTED',
+    message: /^payment "token"/,
+    hint: /separately/,
+  });
+  await assert.rejects(submit(cluster, 'alice', [FILE[1]!, row('large', '9.5')]), { code: 'REJECTED' });
+  assert.deepEqual(await listAt(cluster, 'bob'), []);
 });
 
-test('a repeat at another party ends the rows that a lost leader has left, and pays no added row', async () => {
+test('a rejection ends all rows of a lost leader and no other batch, and no row can be added to them', async () => {
   const cluster = await start();
   const [large] = await submit(cluster, 'alice', FILE);
+  await cluster.pay('alice', 'other', '2');
   await cluster.kill('alice');
-  cluster.reject(large!.request!, 'bob');
+  cluster.reject(large.request!, 'bob');
   await cluster.reaches('bob', 'large', 'failed');
-  const payments = [...FILE, row('added', '0.1'), row('added token', '1', 'USDC')];
-  const { requests } = await cluster.run('charlie', 'pay-dry-run', { payments });
-  assert.deepEqual(
-    requests.map(({ verdict }) => verdict.decision),
-    ['waiting', 'rejected'],
-  );
-  for (const _ of [1, 2]) {
-    await submit(cluster, 'charlie', payments);
-    for (const id of ['token', 'added token']) await has(cluster, 'charlie', id, 'file-rejected', 'failed');
-    await cluster.pass(10_000);
-    await has(cluster, 'charlie', 'added', 'approval');
-  }
+  await assert.rejects(submit(cluster, 'charlie', [...FILE, row('added', '0.1')]), { code: 'DISAGREEMENT' });
+  assert.equal(causesOf(await submit(cluster, 'charlie', FILE)), 'rejected,rejected,rejected');
+  assert.equal((await cluster.get('charlie', 'other')).state, 'waiting');
   assert.deepEqual(cluster.ledger.offered, []);
 });
 
-test('a row that needs nobody fails when no approval is coming, and not when one of several rows is cancelled', async () => {
+test('a row that an automatic rule allows keeps its request when all the others are cancelled', async () => {
   const cluster = await start();
-  await submit(cluster, 'alice', [row('a', '2'), row('b', '2'), FILE[2]!]);
-  assert.equal((await cluster.run('bob', 'cancel-payment', { id: 'a' })).payment.cause, 'cancelled');
+  const [{ request }] = await submit(cluster, 'alice', [row('a', '2'), row('b', '2'), FILE[2]!]);
+  for (const id of ['a', 'b']) await cluster.run('bob', 'cancel-payment', { id });
   await cluster.pass(10_000);
-  await has(cluster, 'alice', 'token', 'rest-of-file');
-  await cluster.run('bob', 'cancel-payment', { id: 'b' });
-  await has(cluster, 'alice', 'token', 'withdrawn', 'failed');
+  assert.deepEqual(await listAt(cluster, 'alice'), ['a cancelled', 'b cancelled', 'token approval']);
+  cluster.approve(request!);
+  await cluster.reaches('alice', 'token', 'paid');
 });
 
-/** It needs nobody, and waits for lower fees until it is sped up. */
+/** It waits for lower fees until it is sped up. */
 const slow = (id: string): OrderParams => ({ ...row(id, '5', 'USDC'), maxFee: '0.00001' });
 
 test("a client ends no other caller's payment by repeating it beside its own", async () => {
@@ -163,29 +146,15 @@ test("a client ends no other caller's payment by repeating it beside its own", a
   await has(cluster, 'alice', 'other', 'fees');
 });
 
-test('cancelling the last open row of an approved request ends no other row, nor does a repeat', async () => {
+test('cancelling a row of a batch that has started ends no other row, nor does a repeat', async () => {
   const cluster = await start();
   const payments = [row('a', '2'), { ...row('b', '2'), maxFee: '0.00001' }, slow('token')];
-  cluster.approve((await submit(cluster, 'alice', payments))[0]!.request!);
+  cluster.approve((await submit(cluster, 'alice', payments))[0].request!);
   await cluster.reaches('alice', 'a', 'paid');
   await cluster.run('alice', 'cancel-payment', { id: 'b' });
   await submit(cluster, 'alice', payments);
-  await cluster.run('alice', 'speed-up-payment', { id: 'token' });
+  cluster.approve((await cluster.run('alice', 'speed-up-payment', { id: 'token' })).payment.request!);
   await cluster.reaches('alice', 'token', 'paid');
-});
-
-test('a repeat that completes a partly known call does not name that call as an earlier one', async () => {
-  const cluster = await start();
-  const payments = [row('known', '3'), row('missing', '2')];
-  await submit(cluster, 'alice', payments);
-  await cluster.pass(5_000);
-  await cluster.kill('alice');
-  for (const self of ['bob', 'charlie'])
-    claimsOf(cluster.daemons.at(self).daemon).store.delete(claimOf(cluster, self, 'missing'));
-  await submit(cluster, 'bob', payments);
-  const { order } = claimOf(cluster, 'bob', 'missing');
-  assert.equal(order.call, claimOf(cluster, 'bob', 'known').order.call);
-  assert.equal(order.repeats, undefined);
 });
 
 /** Approves the request, and rejects it at `self` just after the first frame for which `isDue` holds. */
@@ -204,40 +173,13 @@ function rejectLate(
   cluster.approve(request);
 }
 
-test('a rejection during the last signing of its request ends a row that needs nobody', async () => {
+test('a rejection during a signing stops the unsigned rows', async () => {
   const cluster = await start();
-  const [large] = await submit(cluster, 'alice', [FILE[0]!, FILE[2]!]);
+  const [large] = await submit(cluster, 'alice', [FILE[0]!, slow('token')]);
   const isPartial = ({ from, frame }: Sent): boolean =>
     from === 'bob' && frame.kind === 'round' && frame.round === 'partial signature';
-  rejectLate(cluster, large!.request!, 'bob', isPartial);
-  await has(cluster, 'alice', 'token', 'file-rejected', 'failed');
-});
-
-test('a party that knows of a rejection pays no row that is added to that file, although its row was cancelled first', async () => {
-  const cluster = await start();
-  const [large] = await submit(cluster, 'alice', [FILE[0]!]);
-  // Only bob's votes reach the leader, and not the rejection.
-  cluster.drops = (sent) =>
-    sent.from === 'bob' && 'subject' in sent.frame && !sent.frame.subject.startsWith('claim');
-  cluster.reject(large!.request!, 'bob');
-  await cluster.run('alice', 'cancel-payment', { id: 'large' });
-  await has(cluster, 'bob', 'large', 'cancelled', 'failed');
-  cluster.drops = () => false;
-  await submit(cluster, 'bob', [FILE[0]!, FILE[2]!]);
-  await has(cluster, 'bob', 'token', 'file-rejected', 'failed');
-});
-
-test("a shop's numbered orders are no retries, and a retry that skips a number is one", async () => {
-  const cluster = await start();
-  await reject(cluster, [row('order#41', '5'), row('invoice', '5')]);
-  await cluster.pay('bob', 'order#42', '0.5');
-  await cluster.reaches('bob', 'order#42', 'paid');
-  for (const id of ['Invoice #2', 'Invoice #1002', '#7']) {
-    await cluster.pay('bob', id, '0.1');
-    await cluster.reaches('bob', id, 'paid');
-  }
-  for (const id of ['order#41#2', 'invoice#3'])
-    assert.equal((await cluster.pay('bob', id, '0.5')).cause, 'approval');
+  rejectLate(cluster, large.request!, 'bob', isPartial);
+  await has(cluster, 'alice', 'token', 'rejected', 'failed');
 });
 
 test('a payment that only an absent operator can approve waits for that party', async () => {
@@ -260,7 +202,7 @@ test('sent rows end as withdrawn with their file, unless they were cancelled bef
   const { ledger } = cluster;
   ledger.isAutomatic = false;
   const rows = rowsOf(4, '2');
-  cluster.approve((await submit(cluster, 'alice', rows, 'run.csv'))[0]!.request!);
+  cluster.approve((await submit(cluster, 'alice', rows, { file: 'run.csv' }))[0].request!);
   for (const { id } of rows) await cluster.reaches('alice', id, 'sent');
   await cluster.run('alice', 'cancel-payment', { id: 'row-3' });
   await cluster.passUntil(() => ledger.pool.some(({ to }) => to !== ACME), 'the first cancellation');
@@ -280,27 +222,31 @@ test('sent rows end as withdrawn with their file, unless they were cancelled bef
       await has(cluster, self, id, id === 'row-3' ? 'cancelled' : 'withdrawn', 'failed');
 });
 
-test('a party that does not lead a payment points to the one that knows why it waits', async () => {
+test('a party that does not lead a payment says why it waits, and who says so', async () => {
   const cluster = await start();
   cluster.ledger.baseFee *= 1_000n;
   await cluster.run('alice', 'pay', { payments: [{ ...row('small', '0.5'), maxFee: '0.0001' }] });
   await has(cluster, 'alice', 'small', 'fees');
-  assert.match((await has(cluster, 'charlie', 'small', 'leader')).reason!, /alice .*: ask there/);
+  assert.match((await has(cluster, 'charlie', 'small', 'fees')).reason!, /according to alice/);
 });
 
 test('a retry needs people at a party that was down, if it is corrected, and after a cancelled retry', async () => {
   const cluster = await start();
   await cluster.kill('charlie');
-  await reject(cluster, rowsOf(3, '0.9'));
-  await upWithoutCopies(cluster);
-  assert.equal((await cluster.pay('charlie', 'row-0#2', '0.9')).cause, 'approval');
-  assert.equal((await cluster.pay('alice', 'row-1#2', '0.1')).cause, 'approval');
-  await cluster.run('alice', 'cancel-payment', { id: 'row-1#2' });
-  const third = await cluster.pay('bob', 'row-1#3', '0.1');
+  await rejected(cluster, row('large', '2'), ...rowsOf(2, '0.9'));
+  await upUnaware(cluster, 'charlie');
+  const retry = async (self: string, id: string, amount: string): Promise<Payment> =>
+    (await cluster.retry(self, [row(id, amount)]))[0]!;
+  assert.equal(
+    causesOf([await retry('charlie', 'row-0', '0.9'), await retry('alice', 'row-1', '0.1')]),
+    'approval,approval',
+  );
+  await cluster.run('alice', 'cancel-payment', { id: 'row-1' });
+  const third = await retry('bob', 'row-1', '0.1');
   assert.equal(third.cause, 'approval');
   cluster.approve(third.request!);
-  await cluster.reaches('bob', 'row-1#3', 'paid');
-  await assert.rejects(cluster.pay('bob', 'row-1#4', '0.2'), { code: 'DISAGREEMENT' });
+  await cluster.reaches('bob', 'row-1', 'paid');
+  await assert.rejects(retry('bob', 'row-1', '0.2'), { code: 'DISAGREEMENT' });
 });
 
 test('a retry keeps the approvers of its sum, unless a row of its call has changed', async () => {
@@ -308,21 +254,22 @@ test('a retry keeps the approvers of its sum, unless a row of its call has chang
     { ...LARGE, name: 'routine', amount: '3' },
     { ...LARGE, including: 'cleo' },
   ]);
-  await reject(cluster, [row('a', '1'), row('b', '9')]);
+  await rejected(cluster, row('a', '1'), row('b', '9'));
   const rulesFor = async (...payments: OrderParams[]): Promise<string[]> =>
-    (await cluster.run('bob', 'pay-dry-run', { payments })).requests.flatMap(({ verdict }) =>
+    (await cluster.run('bob', 'pay-dry-run', { payments, retry: true })).requests.flatMap(({ verdict }) =>
       verdict.rules.flatMap(({ rule, state }) => (state === 'waits' ? rule : [])),
     );
-  assert.deepEqual(await rulesFor(row('a#2', '1')), ['large']);
-  assert.deepEqual(await rulesFor(row('a#2', '1'), row('b#2', '0.9')), ['routine', 'large']);
+  assert.deepEqual(await rulesFor(row('a', '1')), ['large']);
+  assert.deepEqual(await rulesFor(row('a', '1'), row('b', '0.9')), ['routine', 'large']);
 });
 
 test('a party that has missed the request learns from the holders that people were asked', async () => {
   const cluster = await start();
   await cluster.kill('charlie');
-  await submit(cluster, 'alice', rowsOf(2, '0.9'));
+  await submit(cluster, 'alice', [row('row-0', '0.9'), row('large', '2')]);
+  await cluster.run('alice', 'cancel-payment', { id: 'large' });
   await cluster.kill('alice');
-  await upWithoutCopies(cluster);
+  await upUnaware(cluster, 'charlie');
   await cluster.pay('charlie', 'row-0', '0.9');
   await cluster.pass(45_000);
   await has(cluster, 'charlie', 'row-0', 'approval');
@@ -336,7 +283,7 @@ test('a payment that comes to need people keeps them at a holder that knows only
   await cluster.kill('charlie');
   assert.equal((await cluster.run('alice', 'speed-up-payment', { id: 'late' })).payment.cause, 'approval');
   await cluster.kill('alice');
-  await upWithoutCopies(cluster);
+  await upUnaware(cluster, 'charlie');
   cluster.clock.pass(2 * DAY);
   await cluster.pay('charlie', 'late', '0.6');
   await cluster.pass(45_000);
@@ -346,31 +293,31 @@ test('a payment that comes to need people keeps them at a holder that knows only
 test('a promise tells its leader of a sum and of people that the leader does not know of', async () => {
   const cluster = await start();
   await cluster.kill('charlie');
-  await submit(cluster, 'alice', rowsOf(2, '0.9'));
-  await upWithoutCopies(cluster);
-  const name = nameOf({ key: cluster.key, path: '', id: 'row-0' });
-  const known = claimsOf(cluster.daemons.at('bob').daemon).store.get(name)!;
-  const claims = claimsOf(cluster.daemons.at('charlie').daemon);
+  const [small] = await submit(cluster, 'alice', [row('small', '0.9'), row('large', '2')]);
+  await upUnaware(cluster, 'charlie');
+  const [known, claims] = [claimOf(cluster, 'bob', small), claimsAt(cluster, 'charlie')];
   const order = { ...known.order, sum: undefined, asked: undefined };
   claims.store.put({ ...known, order }, 'alice');
   await claims.lead([{ order }]);
-  const { asked, sum } = claims.store.get(name)!.order;
+  const { asked, sum } = claims.store.get(nameOf(order))!.order;
   assert.deepEqual([asked, sum], [true, known.order.sum]);
 });
 
-test('no later automatic rule pays an asked row or its retry, and a new id is advised', async () => {
+test('no later automatic rule pays an asked row or its retry, and no new id is advised', async () => {
   const cluster = await start([{ ...SMALL, to: '@payees' }, LARGE]);
   const { request } = await cluster.pay('alice', 'a', '0.5', { to: OTHER });
   install(cluster, [{ ...SMALL, to: '@payees' }, LARGE], { lists: { payees: [ACME, OTHER] } });
   await cluster.pass(10_000);
   assert.equal((await has(cluster, 'alice', 'a', 'approval')).request, request);
   install(cluster, [SMALL], { lists: { payees: [ACME, OTHER] } });
-  assert.match((await has(cluster, 'alice', 'a', 'denied', 'failed')).reason!, /under a new id$/);
-  const payments = [row('a#2', '0.5', 'ETH', OTHER), row('b', '0.1')];
-  await assert.rejects(submit(cluster, 'bob', payments), { code: 'REJECTED', hint: /under a new id$/ });
-  const { verdict } = (await cluster.run('bob', 'pay-dry-run', { payments })).requests[0]!;
-  assert.match(`${verdict.decision} ${verdict.hint}`, /^rejected .*under a new id$/);
-  await assert.rejects(submit(cluster, 'bob', [payments[0]!]), { code: 'REJECTED' });
+  const { reason, batch: retry } = await has(cluster, 'alice', 'a', 'denied', 'failed');
+  assert.match(reason!, /no rule with approvers allows it$/);
+  const payments = [row('a', '0.5', 'ETH', OTHER), row('b', '0.1')];
+  const refusal = { code: 'REJECTED', hint: /have a rule with approvers added/ };
+  await assert.rejects(submit(cluster, 'bob', payments, { retry }), refusal);
+  await assert.rejects(submit(cluster, 'bob', [payments[0]!], { retry }), refusal);
+  const { verdict } = (await cluster.run('bob', 'pay-dry-run', { payments, retry })).requests[0]!;
+  assert.match(`${verdict.decision} ${verdict.hint}`, /^rejected have a rule with approvers added/);
   assert.deepEqual(cluster.ledger.offered, []);
 });
 
@@ -382,11 +329,11 @@ test('what an operator has rejected is not paid by a quorum that asks nobody', a
   await cluster.up('charlie', { isManual: false });
   waiting.reject(waiting.waiting[0]!);
   await has(cluster, 'alice', 'rent', 'rejected', 'failed');
-  assert.equal((await cluster.pay('alice', 'rent#2')).cause, 'approval');
+  assert.equal((await cluster.retry('alice', [row('rent', '1')]))[0]!.cause, 'approval');
   assert.equal(waiting.waiting.length, 1);
   await cluster.kill('bob');
   await cluster.up('bob', { isManual: false });
-  await has(cluster, 'alice', 'rent#2', 'denied', 'failed');
+  await has(cluster, 'alice', 'rent', 'denied', 'failed');
 });
 
 test('one command withdraws a file at any party, by its name or its id, and cancels its sent rows', async () => {
@@ -395,17 +342,17 @@ test('one command withdraws a file at any party, by its name or its id, and canc
   ledger.isAutomatic = false;
   // The fee limits of the last two rows keep them waiting.
   const file = [FILE[0]!, { ...FILE[1]!, maxFee: '0.00001' }, slow('token')];
-  const [large] = await submit(cluster, 'alice', file, 'run.csv');
-  cluster.approve(large!.request!);
+  const [large] = await submit(cluster, 'alice', file, { file: 'run.csv' });
+  cluster.approve(large.request!);
   await cluster.reaches('alice', 'large', 'sent');
-  const [later] = await submit(cluster, 'alice', rowsOf(2, '2'), 'run.csv');
+  const [later] = await submit(cluster, 'alice', rowsOf(2, '2'), { file: 'run.csv' });
   const withdraw = async (file: string, client?: string): Promise<Payment[]> =>
     (await cluster.run('bob', 'cancel-file', { file }, { client })).payments;
   await assert.rejects(withdraw('ran.csv'), { code: 'USAGE', message: /^no payments/ });
-  await assert.rejects(withdraw('run.csv'), { code: 'USAGE', hint: new RegExp(later!.file!.id) });
+  await assert.rejects(withdraw('run.csv'), { code: 'USAGE', hint: new RegExp(later.batch) });
   cluster.daemons.at('bob').clients.add({ name: 'shop', keys: ['treasury'], may: ['sign', 'read'] });
-  await assert.rejects(withdraw(later!.file!.id, 'shop'), { code: 'FORBIDDEN' });
-  assert.equal(causesOf(await withdraw(later!.file!.id)), 'withdrawn,withdrawn');
+  await assert.rejects(withdraw(later.batch, 'shop'), { code: 'FORBIDDEN' });
+  assert.equal(causesOf(await withdraw(later.batch)), 'withdrawn,withdrawn');
   assert.equal(causesOf((await withdraw('run.csv')).slice(1)), 'withdrawn,withdrawn');
   await cluster.passUntil(() => ledger.pool.every(({ to }) => to !== ACME), 'the cancellation');
   ledger.mine();
@@ -419,7 +366,7 @@ test('with feesPerFile, fees refuse a call only if 125% of the base fee does not
   const cluster = await start([rule]);
   const refusal = (hint: RegExp) =>
     assert.rejects(submit(cluster, 'alice', payments), { code: 'REJECTED', hint });
-  await refusal(/set `feesPerFile` in the rule "large"/);
+  await refusal(/`feesPerFile` and `feesPerDay` in the rule "large"/);
   install(cluster, [{ ...rule, feesPerDay: '1', feesPerFile: '0.0016' }]);
   await cluster.pass(5_000);
   await refusal(/raise `feesPerFile`/);
@@ -433,7 +380,7 @@ test('with feesPerFile, fees refuse a call only if 125% of the base fee does not
   // The ceilings are now far above the day's limit, which the first rows must not use up.
   install(cluster, [{ ...rule, feesPerFile: '1' }]);
   await cluster.pass(5_000);
-  cluster.approve((await submit(cluster, 'alice', payments))[0]!.request!);
+  cluster.approve((await submit(cluster, 'alice', payments))[0].request!);
   for (const { id } of payments) await cluster.reaches('alice', id, 'paid');
   await assertAgreement(cluster.daemons, true);
 });
@@ -446,8 +393,8 @@ test("a payment leaves room for its cancellation within the rule's fee, and with
     const cluster = await start([{ ...rule, fee: `0.00${count}` }]);
     const { ledger } = cluster;
     [ledger.isAutomatic, ledger.baseFee] = [false, 24n * GWEI];
-    const [first] = await submit(cluster, 'alice', rowsOf(count, '1'), 'run.csv');
-    if (rule === LARGE) cluster.approve(first!.request!);
+    const [first] = await submit(cluster, 'alice', rowsOf(count, '1'), { file: 'run.csv' });
+    if (rule === LARGE) cluster.approve(first.request!);
     await cluster.passUntil(() => ledger.pool.length === count, 'the payments');
     await cluster.run('alice', 'cancel-file', { file: 'run.csv' });
     await cluster.passUntil(() => ledger.pool.every(({ to }) => to !== ACME), 'the cancellations');
@@ -474,14 +421,14 @@ test('an approved file waits as a whole for funds, a budget or a limit, and goes
     cluster.approve((await cluster.pay('alice', 'invoice', '4')).request!);
     await cluster.reaches('alice', 'invoice', 'paid');
     if (cause === 'funds') cluster.ledger.funds.coin = 9n * ETHER;
-    cluster.approve(first!.request!);
+    cluster.approve(first.request!);
     await cluster.pass(60_000);
     await has(cluster, 'alice', 'row-0', cause);
     assert.match(held.join(), reason);
     assert.equal(cluster.ledger.paid.length, 1);
     await cluster.run('bob', 'cancel-payment', { id: 'row-1' });
     for (const id of ['row-0', 'row-2'])
-      assert.equal((await cluster.reaches('alice', id, 'paid')).request, first!.request);
+      assert.equal((await cluster.reaches('alice', id, 'paid')).request, first.request);
   }
 });
 
@@ -489,7 +436,7 @@ test('a file does not wait as a whole for a limit that is smaller than it', asyn
   const cluster = await start([{ ...LARGE, feesPerDay: '0.002' }]);
   const [first] = await submit(cluster, 'alice', rowsOf(3, '2'));
   cluster.ledger.baseFee = 30n * GWEI;
-  cluster.approve(first!.request!);
+  cluster.approve(first.request!);
   await cluster.reaches('alice', 'row-0', 'paid');
   await has(cluster, 'alice', 'row-2', 'limit');
 });
@@ -503,7 +450,7 @@ test('a new payee keeps the approvals, and undoing a change of the rules does no
     await has(cluster, 'alice', 'large', 'fees');
     cluster.ledger.baseFee /= 1_000n;
     if (isUndone) install(cluster, [TOKEN, LARGE]);
-    install(cluster, RULES, { lists: { payees: [ACME, OTHER] } });
+    install(cluster, ALL_RULES, { lists: { payees: [ACME, OTHER] } });
     await cluster.pass(20_000);
     const payment = await cluster.get('alice', 'large');
     assert.deepEqual(
@@ -522,7 +469,7 @@ test('removing an address fails its rows under any rule, and the rest are asked 
     install(cluster, [rule]);
     await has(cluster, 'bob', 'gone', 'payee-removed', 'failed');
     const { request } = await has(cluster, 'alice', 'kept', 'approval');
-    assert.notEqual(request, first!.request);
+    assert.notEqual(request, first.request);
     cluster.approve(request!);
     await cluster.reaches('alice', 'kept', 'paid');
   }
@@ -570,7 +517,7 @@ test('a payment that has expired unsigned says so, also if all daemons were down
         (await has(cluster, 'bob', id, 'expired', 'failed')).reason!,
         /has expired before all its payments could be paid$/,
       );
-    assert.match((await cluster.reaches('bob', 'token', 'failed')).reason!, /has expired/);
+    await has(cluster, 'bob', 'token', 'expired', 'failed');
     assert.match((await has(cluster, 'bob', 'automatic', 'expired', 'failed')).reason!, /not signed in time/);
     assert.deepEqual(cluster.ledger.offered, []);
     for (const self of PARTIES) {
@@ -595,33 +542,4 @@ test('a request that has expired at its signer first is not taken for a denial',
       reason: 'it had expired',
     });
   await has(cluster, 'alice', 'invoice', 'expired', 'failed');
-});
-
-/** Stores at all holders that an asked order of `ether` has given up its id in a race. */
-async function abandoned(id: string, ether: bigint): Promise<PayingDaemons> {
-  const cluster = await start();
-  await cluster.pay('alice', 'large', '5');
-  const { store } = claimsOf(cluster.daemons.at('alice').daemon);
-  const { order, promised } = store.get([...store.names()][0]!)!;
-  assert.equal(order.asked, true);
-  const lost = { ...order, id, units: String(ether * ETHER), sum: undefined };
-  for (const party of PARTIES)
-    claimsOf(cluster.daemons.at(party).daemon).store.put(
-      { order: lost, promised, isAbandoned: true },
-      'alice',
-    );
-  return cluster;
-}
-
-test('an id that an asked order has given up is free for another that needs nobody', async () => {
-  const cluster = await abandoned('raced', 5n);
-  await cluster.pay('bob', 'raced', '1');
-  await cluster.pass(10_000);
-  assert.match((await cluster.get('bob', 'raced')).state, /sent|paid/);
-});
-
-test('an asked order that has given up its id still needs people', async () => {
-  const cluster = await abandoned('raced', 1n);
-  await cluster.pay('bob', 'raced', '1');
-  await has(cluster, 'bob', 'raced', 'approval');
 });

@@ -7,16 +7,14 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { HashIndex } from '#src/core/hash-index.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
-import { nameOf } from '#src/signer/daemon/extension/claim.js';
 import { EarlierRequests } from '#src/signer/daemon/history/earlier-requests.js';
 import { claimsOf } from '#src/treasury/claims/claims.js';
-import { type AccountCommands, checkFile } from '#src/treasury/payment-file/checks.js';
-import { readPaymentFile } from '#src/treasury/payment-file/reader.js';
-import { DaemonsWithKey, nobody } from '../../support/daemons/daemons.js';
+import { OTHER, PARTIES } from '../../support/daemons/batches.js';
+import { DaemonsWithKey } from '../../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
 import { writerIn } from '../../support/storage/history.js';
 
-const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
+const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));
 after(() => shared[Symbol.dispose]());
 
 test('with `final`, the command `payment` waits for a final block', async () => {
@@ -30,7 +28,6 @@ test('with `final`, the command `payment` waits for a final block', async () => 
 });
 
 const DAY = 86_400_000;
-const OTHER = `0x${'36'.repeat(20)}`;
 const row = (id: string, amount: string, asset = 'ETH') => ({ id, amount, asset, to: ACME });
 
 /** Returns the duplicates that a dry run finds, as `ID: SAME OTHER`. */
@@ -50,7 +47,7 @@ async function waiting(cluster: PayingDaemons, id: string, amount: string): Prom
   return (await cluster.get('alice', id)).request!;
 }
 
-test('a payment is a likely duplicate by its content for 30 days, and by the case of its id for longer', async () => {
+test('a payment is a likely duplicate by its content for 30 days', async () => {
   const cluster = await PayingDaemons.start(shared);
   assert.equal((await cluster.pay('alice', 'inv-1', '0.5')).duplicateOf, undefined);
   await cluster.reaches('alice', 'inv-1', 'paid');
@@ -63,7 +60,7 @@ test('a payment is a likely duplicate by its content for 30 days, and by the cas
     row('c', '0.2'),
     { ...row('B', '0.5', 'USDC'), to: OTHER },
   ];
-  const lasting = ['B: id b', 'INV-1: id inv-1', 'c: content b'];
+  const lasting = ['c: content b'];
   cluster.clock.pass(29 * DAY);
   assert.deepEqual((await duplicates(cluster, 'bob', rows)).sort(), [...lasting, 'a: content inv-1'].sort());
   cluster.clock.pass(2 * DAY);
@@ -71,7 +68,7 @@ test('a payment is a likely duplicate by its content for 30 days, and by the cas
   const { payments } = await cluster.run('bob', 'pay', { payments: rows.slice(1, 4) });
   assert.deepEqual(
     payments.map(({ duplicateOf }) => duplicateOf?.id),
-    ['inv-1', undefined, 'b'],
+    [undefined, undefined, 'b'],
   );
 });
 
@@ -94,93 +91,16 @@ test('approvers at each party are warned of a duplicate, but not of a retry', as
   const cluster = await PayingDaemons.start(shared);
   await waiting(cluster, 'a', '2');
   await cluster.run('alice', 'cancel-payment', { id: 'a' });
-  const retry = await waiting(cluster, 'a#2', '2');
+  const retry = (await cluster.retry('alice', [row('a', '2')]))[0]!.request;
+  await cluster.pass(5_000);
   for (const self of ['alice', 'bob']) assert.equal(await warningsAt(cluster, self, retry), '');
   const again = await waiting(cluster, 'b', '2');
   for (const self of ['alice', 'bob'])
     assert.match(
       await warningsAt(cluster, self, again),
-      /^the payment "b" may be a duplicate of "a#2" [^\n]*amount$/,
+      /^the payment "b" may be a duplicate of "a" [^\n]*amount$/,
     );
   assert.equal((await cluster.run('bob', 'explain', { id: again })).paymentWarnings?.length, 1);
-});
-
-function checkerOf(cluster: PayingDaemons, account: object = {}) {
-  const commands: AccountCommands = {
-    dryRun: (payments) => cluster.run('alice', 'pay-dry-run', { ...account, payments }),
-    payment: (id) => cluster.run('alice', 'payment', { ...account, id }),
-    signal: nobody().signal,
-  };
-  /** Returns the id and state under which the row would be submitted, or else its refusal. */
-  return async (cells: string, retry: boolean, asset = 'ETH'): Promise<string> => {
-    const file = readPaymentFile(Buffer.from(`id,to,amount,asset\n${cells},${asset}`), 'file');
-    const checked = await checkFile(commands, file, retry);
-    if ('problems' in checked) return `${checked.refusal?.code}: ${checked.problems[0]!.message}`;
-    return `${file.rows[0]!.order.id} ${checked.dryRun.known[0]?.state ?? 'new'}: ${checked.retries[0]?.[2]}`;
-  };
-}
-
-test('the retry of a file skips a cancelled row', async () => {
-  const cluster = await PayingDaemons.start(shared);
-  for (const id of ['a', 'a#2']) {
-    await cluster.pay('alice', id, '2');
-    await cluster.run('alice', 'cancel-payment', { id });
-    assert.match(
-      await checkerOf(cluster)('a,Acme Ltd,2', true),
-      new RegExp(`^${id} failed: "${id}" was cancelled`),
-    );
-  }
-  await cluster.run('alice', 'cancel', { id: await waiting(cluster, 'b', '3') });
-  assert.match(await checkerOf(cluster)('b,Acme Ltd,3', true), /^b#2 new/);
-});
-
-test('a retry refuses an id that is open or paid in another account', async () => {
-  const cluster = await PayingDaemons.start(shared);
-  const [check, other] = [checkerOf(cluster, { path: '0/1' }), `0x${'36'.repeat(20)}`];
-  for (const id of ['a', 'b']) {
-    cluster.reject((await cluster.pay('alice', id, '9')).request!);
-    await cluster.reaches('alice', id, 'failed');
-  }
-  assert.doesNotMatch(await check('a,Acme Ltd,9', true), /duplicate/);
-  await cluster.pay('alice', 'a#2', '2', { to: other });
-  for (const to of [ACME, other])
-    assert.match(await check(`a,${to},9`, true), /^DISAGREEMENT.*"a#2" from 0x/);
-  assert.match(await check('a,Acme Ltd,9', false), /^a new/);
-  await cluster.run('alice', 'pay', { path: '0/1', payments: [row('b', '3')] });
-  assert.match(await checkerOf(cluster)('b,Acme Ltd,9', true), /^DISAGREEMENT.*"b" from 0x/);
-});
-
-test('a retry may correct a failed row of a file, and never passes for another payment', async () => {
-  const cluster = await PayingDaemons.start(shared);
-  const other = `0x${'36'.repeat(20)}`;
-  const check = checkerOf(cluster);
-  for (const id of ['a', 'b']) {
-    cluster.reject((await cluster.pay('alice', id, '9')).request!);
-    await cluster.reaches('alice', id, 'failed');
-  }
-  assert.match(await check('a,Acme Ltd,2', false), /^DISAGREEMENT/);
-  assert.match(await check('a,Acme Ltd,2', true), /^a#2 new: .*pays 2 ETH to Acme Ltd instead of 9 ETH/);
-  assert.match(await check(`a,${other},9.0`, true), /^a#2 new/);
-  assert.match(await check(`a,${other},2`, true), /^DISAGREEMENT/);
-  assert.match(await check(`a,${other},9`, true, 'USDC'), /^DISAGREEMENT/);
-  assert.match(await check('c,Nobody,1', false), /^USAGE/);
-  await assert.rejects(checkerOf(cluster, { key: 'none' })('c,Acme Ltd,1', false), { code: 'USAGE' });
-
-  const { request } = await cluster.pay('alice', 'a#2', '2');
-  assert.match(await check('a,Acme Ltd,9', true), /^DISAGREEMENT.*"a#2" \(waiting\)/);
-  cluster.approve(request!);
-  await cluster.reaches('alice', 'a#2', 'paid');
-  for (const retry of [false, true]) {
-    assert.match(await check('a,Acme Ltd,2', retry), /^a#2 paid/);
-    assert.match(await check('a,Acme Ltd,3', retry), /^DISAGREEMENT.*"a#2" \(paid\)/);
-  }
-  assert.match(await check('a,Acme Ltd,9', false), /"a#2" \(paid\)/);
-  assert.match(await check('a,Acme Ltd,9', true), /^DISAGREEMENT/);
-
-  for (const self of cluster.daemons.homes.parties)
-    cluster.daemons.at(self).context.policyApprovals.install(paymentsPolicy().replace(ACME, other));
-  await cluster.pay('alice', 'b#2', '9', { to: 'Acme Ltd' });
-  assert.match(await check('b,Acme Ltd,9', false), /^b#2 waiting/);
 });
 
 test('approvers are warned of a payment id that was in an earlier request, also without its claim', async () => {
@@ -192,7 +112,7 @@ test('approvers are warned of a payment id that was in an earlier request, also 
   await cluster.pass(20_000);
   for (const self of ['alice', 'bob', 'charlie']) {
     const { store } = claimsOf(cluster.daemons.at(self).daemon);
-    store.delete(store.get(nameOf({ key: cluster.key, path: '', id: 'a' }))!);
+    store.delete(store.get(store.names()[0]!)!);
   }
   const second = await waiting(cluster, 'a', '3');
   const warning = new RegExp(
@@ -243,12 +163,12 @@ test('the rejection of a payment is shown when it comes back in a file, until pe
   const first = await waiting(cluster, 'a', '2');
   cluster.reject(first);
   await cluster.reaches('alice', 'a', 'failed');
-  await cluster.run('alice', 'pay', { payments: [row('b', '3'), row('a#2', '2')] });
+  await cluster.retry('alice', [row('b', '3'), row('a', '2')]);
   await cluster.pass(5_000);
   const { request } = await cluster.run('bob', 'request', { id: (await cluster.get('alice', 'b')).request });
   assert.equal(request.earlierRejections?.[0]?.id, first);
   cluster.approve(request.id);
-  await cluster.reaches('alice', 'a#2', 'paid');
+  await cluster.reaches('alice', 'a', 'paid');
   const id = await waiting(cluster, 'next month', '2');
   for (const self of ['alice', 'bob', 'charlie'])
     assert.equal((await cluster.run(self, 'request', { id })).request.earlierRejections, undefined, self);
@@ -266,8 +186,8 @@ test('a cancelled row keeps its rejection when the rest of its file is approved'
   const first = await waiting(cluster, 'a', '2');
   cluster.reject(first);
   await cluster.reaches('alice', 'a', 'failed');
-  const file = await waitingFile(cluster, row('b', '3'), row('a#2', '2'));
-  await cluster.run('alice', 'cancel-payment', { id: 'a#2' });
+  const file = (await cluster.retry('alice', [row('b', '3'), row('a', '2')]))[0]!.request!;
+  await cluster.run('alice', 'cancel-payment', { id: 'a' });
   cluster.approve(file);
   await cluster.reaches('alice', 'b', 'paid');
   const id = await waiting(cluster, 'again', '2');
@@ -311,9 +231,13 @@ test('a rejection that comes too late for a row is shown when that row comes bac
   assert.equal((await cluster.run('bob', 'request', { id })).request.earlierRejections?.[0]?.id, first);
 });
 
+const WITH_LEAVER = JSON.stringify({ ...JSON.parse(paymentsPolicy()), lists: { payees: [ACME, OTHER] } });
+const listedOnly = (policy: string): string =>
+  JSON.stringify({ ...JSON.parse(policy), rules: RULES.map((rule) => ({ ...rule, to: '@payees' })) });
+
 test('a denied request that is replaced gives no warning at its signers, and cannot come back', async () => {
-  const cluster = await PayingDaemons.start(shared);
-  const leaver = { ...row('b', '3'), to: `0x${'36'.repeat(20)}` };
+  const cluster = await PayingDaemons.start(shared, { policy: listedOnly(WITH_LEAVER) });
+  const leaver = { ...row('b', '3'), to: OTHER };
   const first = await waitingFile(cluster, row('a', '2'), leaver);
   const { content } = cluster.daemons.at('alice').daemon.initiator.find(first)!.request;
   const install = async (policy: string): Promise<void> => {
@@ -321,13 +245,13 @@ test('a denied request that is replaced gives no warning at its signers, and can
       cluster.daemons.at(self).context.policyApprovals.install(policy);
     await cluster.pass(10_000);
   };
-  await install(paymentsPolicy(RULES.map((rule) => ({ ...rule, to: [ACME] }))));
+  await install(listedOnly(paymentsPolicy()));
   await cluster.reaches('alice', 'b', 'failed');
   const { request: second } = await cluster.get('alice', 'a');
   assert.notEqual(second, first);
   for (const self of ['alice', 'bob']) assert.equal(await warningsAt(cluster, self, second), '', self);
 
-  await install(paymentsPolicy());
+  await install(listedOnly(WITH_LEAVER));
   const { participant } = cluster.daemons.at('bob').daemon;
   await participant.request('alice', { content, lasts: true });
   assert.equal(participant.find(first), undefined);

@@ -209,22 +209,22 @@ test('a client follows and repeats the retry of its own failed payment, whoever 
   const cluster = await start();
   cluster.daemons.at('alice').clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
   const shop = { client: 'shop' };
-  const fail = async (id: string, user = {}): Promise<void> => {
-    await cluster.pay('alice', id, '5', {}, user);
+  const retry = async (id: string): Promise<string> => {
     await cluster.run('alice', 'cancel-payment', { id });
+    return (await cluster.retry('alice', [{ id, amount: '5', asset: 'ETH', to: ACME }]))[0]!.batch;
   };
-  await fail('refund', shop);
-  await fail('refund#2');
-  await fail('salary');
-  await cluster.pay('alice', 'order', '5', {}, shop);
-  for (const id of ['refund#3', 'salary#2']) await cluster.pay('alice', id, '5');
-  await assert.rejects(cluster.pay('alice', 'order#2', '5'), { code: 'DISAGREEMENT' });
-  assert.equal((await cluster.pay('alice', 'refund#3', '5', {}, shop)).state, 'waiting');
+  await cluster.pay('alice', 'refund', '5', {}, shop);
+  await cluster.pay('alice', 'salary', '5');
+  for (const id of ['salary', 'refund']) await retry(id);
+  const batch = await retry('refund');
+  assert.equal((await cluster.pay('alice', 'refund', '5', {}, shop)).batch, batch);
+  assert.equal((await cluster.run('alice', 'payment', { id: 'refund' }, shop)).payment.batch, batch);
   const { payments } = await cluster.run('alice', 'payments', {}, shop);
-  assert.deepEqual(payments.map(({ id }) => id).sort(), ['order', 'refund', 'refund#2', 'refund#3']);
-  await assert.rejects(cluster.run('alice', 'cancel-payment', { id: 'refund#3' }, shop), {
-    code: 'FORBIDDEN',
-  });
+  assert.deepEqual(
+    payments.map(({ id }) => id),
+    ['refund', 'refund', 'refund'],
+  );
+  await assert.rejects(cluster.run('alice', 'cancel-payment', { id: 'refund' }, shop), { code: 'FORBIDDEN' });
 });
 
 test("a payment that expires behind another caller's does not name that", async () => {
@@ -304,16 +304,14 @@ test("a repeated payment that still waits is refused if its payee's address has 
   await assert.rejects(cluster.pay('alice', 'salary', '5', { to: 'Acme Ltd' }), { code: 'DISAGREEMENT' });
 });
 
-test('the removal of a payee makes only its own payment of a request fail', async () => {
+test('a change of the rules that denies one waiting row fails its whole batch', async () => {
   const cluster = await start([{ ...RULES[1], approvals: 2 }]);
   const [first, second, third] = rows('1', '2', '3');
   await cluster.run('alice', 'pay', { payments: [first, { ...second, to: `0x${'36'.repeat(20)}` }, third] });
   const policy = paymentsPolicy([{ ...RULES[1], approvals: 2, to: '@payees' }]);
   for (const self of PARTIES) cluster.daemons.at(self).context.policyApprovals.install(policy);
-  await cluster.reaches('alice', 'row-1', 'failed');
-  cluster.approve((await cluster.get('alice', 'row-0')).request!);
-  await cluster.reaches('alice', 'row-2', 'paid');
-  assert.equal(cluster.ledger.paid.length, 2);
+  for (const id of ['row-0', 'row-1', 'row-2'])
+    assert.equal((await cluster.reaches('alice', id, 'failed')).cause, 'denied');
 });
 
 test('concurrent payments that exceed a limit together use it only for those that are paid', async () => {
@@ -380,7 +378,7 @@ test('several payments share requests, none is made if one is wrong, and a secon
   );
 });
 
-test('an automatic call is divided where the rules would deny one request, and its parts count together against a limit', async () => {
+test('a batch is automatic if automatic rules allow each row, and its rows count together against a limit', async () => {
   const cluster = await start([
     { ...RULES[0], perDay: '2' },
     { ...RULES[1], amount: '100', perDay: '250' },
@@ -391,14 +389,21 @@ test('an automatic call is divided where the rules would deny one request, and i
     (await cluster.run('alice', 'pay-dry-run', { payments: [...payments, ...more] })).requests.map(
       (request) => `${request.payments.map(({ amount }) => amount).join('+')} ${request.verdict.decision}`,
     );
-  assert.deepEqual(await plan([]), ['40+50 approved', '60 approved', '0.4+0.4 approved', '0.4 approved']);
+  assert.deepEqual(
+    await plan([]),
+    payments.map(({ amount }) => `${amount} approved`),
+  );
   const tooMuch = rows('0', '0', '0', '90', '20').slice(3);
-  assert.deepEqual((await plan(tooMuch)).slice(1, 4), ['60 approved', '90 approved', '20 rejected']);
   for (const [more, message] of [
     [tooMuch, /^payment "row-4": Over today's limit: 10 USDC left.*after the other payments/],
     [['a', 'b', 'c'].map(coin), /^payment "c": Over today's limit: 0 ETH left.*after the other payments/],
-  ] as const)
-    await assert.rejects(cluster.run('alice', 'pay', { payments: [...payments, ...more] }), { message });
+  ] as const) {
+    assert.match((await plan([...more])).join(), /rejected$/);
+    await assert.rejects(cluster.run('alice', 'pay', { payments: [...payments, ...more] }), {
+      code: 'REJECTED',
+      message,
+    });
+  }
 
   await cluster.run('alice', 'pay', { payments });
   for (const { id } of payments) await cluster.reaches('alice', id, 'paid');

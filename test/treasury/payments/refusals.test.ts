@@ -3,44 +3,33 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
-import type { OrderParams } from '#src/signer/api/payment-schemas.js';
-import type { Payment } from '#src/signer/public-types/payment.js';
 import { invoiceIdOf } from '#src/treasury/ids/invoices.js';
 import { decisionAt } from '../../support/approvals/people.js';
+import {
+  claimOf,
+  claimsAt,
+  listAt,
+  OTHER,
+  PARTIES,
+  paidBy,
+  row,
+  statesOf,
+  submit,
+  TAKEN,
+  upUnaware,
+} from '../../support/daemons/batches.js';
 import { assertAgreement, DaemonsWithKey } from '../../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
-import { ETHER } from '../../support/network/ledger.js';
 
-const PARTIES = ['alice', 'bob', 'charlie'];
 const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));
 after(() => shared[Symbol.dispose]());
 
-const OTHER = `0x${'36'.repeat(20)}`;
-const [TAKEN, DENIED] = [{ code: 'DISAGREEMENT' }, { code: 'REJECTED' }];
-
-/** Up to 1 ETH needs nobody, and up to 10 ETH two approvers. */
-const row = (id: string, amount = '2', to = ACME): OrderParams => ({ id, amount, asset: 'ETH', to });
-
-const submit = async (
-  cluster: PayingDaemons,
-  self: string,
-  payments: OrderParams[],
-  file?: string,
-): Promise<Payment[]> => (await cluster.run(self, 'pay', { payments, file })).payments;
-
-/** Returns the amounts in ether that are on the chain once the daemons have had time to pay. */
-async function paidBy(cluster: PayingDaemons): Promise<number[]> {
-  await cluster.pass(20_000);
-  return cluster.ledger.paid.map(([, wei]) => Number((wei * 10n) / ETHER) / 10).sort();
-}
-
-const idsAt = async (cluster: PayingDaemons, self: string): Promise<string[]> =>
-  (await cluster.run(self, 'payments', {})).payments.map(({ id }) => id).sort();
+const DENIED = { code: 'REJECTED' };
 
 test('a call that overlaps a waiting file is refused at every party, and names that file', async () => {
   const cluster = await PayingDaemons.start(shared);
   const [a, b, c] = [row('a', '1'), row('b', '2'), row('c', '3')];
-  const [first] = await submit(cluster, 'alice', [a, b, c], 'june.csv');
+  const [first] = await submit(cluster, 'alice', [a, b, c], { file: 'june.csv' });
   await cluster.pay('alice', 'single', '4');
   await cluster.pass(5_000);
   const refusal = { ...TAKEN, message: /june\.csv/ };
@@ -49,36 +38,45 @@ test('a call that overlaps a waiting file is refused at every party, and names t
       [a, b],
       [a, b, c, row('d')],
       [a, b, row('d')],
-      [a, b, c, row('single', '4')],
+      [a, b, row('single', '4')],
+      [a, b, row('c', '4')],
     ])
       for (const command of ['pay', 'pay-dry-run'] as const)
         await assert.rejects(cluster.run(self, command, { payments, file: 'june (2).csv' }), refusal);
     await assert.rejects(submit(cluster, self, [a]), refusal);
     await assert.rejects(submit(cluster, self, [row('single', '4'), row('d')]), TAKEN);
   }
-  assert.deepEqual(await idsAt(cluster, 'charlie'), ['a', 'b', 'c', 'single']);
-  cluster.approve(first!.request!);
+  assert.deepEqual(
+    await listAt(cluster, 'charlie'),
+    ['a', 'b', 'c', 'single'].map((id) => `${id} approval`),
+  );
+  cluster.approve(first.request!);
   assert.deepEqual(await paidBy(cluster), [1, 2, 3]);
 });
 
 test('the same rows in another order and under another name only continue their file', async () => {
   const cluster = await PayingDaemons.start(shared);
   const rows = [row('a', '2'), row('b', '3')];
-  const [first] = await submit(cluster, 'alice', rows, 'june.csv');
+  const [first] = await submit(cluster, 'alice', rows, { file: 'june.csv' });
   await cluster.pass(5_000);
   for (const self of PARTIES)
-    for (const { request } of await submit(cluster, self, rows.toReversed(), 'copy.csv'))
-      assert.equal(request, first!.request);
-  cluster.approve(first!.request!);
+    for (const { request, batch, file } of await submit(cluster, self, rows.toReversed(), {
+      file: 'copy.csv',
+    }))
+      assert.deepEqual([request, batch, file?.name], [first.request, first.batch, 'june.csv']);
+  cluster.approve(first.request!);
   assert.deepEqual(await paidBy(cluster), [2, 3]);
 });
 
 test('a file may repeat paid rows beside new ones', async () => {
   const cluster = await PayingDaemons.start(shared);
   const rows = [row('a', '0.1'), row('b', '0.2')];
-  await submit(cluster, 'alice', rows, 'june.csv');
+  await submit(cluster, 'alice', rows, { file: 'june.csv' });
   assert.deepEqual(await paidBy(cluster), [0.1, 0.2]);
-  await submit(cluster, 'bob', [rows[0]!, row('c', '0.3')], 'june.csv');
+  for (const other of [{ amount: '0.4' }, { to: OTHER }, { asset: 'USDC' }, { chain: 10 }])
+    await assert.rejects(submit(cluster, 'bob', [row('c', '0.3'), { ...rows[0]!, ...other }]), TAKEN);
+  const [paid, added] = await submit(cluster, 'bob', [rows[0]!, row('c', '0.3')], { file: 'june.csv' });
+  assert.deepEqual([paid.state, added!.file?.earlier, paid.batch === added!.batch], ['paid', 1, false]);
   assert.deepEqual(await paidBy(cluster), [0.1, 0.2, 0.3]);
 });
 
@@ -98,7 +96,10 @@ test('an invoice that waits or is paid is refused in each other spelling, also a
   const refusal = { ...TAKEN, message: /"AB-2041"/ };
   const assertRefused = async (self: string): Promise<void> => {
     for (const id of spellings) await assert.rejects(cluster.pay(self, id, '0.5'), refusal, id);
-    await assert.rejects(submit(cluster, self, [row('new', '0.1'), row('ab-2041', '0.5')], 'a.csv'), refusal);
+    await assert.rejects(
+      submit(cluster, self, [row('new', '0.1'), row('ab-2041', '0.5')], { file: 'a.csv' }),
+      refusal,
+    );
     await assert.rejects(cluster.run(self, 'pay-dry-run', { payments: [row('ab-2041')] }), refusal);
     await assert.rejects(cluster.run(self, 'pay', { path: '0/1', payments: [row('AB-2041')] }), TAKEN);
   };
@@ -145,7 +146,7 @@ test("a client is blocked only by payments that it may see, by their exact id, o
   const pay = (client: string, id: string, path?: string) =>
     cluster.run('alice', 'pay', { path, payments: [row(id, '0.1')] }, { client });
   await cluster.pay('alice', 'SECRET-1', '0.2');
-  await cluster.pay('alice', invoiceIdOf('Acme Ltd', '6601'), '0.3');
+  await cluster.pay('alice', invoiceIdOf('Acme Ltd', '6601'), '0.3', { invoice: '6601' });
   await assert.rejects(pay('books', 'secret-1'), TAKEN);
   await assert.rejects(pay('erp', 'SECRET-1', '0/1'), TAKEN);
   await assert.rejects(pay('erp', '6601'), (error: Error & { code: string }) => {
@@ -165,7 +166,7 @@ test('a denied payment is refused, is in the audit log, and pays under its id on
   const cluster = await PayingDaemons.start(shared, { facts: true });
   await assert.rejects(cluster.pay('alice', 'large', '11'), DENIED);
   await assert.rejects(cluster.get('bob', 'large'), { code: 'USAGE' });
-  assert.deepEqual(await idsAt(cluster, 'alice'), []);
+  assert.deepEqual(await listAt(cluster, 'alice'), []);
   const { requests } = await cluster.run('alice', 'history', { payment: 'large' });
   assert.deepEqual(
     requests.map(({ state }) => state),
@@ -182,9 +183,9 @@ test('a denied payment is refused, is in the audit log, and pays under its id on
 test('a file that needs approvers is refused unless one rule allows its total', async () => {
   const cluster = await PayingDaemons.start(shared);
   const rows = [row('a', '4'), row('b', '5'), row('c', '6')];
-  await assert.rejects(submit(cluster, 'alice', rows, 'payroll.csv'), DENIED);
-  assert.deepEqual(await idsAt(cluster, 'alice'), []);
-  cluster.approve((await submit(cluster, 'alice', rows.slice(0, 2), 'payroll.csv'))[0]!.request!);
+  await assert.rejects(submit(cluster, 'alice', rows, { file: 'payroll.csv' }), DENIED);
+  assert.deepEqual(await listAt(cluster, 'alice'), []);
+  cluster.approve((await submit(cluster, 'alice', rows.slice(0, 2), { file: 'payroll.csv' }))[0]!.request!);
   assert.deepEqual(await paidBy(cluster), [4, 5]);
 });
 
@@ -210,50 +211,90 @@ test('a request moves to other signers once one has been away for a while, unles
   assert.deepEqual(await paidBy(cluster), [2]);
 });
 
-/** Rejects the payment `a`, and submits its retry as `pay --retry` does. */
-async function retried(cluster: PayingDaemons, amount = '2'): Promise<Payment> {
-  cluster.reject((await cluster.pay('alice', 'a', '2')).request!);
-  await cluster.reaches('alice', 'a', 'failed');
-  return (await cluster.retry('alice', [row('a', amount)]))[0]!;
-}
-
-test('an id answers for its retry, also at a party that has missed it', async () => {
+test('a call that has only whole waiting batches shows them, and joins nothing', async () => {
   const cluster = await PayingDaemons.start(shared);
-  cluster.reject((await cluster.pay('alice', 'a', '2')).request!);
-  await cluster.reaches('charlie', 'a', 'failed');
-  await cluster.kill('charlie');
-  cluster.approve((await cluster.retry('alice', [row('a')]))[0]!.request!);
-  await cluster.reaches('alice', 'a', 'paid');
-  await cluster.up('charlie');
-  assert.notEqual((await cluster.get('charlie', 'a')).state, 'failed');
-  await cluster.reaches('charlie', 'a', 'paid');
-  for (const self of PARTIES) assert.equal((await cluster.pay(self, 'a', '2')).state, 'paid');
-  await assert.rejects(cluster.pay('bob', 'A', '2'), TAKEN);
-  assert.deepEqual(await paidBy(cluster), [2]);
+  const rows = [row('a'), row('b'), row('single')];
+  const first = [
+    ...(await submit(cluster, 'alice', rows.slice(0, 2))),
+    await cluster.pay('bob', 'single', '2'),
+  ];
+  const places = (payments: typeof first) => payments.map(({ batch, request }) => [batch, request]);
+  assert.deepEqual(places(await submit(cluster, 'charlie', rows)), places(first));
 });
 
-test('a party that cannot ask a majority does not call an id failed', async () => {
+test('the waiting rows of a batch may be repeated without those that have ended', async () => {
   const cluster = await PayingDaemons.start(shared);
-  cluster.reject((await cluster.pay('alice', 'a', '2')).request!);
-  await cluster.reaches('charlie', 'a', 'failed');
-  for (const self of ['alice', 'bob']) await cluster.kill(self);
-  await assert.rejects(cluster.get('charlie', 'a'), { code: 'UNREACHABLE' });
+  await submit(cluster, 'alice', [row('a'), row('b'), row('c')]);
+  await cluster.run('alice', 'cancel-payment', { id: 'a' });
+  assert.deepEqual(statesOf(await submit(cluster, 'bob', [row('b'), row('c')])), [
+    'b approval',
+    'c approval',
+  ]);
+  await assert.rejects(submit(cluster, 'bob', [row('a'), row('b')]), TAKEN);
 });
 
-test('speeding up and cancelling an id concern its retry', async () => {
+test('an invoice is printed as it was typed, and is refused under any other id', async () => {
   const cluster = await PayingDaemons.start(shared);
-  const { request } = await retried(cluster);
-  const { payment } = await cluster.run('alice', 'speed-up-payment', { id: 'a' });
-  assert.deepEqual([payment.state, payment.request === request], ['waiting', false]);
-  assert.equal((await cluster.run('bob', 'cancel-payment', { id: 'a' })).payment.cause, 'cancelled');
-  await cluster.pass(10_000);
-  assert.deepEqual((await cluster.run('alice', 'payments', { state: 'waiting' })).payments, []);
+  await cluster.pay('alice', 'first', '0.1', { invoice: 'Inv. 007/ü' });
+  assert.equal((await cluster.reaches('bob', 'first', 'paid')).invoice, 'Inv. 007/ü');
+  await assert.rejects(cluster.pay('bob', 'second', '0.1', { invoice: '7-Ü' }), TAKEN);
+  await assert.rejects(cluster.pay('bob', '7u', '0.1'), TAKEN);
 });
 
-test('a corrected retry does not pass for the payment that has failed', async () => {
+test('a paid invoice is refused after its payee was renamed, and after each new address', async () => {
   const cluster = await PayingDaemons.start(shared);
-  cluster.approve((await retried(cluster, '3')).request!);
-  assert.equal((await cluster.reaches('bob', 'a', 'paid')).amount, '3');
-  await assert.rejects(cluster.pay('bob', 'a', '2'), TAKEN);
-  assert.deepEqual(await paidBy(cluster), [3]);
+  await cluster.pay('alice', invoiceIdOf('Acme Ltd', '7'), '0.1', { to: 'Acme Ltd' });
+  await cluster.pay('alice', 'Acme-8', '0.2', { to: 'Acme Ltd' });
+  assert.deepEqual(await paidBy(cluster), [0.1, 0.2]);
+  for (const payee of [
+    { address: ACME, name: 'Apex' },
+    { address: OTHER, name: 'Apex', first: ACME },
+    { address: `0x${'37'.repeat(20)}`, name: 'Apex', first: ACME },
+  ]) {
+    const policy = JSON.stringify({ ...JSON.parse(paymentsPolicy()), lists: { payees: [payee] } });
+    for (const self of PARTIES) cluster.daemons.at(self).context.policyApprovals.install(policy);
+    for (const id of [invoiceIdOf('Apex', '7'), '7', 'Apex-8', 'ACME 8'])
+      await assert.rejects(cluster.pay('bob', id, '0.3', { to: 'Apex' }), TAKEN, `${id} ${payee.address}`);
+  }
+});
+
+test('an invoice that is open at another key is refused, unless the caller may not see it', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const claim = claimOf(cluster, 'alice', await cluster.pay('alice', 'a', '2'));
+  const { store } = claimsAt(cluster, 'alice');
+  const elsewhere = (id: string) => ({ ...claim, order: { ...claim.order, key: 'ab'.repeat(16), id } });
+  const accepted = { ballot: claim.promised, binding: { closed: 'no', cause: 'rejected' } } as const;
+  store.put(elsewhere('open'), 'alice');
+  store.put({ ...elsewhere('failed'), accepted, isChosen: true }, 'alice');
+  await assert.rejects(cluster.pay('alice', 'open', '0.1'), TAKEN);
+  cluster.daemons.at('alice').clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
+  await cluster.pay('alice', 'open', '0.2', {}, { client: 'shop' });
+  await cluster.pay('alice', 'failed', '0.3');
+  assert.deepEqual(await paidBy(cluster), [0.2, 0.3]);
+  await assert.rejects(cluster.get('alice', 'failed'), { code: 'USAGE', message: /^2 keys/ });
+});
+
+test('a party that has missed a payment neither denies it, nor pays its invoice', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const miss = async (id: string, amount: string): Promise<void> => {
+    await cluster.kill('charlie');
+    await cluster.pay('alice', id, amount);
+    await cluster.reaches('alice', id, 'paid');
+    await upUnaware(cluster, 'charlie');
+  };
+  await miss('inv-1', '0.1');
+  await assert.rejects(cluster.pay('charlie', '1', '0.1'), TAKEN);
+  await miss('inv-2', '0.2');
+  await assert.rejects(submit(cluster, 'charlie', [row('new', '0.5'), row('2', '0.2')]), TAKEN);
+  await miss('inv-3', '0.3');
+  cluster.daemons.at('charlie').context.policyApprovals.install(paymentsPolicy([RULES[1]!]));
+  assert.equal((await cluster.pay('charlie', 'inv-3', '0.3')).state, 'paid');
+  assert.deepEqual(await listAt(cluster, 'bob'), ['inv-1 paid', 'inv-2 paid', 'inv-3 paid']);
+});
+
+test('without a majority, a denial and an unknown id are not final answers', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  cluster.dropsFrom('alice', 'claims-wanted');
+  await assert.rejects(cluster.pay('alice', 'large', '11'), { code: 'UNREACHABLE' });
+  await assert.rejects(cluster.get('alice', 'large'), { code: 'UNREACHABLE' });
 });

@@ -12,8 +12,6 @@ import type { Payment } from '#src/signer/public-types/payment.js';
 import { claimsOf } from '#src/treasury/claims/claims.js';
 import { NodeRefusal } from '#src/treasury/ethereum/chain-node.js';
 import { transactionsOf } from '#src/treasury/ethereum/transaction-store.js';
-import { requestsFor } from '#src/treasury/payments/call-plan.js';
-import type { Piece, Row } from '#src/treasury/payments/plan.js';
 import { giveFreeze } from '../../support/approvals/decisions.js';
 import { freezeAt } from '../../support/approvals/freezes.js';
 import { decisionAt } from '../../support/approvals/people.js';
@@ -200,14 +198,14 @@ test('a speed-up takes a row from a used-up tier to the next, and is advised for
   await cluster.reaches('alice', 'row-1', 'paid');
 });
 
-test('at fees that no rule allows, a speed-up is not advised and fails no row, which waits for headroom', async () => {
+test('at fees that no rule allows, a speed-up is refused, and new rules fail no row, which waits for headroom', async () => {
   const cluster = await start([{ ...RULES[2], fee: '0.0021' }]);
   const { ledger } = cluster;
   const { request } = await cluster.pay('alice', 'large', '5');
   ledger.baseFee = 700n * GWEI;
   cluster.approve(request!);
-  await waitsWith(cluster, 'large', /^waits for lower fees: .* of 0.0021 ETH$/);
-  await speedUp(cluster, 'large');
+  await waitsWith(cluster, 'large', /^waits for lower fees: .* of 0.0021 ETH. To pay more, the rule's `fee`/);
+  await assert.rejects(speedUp(cluster, 'large'), { code: 'USAGE' });
   await install(cluster, [{ ...RULES[2], fee: '0.002' }]);
   cluster.approve((await cluster.get('alice', 'large')).request!);
   ledger.baseFee = 90n * GWEI;
@@ -228,7 +226,7 @@ test("a caller's highest fee needs headroom only after a wait, and a speed-up ke
   await waitsWith(cluster, 'late', /^waits for lower fees: .*Speed it up/);
   ledger.baseFee = 700n * GWEI;
   await speedUp(cluster, 'late');
-  await waitsWith(cluster, 'late', /^waits for lower fees: .* ETH$/);
+  await waitsWith(cluster, 'late', /^waits for lower fees: .* the rule's `fee` must be raised$/);
 });
 
 test('a request that is rejected, cancelled or expires after a row was signed is done, and its other rows fail', async () => {
@@ -577,9 +575,9 @@ test('a speed-up asks a peer again that has refused the payment before', async (
   await cluster.passUntil(() => waiting.waiting.length > 0, 'another request');
 });
 
-/** Up to 1.5 USDC need nobody, and more needs approvers. */
+/** Up to 1.5 USDC a day need nobody, and more needs approvers. */
 const PETTY = [
-  { ...RULES[1], amount: '1.5', to: '@payees' },
+  { ...RULES[1], amount: '1.5', perDay: '1.5', to: '@payees' },
   { ...RULES[1], name: 'payroll', amount: '4', approvals: 2, to: '@payees' },
 ];
 
@@ -599,26 +597,27 @@ test('cancelling rows one by one does not pay the rest without approvers, even i
   }
 });
 
-/** Only an automatic rule allows the first row, and the second needs approvers. */
+/** An automatic rule allows the first row, and the second needs approvers. */
+const WITH_PAYROLL = [...RULES, PAYROLL];
 const MIXED = [...rows('1'), { id: 'row-1', amount: '4', asset: 'ETH', to: ACME }];
 
 test("a row that waits for a peer's request is not shown as a problem", async () => {
-  const cluster = await start();
+  const cluster = await start(WITH_PAYROLL);
   const payments = MIXED;
   for (const self of ['alice', 'bob']) await cluster.run(self, 'pay', { payments });
   await cluster.pass(130_000);
-  assert.equal((await cluster.get('bob', 'row-0')).reason, 'waits until the rest of its file is approved');
+  assert.equal((await cluster.get('bob', 'row-0')).reason, 'waits for approval');
   assert.deepEqual([...transactionsOf(cluster.daemons.at('charlie').context).problems], []);
 });
 
-test('the rows of a call that need no approvers share the fate of the others, at any party', async () => {
+test('the rows of a batch that an automatic rule allows share the fate of the others, at any party', async () => {
   for (const decision of ['approved', 'rejected'] as const) {
-    const cluster = await start();
+    const cluster = await start(WITH_PAYROLL);
     const payments = MIXED;
     await cluster.run('alice', 'pay', { payments });
     await cluster.kill('alice');
     const [small] = (await cluster.run('charlie', 'pay', { payments })).payments;
-    assert.equal(small!.reason, 'waits until the rest of its file is approved');
+    assert.equal(small!.reason, 'waits for approval');
     await cluster.up('alice');
     await cluster.pass(10_000);
     const bob = cluster.daemons.at('bob');
@@ -743,15 +742,6 @@ test('the rest of a file keeps its sum under a rule with `value`, and if its cla
   await cluster.run('bob', 'pay', { payments: [payments[0]] });
   await cluster.pass(45_000);
   assert.equal(await waitingRequests(cluster, 'bob', 1), 1);
-});
-
-test('a part of a file shares no request with the same asset on another chain', () => {
-  const piece = (chain: number, isPart: boolean): Piece<Row> => {
-    const rows: readonly object[] = [{ order: { chain, asset: 'ETH' } }];
-    return { rows, isPart } as Piece<Row>;
-  };
-  for (const isPart of [false, true])
-    assert.equal(requestsFor([piece(1, isPart), piece(10, false)], false).requests.length, isPart ? 2 : 1);
 });
 
 test('a waiting file fails if no rule allows its sum any more', async () => {

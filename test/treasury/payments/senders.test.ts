@@ -96,8 +96,9 @@ test('the sender can reject, and a retry inherits no sender', async () => {
   const { cluster } = await start(OF_THREE);
   cluster.reject((await send(cluster, 'alice', 'ann', row('a')))[0]!.request!);
   assert.equal((await cluster.reaches('alice', 'a', 'failed')).cause, 'rejected');
-  await send(cluster, 'bob', 'cleo', row('a#2'));
-  assert.deepEqual(await awaited(cluster, 'bob', 'a#2'), ['ann,bea']);
+  const retry = (await cluster.get('bob', 'a')).batch;
+  await cluster.run('bob', 'pay', { payments: [row('a')], retry }, { by: 'cleo' });
+  assert.deepEqual(await awaited(cluster, 'bob', 'a'), ['ann,bea']);
 });
 
 test('a takeover excludes the first sender and the present one', async () => {
@@ -128,12 +129,17 @@ test('a party that has missed the first sender learns of it from the holders', a
   assert.deepEqual(await awaited(cluster, 'charlie', 'a', ['bob', 'charlie']), ['cleo,dora']);
 });
 
-test('rows of several senders cannot be joined in one call', async () => {
+test('batches of several senders that are taken over in one call keep their own senders', async () => {
   const { cluster } = await start(OF_THREE);
   const rows = [row('a'), row('b')];
   for (const [at, by] of ['ann', 'bea'].entries()) await send(cluster, 'alice', by, rows[at]!);
   await cluster.kill('alice');
-  await assert.rejects(send(cluster, 'bob', undefined, ...rows), { code: 'DISAGREEMENT' });
+  await send(cluster, 'bob', undefined, ...rows);
+  await cluster.pass(45_000);
+  assert.deepEqual(
+    [await awaited(cluster, 'bob', 'a'), await awaited(cluster, 'bob', 'b')],
+    [['bea,cleo'], ['ann,cleo']],
+  );
 });
 
 test('the first sender stays excluded from the signings of a file that is taken over and loses a row', async () => {

@@ -35,6 +35,7 @@ const row = (id: string, to = ACME, asset = 'ETH'): OrderParams => ({ id, amount
 const rowsOf = (count: number, prefix = 'row'): OrderParams[] =>
   Array.from({ length: count }, (_, at) => row(`${prefix}-${at}`));
 const PAIR = [row('kept'), row('other', OTHER)];
+const FOR_APPROVERS = { policy: paymentsPolicy([LARGE]) };
 
 const submit = async (cluster: PayingDaemons, payments: OrderParams[], self = 'alice'): Promise<string> =>
   (await cluster.run(self, 'pay', { payments })).payments[0]!.request!;
@@ -91,11 +92,11 @@ test('of two files that do not both fit, one is paid whole, also at two parties 
 
 test('an automatic payment takes neither the funds nor the budget of a file that has begun', async () => {
   for (const budgets of [[], [{ name: 'month', assets: [{ chain: 1, asset: 'ETH' }], perMonth: '4.5' }]]) {
-    const cluster = await start([SMALL, STEPS], budgets);
+    const cluster = await start([{ ...SMALL, to: [OTHER] }, STEPS], budgets);
     if (budgets.length === 0) cluster.ledger.funds.coin = (45n * ETHER) / 10n;
     cluster.approve(await submit(cluster, rowsOf(4)));
     while (cluster.ledger.paid.length === 0) await setImmediate();
-    await cluster.pay('alice', 'small', '1');
+    await cluster.pay('alice', 'small', '1', { to: OTHER });
     assert.equal(await outcomeOf(cluster, rowsOf(4)), 'paid');
   }
 });
@@ -167,18 +168,22 @@ test('fees raise no tier while 125% of the base fee fits, and name their limits 
     code: 'REJECTED',
     hint: /raise `feesPerDay` in the rule "larger"/,
   });
-  cluster.ledger.baseFee = 20n * GWEI;
-  await assert.rejects(submit(cluster, rowsOf(9)), { hint: /raise `feesPerFile` and `feesPerDay`/ });
+  await assert.rejects(submit(await start([TIGHT]), rowsOf(9)), {
+    hint: /raise `feesPerFile` and `feesPerDay`/,
+  });
 });
 
-test("a dry run names the limit that denies a file's last row, although another rule fits that row alone", async () => {
+test('a dry run names the limit that denies a file, although another rule fits each row alone', async () => {
   const cluster = await start([{ ...TIGHT, name: 'single', amount: '1' }, TIGHT]);
   const { requests } = await cluster.run('alice', 'pay-dry-run', { payments: rowsOf(9) });
-  assert.match(requests.at(-1)!.verdict.summary, /^Over today's limit for fees: .*closest rule "large"/);
+  assert.match(
+    requests.at(-1)!.verdict.summary,
+    /9 payments of ETH together: .*fees of one file.*closest rule "large"/,
+  );
 });
 
 test('the chat names each obstacle of an approved file once, also across a restart', async () => {
-  const consoles = await PaymentConsoles.start(shared);
+  const consoles = await PaymentConsoles.start(shared, FOR_APPROVERS);
   const { cluster, posts } = consoles;
   const request = await submit(cluster, PAIR);
   cluster.ledger.baseFee *= 1_000n;
@@ -196,7 +201,7 @@ test('the chat names each obstacle of an approved file once, also across a resta
 });
 
 test('the peers tell the chat once that an approved file waits for its absent requester', async () => {
-  const consoles = await PaymentConsoles.start(shared);
+  const consoles = await PaymentConsoles.start(shared, FOR_APPROVERS);
   const { cluster, posts } = consoles;
   const request = await submit(cluster, PAIR);
   const held = () => posts.filter(({ event }) => event === 'held');
@@ -233,7 +238,7 @@ test('a block between the reads of nonce and balance does not let a file begin w
 });
 
 test('the chat does not ask again for a request that has expired during an outage', async () => {
-  const consoles = await PaymentConsoles.start(shared);
+  const consoles = await PaymentConsoles.start(shared, FOR_APPROVERS);
   const { cluster } = consoles;
   const { parties } = cluster.daemons.homes;
   consoles.decide('alice', 'ann', await submit(cluster, PAIR));

@@ -1,0 +1,199 @@
+// Tests that a corrected batch takes the place of all of a waiting one, or of none of it.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { curveByName } from '#src/mpc/crypto/curve/curve.js';
+import {
+  claimsAt,
+  listAt,
+  PARTIES,
+  paidBy,
+  row,
+  slow,
+  statesOf,
+  submit,
+  TAKEN,
+  withdraw,
+} from '../../support/daemons/batches.js';
+import { DaemonsWithKey } from '../../support/daemons/daemons.js';
+import { PayingDaemons } from '../../support/daemons/payments.js';
+import { ETHER } from '../../support/network/ledger.js';
+
+const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));
+after(() => shared[Symbol.dispose]());
+
+const WRONG = [row('a', '2'), row('b', '3')];
+const STARTED = { ...TAKEN, message: /cannot be replaced, because it has started/ };
+
+test('a replacement withdraws every row of the batch, asks approvers anew, and can be repeated', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const [old] = await submit(cluster, 'alice', WRONG);
+  // An automatic rule would allow each of these rows.
+  const payments = [row('a', '0.2'), row('c', '0.4')];
+  await assert.rejects(submit(cluster, 'bob', payments), { ...TAKEN, hint: /--replace/ });
+  const dryRun = () => cluster.run('bob', 'pay-dry-run', { payments, replace: true });
+  const { replace, earlier } = await dryRun();
+  assert.deepEqual([replace, statesOf(earlier)], [old.batch, ['a approval', 'b approval']]);
+  const [{ request, batch }] = await submit(cluster, 'bob', payments, { replace });
+  assert.deepEqual(await paidBy(cluster), []);
+  assert.equal((await cluster.run('alice', 'request-state', { id: old.request })).state, 'cancelled');
+  assert.deepEqual(await listAt(cluster, 'charlie'), [
+    'a approval',
+    'a withdrawn',
+    'b withdrawn',
+    'c approval',
+  ]);
+  assert.equal((await dryRun()).replace, undefined);
+  for (const self of PARTIES)
+    assert.equal((await submit(cluster, self, payments, { replace }))[0].batch, batch);
+  cluster.approve(request!);
+  assert.deepEqual(await paidBy(cluster), [0.2, 0.4]);
+});
+
+test('a replacement without any of the old ids still needs approvers, and stays withdrawn if it is repeated', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const { batch: replace } = await cluster.pay('alice', 'wrong', '2');
+  const payments = [row('right', '0.1')];
+  await assert.rejects(cluster.run('alice', 'pay-dry-run', { payments, replace: true }), { code: 'USAGE' });
+  const [{ batch, cause }] = await submit(cluster, 'alice', payments, { replace });
+  assert.equal(cause, 'approval');
+  await withdraw(cluster, 'alice', batch);
+  assert.deepEqual(statesOf(await submit(cluster, 'bob', payments, { replace })), ['right withdrawn']);
+});
+
+test('a row that is deleted from a corrected file is not paid, also if only paid rows are left', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const paid = row('paid', '0.1');
+  await submit(cluster, 'alice', [paid]);
+  await cluster.reaches('alice', 'paid', 'paid');
+  const [, wrong] = await submit(cluster, 'alice', [paid, row('wrong')]);
+  await submit(cluster, 'alice', [paid], { replace: wrong!.batch });
+  assert.deepEqual(await listAt(cluster, 'bob'), ['paid paid', 'wrong withdrawn']);
+});
+
+test('a corrected note is enough to replace a batch, and only once', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const [{ batch }] = await submit(cluster, 'alice', WRONG);
+  const payments = [WRONG[0]!, { ...WRONG[1]!, note: 'June' }];
+  const found = async () => (await cluster.run('bob', 'pay-dry-run', { payments, replace: true })).replace;
+  assert.equal(await found(), batch);
+  await submit(cluster, 'bob', payments, { replace: batch });
+  assert.deepEqual([await found(), (await cluster.get('alice', 'b')).note], [undefined, 'June']);
+});
+
+test('a replacement that is refused leaves the waiting batch as it is', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const [{ request, batch: replace }] = await submit(cluster, 'alice', WRONG);
+  await cluster.pay('alice', 'other', '4');
+  const { clients } = cluster.daemons.at('bob');
+  clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
+  clients.add({ name: 'books', keys: ['treasury'], may: ['sign', 'read'] });
+  for (const [code, payments, more, user] of [
+    ['REJECTED', [row('a', '11')]],
+    ['USAGE', [row('a', '1,5')]],
+    ['DISAGREEMENT', [row('a'), row('other', '4')]],
+    ['USAGE', [row('new')], { replace: '0'.repeat(32) }],
+    ['USAGE', [row('new')], { path: '0/1' }],
+    ['USAGE', [row('new')], {}, { client: 'shop' }],
+    ['FORBIDDEN', [row('new')], {}, { client: 'books' }],
+  ] as const)
+    await assert.rejects(submit(cluster, 'bob', payments, { replace, ...more }, user), { code });
+  cluster.approve(request!);
+  assert.deepEqual(await paidBy(cluster), [2, 3]);
+});
+
+test('a replacement may use the funds of the batch that it replaces, and leaves out its cancelled row', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  cluster.ledger.funds.coin = 2n * ETHER;
+  const rows = [row('a', '0.1'), row('b', '0.8'), row('c', '0.9')];
+  const [{ batch: replace }] = await submit(cluster, 'alice', rows.map(slow));
+  await cluster.run('alice', 'cancel-payment', { id: 'a' });
+  const [cancelled, added] = await submit(cluster, 'alice', rows.slice(0, 2), { replace });
+  assert.deepEqual([cancelled.cause, added!.retryOf], ['cancelled', replace]);
+});
+
+test('a batch that has started is not replaced, and the refusal names what has left', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const [{ request, batch: replace }] = await submit(cluster, 'alice', [WRONG[0]!, slow(WRONG[1]!)]);
+  cluster.approve(request!);
+  await cluster.reaches('alice', 'a', 'paid');
+  for (const payments of [[WRONG[0]!, row('b', '4')], [WRONG[0]!]])
+    await assert.rejects(submit(cluster, 'bob', payments, { replace }), {
+      ...TAKEN,
+      message: /started, with "a"$/,
+    });
+  assert.deepEqual(await listAt(cluster, 'alice'), ['a paid', 'b fees']);
+});
+
+for (const old of [WRONG, WRONG.slice(0, 1)]) {
+  const what = old.length === 1 ? 'a payment' : 'a file';
+
+  test(`${what} that starts while it is being replaced is paid whole, and its replacement is refused`, async (t) => {
+    const cluster = await PayingDaemons.start(shared);
+    const [{ request, batch: replace }] = await submit(cluster, 'alice', old);
+    const claims = claimsAt(cluster, 'charlie');
+    const decide = claims.decide.bind(claims);
+    const start = async (...wishes: Parameters<typeof decide>) => {
+      cluster.approve(request!);
+      await cluster.passUntil(() => cluster.ledger.paid.length > 0, 'the start');
+      return await decide(...wishes);
+    };
+    t.mock.method(claims, 'decide', start, { times: 1 });
+    await assert.rejects(submit(cluster, 'charlie', [row('a', '4'), row('c', '5')], { replace }), STARTED);
+    assert.deepEqual(await paidBy(cluster), [2, 3].slice(0, old.length));
+    assert.deepEqual(
+      await listAt(cluster, 'charlie'),
+      old.map(({ id }) => `${id} paid`),
+    );
+  });
+
+  test(`${what} that is replaced just after it was signed is never sent`, async (t) => {
+    const cluster = await PayingDaemons.start(shared);
+    const [{ request, batch: replace }] = await submit(cluster, 'alice', old);
+    const claims = claimsAt(cluster, 'alice');
+    const [decide, replaced] = [claims.decide.bind(claims), Promise.withResolvers<void>()];
+    let isSigned = false;
+    t.mock.method(claims, 'decide', async (...wishes: Parameters<typeof decide>) => {
+      isSigned ||= wishes[0].some(({ binding }) => 'nonce' in binding);
+      if (isSigned) await replaced.promise;
+      return await decide(...wishes);
+    });
+    cluster.approve(request!);
+    await cluster.passUntil(() => isSigned, 'the signature');
+    const [added] = await submit(cluster, 'charlie', [row('a', '4')], { replace });
+    replaced.resolve();
+    cluster.approve(added.request!);
+    assert.deepEqual([await paidBy(cluster), cluster.ledger.offered.length], [[4], 1]);
+  });
+}
+
+test('of two replacements at once, one is refused', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const [{ batch: replace }] = await submit(cluster, 'alice', WRONG);
+  const calls = await Promise.allSettled(
+    ['bob', 'charlie'].map((self, at) =>
+      submit(cluster, self, [WRONG[0]!, row('b', `${4 + at}`)], { replace }),
+    ),
+  );
+  assert.deepEqual(
+    calls.flatMap((call) => (call.status === 'rejected' ? call.reason.code : [])),
+    [TAKEN.code],
+  );
+  assert.deepEqual(await listAt(cluster, 'alice'), [
+    'a approval',
+    'a withdrawn',
+    'b approval',
+    'b withdrawn',
+  ]);
+});
+
+test('a replacement that the holders do not confirm submits nothing, and can be repeated', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const [{ batch: replace }] = await submit(cluster, 'alice', WRONG);
+  cluster.dropsFrom('bob', 'claim-call');
+  await assert.rejects(submit(cluster, 'bob', [row('c')], { replace }), { code: 'UNREACHABLE' });
+  cluster.drops = () => false;
+  assert.deepEqual(await listAt(cluster, 'bob'), ['a approval', 'b approval']);
+  await submit(cluster, 'bob', [row('c')], { replace });
+  assert.deepEqual(await listAt(cluster, 'alice'), ['a withdrawn', 'b withdrawn', 'c approval']);
+});
