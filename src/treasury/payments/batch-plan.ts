@@ -59,9 +59,11 @@ export async function planBatch<R extends Row>(
   const byAsset = await planner.plan(assets);
   if (byAsset.every(needsNobody) && (!isAsked || byAsset[0]!.verdict === undefined))
     return { pieces: byAsset, isAutomatic: mayBeAutomatic };
+  let overLimit: Piece<R>[] = [];
   if (mayBeAutomatic && rows.length > assets.length) {
     const byRow = await planner.plan(singly(rows), { until: (piece) => !needsNobody(piece) });
     if (byRow.every(needsNobody)) return { pieces: byRow, isAutomatic: true };
+    overLimit = byRow.filter(isDenied);
   }
 
   // If one row needs approvers, no automatic rule counts for the others.
@@ -75,6 +77,9 @@ export async function planBatch<R extends Row>(
   const alone: Piece<R>[] = [];
   for (const row of totals.flatMap((piece) => (piece.rows.length > 1 ? piece.rows : [])))
     alone.push(...(await planner.plan([[row]], { isForApprovers })).filter(isDenied));
+  // If automatic rules allow each row, their limit is the reason, and not the total.
+  if (alone.length === 0 && overLimit.length > 0 && overLimit[0]!.ahead.length > 0)
+    return { pieces: overLimit, isAutomatic: false };
   const denied = alone.length > 0 ? [...alone, ...totals.filter((piece) => piece.rows.length === 1)] : totals;
   return { pieces: denied.map((piece) => ({ ...piece, lacksPeople: isForApprovers })), isAutomatic: false };
 }
