@@ -122,6 +122,8 @@ async function followManual(
 ): Promise<void> {
   const run = async ({ command, output }: Step): Promise<void> =>
     assertPrinted(await shell.run(command), output);
+  const runRefused = async ({ command, output }: Step): Promise<void> =>
+    assertPrinted(await shell.type(command), output);
   /** Approves only when the command has said that it waits, or it might never say so. */
   const runApproved = (step: Step, title: RegExp): Promise<unknown> =>
     Promise.all([
@@ -134,8 +136,7 @@ async function followManual(
   for (const words of ['alias', 'export', 'cd'])
     await shell.run(quickstart.next(words).command.replace('FOLDER', `"${folder}"`));
   await runApproved(quickstart.next('pay'), /0\.30\sETH/);
-  const denied = quickstart.next('too-much');
-  assertPrinted(await shell.type(denied.command), denied.output);
+  await runRefused(quickstart.next('too-much'));
 
   const payments = new Transcript('docs/develop/payments.md');
   await run(payments.next('--dry-run'));
@@ -144,13 +145,19 @@ async function followManual(
     async () => /" paid/.test(await shell.type('ecdsa-mpc payments acme-2041 --self bob')),
     'the payment at bob',
   );
-  for (const words of ['--self bob', 'payments']) await run(payments.next(words));
-  fs.writeFileSync(join(folder, 'payroll.csv'), payments.blocks('csv')[0]!);
-  await runApproved(payments.next('--file'), /payroll\.csv/);
+  await run(payments.next('--self bob'));
+  await runRefused(payments.next('INV-02041'));
+  await run(payments.next('payments'));
+  const payroll = payments.blocks('csv')[0]!;
+  fs.writeFileSync(join(folder, 'payroll.csv'), payroll);
+  await run(payments.next('--file'));
+  fs.writeFileSync(join(folder, 'payroll.csv'), payroll.replace('0.15', '0.12'));
+  await runRefused(payments.next('--file'));
+  await runApproved(payments.next('--replace'), /0\.32\sETH/);
+  for (const words of ['--detach', 'cancel', '--retry']) await run(payments.next(words));
   const script = [...tour.stdout().match(/^ {2}export .*/gm)!, 'node --input-type=module'].join('\n');
   const sdk = await start('sh', ['-c', script], { cwd: REPOSITORY, input: payments.blocks('js')[0]! }).ended;
   assert.match(sdk.stdout, /^0x[0-9a-f]{64}\n$/, sdk.stderr);
-  for (const words of ['--detach', 'cancel', '--retry']) await run(payments.next(words));
 
   const ledger = new Transcript('docs/operate/ledger.md');
   await run(ledger.next('--csv'));
