@@ -153,7 +153,14 @@ async function followManual(
   await run(payments.next('--file'));
   fs.writeFileSync(join(folder, 'payroll.csv'), payroll.replace('0.15', '0.12'));
   await runRefused(payments.next('--file'));
-  await runApproved(payments.next('--replace'), /0\.32\sETH/);
+  const showsOnlyReplacement = async (): Promise<boolean> => {
+    const shown = await ann.page.getByRole('listitem').filter({ hasText: 'payroll.csv' }).allInnerTexts();
+    return shown.length === 1 && /0\.32\sETH/.test(shown[0]!);
+  };
+  await Promise.all([
+    run(payments.next('--replace')),
+    until(showsOnlyReplacement, 'the second request').then(() => ann.decide('Approve', /payroll\.csv/)),
+  ]);
   for (const words of ['--detach', 'cancel', '--retry']) await run(payments.next(words));
   const script = [...tour.stdout().match(/^ {2}export .*/gm)!, 'node --input-type=module'].join('\n');
   const sdk = await start('sh', ['-c', script], { cwd: REPOSITORY, input: payments.blocks('js')[0]! }).ended;
