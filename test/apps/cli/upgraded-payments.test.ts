@@ -116,7 +116,7 @@ function testUpgrade(origin: (typeof ORIGINS)[number]): void {
     await cluster.reached('retried#2', isIn('paid'));
     await cluster.pay('alice', 'denied');
     await cluster.ask('cancelled');
-    await cluster.daemons.call('alice', 'cancel-payment', { id: 'cancelled', key: 'treasury' });
+    await cluster.call('alice', 'cancel-payment', { id: 'cancelled', key: 'treasury' });
     await cluster.askAnn(await cluster.ask('rejected'), 'paid already');
     await cluster.askAnn(await cluster.ask('rejected row', 'other rejected row'), 'a typo');
     await cluster.askAnn(await cluster.ask('vetoed', 'withdrawn'), 'the wrong month');

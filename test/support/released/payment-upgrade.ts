@@ -5,6 +5,9 @@ import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { parseUnits } from 'viem';
+import { z } from 'zod';
+import { ask } from '#src/apps/endpoints/control/client.js';
+import type { CommandName, CommandParams, CommandResult } from '#src/signer/api/schemas.js';
 import type { Payment } from '#src/signer/public-types/payment.js';
 import { RESERVATION_MILLIS } from '#src/treasury/claims/claims.js';
 import { PAYEE, PEOPLE, policyFile } from '../approvals/approvals.js';
@@ -125,10 +128,20 @@ export class PaymentUpgrade<Id extends string> implements Disposable {
     await daemons.linked();
   }
 
+  /** Takes the payments of a release as they are, although the present schema requires their `batch`. */
+  async call<N extends CommandName>(
+    self: string,
+    name: N,
+    params: CommandParams<N>,
+  ): Promise<CommandResult<N>> {
+    const result = z.custom<CommandResult<N>>((event) => /^payments?$/.test(Object(event).event));
+    return await ask({ socket: this.daemons.socketOf(self) }, { do: name, ...params }, result);
+  }
+
   async reached(id: Id, isReached: (payment: Payment) => unknown, self = 'alice'): Promise<Payment> {
     let payment: Payment | undefined;
     const look = async (): Promise<Payment | undefined> => {
-      ({ payment } = await this.daemons.call(self, 'payment', { id, key: this.#orderOf(id).key }));
+      ({ payment } = await this.call(self, 'payment', { id, key: this.#orderOf(id).key }));
       return isReached(payment) ? payment : undefined;
     };
     return await until(look, `the payment ${id}`, 300).catch((cause: unknown) => {
@@ -147,7 +160,7 @@ export class PaymentUpgrade<Id extends string> implements Disposable {
   }
 
   async pay(self: string, ...ids: [Id, ...Id[]]): Promise<Payment[]> {
-    return (await this.daemons.call(self, 'pay', this.callOf(...ids))).payments;
+    return (await this.call(self, 'pay', this.callOf(...ids))).payments;
   }
 
   /** Changes the order from now on. */
@@ -159,7 +172,7 @@ export class PaymentUpgrade<Id extends string> implements Disposable {
   async retry(self: string, ...ids: [Id, ...Id[]]): Promise<Payment[]> {
     const call = this.callOf(...ids);
     const { retry, earlier } = await this.daemons.call(self, 'pay-dry-run', { ...call, retry: true });
-    const { payments } = await this.daemons.call(self, 'pay', { ...call, retry });
+    const { payments } = await this.call(self, 'pay', { ...call, retry });
     this.#retries += earlier.length;
     return payments;
   }
@@ -186,7 +199,7 @@ export class PaymentUpgrade<Id extends string> implements Disposable {
 
   /** Returns the request of the replacement. */
   async change(command: 'speed-up-payment' | 'cancel-payment', id: Id, fees: object = {}): Promise<string> {
-    const { payment } = await this.daemons.call('alice', command, { id, key: 'treasury', ...fees });
+    const { payment } = await this.call('alice', command, { id, key: 'treasury', ...fees });
     return payment.replacement!.request!;
   }
 
