@@ -4,7 +4,7 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
-import { boundOf, chosenOf, closingOf } from '#src/signer/daemon/extension/claim.js';
+import { boundOf } from '#src/signer/daemon/extension/claim.js';
 import { recoveryStateOf } from '#src/signer/party/backups/losses.js';
 import { fileError } from '#src/signer/storage/files/files.js';
 import { JournalFiles } from '#src/signer/storage/journal/journal-files.js';
@@ -182,10 +182,11 @@ test('a rejection closes the other rows of its batch although one claim cannot b
     });
   assert.deepEqual(await rejectAfter(cluster, damage), [false, true]);
   assert.ok(cluster.warnings.some(({ code }) => code === 'FILE'));
-  await cluster.pass(TAKEOVER_MILLIS);
-  assert.equal(closingOf(chosenOf(claimAt(cluster, 'bob', 'intact')))?.cause, 'rejected');
-  t.mock.restoreAll();
   await assertRejected(cluster, 'intact');
+  // The damaged claim blocks its own id and invoice at that holder, and nothing else.
+  for (const id of ['damaged', 'DAMAGED']) await assert.rejects(cluster.pay('bob', id), { code: 'FILE' });
+  const [retried] = await cluster.retry('bob', ROWS.slice(1));
+  assert.equal(retried!.cause, 'approval');
 });
 
 test('a rejection closes the other rows of its batch although one cannot be stored', async (t) => {
@@ -477,7 +478,7 @@ test('an order that loses its id to another one is not reported as failed', asyn
   await cluster.pay('bob', 'invoice', '0.5');
   await cluster.reaches('bob', 'invoice', 'paid');
   await cluster.up('alice');
-  await cluster.pass(10_000);
+  await cluster.passUntil(() => cluster.warnings.some(({ code }) => code === 'DISAGREEMENT'), 'the warning');
   assert.equal((await cluster.reaches('alice', 'invoice', 'paid')).amount, '0.5');
   await assert.rejects(cluster.pay('alice', 'invoice', '1'), { code: 'DISAGREEMENT' });
   assert.deepEqual([cluster.ends, cluster.ledger.paid.length], [['bob invoice paid'], 1]);
