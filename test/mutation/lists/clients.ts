@@ -38,14 +38,14 @@ export const mutants: readonly Mutant[] = [
     'payer.mayName(order) ||',
     'true ||',
   ]),
-  visibility("a client repeats another caller's payment", 'treasury/payments/submission', [
-    '!this.#payer.mayName(earlier)',
+  visibility("a client repeats another caller's payment", 'treasury/payments/entry', [
+    '!payer.mayName(latest.order)',
     'false',
   ]),
   killedBy('treasury/payments/payments', 'the retry of its own failed payment')(
-    'any id that looks like a retry is shown to the client',
+    'a client does not see the retry that another caller has made for it',
     PAYER,
-    ['hasFailed ?', 'true ?'],
+    ['payment.shownTo?.includes(client.name) === true', 'false'],
   ),
   killedBy('signer/party/command-gate', 'only the hash')(
     "the audit log keeps a token's signature",

@@ -24,6 +24,13 @@ export const mutants: readonly Mutant[] = [
     test: 'treasury/payments/dishonest',
     named: 'one approval pays once',
   },
+  {
+    name: 'a row is signed under another batch',
+    file: 'signer/daemon/approvals/payment-rows',
+    edits: [['&& row?.payment?.batch === payment.batch', '']],
+    test: 'treasury/payments/dishonest',
+    named: 'a signing must be a row of a request',
+  },
 
   // G4
   {
@@ -65,8 +72,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a retry needs nobody',
-    file: 'treasury/payments/asked',
-    edits: [['!wasAsked(parts, before)', 'true']],
+    file: 'treasury/payments/entry',
+    edits: [['rivals.some(({ isAsked }) => isAsked) ||', '']],
     test: 'treasury/payments/decisions',
     named: 'a retry needs people',
   },
@@ -76,6 +83,41 @@ export const mutants: readonly Mutant[] = [
     edits: [["status === 'invalid' && type === 'suspension'", 'false']],
     test: 'signer/daemon/approvals/uncheckable-decisions',
     named: 'a suspension survives the removal of its author, and the loss of all machines that had',
+  },
+  {
+    name: 'a holder takes a retry that needs nobody',
+    file: 'treasury/claims/rows',
+    edits: [['wasAsked(claim) && !order.asked', 'false']],
+    test: 'treasury/claims/rows',
+    named: 'a rival that was before people',
+  },
+  {
+    name: 'another batch escapes the approvers of an id',
+    file: 'signer/daemon/approvals/known-bindings',
+    edits: [['wasAsked(each) && !hasLost(each)', 'false']],
+    test: 'treasury/payments/dishonest',
+    named: 'is not signed without a payment request',
+  },
+  {
+    name: 'another batch escapes the stop of a row',
+    file: 'signer/daemon/approvals/payment-rows',
+    edits: [['row.batch !== message.payment.batch', 'false']],
+    test: 'treasury/payments/dishonest',
+    named: 'a stored row waives approvals',
+  },
+  {
+    name: 'a closed head leaves its rows open',
+    file: 'treasury/claims/heads',
+    edits: [['chosenOf(head) === undefined ||', 'true ||']],
+    test: 'treasury/payments/replace',
+    named: 'a replacement withdraws every row',
+  },
+  {
+    name: 'a row is sent before its head is decided',
+    file: 'treasury/claims/heads',
+    edits: [["'nonce' in binding ||", "!('nonce' in binding) &&"]],
+    test: 'treasury/payments/races',
+    named: 'lost between its start and its first row',
   },
 
   // G6
@@ -99,6 +141,62 @@ export const mutants: readonly Mutant[] = [
     edits: [['arrived - last.arrived > PROMPT_MILLIS', 'false']],
     test: 'treasury/json-rpc/repeats',
     named: 'a retry with new gas and fee estimates is not a new payment',
+  },
+  {
+    name: 'a holder reports no overlap',
+    file: 'treasury/claims/claims',
+    edits: [['this.rows.overlapOf(next.order)', 'undefined']],
+    test: 'treasury/payments/races',
+    named: 'only one of two connected holders has its rival',
+  },
+  {
+    name: 'a promise with an overlap counts for the majority',
+    file: 'treasury/claims/claims',
+    edits: [['promises.length - overlaps <', 'promises.length <']],
+    test: 'treasury/payments/races',
+    named: 'only one of two connected holders has its rival',
+  },
+  {
+    name: 'only an equal id overlaps',
+    file: 'treasury/claims/rows',
+    edits: [[', ...withInvoice]', ']']],
+    test: 'treasury/claims/rows',
+    named: 'its invoice in its key',
+  },
+  {
+    name: 'a row need not name its rivals',
+    file: 'treasury/claims/rows',
+    edits: [['order.after?.includes(nameOf(other))', 'order.after !== undefined']],
+    test: 'treasury/claims/rows',
+    named: 'must name each rival',
+  },
+  {
+    name: 'a head closes a row that has a transaction',
+    file: 'treasury/claims/heads',
+    edits: [['|| boundOf(row) !== undefined', '']],
+    test: 'treasury/claims/rows',
+    named: 'never one with a transaction',
+  },
+  {
+    name: 'a batch fails before it is admitted',
+    file: 'treasury/payments/leading',
+    edits: [['isAdmitted && order.rows === undefined', 'true']],
+    test: 'treasury/payments/races',
+    named: 'that only its leader knows does not fail',
+  },
+  {
+    name: 'a part of a batch is admitted',
+    file: 'treasury/claims/admission',
+    edits: [['rows.length >= (first.rows ?? 1)', 'true']],
+    test: 'treasury/payments/races',
+    named: 'that the holders have only in part',
+  },
+  {
+    name: 'an admitted batch can lose',
+    file: 'treasury/claims/claims',
+    edits: [['&& !this.isAdmitted(asked.order)', '']],
+    test: 'treasury/payments/races',
+    named: 'before approvers outlasts a later rival',
   },
 
   // G7
