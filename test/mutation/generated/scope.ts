@@ -116,6 +116,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'treasury/payments/',
       'treasury/extension',
       'treasury/claims/',
+      'treasury/ids/',
       'signer/daemon/extension/claim-messages',
       'signer/daemon/extension/claim',
       'treasury/ethereum/',
@@ -124,7 +125,13 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'treasury/payment-file/',
       'signer/service/sheets/',
     ],
-    tests: ['treasury/payments/', 'treasury/claims/', 'treasury/json-rpc/', 'apps/cli/payment-file'],
+    tests: [
+      'treasury/payments/',
+      'treasury/claims/',
+      'treasury/ids/',
+      'treasury/json-rpc/',
+      'apps/cli/payment-file',
+    ],
   },
   endpoints: {
     sources: [

@@ -1,4 +1,4 @@
-/** The mutants that docs/security/auditors.md names for the guarantees, and that no other list has. */
+/** The mutants for the guarantees that no other list has. docs/security/auditors.md names most of them. */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
