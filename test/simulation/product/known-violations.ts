@@ -21,14 +21,4 @@ export interface KnownViolation {
 }
 
 /** A violation gets the name of the first entry that matches it. */
-export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
-  // Each requester finds out by itself that a peer keeps restarting, which delays its signing by up to 30
-  // seconds. A payment behind two such signings is sent after 64. Only this seed is excused, so that others
-  // still show.
-  'the delays of several requesters with one unwell peer add up': {
-    symptoms: { 'G8 healthy quorum pays': /is not sent after 60 seconds/ },
-    after: [['unwell']],
-    where: ({ seed }) => seed === 3_970_799,
-    seed: 3_970_799,
-  },
-};
+export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {};

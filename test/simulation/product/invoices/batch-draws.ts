@@ -6,9 +6,24 @@
  */
 import { Dice } from '../../world.js';
 import type { Action, Plan, Step } from '../plan.js';
+import { FIRST_CORRECTION_SEED } from './correction-draws.js';
 
 /** The steps after which a payment may have failed. */
 const ENDING: readonly Action[] = ['reject', 'cancel', 'cancel-invoice', 'cancel-invoice-request'];
+
+const RACING: readonly Action[] = [
+  ...(['repeat-file', 'repeat-file', 'replace-file', 'replace-file', 'correct-file', 'retry-file'] as const),
+  ...(['retry-file', 'cancel-file', 'cancel-invoice', 'repeat-invoice', 'retry-invoice'] as const),
+];
+const FAULTS: readonly Action[] = [
+  'kill',
+  'kill',
+  'crash',
+  'kill-at-gate',
+  'partition',
+  'delay',
+  'fail-disk',
+];
 
 /** `draw` returns random parameters for an action. */
 export function withBatches(plan: Plan, draw: (action: Action, dice: Dice) => object): Plan {
@@ -30,7 +45,15 @@ export function withBatches(plan: Plan, draw: (action: Action, dice: Dice) => ob
       return [after(step, 'repeat-file', [100, 1_000, 6_000, 25_000], { choice: 0 })];
     return [];
   };
-  const steps = plan.steps
+  // Several calls and a fault meet while the first file is being admitted, or decided on.
+  const crowd = (): Step[] => {
+    const file = plan.steps.find(({ action }) => action === 'file') as Step<'file'>;
+    const pause = dice.pick([0, 0, 0, 1_000, file.after + 500]);
+    const calls = Array.from({ length: 2 + dice.below(3) }, () => dice.pick(RACING));
+    return [...calls, dice.pick(FAULTS)].map((action) => after(file, action, [pause, pause, pause + 100]));
+  };
+  const isCrowded = plan.seed >= FIRST_CORRECTION_SEED && plan.seed % 2 === 1;
+  const steps = [...plan.steps, ...(isCrowded ? crowd() : [])]
     .map((step): Step => {
       const replaces = step.action === 'correct-file' && !dice.oneIn(3);
       return replaces ? { ...step, action: 'replace-file' } : step;
