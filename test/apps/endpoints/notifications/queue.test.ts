@@ -88,9 +88,8 @@ test('the end of a payment is posted once, with its hash, unless the settings le
   const paid = {
     ...{ id: '@channel', key: KEY, from: '0xa', chain: 1, asset: 'USDC', amount: '250.5', to: '0xb' },
     ...{ payee: 'Acme Ltd', party: 'bob', by: 'ann', since: '', hash: '0xc', fee: '0.1', feeAsset: 'ETH' },
-    batch: 'b',
-    state: 'paid',
     batch: 'a',
+    state: 'paid',
   } as const;
   const ends = [
     paid,
