@@ -101,7 +101,7 @@ test('the end of a payment is posted once, with its hash, unless the settings le
   const [all, few] = [start(), start(undefined, ['payment-failed'])];
   for (const { notifications, pass } of [all, few]) {
     for (const payment of ends) notifications.onPaymentEnd(payment);
-    await pass(3);
+    await pass(4);
   }
   assert.deepEqual(
     [all, few].map(({ posts }) => posts.map(({ event }) => event)),
