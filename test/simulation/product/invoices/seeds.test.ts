@@ -11,6 +11,7 @@ import { Copies } from '#src/treasury/claims/copies.js';
 import { OtherNonces } from '#src/treasury/claims/other-nonces.js';
 import { Rows } from '#src/treasury/claims/rows.js';
 import { TransactionStore } from '#src/treasury/ethereum/transaction-store.js';
+import { type Attempt, Attempts } from '#src/treasury/payments/attempts.js';
 import { Signer } from '#src/treasury/payments/signing.js';
 import { Tracker } from '#src/treasury/payments/tracker.js';
 import { UndatedPayments } from '#src/treasury/payments/undated.js';
@@ -160,6 +161,23 @@ test('finds that an invoice pays twice in two spellings if the holders report no
   assert.deepEqual([violations, trace.all('transferred').length], [[], 1]);
   mock.method(Rows.prototype, 'overlapOf', () => undefined);
   assert.ok((await checksFailedBy(steps)).includes('G6 one payment for an invoice'));
+});
+
+test('finds that a plain repeat pays a failed payment if that counts as having lost a race', async ({
+  mock,
+}) => {
+  const steps = [
+    at(0, 'alice', invoice(30, 8_000)),
+    at(2, 'alice', { action: 'cancel-invoice', choice: 0 }),
+    at(5, 'bob', { action: 'repeat-invoice', choice: 0, isChanged: false }),
+  ];
+  assert.deepEqual(await checksFailedBy(steps), []);
+  const { of } = Attempts.prototype;
+  mock.method(Attempts.prototype, 'of', function (this: Attempts, order: Attempt['order']): Attempt {
+    const attempt = of.call(this, order);
+    return attempt.state === 'failed' ? { ...attempt, state: 'lost' } : attempt;
+  });
+  assert.ok((await checksFailedBy(steps)).includes('G6 no payment without a retry'));
 });
 
 test('finds that an id pays twice if its loss is confirmed while its transaction is unmined', async ({
