@@ -21,6 +21,15 @@ function successorOf(daemon: Daemon, order: Order): Order | undefined {
     .sort((a, b) => (b.after?.length ?? 0) - (a.after?.length ?? 0))[0];
 }
 
+/** Returns the id under which a payment is retried. That of a stored `ID#2` is `ID`. */
+export function retryIdOf(daemon: Daemon, payment: Pick<Payment, 'key' | 'path' | 'id'>): string {
+  const { key, path = '', id } = payment;
+  const first = asOldRetry(id)?.first;
+  if (first === undefined) return id;
+  const attempts = claimsOf(daemon).rows.withId({ path, id });
+  return attempts.some((each) => each.key === key && each.id === first) ? first : id;
+}
+
 export function laterAttemptOf(daemon: Daemon, { key, path = '', id, batch }: Payment): Order | undefined {
   const order = claimsOf(daemon)
     .rows.withId({ path, id })
@@ -45,7 +54,7 @@ export function matchWithEarlier(
     .flatMap((batch) => claims.rows.inBatch(batch))
     .filter((order) => order.key === key && order.path === path && !order.isHead && isUnpaid(nameOf(order)))
     .sort((a, b) => a.since - b.since || (a.file?.row ?? 0) - (b.file?.row ?? 0));
-  const byId = new Map(earlier.map((order) => [order.id, order]));
+  const byId = new Map(earlier.map((order) => [retryIdOf(daemon, order), order]));
   const byAddress = new Map(earlier.map((order) => [order.to, order]));
   const byInvoice = new Map(
     earlier.flatMap((order) => invoicesOf(order, order.id).map((each) => [each, order])),

@@ -252,7 +252,7 @@ export function successionOf(
       to !== now.to.toLowerCase() && `to ${to}`,
       order.chain !== now.chain && `on ${chainName(order.chain, service.context.cluster)}`,
     ].filter(Boolean);
-    return was.length === 0 ? undefined : { is: 'corrected', text: `Changed: was ${was.join(' ')}` };
+    return was.length === 0 ? undefined : { is: 'corrected', text: `Earlier attempt: ${was.join(' ')}` };
   });
   return { isReplacement: replace !== undefined, remarks, dropped: isWhole ? dropped.map(describe) : [] };
 }

@@ -314,7 +314,7 @@ test('a file does not escape the rejection of an invoice from Send', async () =>
       shown.rows[0]!.remarks.at(-1)?.text,
       shown.verdicts[0]!.decision,
     ],
-    ['rejected', [], 'Changed: was 2 ETH', 'waiting'],
+    ['rejected', [], 'Earlier attempt: 2 ETH', 'waiting'],
   );
 });
 

@@ -260,7 +260,7 @@ test('a payroll is uploaded, approved on a phone, listed and exported', { skip: 
   await tap('Replace…');
   await upload(february('feb-1,Ada Okafor,6000', 'feb-2,Cara Lind,1600', 'feb-4,Hal Sato,900'));
   const CHANGES =
-    /Dropped, and not paid: 1 payment\s+6,200 USDC to Eva Novak · feb-3.*1 changed, 1 added.*Changed: was 6,100 USDC/s;
+    /Dropped, and not paid: 1 payment\s+6,200 USDC to Eva Novak · feb-3.*1 changed since the earlier attempt, 1 added.*Earlier attempt: 6,100 USDC/s;
   assert.match(await page.getByRole('dialog', { name: 'Replace with 3 payments?' }).innerText(), CHANGES);
   await check('replace-file');
   await tap('Replace with passkey');

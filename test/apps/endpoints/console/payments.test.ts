@@ -331,7 +331,7 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   await page.locator('.receipt').getByText('nothing has been sent yet').waitFor();
   assert.match(await page.locator('.receipt').innerText(), /^20 USDC[^~]*invoice\s+RE 2027\/0045[^~]*$/);
   await ann.goTo('Requests');
-  await page.getByText('Changed: was 200 USDC').waitFor();
+  await page.getByText('Earlier attempt: 200 USDC').waitFor();
   assert.doesNotMatch(await page.locator('.request').last().innerText(), /~|can pay again|cannot rule out/);
   await look(page, 'retry-request');
   await ann.goTo('Payments');

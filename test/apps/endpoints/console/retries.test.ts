@@ -153,7 +153,7 @@ test('Replace corrects a waiting payment, which Send only refuses, and never wit
   assert.deepEqual([second.id, second.invoice, second.amount], [first.id, INVOICE, '3']);
   for (const self of PARTIES) {
     const { rows, follows } = await shownAt(self, second);
-    assert.deepEqual(changesIn(rows!), [`${first.id}: Changed: was 2 ETH`]);
+    assert.deepEqual(changesIn(rows!), [`${first.id}: Earlier attempt: 2 ETH`]);
     assert.deepEqual([follows, await warningsAt(self, second)], [{ isReplacement: true, dropped: [] }, '']);
   }
   const payments = ['a', 'b'].map((id) => ({ id, to: ACME, amount: '4', asset: 'ETH' }));
@@ -178,7 +178,7 @@ test('a corrected file replaces the waiting one, and sender and approvers see th
         follows?.isReplacement,
         follows?.dropped.map(({ reference, amount }) => `${reference} ${amount}`),
       ],
-      [['b: Changed: was 3 ETH', 'd: Added'], true, ['c 4']],
+      [['b: Earlier attempt: 3 ETH', 'd: Added'], true, ['c 4']],
     );
   assert.equal((await cluster.get('bob', 'c')).cause, 'withdrawn');
   assert.deepEqual((await account({ file: first.batch })).sequel, {
@@ -312,4 +312,26 @@ test('a payment whose leader is down can be taken over', async () => {
   assert.notEqual(taken.request, request);
   cluster.approve(taken.request!, 'charlie', 'bob');
   assert.equal((await cluster.reaches('bob', id, 'paid')).batch, batch);
+});
+
+test('a failed `ID#2` of version 0.7 is retried under `ID`', async () => {
+  const { cluster, review, send, account } = await start();
+  const from = (await cluster.run('alice', 'balances', {})).address.toLowerCase();
+  const ballot = { number: 1, party: 'alice' };
+  const accepted = { ballot, binding: { closed: 'it has expired', cause: 'expired' } } as const;
+  const common = { key: cluster.key, path: '', from, chain: 1, to: ACME.toLowerCase(), party: 'alice' };
+  for (const [at, id] of ['rent', 'rent#2'].entries()) {
+    const since = cluster.clock.now().getTime() - 10 + at;
+    const order = { ...common, id, since, units: String(2n * ETHER), asset: 'ETH', decimals: 18 };
+    for (const self of PARTIES)
+      claimsOf(cluster.daemons.at(self).daemon).store.put(
+        { order, promised: ballot, accepted, isChosen: true },
+        'alice',
+      );
+  }
+  const laterIds = async () => (await account()).payments.map(({ later }) => later?.id);
+  assert.deepEqual(await laterIds(), [undefined, 'rent#2']);
+  assert.equal((await review('2', { invoice: 'rent' })).requests[0]!.payments[0]!.id, 'rent');
+  const { id, state } = await send('2', { id: 'rent#2', retry: true });
+  assert.deepEqual([id, state, await laterIds()], ['rent', 'waiting', [undefined, 'rent', 'rent']]);
 });

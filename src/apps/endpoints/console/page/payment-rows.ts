@@ -34,7 +34,7 @@ const REMARKS: Readonly<Record<Remark['is'], readonly [Tone, string]>> = {
   new: ['plain', 'to a new payee'],
   changed: ['caution', 'with a changed amount'],
   several: ['plain', 'to a payee who gets several'],
-  corrected: ['caution', 'changed'],
+  corrected: ['caution', 'changed since the earlier attempt'],
   added: ['caution', 'added'],
   signed: ['good', 'marked as signed'],
   failed: ['caution', 'marked as failed'],

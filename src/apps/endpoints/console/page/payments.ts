@@ -209,8 +209,9 @@ const fileButtons = ({ id, states }: FileProgress, { sequel, withdrawable }: Acc
 
 const sequelNotice = ({ key, sequel }: AccountView): DomContent =>
   sequel?.later &&
-  notice(
-    'plain',
+  element(
+    'p',
+    {},
     sequel.later.isReplacement ? 'This file was replaced by ' : 'Its payments were tried again in ',
     element(
       'a',

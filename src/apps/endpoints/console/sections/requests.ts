@@ -92,7 +92,7 @@ export const REQUESTS: ConsoleSection = {
 .payees summary .address { display: block; color: var(--ink); }
 .payees .badge { margin-right: 0.25rem; font-size: 0.75rem; }
 .payees dl { margin: 0 0 0.625rem; row-gap: 0.125rem; font-size: 0.875rem; }
-.payees summary .badge, .content > p > .badge, dialog > p > .badge { white-space: normal; overflow-wrap: anywhere; }
+.payees summary .badge, .content > p > .badge, dialog > p > .badge { overflow-wrap: anywhere; }
 .dropped { margin: 0.5rem 0; }
 .dropped ul { max-height: 12rem; overflow: auto; font-size: 0.875rem; }
 .payees > p { color: var(--quiet); }

@@ -19,6 +19,7 @@ import { parse } from '../../../../signer/service/parse.js';
 import { invoiceIdOf } from '../../../../treasury/ids/invoices.js';
 import { referenceOf, withInvoiceNumbers } from '../../../../treasury/ledger/invoice-numbers.js';
 import { formerAddressesOf, formerNameOf } from '../../../../treasury/ledger/payee-past.js';
+import { retryIdOf } from '../../../../treasury/ledger/retries.js';
 import { payeesIn } from '../../../../treasury/payments/orders.js';
 import { BY_NAME } from './keys.js';
 import { noteReviewed, orderSchema } from './sending.js';
@@ -126,10 +127,11 @@ async function nameFor({ service, user }: ConsoleCall, input: Input): Promise<Na
       hint: 'open its latest attempt, and tap Retry there',
     });
   // With another payee, it is that payee's invoice. The old id must stay free for its own payee.
-  const number = invoiceOf(context, payment);
+  const own = retryIdOf(service.daemon, payment);
+  const number = invoiceOf(context, { ...payment, id: own });
   const isSamePayee = [address, ...formerAddressesOf(context, address)].includes(payment.to.toLowerCase());
   return number === undefined || isSamePayee
-    ? { id, invoice: payment.invoice }
+    ? { id: own, invoice: payment.invoice }
     : { id: invoiceIdOf(name, number), invoice: number };
 }
 
@@ -153,8 +155,9 @@ export async function review(call: ConsoleCall): Promise<Review> {
   let result = await dryRun(name);
   // The invoice may have failed under another id, which an application would go on asking for.
   const failed = result.earlier.find(({ state, path }) => state === 'failed' && path === undefined);
-  if (failed !== undefined && failed.id !== name.id && name.id !== input.id) {
-    name = { ...name, id: failed.id };
+  const id = failed === undefined ? name.id : retryIdOf(service.daemon, failed);
+  if (id !== name.id && name.id !== input.id) {
+    name = { ...name, id };
     result = await dryRun(name);
   }
   if (result.known[0] !== undefined) throw submittedError(result.known[0]);

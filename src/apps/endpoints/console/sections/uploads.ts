@@ -24,7 +24,7 @@ import { parse } from '../../../../signer/service/parse.js';
 import type { Service } from '../../../../signer/service/service.js';
 import { referenceOf, withInvoiceNumbers } from '../../../../treasury/ledger/invoice-numbers.js';
 import { compareWithEarlier } from '../../../../treasury/ledger/payroll.js';
-import { laterAttemptOf } from '../../../../treasury/ledger/retries.js';
+import { laterAttemptOf, retryIdOf } from '../../../../treasury/ledger/retries.js';
 import { totalsOf } from '../../../../treasury/ledger/totals.js';
 import {
   checkFile,
@@ -131,7 +131,7 @@ export async function previewRetry(call: ConsoleCall): Promise<UploadPreview> {
     });
   const rows = failed.map(({ id, invoice, to, amount, asset, chain, note }, at) => ({
     row: at + 1,
-    order: { id, invoice, to, amount, asset, chain, note },
+    order: { id: retryIdOf(call.service.daemon, { key, id }), invoice, to, amount, asset, chain, note },
   }));
   const read = { rows, problems: [], ignored: [], encodingWarning: undefined, namesChains: true };
   return await previewOf(call, { person, key, name: failed[0].file!.name, replace: undefined }, read);
