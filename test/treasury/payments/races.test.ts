@@ -5,6 +5,7 @@ import { after, test } from 'node:test';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import type { OrderParams } from '#src/signer/api/payment-schemas.js';
 import type { Payment } from '#src/signer/public-types/payment.js';
+import { LOST } from '#src/treasury/claims/admission.js';
 import {
   claimOf,
   claimsAt,
@@ -213,6 +214,19 @@ for (const rows of [FILE, FILE.slice(0, 1)])
       rows.map(({ id }) => `${id} rejected`),
     );
   });
+
+test('a party that has missed the admission of a batch cannot make it lose', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  for (const rows of [FILE, [row('single')]]) {
+    await cluster.kill('charlie');
+    const [first] = await submit(cluster, 'alice', rows);
+    await upUnaware(cluster, 'charlie');
+    const order = { ...claimOf(cluster, 'bob', first).order, isAdmitted: undefined };
+    // The first ballot only teaches the party which number it needs.
+    for (const _ of [1, 2]) await claimsAt(cluster, 'charlie').decide([{ order, binding: LOST }], true);
+    assert.equal((await cluster.get('charlie', first.id)).state, 'waiting');
+  }
+});
 
 test('a leader that has missed the end of its batch neither asks about it again, nor pays it', async () => {
   const cluster = await PayingDaemons.start(shared);

@@ -143,6 +143,22 @@ test('a reverted payment is retried at another party once its block is final, an
   assert.equal(ledger.paid.length, 1);
 });
 
+test('a party whose node has not seen a revert can follow the retry that another party has made', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const { ledger } = cluster;
+  const rows = [slow({ ...row('a'), asset: 'USDC' })];
+  cluster.ownNodes.set('charlie', ledger.stuckCopy());
+  ledger.token = 'reverts';
+  const first = await cluster.pay('alice', 'a', '2', { asset: 'USDC' });
+  await cluster.passUntil(() => ledger.mined.length === 1, 'the reverted transaction');
+  ledger.finalise();
+  await cluster.reaches('alice', 'a', 'failed');
+  assert.equal((await submit(cluster, 'charlie', rows, { retry: first.batch }))[0].state, 'sent');
+  const [{ batch: retry }] = await submit(cluster, 'alice', rows, { retry: first.batch });
+  await withdraw(cluster, 'alice', retry);
+  assert.equal((await submit(cluster, 'charlie', rows, { retry }))[0].retryOf, retry);
+});
+
 for (const command of ['payment', 'pay'] as const)
   for (const known of ['waiting', 'failed', 'sent'] as const)
     test(`\`${command}\` answers for the retry at a party that knows only the first attempt, as ${known}`, async () => {
