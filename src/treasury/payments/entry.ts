@@ -79,7 +79,10 @@ export class EntryCheck {
       ({ state, order }) => state === 'waiting' && (given.get(order.id)?.note || undefined) !== order.note,
     );
     if (reworded !== undefined) return await this.#entry(reworded.batch);
-    if (entry.fresh.length > 0 && entry.replaced.length + entry.retried.length === 0)
+    const isRepeat =
+      entry.fresh.length === 0 &&
+      entry.known.some(({ state, order }) => state === 'waiting' || (order.replaces ?? order.retryOf));
+    if (!isRepeat && entry.replaced.length + entry.retried.length === 0)
       throw new MpcError('USAGE', 'nothing is replaced, because no waiting payment has one of these ids', {
         hint: 'withdraw the wrong payments, and submit these as new ones',
       });

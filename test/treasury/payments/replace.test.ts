@@ -67,6 +67,9 @@ test('a row that is deleted from a corrected file is not paid, also if only paid
   await submit(cluster, 'alice', [paid]);
   await cluster.reaches('alice', 'paid', 'paid');
   const [, wrong] = await submit(cluster, 'alice', [paid, row('wrong')]);
+  // No id leads to the batch, and the caller must not take it for withdrawn.
+  const lookup = cluster.run('alice', 'pay-dry-run', { payments: [paid], replace: true });
+  await assert.rejects(lookup, { code: 'USAGE' });
   await submit(cluster, 'alice', [paid], { replace: wrong!.batch });
   assert.deepEqual(await listAt(cluster, 'bob'), ['paid paid', 'wrong withdrawn']);
 });
