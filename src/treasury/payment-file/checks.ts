@@ -90,7 +90,7 @@ export function problemOf(error: unknown, rows: Rows): RowProblem | undefined {
 
 /** Returns the rows that the rules deny by themselves. The dry run has a request for each. */
 function deniedRows({ requests }: DryRun, rows: Rows): RowProblem[] {
-  const alone = requests.filter((request) => isDenied(request) && request.payments.length === 1);
+  const alone = requests.every(isDenied) ? requests.filter(({ payments }) => payments.length === 1) : [];
   const byId = new Map(alone.map((request) => [request.payments[0]!.id, request]));
   return rows.flatMap(({ row, order }) =>
     byId.has(order.id) ? { row, message: denialOf(byId.get(order.id)!) } : [],
@@ -99,14 +99,17 @@ function deniedRows({ requests }: DryRun, rows: Rows): RowProblem[] {
 
 export const isDenied = ({ verdict }: PlannedRequest): boolean => verdict.decision === 'rejected';
 
-const denialOf = ({ payments, verdict }: PlannedRequest): string =>
-  `${payments.length === 1 ? `payment ${quotedId(payments[0]!.id)}: ` : ''}${withoutFullStop(verdict.summary)}`;
+const denialOf = ({ payments, verdict }: PlannedRequest, when = ''): string =>
+  `${payments.length === 1 ? `payment ${quotedId(payments[0]!.id)}${when}: ` : ''}${withoutFullStop(verdict.summary)}`;
 
 /** Throws `REJECTED` if the rules would deny a request of the dry run. */
 export function checkVerdicts({ requests }: DryRun): void {
   const denied = requests.find(isDenied);
   if (denied === undefined) return;
-  throw new MpcError('REJECTED', `${denialOf(denied)}; nothing was sent`, { hint: denied.verdict.hint });
+  const when = requests.every(isDenied) ? '' : ', after the other payments';
+  throw new MpcError('REJECTED', `${denialOf(denied, when)}; nothing was sent`, {
+    hint: denied.verdict.hint,
+  });
 }
 
 /** Returns the name under which the ledger has a file. */

@@ -32,7 +32,10 @@ export const NO_PEOPLE_TEXT =
   'it or its earlier attempt was sent for approval, so it needs approval, and no rule with approvers allows it';
 
 export interface BatchPlan<R extends Row> {
-  /** If any is denied, all are: each row that is denied by itself, or else the totals that are. */
+  /**
+   * A denied batch has only the reason: each row that is denied by itself, or else the rows up to the one that
+   * exceeds a limit, or else the totals that no rule allows.
+   */
   readonly pieces: readonly Piece<R>[];
   /** Whether the rows are signed without a payment request. */
   readonly isAutomatic: boolean;
@@ -59,11 +62,10 @@ export async function planBatch<R extends Row>(
   const byAsset = await planner.plan(assets);
   if (byAsset.every(needsNobody) && (!isAsked || byAsset[0]!.verdict === undefined))
     return { pieces: byAsset, isAutomatic: mayBeAutomatic };
-  let overLimit: Piece<R>[] = [];
+  let byRow: Piece<R>[] = [];
   if (mayBeAutomatic && rows.length > assets.length) {
-    const byRow = await planner.plan(singly(rows), { until: (piece) => !needsNobody(piece) });
+    byRow = await planner.plan(singly(rows), { until: (piece) => !needsNobody(piece) });
     if (byRow.every(needsNobody)) return { pieces: byRow, isAutomatic: true };
-    overLimit = byRow.filter(isDenied);
   }
 
   // If one row needs approvers, no automatic rule counts for the others.
@@ -78,8 +80,8 @@ export async function planBatch<R extends Row>(
   for (const row of totals.flatMap((piece) => (piece.rows.length > 1 ? piece.rows : [])))
     alone.push(...(await planner.plan([[row]], { isForApprovers })).filter(isDenied));
   // If automatic rules allow each row, their limit is the reason, and not the total.
-  if (alone.length === 0 && overLimit.length > 0 && overLimit[0]!.ahead.length > 0)
-    return { pieces: overLimit, isAutomatic: false };
+  if (alone.length === 0 && byRow.length > 1 && byRow.some(isDenied))
+    return { pieces: byRow, isAutomatic: false };
   const denied = alone.length > 0 ? [...alone, ...totals.filter((piece) => piece.rows.length === 1)] : totals;
   return { pieces: denied.map((piece) => ({ ...piece, lacksPeople: isForApprovers })), isAutomatic: false };
 }

@@ -198,7 +198,7 @@ function showDryRun(run: PaymentRun, dryRun: DryRun): void {
   else {
     const isSingle = planned.length + dryRun.known.length === 1;
     if (isSingle) run.say(dryRun.known.flatMap(paymentLines));
-    for (const { payments, verdict } of dryRun.requests) {
+    for (const { payments, verdict } of new Set([...dryRun.requests.filter(isDenied), ...dryRun.requests])) {
       run.say(denialLines(verdict));
       for (const payment of payments) {
         const { id, from, nonce, gas, fee, maxFee, feeAsset, transaction } = payment;
