@@ -155,6 +155,8 @@ export const BATCH_CHECKS = {
   /** Sending the same batch again only shows or continues it. */
   *'G8 repeated batch'(trace) {
     for (const refusal of keepsIds(trace) ? trace.all('invoice refused', { code: 'DISAGREEMENT' }) : []) {
+      // A party that is still recovering refuses every new payment with the same code.
+      if (refusal.reason.includes(`${refusal.party} has recovered the key`)) continue;
       const rows = trace.all('invoiced', { call: refusal.call });
       const contentOf = (row: Fact<'invoiced'>): string =>
         String(callOf(trace, row).map(({ wei, follows = [] }) => [wei, follows]));

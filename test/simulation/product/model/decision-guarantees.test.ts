@@ -160,6 +160,12 @@ const EXAMPLES: Record<keyof typeof CHECKS, Record<string, (wrong: boolean) => E
     'a rule for each row': (wrong) => [automatic('0.6', wrong ? '0.5' : '0.6'), told('b'), sent(['a'])],
   },
   'G8 repeated batch': {
+    'but not during a recovery': (wrong) => [
+      {
+        ...{ type: 'invoice refused', party, id: 'a', wei: 'a', call: 0, code: 'DISAGREEMENT' },
+        reason: wrong ? 'it is waiting' : 'alice has recovered the key',
+      },
+    ],
     'the same rows': (wrong) => [
       call(1, wrong ? ['a', 'b'] : ['a', 'c']),
       { type: 'invoice refused', party, id: 'a', wei: 'a', call: 1, code: 'DISAGREEMENT', reason: '' },
