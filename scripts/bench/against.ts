@@ -13,6 +13,7 @@ import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { CurveName } from '#src/mpc/crypto/curve/curve.js';
+import { compareFiles } from './approved-file.js';
 import { compareBackups } from './backups.js';
 import { launcherOf } from './cluster.js';
 import { COMMANDS, costOf, nameOf } from './commands.js';
@@ -275,7 +276,7 @@ const WHOLE: Comparisons = {
 /**
  * All comparisons that can be named, including the individual parts of `service` and `waits`. `waiting`,
  * `everyday` and `limits` need version 0.3 or later, `waits` needs 0.4, `payments` 0.5, and `library`,
- * `backups` and `refresh` 0.6.
+ * `backups` and `refresh` 0.6, and `file` 0.7.
  */
 const COMPARISONS: Comparisons = {
   ...WHOLE,
@@ -296,6 +297,7 @@ const COMPARISONS: Comparisons = {
   limits: compareLimited,
   payments: comparePayments,
   payees: comparePayees,
+  file: compareFiles,
 };
 
 const [ref, ...named] = process.argv.slice(2);

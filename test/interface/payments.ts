@@ -144,6 +144,7 @@ async function routes(parts: Parts): Promise<void> {
   await call('/v1/payments?wait=0s', 'that waits', orderOf('rest-large', '5'));
   await call('/v1/payments?state=waiting');
   await call('/v1/payments/rest-large/cancel', '', {});
+  await call('/v1/payments?wait=0s', 'that has failed', orderOf('rest-large', '5'));
   await call('/v1/payments/rest');
   await call('/v1/payments/unknown');
   await whileUnmined(parts, 'rest-stuck', () =>
