@@ -9,14 +9,21 @@ import type { Payer } from './payer.js';
 
 const MAX_NAMED = 5;
 
+/** An id or an invoice belongs to another batch. Unlike other refusals, this needs no word from a majority. */
+export class Conflict extends MpcError {
+  constructor(message: string, hint: string) {
+    super('DISAGREEMENT', message, { hint });
+  }
+}
+
 /** The call overlaps a waiting batch, which it could replace. */
-export class Overlap extends MpcError {
+export class Overlap extends Conflict {
   constructor(
     readonly batch: string,
     message: string,
     hint: string,
   ) {
-    super('DISAGREEMENT', message, { hint });
+    super(message, hint);
   }
 }
 
@@ -34,7 +41,7 @@ export async function aboutRow<T>(row: Pick<Order, 'id'>, count: number, act: ()
     throw inRow(
       row,
       count,
-      cause instanceof Overlap || count === 1 ? cause : new MpcError(code, message, { hint }),
+      cause instanceof Conflict || count === 1 ? cause : new MpcError(code, message, { hint }),
     );
   }
 }
@@ -77,16 +84,18 @@ export function conflictWith(
     cause === 'cancelled'
       ? `it was cancelled by its id: leave it out, or retry it by itself with ${option('retry')}`
       : `to try it again, add ${option('retry')}`;
-  return new MpcError('DISAGREEMENT', message, {
-    hint: state === 'failed' ? retry : 'an id and an invoice are paid only once: leave this payment out',
-  });
+  return new Conflict(
+    message,
+    state === 'failed' ? retry : 'an id and an invoice are paid only once: leave this payment out',
+  );
 }
 
 /** The error for a payment that the caller may not see. It is the same whatever that payment is. */
 export const foreignIdError = ({ id }: Pick<Order, 'id'>): MpcError =>
-  new MpcError('DISAGREEMENT', `the id ${idText(id)} belongs to another caller's payment`, {
-    hint: 'ask the operator whether that is the same payment; only a client with the permission read can see it',
-  });
+  new Conflict(
+    `the id ${idText(id)} belongs to another caller's payment`,
+    'ask the operator whether that is the same payment; only a client with the permission read can see it',
+  );
 
 /** The error for a row whose name a holder has with other content. */
 export const otherOrderError = (order: Order): MpcError =>

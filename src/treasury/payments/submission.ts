@@ -21,7 +21,7 @@ import type { Job, Jobs } from './jobs.js';
 import { type Account, nodeOf, type PaymentParts, waitsForText } from './parts.js';
 import type { Payer } from './payer.js';
 import { isDenied, type Piece, type Row } from './plan.js';
-import { aboutRow, inRow } from './refusals.js';
+import { aboutRow, Conflict, inRow } from './refusals.js';
 
 /** How many estimates of one call the node gets at a time. */
 const PARALLEL_ESTIMATES = 4;
@@ -119,7 +119,7 @@ export class Submission {
     const { key, path } = this.#account;
     const missing = await parts.claims.copies.catchUp(key);
     if (missing.length > 0) {
-      if (refusal?.code === 'DISAGREEMENT') throw refusal;
+      if (refusal instanceof Conflict) throw refusal;
       const also = refusal === undefined ? '' : `. If the id is new, this will stop it: ${refusal.message}`;
       throw new MpcError('UNREACHABLE', `the call ${waitsForText(missing)}${also}`, {
         hint: 'repeat the call with the same id later, and do not pay in another way',
