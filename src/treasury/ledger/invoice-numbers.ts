@@ -3,8 +3,10 @@
  * may be a peer's word, so it stands for an id only if that id is what it gives.
  */
 import { quotedText } from '../../core/untrusted.js';
+import type { PublicContext } from '../../signer/daemon/context.js';
 import type { Daemon } from '../../signer/daemon/daemon.js';
 import { nameOf, type PaymentRef } from '../../signer/daemon/extension/claim.js';
+import type { Payment } from '../../signer/public-types/payment.js';
 import { unlessFileFails } from '../../signer/storage/files/files.js';
 import { claimsOf } from '../claims/claims.js';
 import { invoiceIdOf } from '../ids/invoices.js';
@@ -20,6 +22,15 @@ const numberIn = (id: string): string => id.slice(id.indexOf(':') + 1);
 export function referenceOf({ id, invoice }: Named): string {
   if (invoice === undefined || !id.includes(':') || !/[\p{L}\p{N}]/u.test(invoice)) return id;
   return numberIn(invoiceIdOf('', invoice)) === numberIn(id) ? invoice : id;
+}
+
+/** Returns the number from which Send has built a payment's id. Version 0.7 stored only the id. */
+export function typedNumberOf({ formerPayees }: PublicContext, payment: Payment): string | undefined {
+  const { id, invoice = id.slice(id.indexOf(':') + 1), to, payee } = payment;
+  const names = [payee ?? [], to.toLowerCase(), formerPayees.namesOf(to.toLowerCase())].flat();
+  const isBuilt =
+    referenceOf({ id, invoice }) !== id && names.some((name) => invoiceIdOf(name, invoice) === id);
+  return isBuilt ? invoice : undefined;
 }
 
 /** A request names only the id and the batch of a row. */

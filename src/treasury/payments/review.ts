@@ -10,7 +10,8 @@ import type { Listing } from '../../policy/content/message-type.js';
 import { listingText } from '../../policy/content/names.js';
 import { riskFlagWords } from '../../policy/content/risk-flag-words.js';
 import { withThousandsSeparators } from '../../policy/wording.js';
-import { nameOf, type Order, rowOfMessage } from '../../signer/daemon/extension/claim.js';
+import type { Daemon } from '../../signer/daemon/daemon.js';
+import { nameOf, type Order, type PaymentRef, rowOfMessage } from '../../signer/daemon/extension/claim.js';
 import type { ValidRequest } from '../../signer/daemon/validate-request.js';
 import type { DecodedItem } from '../../signer/party/operation.js';
 import { termsOf } from '../../signer/party/payment-fields.js';
@@ -390,3 +391,8 @@ function amountRemarks(
   const usual = amountText(decimal(most, MAX_DECIMALS));
   return { amount: amount > TIMES_EARLIER * most && `More than twice the usual ${usual}`, new: false };
 }
+
+export const firstUnsignedRowOf = (daemon: Daemon, valid: ValidRequest | undefined): PaymentRef | undefined =>
+  valid?.messages
+    ?.flatMap((each) => (each.payment ? rowOfMessage(valid.facts.key!, each) : []))
+    .find((each) => !claimsOf(daemon).store.get(nameOf(each))?.isChosen);

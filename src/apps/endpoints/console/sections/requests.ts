@@ -2,12 +2,11 @@
 
 import { quotedId } from '../../../../signer/api/payment-error.js';
 import type { CommandResult } from '../../../../signer/api/schemas.js';
-import { nameOf, rowOfMessage } from '../../../../signer/daemon/extension/claim.js';
 import type { ConsoleCall } from '../../../../signer/service/approvers/call.js';
 import { findRequest } from '../../../../signer/service/open-requests.js';
-import { claimsOf } from '../../../../treasury/claims/claims.js';
 import { withInvoiceNumbers } from '../../../../treasury/ledger/invoice-numbers.js';
 import {
+  firstUnsignedRowOf,
   type PaymentRow,
   rowsOfRequest,
   type Succession,
@@ -38,10 +37,7 @@ async function obstacle({
   user,
 }: ConsoleCall): Promise<{ readonly reason?: string }> {
   const { daemon, context } = service;
-  const { facts, messages = [] } = findRequest(daemon, context.self, id)?.valid ?? {};
-  const row = messages
-    .flatMap((each) => (each.payment ? rowOfMessage(facts!.key!, each) : []))
-    .find((each) => !claimsOf(daemon).store.get(nameOf(each))?.isChosen);
+  const row = firstUnsignedRowOf(daemon, findRequest(daemon, context.self, id)?.valid);
   if (row === undefined) return {};
   const { state, cause, reason } = (await service.run('payment', row, user)).payment;
   if (state !== 'waiting' || reason === undefined || cause === 'in-progress' || cause === 'approval')

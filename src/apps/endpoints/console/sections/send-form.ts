@@ -17,7 +17,11 @@ import type { ConsoleCall } from '../../../../signer/service/approvers/call.js';
 import { senderOf } from '../../../../signer/service/approvers/sender.js';
 import { parse } from '../../../../signer/service/parse.js';
 import { invoiceIdOf } from '../../../../treasury/ids/invoices.js';
-import { referenceOf, withInvoiceNumbers } from '../../../../treasury/ledger/invoice-numbers.js';
+import {
+  referenceOf,
+  typedNumberOf,
+  withInvoiceNumbers,
+} from '../../../../treasury/ledger/invoice-numbers.js';
 import { formerAddressesOf, formerNameOf } from '../../../../treasury/ledger/payee-past.js';
 import { retryIdOf } from '../../../../treasury/ledger/retries.js';
 import { payeesIn } from '../../../../treasury/payments/orders.js';
@@ -104,15 +108,6 @@ function submittedError(payment: Payment): MpcError {
   );
 }
 
-/** Returns the number from which Send has built a payment's id. Version 0.7 stored only the id. */
-function invoiceOf({ formerPayees }: PublicContext, payment: Payment): string | undefined {
-  const { id, invoice = id.slice(id.indexOf(':') + 1), to, payee } = payment;
-  const names = [payee ?? [], to.toLowerCase(), formerPayees.namesOf(to.toLowerCase())].flat();
-  const isBuilt =
-    referenceOf({ id, invoice }) !== id && names.some((name) => invoiceIdOf(name, invoice) === id);
-  return isBuilt ? invoice : undefined;
-}
-
 async function nameFor({ service, user }: ConsoleCall, input: Input): Promise<Name> {
   const { context } = service;
   const { key, to, id, invoice, retry, replace } = input;
@@ -128,7 +123,7 @@ async function nameFor({ service, user }: ConsoleCall, input: Input): Promise<Na
     });
   // With another payee, it is that payee's invoice. The old id must stay free for its own payee.
   const own = retryIdOf(service.daemon, payment);
-  const number = invoiceOf(context, { ...payment, id: own });
+  const number = typedNumberOf(context, { ...payment, id: own });
   const isSamePayee = [address, ...formerAddressesOf(context, address)].includes(payment.to.toLowerCase());
   return number === undefined || isSamePayee
     ? { id: own, invoice: payment.invoice }
