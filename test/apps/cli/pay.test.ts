@@ -262,10 +262,10 @@ test('--final waits until the block is final, also through a reorganisation', as
 /** Answers a dry run with `fields`. The payments of the call that are not `known` there are new. */
 const planned =
   (fields: { readonly known?: readonly { id: string }[]; readonly [field: string]: unknown }): Answer =>
-  (call, signal) => {
+  async (call, signal) => {
     const { known = [] } = fields;
     const fresh = call.payments.filter(({ id }) => !known.some((each) => each.id === id));
-    const all = dryRun({ ...call, payments: [call.payments[0]!, ...fresh] }, signal);
+    const all = await dryRun({ ...call, payments: [call.payments[0]!, ...fresh] }, signal);
     return { ...all, known, ...(fresh.length === 0 && { requests: [] }), ...fields };
   };
 

@@ -84,7 +84,7 @@ export async function reuseApproval(
     withParts(async (parts) => {
       const drafts = [{ order, nonce: NONCE, gas: 21_000n, fees: feesOf(20n), tag: {}, ...draft }];
       const request = await requestFor(parts, drafts, { client: undefined, signers, ...fields });
-      submit(parts, request, '', timeout);
+      void submit(parts, request, '', timeout);
       return request;
     });
 
