@@ -46,7 +46,9 @@ const IDLE_MILLIS = QUICK ? 100 : 2_000;
 /** Sizes are in MB, and times in milliseconds. */
 type Start = Readonly<Record<'heap' | 'resident' | 'time' | 'cpu' | 'settled', number>>;
 
-/** Adds copies of the newest payment to the journal, each with its own id, payee and nonce, and compacts it. */
+/**
+ * Adds copies of the newest payment to the journal, each with its own id, payee and nonce, and compacts it.
+ */
 async function addIds(folder: string): Promise<void> {
   using passphrase = Secret.own(new TextEncoder().encode(PASSPHRASE));
   using keystore = await Keystore.open({ folder, party: PARTY, passphrase, create: false });

@@ -27,9 +27,9 @@ export interface FollowPaymentsOptions extends Pick<PollOptions, 'signal' | 'hin
 }
 
 /**
- * Returns the payments when all have ended. Each id is followed to its latest attempt. Throws the abort reason
- * if the signal is aborted, `DISAGREEMENT` if another batch has taken the place of the caller's orders, and a
- * `PaymentError` with the code `UNREACHABLE` if they cannot be followed any longer.
+ * Returns the payments when all have ended. Each id is followed to its latest attempt. Throws the abort
+ * reason if the signal is aborted, `DISAGREEMENT` if another batch has taken the place of the caller's
+ * orders, and a `PaymentError` with the code `UNREACHABLE` if they cannot be followed any longer.
  */
 export async function followPayments(
   submitted: readonly Payment[],
@@ -80,7 +80,8 @@ export async function followPayments(
   } catch (cause) {
     signal?.throwIfAborted();
     if (!(cause instanceof MpcError) || cause.code === 'DISAGREEMENT') throw cause;
-    // The code of another refusal, such as `REJECTED`, must not reach the caller, who would take it for a failure.
+    // The code of another refusal, such as `REJECTED`, must not reach the caller, who would take it for a
+    // failure.
     throw stillOpenError('UNREACHABLE', cause.message, payments, { hint, cause });
   }
 }

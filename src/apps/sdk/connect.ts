@@ -435,8 +435,8 @@ export class Key {
    *
    * Throws a {@link PaymentError} if the payment has failed (`REJECTED`), is undecided (`UNDECIDED`), or is
    * open and cannot be followed (`UNREACHABLE`). To try a failed payment again, pass its `batch` as `retry`.
-   * A refusal is an `MpcError` without a payment: `REJECTED` if the rules deny the call, and `DISAGREEMENT` if
-   * its id or invoice belongs to another batch.
+   * A refusal is an `MpcError` without a payment: `REJECTED` if the rules deny the call, and `DISAGREEMENT`
+   * if its id or invoice belongs to another batch.
    */
   pay(order: PaymentOrder, options?: FollowOptions & BatchOptions): Promise<PaidPayment>;
   async pay(order: PaymentOrder, options: FollowOptions = {}): Promise<Payment> {

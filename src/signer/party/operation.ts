@@ -294,7 +294,10 @@ export interface KeyContext extends OperationContext {
   readonly gate: Gate;
   /** Whether other operations may be using the key at the same time: see `KeyUse`. */
   readonly shared?: boolean | undefined;
-  /** Whether a peer has asked for new attributes, and a rule or a hook has approved them instead of an operator. */
+  /**
+   * Whether a peer has asked for new attributes, and a rule or a hook has approved them instead of an
+   * operator.
+   */
   readonly isUnattended?: boolean | undefined;
 }
 

@@ -1,7 +1,7 @@
 /**
- * A batch is *admitted* once each of its rows has had a majority of promises without an overlap (rows.ts). Only
- * then may it ask approvers, be signed, or fail. Any other batch can only lose, which is reported to nobody. A
- * failure that a majority does not know of would not keep a plain repeat from being paid.
+ * A batch is *admitted* once each of its rows has had a majority of promises without an overlap (rows.ts).
+ * Only then may it ask approvers, be signed, or fail. Any other batch can only lose, which is reported to
+ * nobody. A failure that a majority does not know of would not keep a plain repeat from being paid.
  */
 import type { PartyName } from '../../core/errors.js';
 import { type Closing, hasLost, nameOf, type Order } from '../../signer/daemon/extension/claim.js';

@@ -8,8 +8,8 @@
  * 2. The leader has the transaction signed, or finds that it will not be signed.
  * 3. It asks a majority to accept the nonce with the transaction, or "closed". The binding is then *chosen*.
  *
- * A transaction is sent, and a failure is reported, only once that is chosen. A holder accepts at most one row
- * for each nonce, so one transaction never counts for two rows.
+ * A transaction is sent, and a failure is reported, only once that is chosen. A holder accepts at most one
+ * row for each nonce, so one transaction never counts for two rows.
  *
  * This file has both roles, that of a leader and that of a voter. src/treasury/payments decides what to
  * propose.
@@ -351,8 +351,8 @@ export class Claims implements ClaimKeeper {
         const each = claims.map((claim, at) =>
           this.#leadership(claim, votesOn(votes, at), holders, batch[at]!.isNew),
         );
-        // If only this party has the overlap, the absent holders decide. A peer's overlap has just been copied,
-        // and counts here at the next ballot.
+        // If only this party has the overlap, the absent holders decide. A peer's overlap has just been
+        // copied, and counts here at the next ballot.
         const isDisputed = each.some((leadership, at) => leadership === 'refused' && own[at]!.overlap);
         return { votes, each, needsAll: isDisputed };
       },

@@ -25,8 +25,8 @@ const idsOf = ({ id, batch }: Order): string[] =>
   [id, (batch === undefined && asOldRetry(id)?.first) || []].flat();
 
 /**
- * Whether a row with the invoice of `other` is kept from it. A client is not kept by a payment that it may not
- * see, unless it has guessed that payment's exact number.
+ * Whether a row with the invoice of `other` is kept from it. A client is not kept by a payment that it may
+ * not see, unless it has guessed that payment's exact number.
  */
 function heeds(order: Order, other: Order): boolean {
   const { client } = order;

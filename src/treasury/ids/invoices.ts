@@ -12,7 +12,9 @@ import type { Order } from '../../signer/daemon/extension/claim.js';
 const MAX_PART = 60;
 const HASH_DIGITS = 16;
 
-/** A part has no colon. One that cannot be written without loss ends in `~` and a hash, so no two are equal. */
+/**
+ * A part has no colon. One that cannot be written without loss ends in `~` and a hash, so no two are equal.
+ */
 function partOf(text: string, plain: RegExp): string {
   if (plain.test(text) && text.length <= MAX_PART) return text.replaceAll(' ', '-');
   const words = text.replace(/[\u0300-\u036f]/g, '').match(/[A-Za-z0-9]+/g) ?? [];
@@ -82,7 +84,8 @@ export const invoicesOf: (order: Order, id: string) => readonly string[] = memoi
     const words = wordsOf(text);
     const generic = [['INVOICE'], ['INV']];
     const names = [...generic, ...payees.map(wordsOf).flatMap((name) => [name, [name.join('')]])];
-    // Another payment may not know the name: its address was not listed, or an operator has typed a client's id.
+    // Another payment may not know the name: its address was not listed, or an operator has typed a client's
+    // id.
     const forms = [generic, names, ...(client === undefined ? [] : [[...names, wordsOf(client)]])];
     const numbers = new Set(forms.map((each) => joined(after(words, each)) || id));
     return addresses.flatMap((address) => Array.from(numbers, (number) => `${address} ${number}`));

@@ -1,6 +1,6 @@
 /**
- * Finds payments with the same payee, asset and amount, which may be one invoice under two numbers. Each party
- * searches its own claims, through an index in memory.
+ * Finds payments with the same payee, asset and amount, which may be one invoice under two numbers. Each
+ * party searches its own claims, through an index in memory.
  */
 
 import type { Clock } from '../../core/clock.js';

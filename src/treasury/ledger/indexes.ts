@@ -1,6 +1,7 @@
 /**
  * This folder orders, selects, adds up and exports the payments that the holders have recorded, and warns of
- * duplicates among them. It decides nothing. This file builds a daemon's indexes, and fills that of the claims.
+ * duplicates among them. It decides nothing. This file builds a daemon's indexes, and fills that of the
+ * claims.
  */
 
 import type { PublicContext } from '../../signer/daemon/context.js';

@@ -1,6 +1,6 @@
 /**
- * Decides how a batch is paid: automatically, if automatic rules allow every row, and otherwise by one request,
- * in which one rule allows the total of each asset (plan.ts).
+ * Decides how a batch is paid: automatically, if automatic rules allow every row, and otherwise by one
+ * request, in which one rule allows the total of each asset (plan.ts).
  */
 import { groupsOf } from '../../core/collections.js';
 import { decimal } from '../../policy/content/amount.js';
@@ -33,8 +33,8 @@ export const NO_PEOPLE_TEXT =
 
 export interface BatchPlan<R extends Row> {
   /**
-   * A denied batch has only the reason: each row that is denied by itself, or else the rows up to the one that
-   * exceeds a limit, or else the totals that no rule allows.
+   * A denied batch has only the reason: each row that is denied by itself, or else the rows up to the one
+   * that exceeds a limit, or else the totals that no rule allows.
    */
   readonly pieces: readonly Piece<R>[];
   /** Whether the rows are signed without a payment request. */

@@ -23,7 +23,9 @@ import { nameOfHead } from './tracker.js';
 /** How long a speed-up or a cancellation waits for its request, in case no approver is needed. */
 const SIGNING_MILLIS = 2_000;
 
-/** How often a replacement competes with the leader of the waiting batch, before the caller must repeat it. */
+/**
+ * How often a replacement competes with the leader of the waiting batch, before the caller must repeat it.
+ */
 const MAX_BALLOTS = 3;
 
 export class Changes {

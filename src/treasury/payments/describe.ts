@@ -70,7 +70,9 @@ export function peersObstacleOf({ leaders, obstacle }: Work): Explanation | unde
   return { cause, reason: `${reason} (according to ${party})` };
 }
 
-/** Returns what this party tells peers of a job. Their callers may not see the payment that it waits behind. */
+/**
+ * Returns what this party tells peers of a job. Their callers may not see the payment that it waits behind.
+ */
 export function obstacleForPeers(job: Job | undefined): Explanation | undefined {
   if (job === undefined || job.state.is === 'watching') return undefined;
   return (

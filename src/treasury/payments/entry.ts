@@ -49,7 +49,9 @@ function numberOf(orders: readonly Order[]): string {
   return createHash('sha256').update(rows.sort().join('\n')).digest('hex').slice(0, 32);
 }
 
-/** A row that is sent meanwhile changes nothing, or the repeat of a running batch would be checked for ever. */
+/**
+ * A row that is sent meanwhile changes nothing, or the repeat of a running batch would be checked for ever.
+ */
 const statesOf = (attempts: readonly Attempt[]): string =>
   attempts.map((each) => `${each.name} ${isLive(each)}`).join();
 

@@ -225,7 +225,9 @@ export class Leading {
     this.#jobs.wake(job);
   }
 
-  /** Ends a job whose name has another `order`, as a dishonest holder or a race before version 0.8 can cause. */
+  /**
+   * Ends a job whose name has another `order`, as a dishonest holder or a race before version 0.8 can cause.
+   */
   disagree(job: Job, order: Order): void {
     const { client } = job.order;
     job.error =

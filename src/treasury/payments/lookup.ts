@@ -63,8 +63,8 @@ export class Lookup {
 
   /**
    * Runs `act` for the latest attempt of the id that a caller means. If that turns out to have failed, and a
-   * majority of the holders knows a later one, `act` runs for that. Throws `USAGE` if a majority knows no such
-   * payment or the caller may not name it, and `UNREACHABLE` if no majority answers.
+   * majority of the holders knows a later one, `act` runs for that. Throws `USAGE` if a majority knows no
+   * such payment or the caller may not name it, and `UNREACHABLE` if no majority answers.
    */
   async withLatest(
     params: Wanted,
@@ -118,9 +118,9 @@ export class Lookup {
   }
 
   /**
-   * Returns the rows of the batch that a caller means by its number, or by the name of its file. Several files
-   * may have one name, such as each month's payroll. The name then means the one with open rows, or else the
-   * latest.
+   * Returns the rows of the batch that a caller means by its number, or by the name of its file. Several
+   * files may have one name, such as each month's payroll. The name then means the one with open rows, or
+   * else the latest.
    */
   async findBatch(params: PaymentParams<'cancel-file'>, payer: Payer): Promise<Attempt[]> {
     const isSelected = payer.accountFilter(params);

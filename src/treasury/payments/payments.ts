@@ -1,8 +1,8 @@
 /**
  * This folder makes payments on Ethereum and its chains: each id and each invoice is paid at most once, at
- * whichever parties it is submitted (docs/develop/payments.md). A payment is checked, approved without a nonce, and signed by
- * an ordinary durable request. The holders of the key then record its transaction (treasury/claims), the
- * outbox sends it (treasury/ethereum), and every holder follows it to a final block.
+ * whichever parties it is submitted (docs/develop/payments.md). A payment is checked, approved without a
+ * nonce, and signed by an ordinary durable request. The holders of the key then record its transaction
+ * (treasury/claims), the outbox sends it (treasury/ethereum), and every holder follows it to a final block.
  *
  * Terms of this folder and of treasury/claims:
  *

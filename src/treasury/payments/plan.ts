@@ -187,7 +187,9 @@ export class Planner<R extends Row> {
     private readonly terms: PlanTerms,
   ) {}
 
-  /** Returns a piece for each group. Throws the errors that a signing call gets before any rule is applied. */
+  /**
+   * Returns a piece for each group. Throws the errors that a signing call gets before any rule is applied.
+   */
   async plan(groups: readonly (readonly R[])[], options: PlanOptions<R> = {}): Promise<Piece<R>[]> {
     const pieces: Piece<R>[] = [];
     for (const group of groups) {
@@ -235,7 +237,8 @@ export class Planner<R extends Row> {
     const coin = coinName(chain, cluster);
     const isBlind = verdict === undefined && hasRulesOnlyAtPeers(parts, key);
     const ceilings = rows.map((row) => {
-      // If only the peers have rules, the ceiling is just the usual fee, because their rules may allow no more.
+      // If only the peers have rules, the ceiling is just the usual fee, because their rules may allow no
+      // more.
       const isTight = verdict?.is === 'deny' || (isBlind && row.maxFee === undefined);
       return [
         row,
@@ -269,7 +272,9 @@ interface Way {
   readonly mustWait: boolean;
 }
 
-/** Yields the ways to plan rows, the best first. The later ones make the rows wait for limits or lower fees. */
+/**
+ * Yields the ways to plan rows, the best first. The later ones make the rows wait for limits or lower fees.
+ */
 function* waysFor(
   rows: readonly Row[],
   policy: ApprovalPolicy | undefined,

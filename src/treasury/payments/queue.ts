@@ -154,8 +154,8 @@ export class Queue {
     await this.#finishChosen();
     if (held === undefined) this.#review();
     await leading.clear(this.#open());
-    // `clear` may just have learnt of a rejection. The rest of that batch must end before this round signs any
-    // of it.
+    // `clear` may just have learnt of a rejection. The rest of that batch must end before this round signs
+    // any of it.
     this.#endBatches();
     const clear = (...states: State['is'][]): Job[] =>
       this.#open().filter(({ isClear, state }) => isClear && states.includes(state.is));
@@ -266,7 +266,8 @@ export class Queue {
       const { closing } = alike.find((each) => BATCH_CAUSES.includes(each.closing.cause)) ?? {};
       for (const job of jobs.ofBatch(alike[0]!.job).filter(({ name }) => !store.get(name)?.isChosen))
         if (closing !== undefined) jobs.move(job, { is: 'cancelled', ...closing });
-        // A row that goes on is tried again at once, because its batch now needs less of the funds and limits.
+        // A row that goes on is tried again at once, because its batch now needs less of the funds and
+        // limits.
         else if (job.waitsSince !== undefined) jobs.tryAgain(job);
     }
   }

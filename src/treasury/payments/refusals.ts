@@ -1,4 +1,7 @@
-/** The errors of a call whose id or invoice belongs to another batch. Each says what to do, and none advises a new id. */
+/**
+ * The errors of a call whose id or invoice belongs to another batch. Each says what to do, and none advises a
+ * new id.
+ */
 import { MpcError } from '../../core/errors.js';
 import { legible, quotedText } from '../../core/untrusted.js';
 import type { Order } from '../../signer/daemon/extension/claim.js';
@@ -9,7 +12,9 @@ import type { Payer } from './payer.js';
 
 const MAX_NAMED = 5;
 
-/** An id or an invoice belongs to another batch. Unlike other refusals, this needs no word from a majority. */
+/**
+ * An id or an invoice belongs to another batch. Unlike other refusals, this needs no word from a majority.
+ */
 export class Conflict extends MpcError {
   constructor(message: string, hint: string) {
     super('DISAGREEMENT', message, { hint });

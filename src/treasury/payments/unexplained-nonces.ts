@@ -14,8 +14,8 @@ const ANY_COUNT = Number.MAX_SAFE_INTEGER;
 
 /**
  * Judges an account that is older than this party's records. Returns whether known payments have its first
- * nonces, none follows the first unexplained one, and the last is from after `since`. Otherwise that nonce may
- * belong to another transaction from before the records.
+ * nonces, none follows the first unexplained one, and the last is from after `since`. Otherwise that nonce
+ * may belong to another transaction from before the records.
  */
 function beganWithPayments(
   paymentAt: (nonce: number) => Order | undefined,

@@ -1,5 +1,6 @@
 // Upgrades real daemons of a release one at a time, while they have payments in every state. Each payment
-// must be paid at most once, and what people have decided must last. The tests of a release build on each other.
+// must be paid at most once, and what people have decided must last. The tests of a release build on each
+// other.
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -570,7 +570,9 @@ function pruningOf(seed: number, setup: Setup, steps: readonly Step[]): Step[] {
   return [{ action: 'prune-backups', party, at, afterMessages: 0, ...pace(dice, setup, 10 * MINUTE) }];
 }
 
-/** Returns a step in which a node goes back to an old block. It has dice of its own, to keep the other steps. */
+/**
+ * Returns a step in which a node goes back to an old block. It has dice of its own, to keep the other steps.
+ */
 function rewindingOf(seed: number, setup: Setup, steps: readonly Step[]): Step {
   const dice = new Dice(~seed);
   const action = dice.pick(['rewind-node', 'hide-equal-transfer'] as const);

@@ -88,7 +88,9 @@ export const orderSchema = paymentRefSchema.extend({
   rows: rowField.optional(),
   /** Set once its batch cannot lose a race any more. For several rows, only the head has it. */
   isAdmitted: z.literal(true).optional(),
-  /** The names of the failed rows that had its id or its invoice, and the batch of the one that it retries. */
+  /**
+   * The names of the failed rows that had its id or its invoice, and the batch of the one that it retries.
+   */
   after: z.array(z.string().max(32)).max(MAX_ATTEMPTS).optional(),
   retryOf: batchField.optional(),
   /** The waiting batch that was withdrawn for its own. */
@@ -268,7 +270,9 @@ export function boundOf(claim: Claim | undefined): NonceBinding | undefined {
 export const closingOf = (binding: Binding | undefined): Explanation | undefined =>
   binding && 'closed' in binding ? { cause: binding.cause, reason: binding.closed } : undefined;
 
-/** Whether the row's batch has lost a race against another one. It is then as if it had never been submitted. */
+/**
+ * Whether the row's batch has lost a race against another one. It is then as if it had never been submitted.
+ */
 export const hasLost = (claim: Claim | undefined): boolean => closingOf(chosenOf(claim))?.cause === 'overlap';
 
 /**

@@ -79,8 +79,8 @@ export function changeClaims(
 
 /**
  * An abandoned claim has lost the race for its id, but it still is a holder's promise, which must not be
- * forgotten. So it stays as a waiting payment on which nobody works, until the winner's claim replaces it or it
- * expires.
+ * forgotten. So it stays as a waiting payment on which nobody works, until the winner's claim replaces it or
+ * it expires.
  */
 function convertClaim(
   context: OrderContext,

@@ -1,8 +1,8 @@
 /**
- * Ends the waiting payments that only the rules of versions 0.5 to 0.7 kept from being paid. There, a row that
- * needed nobody waited for the approval of the rest of its call, and ended if that failed. Calls that shared a
- * row were rejected and withdrawn together. Each holder gets a job that closes such a call by vote, because
- * its leader may be lost.
+ * Ends the waiting payments that only the rules of versions 0.5 to 0.7 kept from being paid. There, a row
+ * that needed nobody waited for the approval of the rest of its call, and ended if that failed. Calls that
+ * shared a row were rejected and withdrawn together. Each holder gets a job that closes such a call by vote,
+ * because its leader may be lost.
  */
 import { groupBy } from '../../../core/collections.js';
 import type { Claim } from './claims.js';

@@ -1,6 +1,6 @@
 /**
- * Gives the orders of versions 0.5 and 0.6 their `asked` and `call`, and takes from those of 0.7 their ties to
- * other calls. Claims and jobs both have an order.
+ * Gives the orders of versions 0.5 and 0.6 their `asked` and `call`, and takes from those of 0.7 their ties
+ * to other calls. Claims and jobs both have an order.
  *
  * Parties can reach different values of `asked`, because each reads its own approval policy. They merge their
  * claims so that `asked` wins.

@@ -1,6 +1,6 @@
 /**
- * Before version 0.8, the retries of `ID` were `ID#2`, `ID#3` and so on. Such a retry now answers for `ID`, so
- * the clients of the earlier attempts must be able to see it.
+ * Before version 0.8, the retries of `ID` were `ID#2`, `ID#3` and so on. Such a retry now answers for `ID`,
+ * so the clients of the earlier attempts must be able to see it.
  */
 import type { Order } from './orders.js';
 

@@ -1,5 +1,5 @@
-// Tests the jobs of a finance lead's month in a real browser, with real daemons and a real node. No command is
-// run after the set-up. `PICTURES=FOLDER` saves a picture of each page and dialog.
+// Tests the jobs of a finance lead's month in a real browser, with real daemons and a real node. No command
+// is run after the set-up. `PICTURES=FOLDER` saves a picture of each page and dialog.
 import '../../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';

@@ -1,6 +1,6 @@
 /**
- * Adds retries, replacements, second spellings and `perFile` to a plan with payment ids. The dice are its own,
- * so the plan keeps its other steps.
+ * Adds retries, replacements, second spellings and `perFile` to a plan with payment ids. The dice are its
+ * own, so the plan keeps its other steps.
  *
  * This file imports only types from the plan's module, which imports this file.
  */

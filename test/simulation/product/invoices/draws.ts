@@ -37,8 +37,8 @@ export const INVOICE_DRAWS = {
   /** With `isChanged`, the caller uses the id for another amount. */
   'repeat-invoice': (dice: Dice) => ({ ...choice(dice), isChanged: dice.oneIn(3) }),
   /**
-   * One invoice is submitted in a second spelling, as an id or beside one. With `rival`, it is a new invoice, and
-   * that party gets the first spelling `after` that many milliseconds.
+   * One invoice is submitted in a second spelling, as an id or beside one. With `rival`, it is a new invoice,
+   * and that party gets the first spelling `after` that many milliseconds.
    */
   'spell-invoice': (dice: Dice, { parties }: Setup) => ({
     ...choice(dice),
@@ -47,7 +47,9 @@ export const INVOICE_DRAWS = {
     amount: dice.pick([1, 1, 30]),
     rival: dice.oneIn(3) ? undefined : { party: dice.pick(parties), after: dice.pick([0, 0, 0, 30, 300]) },
   }),
-  /** As `pay --retry` or `pay --replace` for one payment. The same call comes again at the party in `repeat`. */
+  /**
+   * As `pay --retry` or `pay --replace` for one payment. The same call comes again at the party in `repeat`.
+   */
   'retry-invoice': (dice: Dice, { parties }: Setup) => ({
     ...choice(dice),
     how: dice.pick(['unchanged', 'unchanged', 'corrected', 'replaced'] as const),

@@ -1,7 +1,7 @@
 /**
- * Draws the plans of the seeds from {@link FIRST_FILE_SEED} on, which test that a decision about a file lasts.
- * Each plan tells one story, and adds a few random steps and faults. The plans are short, and most clusters
- * have three parties, so that thousands of them can be run.
+ * Draws the plans of the seeds from {@link FIRST_FILE_SEED} on, which test that a decision about a file
+ * lasts. Each plan tells one story, and adds a few random steps and faults. The plans are short, and most
+ * clusters have three parties, so that thousands of them can be run.
  *
  * This file imports only types from the plan's module, which imports this file.
  */
@@ -16,7 +16,9 @@ export const NIGHT_MILLIS = DAY + 15 * 60_000;
 
 /** The ways in which the first policy of such a plan differs from the usual one. */
 export interface FileRules {
-  /** With `any`, the rule with approvers has no `to`. With `petty`, only the automatic rule pays one address. */
+  /**
+   * With `any`, the rule with approvers has no `to`. With `petty`, only the automatic rule pays one address.
+   */
   readonly payees: 'listed' | 'any' | 'petty';
   /** These are fields of the rule with approvers. */
   readonly perFile?: string | undefined;
@@ -64,7 +66,10 @@ export const FILE_DRAWS = {
   'cancel-file': choice,
   /** The operator cancels the request of the last row. If that is sent, it is stopped, and not replaced. */
   'stop-file': choice,
-  /** A day passes. If a payment is open, all daemons are down meanwhile, because its polls are slow to simulate. */
+  /**
+   * A day passes. If a payment is open, all daemons are down meanwhile, because its polls are slow to
+   * simulate.
+   */
   'next-day': () => ({}),
 };
 

@@ -1,4 +1,5 @@
-// Runs histories in which people decide on a file, and somebody or something then works against that decision.
+// Runs histories in which people decide on a file, and somebody or something then works against that
+// decision.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TORTURE } from '../../../support/torture.js';
@@ -25,7 +26,9 @@ interface Story {
   readonly setup?: Partial<Setup>;
   readonly steps: readonly Step[];
   readonly reaches: string;
-  /** The ids that are paid in the end, without the prefix `invoice-`. Approvers allow what is still open then. */
+  /**
+   * The ids that are paid in the end, without the prefix `invoice-`. Approvers allow what is still open then.
+   */
   readonly paid: readonly string[];
 }
 

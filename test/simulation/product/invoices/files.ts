@@ -1,4 +1,6 @@
-/** Plays the callers that submit files, and that repeat, correct, replace, retry, speed up and withdraw them. */
+/**
+ * Plays the callers that submit files, and that repeat, correct, replace, retry, speed up and withdraw them.
+ */
 
 import { unanswered } from '#src/apps/endpoints/poll.js';
 import type { Endpoint } from '#src/apps/sdk/endpoint.js';

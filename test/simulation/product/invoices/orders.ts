@@ -72,7 +72,9 @@ export class Orders {
     if (transaction) this.#batches.set(`${this.all[transaction.payment]?.wei} ${transaction.nonce}`, batch);
   }
 
-  /** The chain cannot tell two attempts with one nonce apart, so such a transaction belongs to the later one. */
+  /**
+   * The chain cannot tell two attempts with one nonce apart, so such a transaction belongs to the later one.
+   */
   batchOf(wei: bigint, nonce: number): string | undefined {
     return this.#batches.get(`${wei} ${nonce}`);
   }

@@ -1,6 +1,6 @@
 /**
- * Checks the rules of batches: an invoice is paid once, and after a failure only by a retry (G6). A batch has the
- * new rows of one call, is one request (G3), and ends as a whole until it has started (G5).
+ * Checks the rules of batches: an invoice is paid once, and after a failure only by a retry (G6). A batch has
+ * the new rows of one call, is one request (G3), and ends as a whole until it has started (G5).
  */
 import {
   callOf,
@@ -132,8 +132,8 @@ export const BATCH_CHECKS = {
   },
 
   /**
-   * A batch is automatic only if automatic rules allow every row, under a policy that its leader has had since
-   * the call. A dishonest requester can always ask for a part, within the limits of those rules.
+   * A batch is automatic only if automatic rules allow every row, under a policy that its leader has had
+   * since the call. A dishonest requester can always ask for a part, within the limits of those rules.
    */
   *'G3 whole file'(trace) {
     for (const gate of trace.cast.approval === 'policy' ? trace.honest('signing', {}) : []) {

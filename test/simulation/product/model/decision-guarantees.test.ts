@@ -1,5 +1,5 @@
-// Tests the checks of batches, and that a decision lasts. Each example has one form that violates its check, and
-// one that does not.
+// Tests the checks of batches, and that a decision lasts. Each example has one form that violates its check,
+// and one that does not.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { BATCH_CHECKS } from './batch-guarantees.js';

@@ -164,7 +164,9 @@ export const DECISION_CHECKS = {
     }
   },
 
-  /** The leader knows at least what it has signed itself. A limit that is smaller than the file is ignored. */
+  /**
+   * The leader knows at least what it has signed itself. A limit that is smaller than the file is ignored.
+   */
   *'G8 covered file'(trace) {
     for (const asked of trace.honest('requested', { role: 'payment request' })) {
       const { party, ids = [], batches = [] } = asked;

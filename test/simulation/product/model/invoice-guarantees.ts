@@ -29,7 +29,9 @@ const HARMLESS = [
   ...['file', 'repeat-file', 'retry-file', 'speed-up-file', 'correct-file', 'spell-invoice'],
 ];
 
-/** The actions that give no reason for a payment to be late, while the base fee is at most `BEARABLE_GWEI`. */
+/**
+ * The actions that give no reason for a payment to be late, while the base fee is at most `BEARABLE_GWEI`.
+ */
 const CALM = [
   'file',
   'repeat-file',
@@ -42,7 +44,10 @@ const CALM = [
   'reuse-approval',
   'raise-fees',
 ];
-/** Every ceiling is at least ten times the usual price of 11 gwei, and a replacement offers twice the base fee. */
+/**
+ * Every ceiling is at least ten times the usual price of 11 gwei, and a replacement offers twice the base
+ * fee.
+ */
 const BEARABLE_GWEI = 50;
 const PROMPT_MILLIS = 90_000;
 
@@ -100,8 +105,8 @@ export const INVOICE_CHECKS = {
   },
 
   /**
-   * A paid payment has moved its own money, so an `equal transfer` does not count. A node's answer takes time,
-   * so a party may report a payment whose block has just been undone.
+   * A paid payment has moved its own money, so an `equal transfer` does not count. A node's answer takes
+   * time, so a party may report a payment whose block has just been undone.
    */
   *'G6 paid is true'(trace) {
     for (const told of trace.all('told', { state: 'paid' }))

@@ -70,7 +70,10 @@ export interface InvoiceObservations {
   'equal transfer': { hash: string; wei: string };
   /** A reorganisation has removed the transaction from its block. */
   undone: { hash: string };
-  /** An entry of a holder's list, before anybody has asked that holder about it at the end. `id` has the batch. */
+  /**
+   * An entry of a holder's list, before anybody has asked that holder about it at the end. `id` has the
+   * batch.
+   */
   listed: { id: string; isFinal: boolean; outcome: string };
   /** The party has vouched that these are all payments. */
   exported: { ids: readonly string[] };

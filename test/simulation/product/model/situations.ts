@@ -1,4 +1,7 @@
-/** Names the situations in which a history has put a decision to the test. A check proves nothing without them. */
+/**
+ * Names the situations in which a history has put a decision to the test. A check proves nothing without
+ * them.
+ */
 import {
   callOf,
   hasApprovals,

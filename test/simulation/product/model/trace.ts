@@ -103,8 +103,8 @@ export interface Observations extends PaymentObservations, LimitObservations, In
   cancelled: { id: string };
   /**
    * A request from the initiator `party` appears in some audit log. `batch` is the id of the batch operation
-   * whose approvals also count for this request. `role` is set for the requests of payments with ids, and `of`
-   * is the payment request that a signing or a replacement claims to stem from.
+   * whose approvals also count for this request. `role` is set for the requests of payments with ids, and
+   * `of` is the payment request that a signing or a replacement claims to stem from.
    */
   requested: {
     id: string;

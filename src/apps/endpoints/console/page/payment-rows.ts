@@ -176,7 +176,9 @@ document.addEventListener('click', ({ target }) => {
     change(target, ({ shown }) => ({ shown: shown + MORE_ROWS }));
 });
 
-/** Lists the payments that a retry or a replacement leaves out. Its list can scroll, so it takes the focus. */
+/**
+ * Lists the payments that a retry or a replacement leaves out. Its list can scroll, so it takes the focus.
+ */
 export function droppedRows({ dropped }: Pick<Succession, 'dropped'>): DomContent {
   if (dropped.length === 0) return undefined;
   const items = dropped.map(({ reference, payee, to, amount, asset }) =>

@@ -138,7 +138,9 @@ function invoiceFields(): Fields<{ readonly invoice: string }> {
   };
 }
 
-/** With `earlier`, the form is filled in for a retry of that payment, or its replacement if it still waits. */
+/**
+ * With `earlier`, the form is filled in for a retry of that payment, or its replacement if it still waits.
+ */
 export async function askToSend(
   account: AccountView,
   balances: Balances,

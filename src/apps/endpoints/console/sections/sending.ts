@@ -27,7 +27,9 @@ import { parse } from '../../../../signer/service/parse.js';
 import type { Service } from '../../../../signer/service/service.js';
 import { checkedFile, fullKeyField as key } from './uploads.js';
 
-/** The console offers no choice of fees, and its challenge does not cover one. The review adds the invoice. */
+/**
+ * The console offers no choice of fees, and its challenge does not cover one. The review adds the invoice.
+ */
 export const orderSchema = anyOrderSchema.omit({ maxFee: true, tip: true, invoice: true });
 
 /** What a review adds to the action `send`. */

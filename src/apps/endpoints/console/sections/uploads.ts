@@ -1,6 +1,6 @@
 /**
- * Checks a CSV file that somebody has uploaded, as `pay --file` does, or the failed rows of an earlier one. The
- * daemon keeps the payments that it has shown, and the sender's passkey then signs their digest.
+ * Checks a CSV file that somebody has uploaded, as `pay --file` does, or the failed rows of an earlier one.
+ * The daemon keeps the payments that it has shown, and the sender's passkey then signs their digest.
  */
 import { z } from 'zod';
 import { toHex } from '../../../../core/bytes.js';
