@@ -35,6 +35,8 @@ test('each reminder comes once, also across restarts, and only while approvers a
   const { consoles, cluster, ask, postsAt, remindersAfter } = await start(7);
   const [open, approved, rejected] = [await ask('open'), await ask('approved'), await ask('rejected')];
   await cluster.kill('bob');
+  // Without any approval, the leader would ask again with other signers.
+  consoles.decide('alice', 'ann', open);
   consoles.decide('alice', 'ann', approved);
   consoles.decide('charlie', 'bea', approved);
   consoles.decide('alice', 'ann', rejected, 'rejected');
