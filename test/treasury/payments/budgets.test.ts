@@ -45,7 +45,7 @@ test('a used-up budget denies new payments at every party, and an approved row w
   const payments = ['a', 'b'].map((id) => ({ id, amount: '0.3', asset: 'ETH', to: ACME }));
   await assert.rejects(cluster.run('alice', 'pay', { payments }), {
     code: 'REJECTED',
-    message: /the 2 payments of ETH together: Over this month's budget "ether": 0\.5 ETH left/,
+    message: /^payment "b": Over this month's budget "ether": 0\.2 ETH left.*after the other payments/,
   });
   cluster.approve(second.request!);
   await cluster.pass(20_000);
