@@ -6,10 +6,11 @@
  */
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { connect as connectSdk, type Key } from '#src/apps/sdk/connect.js';
+import type * as Sdk from '#src/apps/sdk/connect.js';
 import { randomBytes } from '#src/core/bytes.js';
 import type { CurveName } from '#src/mpc/crypto/curve/curve.js';
 import type { NodeAddress } from '#src/signer/config/node-list.js';
@@ -81,7 +82,7 @@ export interface HttpsClient {
   readonly url: string;
   readonly secretAccessKey: string;
   readonly ca: string;
-  readonly key: Key;
+  readonly key: Sdk.Key;
 }
 
 /** The times at which a request was sent and answered. */
@@ -123,6 +124,7 @@ function ask(path: string, params: object): Promise<Answer> {
 type Run = (party: string, args: readonly string[], nodeOptions?: readonly string[]) => Running;
 
 export class Daemons implements AsyncDisposable {
+  readonly #root: string;
   readonly #cwd: string;
   readonly run: Run;
   readonly #daemons: readonly Running[];
@@ -142,9 +144,16 @@ export class Daemons implements AsyncDisposable {
   /** How long a client pauses after each signature, in milliseconds. */
   gap = 0;
 
-  private constructor(cwd: string, daemons: readonly Running[], links: AsyncDisposable, run: Run) {
+  private constructor(
+    root: string,
+    cwd: string,
+    daemons: readonly Running[],
+    links: AsyncDisposable,
+    run: Run,
+  ) {
     this.run = run;
     this.#links = links;
+    this.#root = root;
     this.#cwd = cwd;
     this.#daemons = daemons;
   }
@@ -185,7 +194,7 @@ export class Daemons implements AsyncDisposable {
       );
     }
     const running = of.map((party) => run(party, ['--json', 'serve'], setting.nodeFlags));
-    const daemons = new Daemons(cwd, running, links, run);
+    const daemons = new Daemons(root, cwd, running, links, run);
     try {
       await Promise.all(running.map(({ prints }) => prints(/"event":"serving"/)));
       for (const party of policy === undefined ? [] : of)
@@ -240,7 +249,9 @@ export class Daemons implements AsyncDisposable {
       secretAccessKey: String(client.secretAccessKey),
       ca: read('certs/rootCA.pem'),
     };
-    return { ...access, key: await (await connectSdk(access)).key(String(this.#key)) };
+    // An SDK reads only the answers of its own version.
+    const sdk: typeof Sdk = createRequire(join(this.#root, 'package.json'))('ecdsa-mpc');
+    return { ...access, key: await (await sdk.connect(access)).key(String(this.#key)) };
   }
 
   /** Waits until the pool of presignatures is full, but no longer than {@link REFILL_MILLIS}. */
