@@ -115,9 +115,11 @@ export class Asking {
     const denied = plan.pieces.find(isDenied);
     if (denied !== undefined) return await this.#deny(own, denied);
     if (!plan.isAutomatic) return await this.#ask(own, plan.pieces, policy);
-    // A single payment is admitted with the call that reserves its nonce.
+    // A single payment is admitted with the call that reserves its nonce. One with a rival may never get that
+    // far, because it is not signed without people if they were asked about the rival.
     const { claims } = parts;
-    const isDue = first.order.rows !== undefined && !claims.isAdmitted(first.order);
+    const isEarly = first.order.rows !== undefined || claims.rows.overlapOf(first.order) !== undefined;
+    const isDue = isEarly && !claims.isAdmitted(first.order);
     if (isDue && !(await this.#leading.leadBatch(own))) return;
     for (const [job, grant] of this.#grantsOf(plan.pieces))
       if (!job.order.asked) this.#jobs.move(job, { is: 'planned', grant });

@@ -64,6 +64,9 @@ test('a payment is refused if its id belongs to another on which no party works'
 test('a signer that was cut off may deny a payment that others have signed meanwhile', () =>
   assertNothingNew(1_930_287));
 
+test('a payment that needs nobody loses against a rival that people have rejected', () =>
+  assertNothingNew(6_021_037));
+
 test('an approved payment says that its key is frozen at a named signer', () => assertNothingNew(1_006_102));
 
 test('a signer does not call a payment request done if a rejection has stopped its signing', async () => {
