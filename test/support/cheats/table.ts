@@ -78,6 +78,10 @@ const NOBODY_NAMED = [
 const CLAIMS =
   /^(agree on sharing\/state|pending\/pending|pending\/held|terms\/number|import\/known|reshare\/known)\.broadcast\b/;
 
+/** Whether a holder announces that it wants no backup, which is its own choice. */
+const declinesBackup = (field: Field, part: PlainData | Absent): boolean =>
+  keyOf(field) === 'back up/announce' && part === null;
+
 /**
  * Whether a message of the base transfers has valid points p. Other valid points only result in different
  * keys. Their receiver cannot detect that: it is the cheater's own check of the reversal that fails.
@@ -133,17 +137,26 @@ function namesNobody(field: Field, honest: PlainData, forged: PlainData | Absent
  * when a key is used.
  */
 const FREE = [/\.blind$/, /^(refresh|reshare)\/open\.broadcast\.rid$/, /^setup\/seed open\.direct\.seed$/];
-/** Committed fields whose change is detected when the parties compare their views. */
+/**
+ * Committed fields whose change is detected when the parties compare their views. If backups travel, the
+ * cheater's backup fails before that, because it is of another sharing.
+ */
 const COMPARED = [/^keygen\/open\.broadcast\.rid$/];
 
-function codesBehindCommitment(field: Field, honest: PlainData, forged: PlainData): readonly ErrorCode[] {
+function codesBehindCommitment(
+  { rounds }: Scenario,
+  field: Field,
+  honest: PlainData,
+  forged: PlainData,
+): readonly ErrorCode[] {
   const differing = leafPaths(honest)
     .filter((path) => !samePlain(at(honest, path), at(forged, path)))
     .map((path) => printField({ ...field, path }));
   const all = (...patterns: readonly RegExp[]) =>
     differing.every((name) => patterns.some((pattern) => pattern.test(name)));
   if (all(...FREE)) return [];
-  return all(...FREE, ...COMPARED) ? ['EQUIVOCATION'] : ['PROTOCOL'];
+  const hasBackups = rounds.some(({ name }) => name === 'backup');
+  return all(...FREE, ...COMPARED) && !hasBackups ? ['EQUIVOCATION'] : ['PROTOCOL'];
 }
 
 const withPart =
@@ -287,10 +300,10 @@ export class Table {
       return [];
     }
     const codesOf = (falsified: Falsified): readonly ErrorCode[] => {
-      const { fits, nobody, unseen } = falsified;
+      const { value, fits, nobody, unseen } = falsified;
       if (!fits || OPENINGS.test(printField(field))) return ['PROTOCOL'];
       if (unseen) return [];
-      if (covered && CLAIMS.test(printField(field))) return [];
+      if (covered && (CLAIMS.test(printField(field)) || declinesBackup(field, value))) return [];
       return nobody || (field.part === 'broadcast' && !covered) ? ['EQUIVOCATION'] : ['PROTOCOL'];
     };
     const receivers = changed.map(([to]) => to);
@@ -348,6 +361,7 @@ export class Table {
         messages: 2 * receivers.length,
         kind: 'committed',
         codes: codesBehindCommitment(
+          this.#scenario,
           field,
           this.#recording.part(field, part, CHEAT, first)!,
           value as PlainData,
