@@ -72,7 +72,7 @@ test('the pod waits for confirmation that it is new, starts, reloads, restarts, 
     ecdsa-mpc init --self bob --no-backup
     ecdsa-mpc certs
     ecdsa-mpc backup keygen --type p256
-    rm recovery.key.pem
+    mkdir /srv/safe; mv recovery.key.pem /srv/safe
 
     ${functions}
     ${create}
@@ -130,7 +130,7 @@ test('the pod waits for confirmation that it is new, starts, reloads, restarts, 
     ${copy}
     kill -KILL $(first_process); wait $CONTAINER || true
     rm -r /run/pod/state/* /run/pod/secret-* /run/pod/configmap-*
-    ecdsa-mpc backup recover backups --recovery-key ../parties/recovery.key.pem --self alice --passphrase-file passphrase --yes
+    ecdsa-mpc backup recover backups --recovery-key ../safe/recovery.key.pem --self alice --passphrase-file passphrase --yes
     at_ca ecdsa-mpc certs sign $PWD/certs/alice.csr
     at_ca ecdsa-mpc certs install bob.bundle --reload
     cp ../parties/alice.bundle .

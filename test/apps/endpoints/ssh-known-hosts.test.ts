@@ -105,10 +105,11 @@ describe('with OpenSSH', { skip }, () => {
     writeFileSync(at('cluster.json'), JSON.stringify(cluster));
     await daemons.startAll();
     const signing = { operation: 'sign', approvals: 0 };
+    const login = { ...signing, user: USER };
     const text = policyWith(
       { name: 'keys', operation: 'keygen', approvals: 0 },
-      { ...signing, name: 'some', key: 'narrow', host: ['web.example.com', addressOf('hashed'), 'staging'] },
-      { ...signing, name: 'clones', key: 'wide', host: ['staging', 'production'] },
+      { ...login, name: 'some', key: 'narrow', host: ['web.example.com', addressOf('hashed'), 'staging'] },
+      { ...login, name: 'clones', key: 'wide', host: ['staging', 'production'] },
       { ...signing, name: 'hosts', kind: 'ssh-certificate', type: 'host', names: '*.*.example.com', days: 1 },
     );
     for (const self of PARTIES) await daemons.call(self, 'install-approvals', { text });

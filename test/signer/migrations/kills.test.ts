@@ -56,7 +56,10 @@ const TYPICAL = [
   'payments-0.5.0/alice',
 ];
 
-for (const fixture of either(TYPICAL, RELEASED_FOLDERS))
+/** The folders of 0.8.0 have the present formats, so nothing is written to them. */
+const OUTDATED = RELEASED_FOLDERS.filter((name) => !name.includes('-0.8.0/'));
+
+for (const fixture of either(TYPICAL, OUTDATED))
   test(`${fixture} loses nothing if its migration is killed at any write, and the next start goes on`, async () => {
     const undisturbed = await OldFolder.copyOf(fixture);
     const { calls, error } = await undisturbed.migrate(onFaultyDisk);
