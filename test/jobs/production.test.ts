@@ -20,7 +20,7 @@ import { Operator, type Script } from '../support/programs/operators.js';
 import { blockIn, NO_TERMINAL } from '../support/programs/terminal.js';
 import { assertPrinted, Transcript } from '../support/programs/transcript.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
-import { TORTURE } from '../support/torture.js';
+import { either, TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -201,9 +201,10 @@ test('`setup` leads from empty folders to a paid invoice in 11 commands, and rep
       return caKey;
     },
   };
-  // charlie confirms the policy only after alice has named the key.
+  // charlie confirms the policy only after alice has named the key. After a kill, she waits for him earlier.
+  const waitsForCharlie = either(/Waiting for .*charlie to confirm/, /Waiting for .*policy .*at .*charlie/);
   const late: Script = {
-    'Let this policy decide': () => (/Waiting for .*charlie to confirm/.test(alice.text) ? 'yes' : undefined),
+    'Let this policy decide': () => (waitsForCharlie.test(alice.text) ? 'yes' : undefined),
   };
   const founded = Promise.all(
     team.map((each, at) => {
@@ -291,11 +292,11 @@ test('`setup` leads from empty folders to a paid invoice in 11 commands, and rep
     ),
     charlie.setup({ 'Your choice': () => (isInstalled() ? '1' : '5') }, TORTURE),
   ]);
-  let compared = '';
   const approveShares = async (): Promise<void> => {
     const link = await linkTo('reshare-all', 'bob');
     await cleo.page.goto(link);
-    compared = (await cleo.page.getByText(/^alice SHA256:/).textContent())!;
+    const compared = await cleo.page.getByText(/^alice SHA256:/).textContent();
+    await until(() => next.text.includes(`  ${compared}\n`), `${compared} on the new machine`, WAIT_SECONDS);
     await approve(cleo, '5-dialog');
     await bea.page.goto(link.replace(/bob(\.[^/]*):\d+/, `charlie$1:${ports.get('console of charlie')}`));
     await bea.page.getByText('1 of 2 approvals').waitFor();
@@ -310,7 +311,6 @@ test('`setup` leads from empty folders to a paid invoice in 11 commands, and rep
     assert.ok(text.includes(`Approval policy: ${policyHash}`));
     for (const fingerprint of fingerprints) assertPrinted(text, fingerprint);
   }
-  assert.ok(next.text.includes(`  ${compared}\n`), compared);
   assert.match(charlie.text, /It changes the address of alice.*It changes the pin of alice/s);
   assert.deepEqual(caKeysAt(bob), []);
   const [own, peer] = await Promise.all(

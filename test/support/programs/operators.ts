@@ -109,6 +109,8 @@ export class Operator {
       assert.ok(isKilled && status === 137, `${status}\n${terminal.text}`);
       if (this.#files() !== before) survived = 0;
       else if (!wasStopped) survived++;
+      // The menu is shorter while the daemon starts.
+      if (this.#daemon) await until(() => this.call('status', {}).catch(() => undefined), 'the daemon', 300);
     }
   }
 
@@ -153,7 +155,8 @@ export class Operator {
     };
     for (;;) {
       const outcome = await until(next, `the next question at ${this.name}`, 600).catch((error: Error) => {
-        throw new Error(`${error.message}\n${terminal.text.slice(-1500)}`);
+        const screens = this.team.map(({ name, text }) => `--- ${name}\n${text.slice(-1500)}`);
+        throw new Error([error.message, ...screens].join('\n'));
       });
       if (outcome !== 'answered') return outcome === 'killed';
     }
