@@ -1,9 +1,9 @@
-// Runs the examples of `make help` for the tools of development, in this checkout. They take ten minutes.
+// Runs the examples of `make help` for the tools of development, in this checkout. They take 20 minutes.
 // first-examples.test.ts has those of the ceremony.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { REPOSITORY } from '../support/repository.js';
-import { outputOf } from './make-shell.js';
+import { outputOf, shell } from './make-shell.js';
 
 const make = (args: string): Promise<string> => outputOf(`make ${args}`, REPOSITORY);
 
@@ -14,19 +14,25 @@ const REPORTS: Readonly<Record<string, RegExp>> = {
   'simulate-product SEED=2': /no violation/,
   'forge SEEDS=1000': /^1000 seeds in/m,
   'mutate ARGS=presign': /^\d\d mutants in .* 0 survived/m,
-  'mutate-sample SEED=2 SIZE=50': /^50 of \d+ mutants, seed 2:/m,
 };
+const SAMPLE = 'mutate-sample SEED=2 SIZE=50';
 
 test('`make help` has no other examples', async () => {
   const lines = (await make('help')).matchAll(/^make (\S+) +(.+)$/gm);
   const examples = Array.from(lines).flatMap(([, target, text]) =>
     Array.from(text!.matchAll(/(?:[A-Z]+=\w+ )+/g), ([variables]) => `${target} ${variables.trim()}`),
   );
-  assert.deepEqual(examples, [...Object.keys(REPORTS), 'bench-against REF=COMMIT']);
+  assert.deepEqual(examples, [...Object.keys(REPORTS), SAMPLE, 'bench-against REF=COMMIT']);
 });
 
 for (const [example, report] of Object.entries(REPORTS))
   test(`make ${example}`, async () => assert.match(await make(example), report));
+
+// Any change of the source draws another sample, so a survivor is no failure of the tool.
+test(`make ${SAMPLE}`, async () => {
+  const { stdout, stderr } = await shell(`make ${SAMPLE}`, REPOSITORY).ended;
+  assert.match(stdout, /^50 of \d+ mutants, seed 2: .* 0 not applied, 0 broken$/m, stdout + stderr);
+});
 
 test('make bench-against, with the shortest comparison', async () => {
   const output = await make('bench-against REF=HEAD ARGS=single');

@@ -20,6 +20,12 @@ import { Keystore } from '#src/signer/storage/keystore/keystore.js';
 import { testKey } from '../../support/storage/stored-keys.js';
 import { OldFolder } from './folders.js';
 
+test('an old `losses` that was put back is not taken for a newer one', () => {
+  const store = Keystore.inMemory('alice');
+  store.writeOwn('losses', Secret.own(new TextEncoder().encode('{"version":2}')));
+  assert.throws(() => new RecoveryState(store), OlderFormatError);
+});
+
 test('converts `losses` files of versions 1 and 2, refuses later versions, and never writes an unreadable file', () => {
   const store = Keystore.inMemory('alice');
   const open = (file: object): RecoveryState => {
