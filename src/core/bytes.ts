@@ -45,9 +45,16 @@ export function concatBytes(...parts: readonly Uint8Array[]): Uint8Array {
   return out;
 }
 
-/** Whether `a` equals `b`, in time that depends only on their lengths. */
-export const equalBytes = (a: Uint8Array, b: Uint8Array): boolean =>
-  a.length === b.length && platform.areEqual(a, b);
+/**
+ * Whether `a` equals `b`, in time that depends only on their lengths. Node's `timingSafeEqual` would expose
+ * the library's users to the abort that src/apps/cli/fast-calls.ts describes.
+ */
+export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
+  if (a.length !== b.length) return false;
+  let difference = 0;
+  for (let at = 0; at < a.length; at++) difference |= a[at]! ^ b[at]!;
+  return difference === 0;
+}
 
 /** Returns `values` without duplicates, sorted bytewise. */
 export function sortedUnique(values: readonly Uint8Array[]): Uint8Array[] {

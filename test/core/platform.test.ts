@@ -30,7 +30,6 @@ test('both platforms give the same results, also for parts of a buffer', async (
             platform.textsIn(data)(data.length >> 2, data.length),
             platform.textsIn(withMark)(0, withMark.length),
           ],
-          [platform.areEqual(data, data.slice()), platform.areEqual(key, key.with(31, key[31]! ^ 1))],
         ];
       };
       assert.deepEqual(results(portable), results(node));

@@ -7,6 +7,7 @@ import { WorkerPool } from '../../mpc/protocol/compute/pool.js';
 import { storedName } from '../../signer/party/choose-key.js';
 import { runSupervisor } from '../dev/supervisor.js';
 import { BriefNarrator } from './brief-narrator.js';
+import { avoidFastCalls } from './fast-calls.js';
 import { steerHeapGrowth } from './heap-growth.js';
 import type { CommandContext, SharedOptions } from './options.js';
 import { createLogger, partyOptions } from './party-command.js';
@@ -18,6 +19,7 @@ import { programVersion } from './version.js';
 const { compute } = new WorkerPool();
 
 steerHeapGrowth();
+avoidFastCalls();
 runSupervisor(async (config, store, log) => {
   const self = store.party;
   const options: SharedOptions = { config, logLevel: 'warn' };

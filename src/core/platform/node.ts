@@ -1,12 +1,5 @@
 /** The platform in Node.js, where hashes and AES run in OpenSSL. */
-import {
-  createCipheriv,
-  createECDH,
-  createHash,
-  createHmac,
-  randomFillSync,
-  timingSafeEqual,
-} from 'node:crypto';
+import { createCipheriv, createECDH, createHash, createHmac, randomFillSync } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import type { Platform } from './platform.js';
 
@@ -16,7 +9,6 @@ export const compilesSchemas: boolean = true;
 
 export const platform: Platform = {
   fillRandom: (bytes) => randomFillSync(bytes),
-  areEqual: (a, b) => timingSafeEqual(a, b),
   toHex: (bytes) => bufferOf(bytes).toString('hex'),
   parseHex(hex) {
     // `Buffer.from(hex, 'hex')` would leave a copy in Node's shared buffer pool, where it cannot be wiped.

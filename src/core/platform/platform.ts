@@ -8,8 +8,6 @@
 export interface Platform {
   /** Fills `bytes` from the system's secure generator, and returns them. */
   readonly fillRandom: (bytes: Uint8Array) => Uint8Array;
-  /** Compares two arrays of the same length, in time that does not depend on their content. */
-  readonly areEqual: (a: Uint8Array, b: Uint8Array) => boolean;
   readonly toHex: (bytes: Uint8Array) => string;
   /** Decodes hex that is known to be valid. No second copy of the bytes is made. */
   readonly parseHex: (hex: string) => Uint8Array;

@@ -3,7 +3,6 @@
  * Its AES reads tables at secret places, and is therefore not constant-time.
  */
 import { ctr, ecb, gcm, unsafe } from '@noble/ciphers/aes.js';
-import { equalBytes } from '@noble/ciphers/utils.js';
 import { hmac } from '@noble/hashes/hmac.js';
 import { sha256, sha512 } from '@noble/hashes/sha2.js';
 import { shake256 } from '@noble/hashes/sha3.js';
@@ -28,7 +27,6 @@ export const platform: Platform = {
       crypto.getRandomValues(bytes.subarray(at, at + MAX_RANDOM_BYTES) as Uint8Array<ArrayBuffer>);
     return bytes;
   },
-  areEqual: equalBytes,
   toHex: bytesToHex,
   parseHex: hexToBytes,
   toUtf8: (text) => encoder.encode(text),

@@ -5,6 +5,7 @@ import type { Settings } from '../../../signer/config/settings.js';
 import { writeTogether } from '../../../signer/network/write-together.js';
 import { storedName } from '../../../signer/party/choose-key.js';
 import type { EventSink } from '../../../signer/party/events.js';
+import { avoidFastCalls } from '../fast-calls.js';
 import { steerHeapGrowth } from '../heap-growth.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, loadPino, partyOptions, requireSelf } from '../party-command.js';
@@ -54,6 +55,7 @@ export async function serve(options: ServeOptions, context: CommandContext): Pro
         nameKeys((keyId) => storedName(store, keyId));
         // This comes first, because loading the daemon's code would already let the young generation grow.
         steerHeapGrowth();
+        avoidFastCalls();
         // Load the daemon's code last, so that invalid files and a wrong passphrase are reported sooner.
         const { serve: run } = await import('../../serve/serve.js');
         await run({
