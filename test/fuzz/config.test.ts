@@ -188,7 +188,7 @@ test('mutated certificates and TLS keys are refused with CERTIFICATE, or match e
   for (const [what, count] of Object.entries(seen)) assert.ok(count > 0, `no ${what} was read`);
 });
 
-test('a mutated CSR is refused with CERTIFICATE, or gets a certificate for only its own party', async () => {
+test('a mutated CSR is refused, or gets a certificate for only its own party', async () => {
   mkdirSync(join(folder, 'signing'));
   const config = loadCluster(put('signing/cluster.json', JSON.stringify(cluster)));
   await makeAuthorityAlone(config);
@@ -208,7 +208,11 @@ test('a mutated CSR is refused with CERTIFICATE, or gets a certificate for only 
       try {
         await signCsrs(config, [path], { out });
       } catch (error) {
-        assert.ok(refusalWith('CERTIFICATE')(error), error as Error);
+        // With zero bytes, the file may not count as text.
+        const isRefusal = pem.includes('\0')
+          ? refusalWith('CERTIFICATE', 'FILE')
+          : refusalWith('CERTIFICATE');
+        assert.ok(isRefusal(error), error as Error);
         assert.equal(existsSync(out), false);
         return;
       }
