@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import * as fc from 'fast-check';
 import { MAX_DURATION_MILLIS, parseDuration } from '#src/core/duration.js';
-import { MpcError } from '#src/core/errors.js';
+import { type ErrorCode, MpcError } from '#src/core/errors.js';
 import { leaves, parsePolicy } from '#src/mpc/crypto/access/policy.js';
 import { signCsrs } from '#src/signer/certificates/csr.js';
 import { readCertificate, readPrivateKey } from '#src/signer/certificates/files.js';
@@ -100,7 +100,11 @@ const texts = fc.oneof(
   fc.constantFrom('', '[]', '\ufeff{}', 'null', '{', '['.repeat(99), JSON.stringify(DEEP)),
 );
 
-test('a mutated cluster.json is a valid cluster, or gives a CONFIG error that names the file', async () => {
+/** A file with zero bytes may be refused as no text at all. */
+const codesFor = (text: string, code: ErrorCode): ErrorCode[] =>
+  text.includes('\0') ? [code, 'FILE'] : [code];
+
+test('a mutated cluster.json is a valid cluster, or gives an error that names the file', async () => {
   let read = 0;
   await fc.assert(
     fc.property(texts, (text) => {
@@ -108,7 +112,9 @@ test('a mutated cluster.json is a valid cluster, or gives a CONFIG error that na
       // Do not require a printable message. Names from the file appear in it unchanged, and the command line
       // escapes them when it prints.
       const isRefusal = (error: unknown) =>
-        error instanceof MpcError && error.code === 'CONFIG' && error.message.includes('cluster.json');
+        error instanceof MpcError &&
+        codesFor(text, 'CONFIG').includes(error.code) &&
+        error.message.includes('cluster.json');
       const config = unlessRefused(() => loadCluster(path), isRefusal);
       if (config === undefined) return;
       read += 1;
@@ -208,11 +214,7 @@ test('a mutated CSR is refused, or gets a certificate for only its own party', a
       try {
         await signCsrs(config, [path], { out });
       } catch (error) {
-        // With zero bytes, the file may not count as text.
-        const isRefusal = pem.includes('\0')
-          ? refusalWith('CERTIFICATE', 'FILE')
-          : refusalWith('CERTIFICATE');
-        assert.ok(isRefusal(error), error as Error);
+        assert.ok(refusalWith(...codesFor(pem, 'CERTIFICATE'))(error), error as Error);
         assert.equal(existsSync(out), false);
         return;
       }
