@@ -57,6 +57,7 @@ test('equality compares every byte and the length', async () => {
       altered[at % bytes.length]! ^= 0x80;
       assert.ok(!equalBytes(bytes, altered));
       assert.ok(!equalBytes(bytes, bytes.subarray(1)));
+      assert.ok(!equalBytes(bytes.subarray(0, -1), bytes));
     }),
   );
   assert.ok(equalBytes(new Uint8Array(0), new Uint8Array(0)));
