@@ -9,7 +9,7 @@ import { controls, operations } from './operations.js';
  * Measures a simulated operation that takes 1 ms plus up to 0.2 ms of noise. With the fixed secret, it takes
  * `leak` ms longer. One call in 20 stalls for up to 50 ms.
  */
-function measured(leak: number) {
+function measured(leak: number, millis = 20_000) {
   let [time, seed] = [0, 1];
   const random = (): number => {
     seed = (seed * 48271) % 2147483647;
@@ -18,7 +18,7 @@ function measured(leak: number) {
   const operation: Operation = (isFixed) => () => {
     time += 1 + 0.2 * random() + (isFixed ? leak : 0) + (random() < 0.05 ? 50 * random() : 0);
   };
-  return measure(operation, 20_000, () => time);
+  return measure(operation, millis, () => time);
 }
 
 test('detects a 2 % timing difference despite stalls, and reports none if there is none', () => {
@@ -28,6 +28,11 @@ test('detects a 2 % timing difference despite stalls, and reports none if there 
   // The choice between the fixed and a random secret is random, so this assertion can fail by chance, about
   // once in millions of runs.
   assert.ok(Math.abs(measured(0).t) < 2 * LEAK);
+});
+
+test('measures for longer if the time is too short for enough samples', () => {
+  const { t, difference } = measured(1, 5);
+  assert.ok(t > LEAK && Number.isFinite(difference), `t = ${t}, difference = ${difference}`);
 });
 
 test("computes Welch's t statistic", () => {

@@ -99,11 +99,15 @@ export function compareTimes(fixed: readonly number[], random: readonly number[]
 export const leaks = (runs: readonly Comparison[]): boolean =>
   2 * runs.filter(({ t }) => Math.abs(t) > LEAK).length > runs.length;
 
-/** Measures `operation` for `millis` milliseconds on the clock `now`. */
+/**
+ * Measures `operation` for `millis` milliseconds on the clock `now`. A slow operation gets more time, because
+ * too few samples would look like the absence of a leak.
+ */
 export function measure(operation: Operation, millis: number, now = processorMillis): Comparison {
   const repeats = repeatsOf(operation, millis / 10, now);
   const times: Readonly<Record<'fixed' | 'random', number[]>> = { fixed: [], random: [] };
-  for (const end = now() + millis; now() < end;) {
+  const hasTooFew = (): boolean => Math.min(times.fixed.length, times.random.length) < 3 * MIN_SAMPLES;
+  for (const end = now() + millis; now() < end || hasTooFew();) {
     const isFixed = randomInt(2) === 0;
     const run = operation(isFixed);
     const start = now();

@@ -3,8 +3,7 @@
  *
  * For example, `ARGS="10 5 ot"` runs five measurements of ten seconds of CPU time each, for every operation
  * whose name contains "ot". Each name ends with its arithmetic, so `ARGS="3 3 typescript"` measures only that
- * one, and `ARGS="3 3 'kernel, openssl'"` only what runs in WebAssembly. The controls always run. A line
- * with `NaN` needs more seconds.
+ * one, and `ARGS="3 3 'kernel, openssl'"` only what runs in WebAssembly. The controls always run.
  */
 import { ARITHMETICS, chooseArithmetic } from '#src/core/arithmetic-choice.js';
 import { LEAK, leaks, measure, type Operation } from './compare.js';

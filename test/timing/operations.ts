@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { modPow as bigintModPow } from 'bigint-crypto-utils';
-import { bigintToBytes, bytesToBigint, concatBytes, randomBytes, Secret } from '#src/core/bytes.js';
+import { bigintToBytes, bytesToBigint, concatBytes, equalBytes, randomBytes, Secret } from '#src/core/bytes.js';
 import { hash } from '#src/core/transcript.js';
 import { type CurveName, curveByName } from '#src/mpc/crypto/curve/curve.js';
 import { MASK_BYTES, summandsOf } from '#src/mpc/crypto/curve/summands.js';
@@ -368,6 +368,12 @@ function otAnswers(): Readonly<Record<string, Operation>> {
   };
 }
 
+/** A peer's guess at a tag is either right or random. An early exit would shorten the random ones. */
+function guessedTag(): Operation {
+  const tag = randomBytes(32);
+  return onBytes(tag.length, (guess) => equalBytes(guess, tag), tag);
+}
+
 /**
  * Operations that leak on purpose. If the measurement does not detect these leaks, a pass of the other
  * operations proves nothing.
@@ -398,4 +404,5 @@ export const operations = (): Readonly<Record<string, Operation>> => ({
   'partial signature, BIP-340': schnorrPartial('BIP-340'),
   'answer of paillier by the inputs': paillierAnswer(),
   ...otAnswers(),
+  'comparison of bytes': guessedTag(),
 });
