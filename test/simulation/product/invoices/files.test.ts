@@ -217,6 +217,9 @@ test('a file is not paid in part when it is sent again, if a cancellation has ov
 test('a retry may need people if its first attempt was cancelled just before they were asked', () =>
   assertNothingNew(4_930_769));
 
+test('a single payment may use the part of a budget that a cancelled one with its nonce has taken', () =>
+  assertNothingNew(5_873_481));
+
 test('of two overlapping files that race, at most one is asked about, and it ends as a whole', async () => {
   for (const seed of [6_980_511, 6_982_014, 6_991_618, 6_996_163, 6_996_332]) await assertNothingNew(seed);
 });
