@@ -16,7 +16,8 @@ export const mutants: readonly Mutant[] = [
     file: 'signer/daemon/host',
     edits: [['this.#checkRecoveryKey(backups);', '']],
     test: 'apps/cli/backup-setup',
-    named: 'refuses the recovery key of a peer',
+    // The tests of this file build on each other, so all of them run.
+    named: '…',
   },
   {
     name: 'a deleted backup counts',

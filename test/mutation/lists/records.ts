@@ -13,7 +13,7 @@ export const mutants: readonly Mutant[] = [
     name: 'a confirmation that could not be stored is not asked for again',
     file: 'signer/daemon/keys/confirmations',
     edits: [['void this.#keepAsking(toHex(keyId));', ';']],
-    test: 'simulation/product/invoices/seeds',
+    test: 'signer/daemon/keys/reshare',
     named: 'a holder whose disk fails at the end of a resharing',
   },
   {

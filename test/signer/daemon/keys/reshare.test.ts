@@ -4,7 +4,7 @@ import '../../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { after, describe, test } from 'node:test';
-import type { MpcError, PartyName } from '#src/core/errors.js';
+import { MpcError, type PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/mpc/crypto/access/policy.js';
 import { curveByName } from '#src/mpc/crypto/curve/curve.js';
 import type { Sharing } from '#src/mpc/protocol/key-share.js';
@@ -177,6 +177,19 @@ test('refuses a new holder that presents a different certificate to one party', 
 
 /** Whether this is a new sharing that the party has seen confirmed. */
 const isInForce = ({ confirmed, sharing }: SharingInfo): boolean => confirmed && sharing.epoch > 0;
+
+test('a holder whose disk fails at the end of a resharing takes the new holders later', async ({ mock }) => {
+  const { daemons, sharing } = await start();
+  const storing = mock.method(daemons.at('alice').keystore, 'confirmSharing', () => {
+    throw new MpcError('FILE', 'the disk is full');
+  });
+  await reshare(daemons, 'charlie', { policy: NEW }).catch((error: MpcError) => error);
+  await until(() => storing.mock.callCount() > 1, 'a confirmation from a peer');
+  await settled();
+  assert.deepEqual(held(daemons, sharing, ['alice']), ['alice 1+0']);
+  storing.mock.restore();
+  await until(() => held(daemons, sharing, ['alice']).join() === 'alice 1', 'the end of the old share');
+});
 
 // The rounds of a resharing. The tests kill a party just before it sends its message of one of these rounds.
 const ROUNDS = [

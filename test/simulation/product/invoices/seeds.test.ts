@@ -51,12 +51,6 @@ test('a payment that waits for lost ids says so also while its queue asks the ho
 test('a payment that was counted for a nonce which it has lost is planned with that amount', () =>
   assertNothingNew(1_010_728));
 
-// A mutant makes this test fail, and `assertNothingNew` would then shrink the plan for a minute.
-test('a holder whose disk fails at the end of a resharing takes the new holders later', async () => {
-  const { violations } = await simulate(planOf(1_889_125));
-  assert.deepEqual(violations, []);
-});
-
 test('a payment is refused if its id belongs to another on which no party works', () =>
   assertNothingNew(1_960_192));
 
