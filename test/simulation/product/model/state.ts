@@ -115,15 +115,24 @@ export function isSaved(trace: Trace, stored: Moment, loss: Fact<'lost'>): boole
   const since = Math.max(stored.time, trace.last('started', { party }, n)?.time ?? 0);
   const next = trace.all('lost', { party }).find((each) => each.n > n);
   const configured = trace.all('configured', { party }, next?.n).find((each) => each.n > n);
+  const hasLeftKey = trace.last('erased', { party, why: 'left' }, n) !== undefined;
   return (
     loss.hasBackups &&
     loss.isCurrent &&
     configured !== undefined &&
     time - since >= 1000 &&
     !trace.last('step', { party, action: 'lose-and-restore-stale' }, next?.n) &&
-    !(configured.failure !== undefined && trace.last('erased', { party, why: 'left' }, n))
+    !((configured.failure !== undefined || !hasSettledKey(trace, loss)) && hasLeftKey)
   );
 }
+
+/** Whether the party still holds a key for whose manifest it has had time. */
+const hasSettledKey = (trace: Trace, { party, n, time }: Moment): boolean =>
+  trace
+    .all('key', { party, share: 'complete' }, n)
+    .some(
+      (held) => time - held.time >= 1000 && (trace.last('erased', { party, key: held.key }, n)?.n ?? 0) < held.n,
+    );
 
 export const liftingOf = (
   trace: Trace,
