@@ -140,6 +140,7 @@ export class Daemon implements Disposable {
       fatal: options.fatal,
     });
     this.ends = new RequestEnds(context, this);
+    this.durable.onEnd((ended) => this.ends.stored(ended));
     const { initiator, participant } = this;
     this.reviews = new Reviews(context, [initiator, participant], options.fatal);
     // The reviews need the totals of the new budgets.

@@ -129,3 +129,9 @@ test('a party that has missed a policy change denies nothing if it first meets a
 
 test("a speed-up under another rule adds only the fee's increase to that rule", () =>
   assertNothingNew(840_463));
+
+test('the chat hears of the end of a durable request that a crash has kept out of the audit log', () =>
+  assertNothingNew(874_193));
+
+test('a party that has left all keys may be lost before its next key vouches for its rules', () =>
+  assertNothingNew(873_978));

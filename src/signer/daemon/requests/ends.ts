@@ -13,8 +13,9 @@ import { endIn, type RecordedEnd } from '../../storage/audit/request-end.js';
 import type { DaemonContext } from '../context.js';
 import { type ControlBody, MAX_REASON } from '../control-messages.js';
 import type { DurableRequests } from './durable/durable-requests.js';
+import type { DurableRequest } from './durable/store.js';
 import type { Participant } from './participant.js';
-import { type EndState, NO_RECORD, STATE_OF_END } from './states.js';
+import { type EndState, isEnd, NO_RECORD, STATE_OF_END } from './states.js';
 
 export interface RequestEnd extends RecordedEnd {
   readonly initiator: PartyName;
@@ -79,6 +80,15 @@ export class RequestEnds {
     if (record.event !== 'rejection' || record.from === this.context.self) return;
     if (this.#listeners.some(({ awaited }) => awaited.has(record.id)))
       this.requests.participant.askForEnds(record.from, [record.id]);
+  }
+
+  /**
+   * Called when a durable request has ended in the journal. If a crash has kept the request out of the audit
+   * log, and it ends before it is resumed, no audit record follows.
+   */
+  stored({ id, state, end }: DurableRequest): void {
+    if (!isEnd(state) || this.context.audit.unfinished().has(id)) return;
+    for (const listener of this.#listeners) this.#tell(listener, { id, state, reason: end?.error?.message });
   }
 
   reported(sender: PartyName, id: string, { state, code, reason }: ControlBody<'end'>): void {
