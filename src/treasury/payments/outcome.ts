@@ -54,9 +54,12 @@ export async function outcomeOf(
   return { state, cause, reason, hash, block, blockHash, fee: isForeign ? undefined : fee };
 }
 
-/** Returns the outcome of a payment that has no transaction. `failed` makes a caller pay again. */
+/**
+ * Returns the outcome of a payment that has no transaction. `failed` makes a caller pay again. The loser of a
+ * race keeps its cause, by which its call knows to take the answer from the winner.
+ */
 export const closedOutcomeOf = (binding: Exclude<Binding, NonceBinding>): Problem =>
-  binding.mayBePaid
+  binding.mayBePaid && binding.cause !== 'overlap'
     ? {
         state: 'undecided',
         cause: 'lost-ids',

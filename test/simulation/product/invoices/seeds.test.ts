@@ -60,6 +60,9 @@ test('a signer that was cut off may deny a payment that others have signed meanw
 test('a payment that needs nobody loses against a rival that people have rejected', () =>
   assertNothingNew(6_021_037));
 
+test('a call that loses a race while ids may be lost gets its answer from the winner', () =>
+  assertNothingNew(1_873_048));
+
 test('an approved payment says that its key is frozen at a named signer', () => assertNothingNew(1_006_102));
 
 test('a signer does not call a payment request done if a rejection has stopped its signing', async () => {
