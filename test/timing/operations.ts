@@ -368,10 +368,10 @@ function otAnswers(): Readonly<Record<string, Operation>> {
   };
 }
 
-/** A peer's guess at a tag is either right or random. An early exit would shorten the random ones. */
+/** A peer's guess at a tag is wrong only in its last byte, or random. An early exit would tell them apart. */
 function guessedTag(): Operation {
   const tag = randomBytes(32);
-  return onBytes(tag.length, (guess) => equalBytes(guess, tag), tag);
+  return onBytes(tag.length, (guess) => equalBytes(guess, tag), tag.with(-1, ~tag.at(-1)!));
 }
 
 /**
