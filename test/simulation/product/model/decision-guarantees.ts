@@ -178,7 +178,7 @@ export const DECISION_CHECKS = {
         !trace.last('invoice cancelled', { id: row.id }, gate.n) &&
         requestsFor(trace, row, 'signing', first.n).length === 0;
       const open = partsOf(asked.message).filter((_, at) => isOpen({ id: ids[at]!, batch: batches[at] }));
-      // A single row cannot be paid in part, and G3 checks its limits, with its nonce.
+      // A single row cannot be paid in part, and G7 checks its limits, with its nonce.
       if (open.length === 1) continue;
       const earlier = signedPayments(trace, party).filter(
         ({ gates: [own] }) => own!.n < first.n && trace.survives(own!, gate.n),
