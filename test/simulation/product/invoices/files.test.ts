@@ -220,6 +220,13 @@ test('a retry may need people if its first attempt was cancelled just before the
 test('a single payment may use the part of a budget that a cancelled one with its nonce has taken', () =>
   assertNothingNew(5_873_481));
 
+test('a caller is no sender if a crash has ended its call before any request', () =>
+  assertNothingNew(5_878_390));
+
+test('a party withdraws its signing if the payment has failed at another, after the fees have risen', async () => {
+  for (const seed of [6_878_375, 6_879_605]) await assertNothingNew(seed);
+});
+
 test('of two overlapping files that race, at most one is asked about, and it ends as a whole', async () => {
   for (const seed of [6_980_511, 6_982_014, 6_991_618, 6_996_163, 6_996_332]) await assertNothingNew(seed);
 });

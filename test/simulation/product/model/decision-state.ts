@@ -78,7 +78,7 @@ export function sendersOf(trace: Trace, request: Fact<'requested'>): string[] {
   return rowsIn(request).flatMap((row) => {
     const calls = callsFor(trace, row, n);
     const isKnown = requestsFor(trace, row, 'payment request', n + 1).some(
-      (each) => each.party === calls[0]?.party,
+      (each) => each.party === calls[0]?.party && each.n > calls[0].n,
     );
     return [isKnown ? calls[0] : undefined, calls.find((each) => each.party === leader)].flatMap(
       (call) => call?.by ?? [],
