@@ -6,7 +6,14 @@
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { modPow as bigintModPow } from 'bigint-crypto-utils';
-import { bigintToBytes, bytesToBigint, concatBytes, equalBytes, randomBytes, Secret } from '#src/core/bytes.js';
+import {
+  bigintToBytes,
+  bytesToBigint,
+  concatBytes,
+  equalBytes,
+  randomBytes,
+  Secret,
+} from '#src/core/bytes.js';
 import { hash } from '#src/core/transcript.js';
 import { type CurveName, curveByName } from '#src/mpc/crypto/curve/curve.js';
 import { MASK_BYTES, summandsOf } from '#src/mpc/crypto/curve/summands.js';

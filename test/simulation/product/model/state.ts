@@ -131,7 +131,8 @@ const hasSettledKey = (trace: Trace, { party, n, time }: Moment): boolean =>
   trace
     .all('key', { party, share: 'complete' }, n)
     .some(
-      (held) => time - held.time >= 1000 && (trace.last('erased', { party, key: held.key }, n)?.n ?? 0) < held.n,
+      (held) =>
+        time - held.time >= 1000 && (trace.last('erased', { party, key: held.key }, n)?.n ?? 0) < held.n,
     );
 
 export const liftingOf = (
