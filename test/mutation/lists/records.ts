@@ -17,6 +17,20 @@ export const mutants: readonly Mutant[] = [
     named: 'a holder whose disk fails at the end of a resharing',
   },
   {
+    name: 'nobody hears of a durable request that ends only in the journal',
+    file: 'signer/daemon/daemon',
+    edits: [['this.durable.onEnd((ended) => this.ends.stored(ended));', '']],
+    test: 'simulation/product/product',
+    named: 'a durable request that a crash has kept out of the audit log',
+  },
+  {
+    name: 'lost ids hide that a batch has lost a race',
+    file: 'treasury/payments/outcome',
+    edits: [["&& binding.cause !== 'overlap'", '']],
+    test: 'simulation/product/invoices/seeds',
+    named: 'loses a race while ids may be lost',
+  },
+  {
     name: 'a confirmation is not verified',
     file: 'signer/daemon/keys/confirmations',
     edits: [['if (verifyConfirmation(sharing, confirmation))', 'if (true)']],

@@ -175,9 +175,6 @@ test('refuses a new holder that presents a different certificate to one party', 
   assert.match(message, /erin shows bob a certificate other than the one named/);
 });
 
-/** Whether this is a new sharing that the party has seen confirmed. */
-const isInForce = ({ confirmed, sharing }: SharingInfo): boolean => confirmed && sharing.epoch > 0;
-
 test('a holder whose disk fails at the end of a resharing takes the new holders later', async ({ mock }) => {
   const { daemons, sharing } = await start();
   const storing = mock.method(daemons.at('alice').keystore, 'confirmSharing', () => {
@@ -190,6 +187,9 @@ test('a holder whose disk fails at the end of a resharing takes the new holders 
   storing.mock.restore();
   await until(() => held(daemons, sharing, ['alice']).join() === 'alice 1', 'the end of the old share');
 });
+
+/** Whether this is a new sharing that the party has seen confirmed. */
+const isInForce = ({ confirmed, sharing }: SharingInfo): boolean => confirmed && sharing.epoch > 0;
 
 // The rounds of a resharing. The tests kill a party just before it sends its message of one of these rounds.
 const ROUNDS = [
