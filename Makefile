@@ -92,7 +92,7 @@ test-slow: build
 
 fuzz: build
 	@node_modules/.bin/tsc -b test
-	@FUZZ_RUNS='$(FUZZ_RUNS)' exec node scripts/test.js fuzz/
+	@FUZZ_RUNS='$(FUZZ_RUNS)' TEST_MINUTES=$${TEST_MINUTES:-120} exec node scripts/test.js fuzz/
 
 simulate: build
 	@node_modules/.bin/tsc -b test
