@@ -4,7 +4,7 @@ go 1.27.0
 
 require (
 	github.com/smallstep/certificates v0.31.0
-	go.step.sm/crypto v0.95.0
+	go.step.sm/crypto v0.96.1
 )
 
 require (
