@@ -245,8 +245,11 @@ export class Observer {
    * Notes a denial by the approval policy. A denial after the request was first approved appears only in the
    * initiator's `failed` record, which names the peer if it was a peer's.
    */
-  #mayDeny({ event, id, reason = '' }: AuditEventOf<'decided' | 'failed'>): void {
+  #mayDeny(record: AuditEventOf<'decided' | 'failed'>): void {
+    const { event, id, reason = '' } = record;
     const { self } = this.#machine;
+    // A withdrawal can quote the denial of another request for the same payment, which is noted by itself.
+    if (record.event === 'failed' && record.state === 'cancelled') return;
     if (!/denied by the approval policy|exceed a limit/.test(reason)) return;
     if (event === 'failed' && !this.#cluster.trace.last('requested', { id, party: self })) return;
     const party = /^(\w+) refused/.exec(reason)?.[1] ?? self;

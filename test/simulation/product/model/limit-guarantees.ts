@@ -95,9 +95,6 @@ function* unfairVerdicts(trace: Trace): Iterable<readonly [Fact<'denied' | 'show
     // A party that was cut off can judge a request once more before it hears that others have signed it. The
     // totals then contain the payment itself, and the verdict holds nothing up.
     if (request.role !== 'payment request' && trace.last('effect', { id: fact.id }, fact.n)) continue;
-    // A signing is withdrawn if its payment has failed at a party that took it over. That verdict is checked.
-    const failure = trace.last('told', { id: request.ids?.[0] ?? '', state: 'failed' }, fact.n);
-    if (request.role === 'signing' && failure && failure.n > request.n) continue;
     // A requester that denies its own payment leaves out all rules, so only its own verdict says anything.
     const isForRecord =
       request.role === 'payment request' &&
