@@ -45,7 +45,7 @@ help:
 	@echo 'make torture       run the long form of all tests: every fault, cheat and installation; two hours or more'
 	@echo 'make timing        measure whether the time of an answer depends on a secret, for some minutes'
 	@echo 'make check         check types, style and format'
-	@echo 'make bench         run all benchmarks, for 45 minutes; docs/performance.md has ARGS for single ones'
+	@echo 'make bench         run all benchmarks, for an hour or so; docs/performance.md has ARGS for single ones'
 	@echo 'make bench-against REF=COMMIT  measure this version against an earlier one'
 	@echo 'make reference     write the tables of docs/reference/cli.md anew'
 	@echo 'make package       write ecdsa-mpc-VERSION.tgz, to be installed on machines without network'
