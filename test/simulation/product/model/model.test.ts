@@ -648,6 +648,15 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       requested({ message: { ...PAYMENT, amount: wrong ? 4 : 5 } }),
       denied(),
     ],
+    'a denial of a retry while another party reports that the first attempt has failed': (wrong) => [
+      requested({ id: 'a' }),
+      signing({ id: 'a' }),
+      requested({ role: 'signing', ids: ['row'], message: { ...ROW, amount: wrong ? 4 : 5 } }),
+      make('told', { id: 'row', wei: '1', batch: 'first', state: 'failed', cause: 'denied' })({
+        party: 'carol',
+      }),
+      denied({ party: 'bob' }),
+    ],
     'a denial because of a request that has not passed a gate': (wrong) => [
       requested({ id: 'a' }),
       requested(),
